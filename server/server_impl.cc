@@ -7,6 +7,7 @@
 #include "pipit_config.h"
 #include "protocol/quote.h"
 #include "server/auth/logins.h"
+#include "server/client/inproc_clients.h"
 #include "server/config/config_memory.h"
 #include "server/config/config_origins.h"
 #include "server/config/reload_check.h"
@@ -397,11 +398,29 @@ void Server::Impl::begin_stop(std::function<void()> done) {
   if (done) done();
 }
 
-// On reactor 0. Listeners first, so that nobody new comes; then slow checks, whose answers go to
-// reactors; then clients, on all reactors before JetStream ends on one: else a client would see its
-// requests refused, for no reason of theirs.
+// On reactor 0. Listeners first, so that nobody new comes. Then the chunks of unfinished puts are
+// removed, which needs JetStream or the links to hubs.
 void Server::Impl::stop_serving() {
   close_listeners(true);
+  bool all_run = false;
+  {
+    const std::lock_guard lock(mutex_);
+    all_run = all_run_;
+  }
+  if (!all_run) return stop_services(false);
+  const auto left = std::make_shared<std::atomic<size_t>>(loops_.size());
+  const auto purged = [this, left] {
+    if (--*left == 0) loops_[0]->reactor().mailbox().post([this] { stop_services(true); });
+  };
+  for (const auto& loop : loops_)
+    loop->reactor().mailbox().post([&reactor = loop->reactor(), purged] {
+      InprocClients::of(reactor).last_purges().send_all(purged);
+    });
+}
+
+// On reactor 0. First slow checks, whose answers go to reactors; then clients, on all reactors before
+// JetStream ends on one: else a client would see its requests refused, for no reason of theirs.
+void Server::Impl::stop_services(bool all_run) {
   if (overview_ != nullptr) overview_->stop();
   // The event has to reach the links to hubs, on whatever reactor, before they close.
   system_->tell_end("SHUTDOWN");
@@ -410,11 +429,6 @@ void Server::Impl::stop_serving() {
   logins_.stop();
   bans_.stop();
   listeners_.stop_handshakes();
-  bool all_run = false;
-  {
-    const std::lock_guard lock(mutex_);
-    all_run = all_run_;
-  }
   if (jetstream_ == nullptr || !all_run) return stop_reactors();
   on_reactors([this](size_t i) { tell_jetstream_clients(*jetstream_, i); },
               [this] {

@@ -100,6 +100,7 @@ class Server::Impl final : private BrokerOwner {
                                             std::shared_ptr<const LoginGrant> grant);
   void close_listeners(bool monitor);
   void stop_serving();
+  void stop_services(bool all_run);
   void on_reactors(const std::function<void(size_t reactor)>& step,
                    const std::function<void()>& then);
   void stop_reactors();

@@ -52,22 +52,22 @@ int main() {
     std::fprintf(stderr, "%s\n", created.error().text.c_str());
     return 1;
   }
-  pipit::Server& server = *created.value();
+  pipit::Server& server = **created;
   if (!server.start()) return 1;
   auto client = server.connect({});
   if (!client) return 1;
   Game game;
-  auto moves = client.value()->subscribe("player.*.move", "",
-                                         [&](const pipit::MessageView& m) { game.move(m); });
-  auto quit = client.value()->subscribe("game.quit", "",
-                                        [&](const pipit::MessageView&) { game.over = true; });
+  auto moves =
+      client->subscribe("player.*.move", "", [&](const pipit::MessageView& m) { game.move(m); });
+  auto quit =
+      client->subscribe("game.quit", "", [&](const pipit::MessageView&) { game.over = true; });
   if (!moves || !quit) return 1;
   std::printf("nats://127.0.0.1:%d\n", server.client_port());
   std::fflush(stdout);
 
   for (Clock::time_point frame = Clock::now(); !game.over; frame += kFrame) {
     for (const auto& [name, place] : game.players)
-      if (!client.value()->publish("game.place." + name, std::to_string(place))) return 1;
+      if (!client->publish("game.place." + name, std::to_string(place))) return 1;
     if (!run_until(server, frame + kFrame)) break;
   }
   std::printf("%zu players\n", game.players.size());

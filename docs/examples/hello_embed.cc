@@ -10,13 +10,13 @@ int main() {
   pipit::Options options;
   options.dont_listen = true;  // or options.host = "127.0.0.1", for programs on this machine
   auto server = pipit::Server::create(options);
-  if (!server || !server.value()->start()) return 1;
-  auto client = server.value()->connect({});
+  if (!server || !server->start()) return 1;
+  auto client = server->connect({});
   if (!client) return 1;
-  auto greetings = client.value()->subscribe("hello.>", "", [](const pipit::MessageView& message) {
+  auto greetings = client->subscribe("hello.>", "", [](const pipit::MessageView& message) {
     std::printf("%.*s: %.*s\n", static_cast<int>(message.subject.size()), message.subject.data(),
                 static_cast<int>(message.payload.size()), message.payload.data());
   });
-  const bool sent = client.value()->publish("hello.world", "from inside").ok();
-  return greetings && sent && client.value()->flush(5s) ? 0 : 1;
+  const bool sent = client->publish("hello.world", "from inside").ok();
+  return greetings && sent && client->flush(5s) ? 0 : 1;
 }

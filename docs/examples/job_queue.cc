@@ -28,10 +28,10 @@ int main(int argc, char** argv) {
   options.jetstream.store_dir = argv[1];
   auto server = pipit::Server::create(options);
   if (!server) return failed(server.error());
-  if (auto started = server.value()->start(); !started) return failed(started.error());
-  auto client = server.value()->connect();
+  if (auto started = server->start(); !started) return failed(started.error());
+  auto client = server->connect();
   if (!client) return failed(client.error());
-  pipit::JetStream js(*client.value());
+  pipit::JetStream js(**client);
 
   // A job stays until a worker has acknowledged it.
   pipit::StreamConfig jobs;
@@ -50,16 +50,16 @@ int main(int argc, char** argv) {
   for (const char* job : {"wash", "dry", "fold"})
     if (auto stored = js.publish("jobs.laundry", job); !stored) return failed(stored.error());
 
-  auto before = progress.value().get("done");
-  int done = before ? std::stoi(before.value().value) : 0;
+  auto before = progress->get("done");
+  int done = before ? std::stoi(before->value) : 0;
   for (;;) {
     auto batch = js.fetch("JOBS", "workers", 10, 0s);
     if (!batch) return failed(batch.error());
-    if (batch.value().empty()) break;
-    for (const pipit::Message& job : batch.value()) {
+    if (batch->empty()) break;
+    for (const pipit::Message& job : *batch) {
       std::printf("%.*s\n", static_cast<int>(job->payload.size()), job->payload.data());
       if (auto acked = js.ack_and_wait(*job); !acked) return failed(acked.error());
-      auto noted = progress.value().put("done", std::to_string(++done));
+      auto noted = progress->put("done", std::to_string(++done));
       if (!noted) return failed(noted.error());
     }
   }

@@ -13,10 +13,10 @@ int main() {
   options.jetstream.enabled = true;
   options.jetstream.store_dir = "lamps";  // a folder; the values stay there
   auto server = pipit::Server::create(options);
-  if (!server || !server.value()->start()) return 1;
-  auto client = server.value()->connect();
+  if (!server || !server->start()) return 1;
+  auto client = server->connect();
   if (!client) return 1;
-  pipit::JetStream js(*client.value());
+  pipit::JetStream js(**client);
   pipit::BucketConfig config;
   config.bucket = "lamps";
   auto lamps = pipit::KeyValue::create_bucket(js, config);
@@ -24,11 +24,11 @@ int main() {
   std::promise<std::string> reported;
   pipit::WatchOptions changes;
   changes.updates_only = true;
-  auto watch = lamps.value().watch(changes, [&](const pipit::KeyValueEntry& entry) {
+  auto watch = lamps->watch(changes, [&](const pipit::KeyValueEntry& entry) {
     reported.set_value(entry.key + " is " + entry.value);
   });
-  if (!watch || !lamps.value().put("hall", "on")) return 1;
+  if (!watch || !lamps->put("hall", "on")) return 1;
   std::puts(reported.get_future().get().c_str());
-  auto hall = lamps.value().get("hall");
-  return hall && hall.value().value == "on" ? 0 : 1;
+  auto hall = lamps->get("hall");
+  return hall && hall->value == "on" ? 0 : 1;
 }

@@ -28,7 +28,7 @@ asio::awaitable<void> save(pipit::KeyValue notes, pipit::ServiceRequest request)
   const auto title = request->subject.substr(request->subject.rfind('.') + 1);
   const auto revision = co_await pipit::async_put(notes, title, request->payload, use_awaitable);
   const bool bad_title = !revision && revision.error().code == pipit::Errc::invalid_argument;
-  (void)(revision ? request.respond(std::to_string(revision.value()))
+  (void)(revision ? request.respond(std::to_string(*revision))
                   : request.respond_error(bad_title ? 400 : 500, revision.error().text));
 }
 

@@ -125,18 +125,18 @@ int main(int argc, char** argv) {
   options.dont_listen = true;  // no port of its own: clients come by adopt()
   options.websocket.same_origin = true;
   auto broker = pipit::Server::create(options);
-  if (!broker || !broker.value()->start()) return 1;
-  auto client = broker.value()->connect({});
+  if (!broker || !broker->start()) return 1;
+  auto client = broker->connect({});
   if (!client) return 1;
-  auto greetings = client.value()->subscribe("hello.>", "", [&](const pipit::MessageView& message) {
+  auto greetings = client->subscribe("hello.>", "", [&](const pipit::MessageView& message) {
     if (message.subject == "hello.program") return;
     const std::string text = "the program heard " + std::string(message.payload);
-    (void)client.value()->publish("hello.program", text).ok();
+    (void)client->publish("hello.program", text).ok();
   });
 
   const int port = web.listen_on(static_cast<uint16_t>(std::atoi(argv[1])));
   if (!greetings || port < 0) return 1;
   std::printf("http://127.0.0.1:%d/\n", port);
   std::fflush(stdout);
-  web.run(*broker.value());
+  web.run(**broker);
 }

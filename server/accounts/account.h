@@ -49,6 +49,8 @@ struct Account {
       0};  // of them those that are logged in, which max_connections is about
   std::atomic<uint64_t> slow_consumers{0};
   std::atomic<int64_t> leaf_links{0};  // connections to other servers
+  // Bytes of reads of these that completed no message, and bytes that their full sockets took. They show that a slow line works.
+  std::atomic<uint64_t> bulk_bytes{0};
 
   // Null: it has none of them. [reader of the epoch] Valid until it is quiescent.
   const Borders* borders() const { return borders_.load(std::memory_order_acquire); }

@@ -65,9 +65,28 @@ template <class T>
 int answer(pipit_error* err, const char* call, const Result<T>& result) {
   return result.ok() ? 0 : fail(err, call, result.error());
 }
+// The `code` argument of a callback. While it lives, pipit_callback_error() finds the error, so write code_of() in the
+// expression that calls the program.
+class CallbackCode {
+ public:
+  explicit CallbackCode(const Error* error)
+      : error_(error), outer_(std::exchange(current_, error)) {}
+  ~CallbackCode() { current_ = outer_; }
+  CallbackCode(const CallbackCode&) = delete;
+
+  // NOLINTNEXTLINE: implicit
+  operator int() const { return error_ == nullptr ? 0 : static_cast<int>(error_->code); }
+  // Null: there is no such callback on this thread, or its call has succeeded.
+  static const Error* current() { return current_; }
+
+ private:
+  static inline thread_local const Error* current_ = nullptr;
+  const Error* const error_;
+  const Error* const outer_;
+};
 template <class T>
-int code_of(const Result<T>& result) {
-  return result.ok() ? 0 : static_cast<int>(result.error().code);
+CallbackCode code_of(const Result<T>& result) {
+  return CallbackCode(result.ok() ? nullptr : &result.error());
 }
 inline constexpr const char* kNullHandle = "a handle is null";
 inline constexpr const char* kNullOut = "the place for the result is null";

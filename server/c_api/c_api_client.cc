@@ -146,7 +146,7 @@ int pipit_request(pipit_client* client, const pipit_msg* msg, int64_t timeout_ms
   auto headers = Headers::parse(view(msg->headers));
   if (!headers.ok()) return fail(err, __func__, headers.error());
   const auto call = [on_reply, context](Result<MessageView> reply) {
-    if (!reply.ok()) return on_reply(context.get(), static_cast<int>(reply.error().code), nullptr);
+    if (!reply.ok()) return on_reply(context.get(), code_of(reply), nullptr);
     const pipit_msg got = msg_of(reply.value());
     on_reply(context.get(), 0, &got);
   };
@@ -173,6 +173,11 @@ int pipit_request_wait(pipit_client* client, const pipit_msg* msg, int64_t timeo
 int pipit_flush(pipit_client* client, int64_t timeout_ms, pipit_error* err) {
   if (client == nullptr) return invalid(err, __func__, kNullHandle);
   return answer(err, __func__, client->client->flush(milliseconds(timeout_ms)));
+}
+
+int pipit_callback_error(pipit_error* err) {
+  const Error* const error = CallbackCode::current();
+  return error == nullptr ? 0 : fail(err, error->where, *error);
 }
 
 int pipit_keep(const pipit_msg* msg, pipit_kept** out, pipit_error* err) {
@@ -230,7 +235,7 @@ int pipit_connect_then(pipit_server* server, pipit_str account, const pipit_clie
     return invalid(err, __func__, fault);
   if (!read_client_options(account, options, wanted)) return invalid(err, __func__, kBroken);
   server->server->connect(wanted, [on_done, context](Result<std::unique_ptr<Client>> client) {
-    const int code = code_of(client);
+    const auto code = code_of(client);
     on_done(context.get(), code, code == 0 ? new pipit_client{std::move(client).value()} : nullptr);
   });
   return 0;

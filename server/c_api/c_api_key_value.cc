@@ -71,7 +71,7 @@ pipit_entry entry_of_key(const std::string& key) {
 
 KeyValue::OnBucket reporting_bucket(pipit_on_kv on_done, const Context& context) {
   return [on_done, context](Result<KeyValue> bucket) {
-    const int code = code_of(bucket);
+    const auto code = code_of(bucket);
     on_done(context.get(), code, code == 0 ? new pipit_kv{std::move(bucket).value()} : nullptr);
   };
 }

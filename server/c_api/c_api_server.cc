@@ -60,7 +60,7 @@ OnResult<void>::Function reporting(pipit_on_code on_done, const Context& context
 
 OnResult<Subscription>::Function reporting(pipit_on_sub on_done, const Context& context) {
   return [on_done, context](Result<Subscription> sub) {
-    const int code = code_of(sub);
+    const auto code = code_of(sub);
     on_done(context.get(), code, code == 0 ? new pipit_sub{std::move(sub).value()} : nullptr);
   };
 }

@@ -294,9 +294,7 @@ int pipit_stream_publish_then(pipit_client* client, const pipit_msg* msg,
                 streams_of(client, timeout_ms)
                     .publish(view(msg->subject), view(msg->payload), wanted,
                              [on_ack, context](const Result<PubAck>& ack) {
-                               if (!ack.ok())
-                                 return on_ack(context.get(), static_cast<int>(ack.error().code),
-                                               nullptr);
+                               if (!ack.ok()) return on_ack(context.get(), code_of(ack), nullptr);
                                const pipit_pub_ack told = ack_of(ack.value());
                                on_ack(context.get(), 0, &told);
                              }));

@@ -21,6 +21,7 @@
 #include <utility>
 #include <vector>
 
+#include "pipit/cancellation.h"
 #include "pipit/client.h"
 #include "protocol/message.h"
 #include "server/broker/client_limits.h"
@@ -55,6 +56,7 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   std::atomic<uint64_t> max{0};     // close_after()
   std::atomic<bool> counts{false};  // towards the limit of its client
   std::atomic<bool> drains{false};  // drain() was called
+  std::atomic<bool> behind{false};  // its Feed is read, and has a backlog: publishers should wait
   bool drain_asked = false;         // under the link's mutex
 
   // The reactor's:
@@ -79,7 +81,10 @@ struct RequestOrder {
   Client::OnReply on_reply = nullptr;
   // Set: it counts as a callback of that subscription, so it is not called after that was closed.
   std::optional<std::weak_ptr<SubscriptionState>> timer_of = {};
-  bool to_api = false;  // it passes the ApiWindow
+  bool to_api = false;                                   // it passes the ApiWindow
+  std::shared_ptr<Cancellation> cancellation = nullptr;  // see make_cancellable()
+
+  bool is_cancelled() const { return cancellation != nullptr && cancellation->is_cancelled(); }
 };
 
 struct Command {

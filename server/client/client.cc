@@ -1,6 +1,7 @@
 // The classes of pipit/client.h: thin, over their link.
 #include "pipit/client.h"
 
+#include "server/client/cancellable.h"
 #include "server/client/client_link.h"
 #include "server/client/wait_for.h"
 
@@ -60,7 +61,9 @@ Result<void> Subscription::drain(std::chrono::milliseconds timeout,
   const auto state = state_of(link_, state_);
   if (state == nullptr) return no_subscription();
   const auto link = link_;  // the callback may destroy this Subscription before the call returns
-  return link->drain(state, timeout, std::move(on_done));
+  PIPIT_TRY(link->drain(state, timeout, std::move(on_done)));
+  close_on_cancel(*link, state);
+  return {};
 }
 Result<void> Subscription::drain(Callback<void()> on_done) noexcept {
   const auto state = state_of(link_, state_);

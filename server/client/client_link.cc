@@ -9,6 +9,7 @@
 #include "server/broker/endpoint.h"
 #include "server/broker/reserved_names.h"
 #include "server/broker/served_subject.h"
+#include "server/client/cancellable.h"
 #include "server/client/inproc_client.h"
 #include "server/threads/callback_scope.h"
 #include "server/threads/reactor_thread.h"
@@ -189,6 +190,7 @@ Result<void> ClientLink::request(Outgoing out, std::chrono::milliseconds timeout
   order.timeout = bounded(timeout);
   order.on_reply = std::move(on_reply);
   order.to_api = to_api;
+  PIPIT_TRY(make_cancellable(*this, order, where));
   const std::string reply = identity_.inbox + std::to_string(order.number);
   out.reply = reply;
   if (auto checked = check_publish(out, where); !checked.ok()) return checked;
@@ -249,6 +251,10 @@ Result<void> ClientLink::start_timer(uint64_t number, std::chrono::milliseconds 
 
 void ClientLink::cancel_timer(uint64_t number) {
   if (client != nullptr) client->forget(number);
+}
+
+uint64_t ClientLink::bulk_bytes() const {
+  return client == nullptr ? 0 : client->account().bulk_bytes.load(std::memory_order_relaxed);
 }
 
 Result<void> ClientLink::post(OnResult<void>::Function then, const char* where,

@@ -33,6 +33,7 @@
 #include "server/broker/client_limits.h"
 #include "server/buffers/outgoing.h"
 #include "server/client/call_queue.h"
+#include "server/client/open_transfers.h"
 #include "server/threads/doorbell.h"
 
 namespace pipit {
@@ -86,7 +87,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   Result<void> start_timer(uint64_t number, std::chrono::milliseconds delay,
                            std::function<void(const Error&)> call, const char* where,
                            std::chrono::milliseconds patience = kRoomPatience);
-  // [reactor] Destroys the callback of a timer that has not fired yet.
+  // [reactor] Destroys the callback of a timer or request that has not ended yet.
   void cancel_timer(uint64_t number);
   // Calls `then` at home, soon and not inside this call; with Errc::closed if the server stops first.
   Result<void> post(OnResult<void>::Function then, const char* where,
@@ -142,6 +143,9 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // [reactor]
   InprocClient* client = nullptr;
   bool opened = false;  // it had one
+  OpenTransfers transfers;
+  // Grows while a large message arrives in pieces, or while a full socket takes bytes: at the leaf links of the account.
+  uint64_t bulk_bytes() const;
   // Something may be there to do; asked before it is looked for.
   void answer() { rung_.exchange(false, std::memory_order_acq_rel); }
   CallQueue& calls() { return calls_; }

@@ -7,6 +7,7 @@
 
 #include "jetstream/formats/stream_identity.h"
 #include "protocol/header_edit.h"
+#include "server/client/cancellable.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
 
@@ -98,6 +99,7 @@ Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link,
   // The timer below is the first that reads it, and nothing comes before that.
   made->subscription_ = subscribed.value();
   Subscription subscription(link, subscribed.value());
+  close_on_cancel(*link, subscribed.value());
   PIPIT_TRY(link->call_later(
       subscribed.value(), std::chrono::milliseconds(0),
       [of = made.get()](const Result<MessageView>& over) {
@@ -171,10 +173,13 @@ Result<void> Consumption::begin_then(ClientLink& link, Order order,
     return true;
   };
   order.on_start = finish;
+  on_cancel_at_home(link, [finish, where] { finish(Cancellation::error(where)); });
   return link.post(
-      [&link, order = std::move(order), start, finish, timer, timeout,
-       where](Result<void> result) mutable {
+      [&link, order = std::move(order), start, finish, timer, timeout, where,
+       cancellation = Cancellation::current()](Result<void> result) mutable {
+        if (!start->then) return;  // it was cancelled
         if (result.ok()) {
+          const Cancellation::Scope scope(cancellation.get());
           auto begun = begin(link.shared_from_this(), std::move(order), timeout, where);
           if (!begun.ok()) return void(finish(begun.take_error()));
           start->subscription = std::move(begun).value();

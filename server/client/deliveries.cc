@@ -13,6 +13,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/jetstream/puller.h"
 #include "protocol/to_size.h"
+#include "server/client/cancellable.h"
 #include "server/client/client_link.h"
 #include "server/client/consumption.h"
 #include "server/client/jetstream_calls.h"
@@ -97,6 +98,11 @@ Result<void> Fetch::start(JetStream::OnMessages then) {
   if (!subscribed.ok()) return subscribed.take_error();
   subscription_ = subscribed.value();
   then_ = std::move(then);
+  close_on_cancel(link_, subscribed.value());
+  // The callback of a cancelled call gives back the messages that it gets.
+  on_cancel_at_home(link_, [weak = weak_from_this()] {
+    if (const auto open = weak.lock()) open->end(Cancellation::error(kFetch));
+  });
   auto asked = link_.start_timer(
       timer_, time_left() + answer_grace(patience_),
       [self](const Error& over) {
@@ -284,6 +290,10 @@ Result<void> JetStream::nak(const MessageView& message, std::chrono::nanoseconds
   std::string word = "-NAK";
   if (delay.count() > 0) word += " {\"delay\":" + std::to_string(delay.count()) + '}';
   return answer_delivery(*link_, message, word, "JetStream::nak");
+}
+
+Result<void> JetStream::give_back(const MessageView& message) noexcept {
+  return answer_delivery(*link_, message, js::kUnseenNak, "JetStream::give_back");
 }
 
 Result<void> JetStream::in_progress(const MessageView& message) noexcept {

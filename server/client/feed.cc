@@ -1,5 +1,6 @@
 // The queue between the callback of a subscription and the coroutines of pipit/feed.h.
 #include <chrono>
+#include <deque>
 #include <iterator>
 #include <memory>
 #include <mutex>
@@ -14,6 +15,10 @@ namespace pipit {
 namespace {
 
 constexpr const char* kFeedNext = "next";
+// From here on a feed slows publishers down. The default limits leave room for all that may wait in the client by then.
+constexpr FeedLimits kFeedBacklog{.messages = 65536, .bytes = size_t{8} << 20};
+// A feed that nobody has read for so long slows nobody down.
+constexpr std::chrono::seconds kFeedIdle{1};
 
 void fail_reader(const FeedQueue::Reader& reader, Error error) {
   if (error.code == Errc::timeout) error.text = "no message in time";
@@ -43,7 +48,11 @@ void FeedQueue::attach(Subscription subscription) {
 
 void FeedQueue::push(Item item, size_t bytes) {
   std::unique_lock lock(mutex_);
-  if (closed_) return;
+  if (closed_) {
+    lock.unlock();
+    if (on_unread_) on_unread_(item);
+    return;
+  }
   const auto state = state_.lock();
   const bool can_pause = state != nullptr && state->own.on_resumed;
   const bool full = entries_.size() >= limits_.messages || bytes_ + bytes > limits_.bytes;
@@ -55,9 +64,27 @@ void FeedQueue::push(Item item, size_t bytes) {
   } else {
     entries_.push_back({nullptr, 1});
   }
+  if (state != nullptr && !can_pause) {
+    const bool has_backlog = entries_.size() > kFeedBacklog.messages || bytes_ > kFeedBacklog.bytes;
+    state->behind.store(has_backlog && std::chrono::steady_clock::now() - read_at_ < kFeedIdle,
+                        std::memory_order_relaxed);
+  }
   lock.unlock();
   serve_waiting();
   if (can_pause) state->paused = waiting_.empty();  // until a reader has to wait
+}
+
+void FeedQueue::put_back(Item item) {
+  std::unique_lock lock(mutex_);
+  if (closed_) {
+    lock.unlock();
+    if (on_unread_) on_unread_(item);
+    return;
+  }
+  entries_.push_front({std::move(item), 0});
+  lock.unlock();
+  (void)link_->post([self = shared_from_this()](const Result<void>&) { self->serve_waiting(); },
+                    kFeedNext);
 }
 
 void FeedQueue::end(const Error& why) {
@@ -70,14 +97,18 @@ void FeedQueue::end(const Error& why) {
 
 void FeedQueue::close() {
   const auto self = shared_from_this();
+  std::deque<Entry> unread;
   {
     const std::lock_guard lock(mutex_);
     closed_ = true;
     end_ = Error{Errc::closed, 0, kFeedNext, "the feed was closed"};
-    entries_.clear();
+    unread.swap(entries_);
     bytes_ = 0;
   }
   subscription_.close();  // SubscriptionState::on_gone then serves the readers
+  if (!on_unread_) return;
+  for (const Entry& entry : unread)
+    if (entry.item != nullptr) on_unread_(entry.item);
 }
 
 bool FeedQueue::serve(const Reader& reader) {
@@ -90,6 +121,7 @@ bool FeedQueue::serve(const Reader& reader) {
   } else {
     Entry entry = std::move(entries_.front());
     entries_.pop_front();
+    read_at_ = std::chrono::steady_clock::now();
     if (entry.item != nullptr) {
       bytes_ -= entry.size;
       result = std::move(entry.item);

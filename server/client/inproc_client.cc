@@ -282,7 +282,8 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
   else if (!is_from_consumer(message, origin_cid))  // but from another server, which does not pause
     result = check_pending(*this, pulled_bytes_ + Inbox::cost(message));
   if (result == Delivered::no) return result;
-  if (result == Delivered::behind) result = Delivered::nearly_full;
+  if (result == Delivered::behind || state.behind.load(std::memory_order_relaxed))
+    result = Delivered::nearly_full;
   push(state, message, with_headers, slab);
   count_out(*sub, message.reply, message.body().size() + (with_headers ? message.header_size : 0));
   if (is_from_consumer(message, origin_cid) && inbox_.bytes() > pause_limit())
@@ -404,6 +405,7 @@ void InprocClient::on_close() {
 }
 
 void InprocClient::end() {
+  InprocClients::of(reactor_).last_purges().send(account(), link_->transfers);
   end_requests();
   drop_inbox();
   lingers_ = !unseen_.all_arrived(reactor_, link_);

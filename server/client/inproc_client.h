@@ -49,6 +49,7 @@ class InprocClient final : public Endpoint {
   bool waiting() const { return !inbox_.empty() || (closing_ && !lingers_); }
   // Its callbacks have used up their time for this turn (CallbackPace).
   bool is_out_of_time() const;
+  ClientLink& link() const { return *link_; }
   bool ended() const { return finished_; }
   // InprocClients' mark.
   bool due = false;

@@ -18,6 +18,7 @@
 #include "server/broker/reactor.h"
 #include "server/client/callback_pace.h"
 #include "server/client/inproc_client.h"
+#include "server/client/last_purges.h"
 #include "server/threads/doorbell.h"
 
 namespace pipit {
@@ -48,6 +49,7 @@ class InprocClients final : public LocalClients {
   void serve(const std::shared_ptr<ClientLink>& link);
   void make_due(InprocClient& client);
   CallbackPace& pace() { return pace_; }
+  LastPurges& last_purges() { return last_purges_; }
 
  private:
   void open(const std::shared_ptr<ClientLink>& link);
@@ -59,6 +61,7 @@ class InprocClients final : public LocalClients {
   std::deque<InprocClient*> due_;
   std::vector<InprocClient*> next_turn_;  // inside turn(): due, but out of time
   CallbackPace pace_;
+  LastPurges last_purges_{reactor_};
   bool opening_ = false;
 };
 

@@ -52,9 +52,13 @@ void InprocClient::settle(uint64_t number, Errc code, const char* text) {
 void InprocClient::forget(uint64_t number) {
   // The callback is destroyed when the map is whole again.
   const auto node = requests_.extract(number);
+  if (node.empty() || !node.mapped()->order.to_api) return;
+  api_window_.leave(number);
+  if (api_window_.has_next() && !closing_) InprocClients::of(reactor_).make_due(*this);
 }
 
 void InprocClient::send_request(Command& command) {
+  if (command.other->request->is_cancelled()) return;
   const proto::Message& message = command.message;
   const uint64_t number = command.other->request->number;
   const bool to_api = PIPIT_JETSTREAM && command.other->request->to_api;
@@ -109,7 +113,8 @@ void InprocClient::send_waiting_requests(bool all) {
   while (PIPIT_JETSTREAM && !closing_ &&
          (all ? api_window_.has_waiting() : api_window_.has_next())) {
     const ApiWindow::Call call = api_window_.next();
-    if (!requests_.contains(call.number)) {  // its time is over
+    const auto found = requests_.find(call.number);  // not if its time is over
+    if (found == requests_.end() || found->second->order.is_cancelled()) {
       api_window_.leave(call.number);
       continue;
     }

@@ -1,5 +1,6 @@
 sources = files('call_queue.cc', 'client.cc', 'client_link.cc', 'feed.cc', 'inproc_client.cc',
   'inproc_clients.cc', 'inproc_commands.cc', 'inproc_request.cc', 'inproc_slow.cc', 'message.cc', 'unseen_messages.cc')
+sources += files('cancellable.cc', 'last_purges.cc')
 if get_option('jetstream')
   sources += files('consumption.cc', 'deliveries.cc', 'jetstream_calls.cc')
 endif

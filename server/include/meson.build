@@ -44,7 +44,7 @@ install_headers(
   'pipit/login.h', 'pipit/message.h', 'pipit/mqtt.h', 'pipit/object_store.h', 'pipit/operators.h', 'pipit/options.h',
   'pipit/payload.h', 'pipit/pipit.h', 'pipit/pipit_core.h', 'pipit/pipit_jetstream.h', 'pipit/pipit_key_value.h',
   'pipit/pipit_object_store.h', 'pipit/pipit_service.h', 'pipit/result.h', 'pipit/server.h', 'pipit/service.h',
-  'pipit/slow_consumer.h', 'pipit/tls.h',
+  'pipit/cancellation.h', 'pipit/slow_consumer.h', 'pipit/tls.h',
   subdir: 'pipit')
 
 # What a program needs that links the static library, as flags: .pc files of these libraries are in their

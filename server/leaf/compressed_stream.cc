@@ -79,7 +79,9 @@ void CompressedStream::on_read(size_t n) {
   has_received_ |= n > 0;
   received_.append(reinterpret_cast<const char*>(room_.data()), n);
   handler_->on_read(0);
+  const size_t waiting = received_.size();
   pass_on();
+  if (received_.size() == waiting) partial_bytes_ += n;
 }
 
 void CompressedStream::pause_reading() {

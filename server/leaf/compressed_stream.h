@@ -27,6 +27,8 @@ class CompressedStream final : public net::ByteStream, private net::StreamHandle
   void set_compressing(bool on) { compressing_ = on; }
   // Whether any bytes have arrived since the last call, even if they complete no chunk.
   bool has_received() { return std::exchange(has_received_, false); }
+  // The bytes of the reads since the last call that completed no chunk.
+  size_t take_partial_bytes() { return std::exchange(partial_bytes_, 0); }
 
   size_t write(std::span<const iovec> parts) override;
   size_t held_bytes() const override { return unsent_.size() + below_->held_bytes(); }
@@ -60,6 +62,7 @@ class CompressedStream final : public net::ByteStream, private net::StreamHandle
   std::string received_, decoded_;
   size_t received_at_ = 0, decoded_at_ = 0;  // what lies before is done
   std::string unsent_;                       // chunks that `below_` has not taken
+  size_t partial_bytes_ = 0;
   bool compressing_ = false;
   bool has_received_ = false;
   bool begun_ = false;    // the first chunk is written

@@ -223,6 +223,7 @@ void LeafLink::adapt_compression(int64_t rtt_ns) {
 
 // Returns the size of the operation at the front of what is left, if its payload is not complete.
 size_t LeafLink::parse(std::string_view& bytes) {
+  if (compressed_ != nullptr) count_bulk(compressed_->take_partial_bytes());
   while (may_parse() && !bytes.empty()) {
     silent_pings_ = 0;
     // The first byte decides, whatever would follow, as for clients.
@@ -235,8 +236,12 @@ size_t LeafLink::parse(std::string_view& bytes) {
       return 0;
     const proto::LeafEvent event = parser_.next(bytes);
     if (event == proto::LeafEvent::need_more) return 0;
-    if (event == proto::LeafEvent::payload_pending)
+    const size_t had = std::exchange(incomplete_, 0);
+    if (event == proto::LeafEvent::payload_pending) {
+      incomplete_ = bytes.size();
+      if (had > 0 && had < incomplete_) count_bulk(incomplete_ - had);
       return check_size(false) ? parser_.operation_size() : 0;
+    }
     handle(event);
   }
   return 0;

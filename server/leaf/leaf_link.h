@@ -182,6 +182,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   bool is_heard(std::string_view subject, std::string& groups);
   int64_t write_deadline_ns() const;
   void look_at_progress();
+  void count_bulk(size_t bytes);  // see Account::bulk_bytes
   void ping();
   void on_pong();
   void announce_more();
@@ -221,6 +222,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   MemberTimer<LeafLink> long_pause_timer_{*this, &LeafLink::resume_links};
   MemberTimer<LeafLink> close_timer_{*this, &LeafLink::close_as_slow};
   size_t largest_sent_ = 0;
+  size_t incomplete_ = 0;  // bytes that have arrived of a message that is not complete
   int64_t last_ping_ns_ = 0;
   int64_t progress_ns_ = 0;    // when the other side last took bytes that had to wait
   size_t unsent_ = 0;          // ByteStream::unsent_bytes(), while the stream is blocked

@@ -251,7 +251,13 @@ void LeafLink::look_at_progress() {
 
 void LeafLink::on_room() {
   progress_ns_ = reactor_.now_ns();
+  const size_t before = outbound_.pending();
   flush();
+  count_bulk(before - std::min(before, outbound_.pending()));
+}
+
+void LeafLink::count_bulk(size_t bytes) {
+  if (joined_ && bytes > 0) account_->bulk_bytes.fetch_add(bytes, std::memory_order_relaxed);
 }
 
 void LeafLink::on_write_deadline() {

@@ -16,11 +16,14 @@ typedef struct {
 } answer;
 
 static pipit_server* server;
-static pipit_error err;
+static pipit_error err, last_error;
 
 static void on_release(void* ctx) { ++((answer*)ctx)->released; }
 static void note(void* ctx, int code, uint64_t number, pipit_str said, void* handle) {
   answer* got = ctx;
+  pipit_error why = {0};
+  CHECK(pipit_callback_error(&why) == code && why.code == code);
+  if (code != 0) last_error = why;
   ++got->calls;
   got->code = code;
   got->number = number;
@@ -97,6 +100,7 @@ static void streams(pipit_client* client) {
   EXPECT(0, 1, "one", pipit_stream_message_then, client, name, 0, subject, kLongMs, on_stored);
   EXPECT(PIPIT_NOT_FOUND, 0, "", pipit_stream_message_then, client, name, 2, none, kLongMs,
          on_stored);
+  CHECK(strstr(last_error.text, "no message found") != NULL && pipit_callback_error(NULL) == 0);
   const pipit_consumer_config consumer = {.name = worker};
   EXPECT(0, 0, "", pipit_consumer_create_then, client, name, &consumer, kLongMs, on_code);
   EXPECT(0, 1, "C", pipit_consumer_get_then, client, name, worker, kLongMs, on_consumers);

@@ -246,6 +246,57 @@ TEST_CASE_TEMPLATE("a coroutine may be destroyed while it waits", Host, UvHost, 
   CHECK(ends.all() == 0);
 }
 
+TEST_CASE("destroying a coroutine stops its put, and returns its job") {
+  PollHost host(in_memory());
+  const auto client = good(host.server->connect());
+  JetStream js(*client, kLong);
+  const auto value = [&](auto call) { return good(awaited(host, std::move(call))); };
+  ObjectStore files = value(create_store(js, ObjectStoreConfig{.store = "files"}));
+  value(put(files, "a", "old"));
+  Ends ends;
+  for (int step = 0; step < 5; ++step) {
+    int reads = 0;
+    const auto endless = [&](std::span<char> room) { return ++reads, Result<size_t>(room.size()); };
+    const Task putter = count_end(put_from(files, "a", endless, PutOptions{.chunk_size = 9}), ends);
+    run_until(host, [&] { return reads >= step; });
+    putter.handle.destroy();
+    const int reads_before = reads;
+    CHECK(value(get(files, "a")) == "old");
+    const Deadline deadline(kPatience);
+    while (value(stream_info(js, "OBJ_files")).messages != 2) REQUIRE_FALSE(deadline.passed());
+    CHECK(reads == reads_before);
+  }
+
+  value(create_stream(js, stream_of("S", {"s"})));
+  value(create_consumer(js, "S", ConsumerConfig{.name = "C", .ack_wait = 1h, .max_deliver = 1}));
+  const Task worker = count_end(next(js, "S", "C", 1h), ends);
+  value(flush(*client, kLong));
+  worker.handle.destroy();
+  value(pipit::publish(js, "s", "job"));
+  CHECK(value(next(js, "S", "C", kLong))->payload == "job");
+  CHECK(ends.all() == 0);
+}
+
+TEST_CASE("the feed of consume() takes no more than it may, and returns what was not read") {
+  PollHost host(in_memory());
+  const auto client = good(host.server->connect());
+  JetStream js(*client, kLong);
+  const auto value = [&](auto call) { return good(awaited(host, std::move(call))); };
+  value(create_stream(js, stream_of("S", {"s"})));
+  value(create_consumer(js, "S", ConsumerConfig{.name = "C", .ack_wait = 1h, .max_deliver = 1}));
+  constexpr uint64_t kJobs = 40;
+  for (uint64_t n = 0; n < kJobs; ++n) value(pipit::publish(js, "s", std::to_string(n)));
+  Feed<Message> jobs = value(consume(js, "S", "C", ConsumeOptions{.max_messages = 8}));
+  for (int n = 0; n < 20; ++n) CHECK(value(next(jobs))->payload == std::to_string(n));
+  CHECK(value(consumer_info(js, "S", "C")).delivered_seq <= 28);
+  jobs = value(consume(js, "S", "C"));
+  uint64_t sum = 0;
+  for (int n = 0; n < 20; ++n) sum += JetStream::delivery(*value(next(jobs)))->stream_seq;
+  CHECK(sum == (21 + kJobs) * 10);
+  value(delete_consumer(js, "S", "C"));
+  CHECK(awaited(host, next(jobs)).error().code == Errc::not_found);
+}
+
 TEST_CASE_TEMPLATE("a full feed says where it has dropped messages, and how many", Host,
                    ThreadsHost, PollHost) {
   Host host(local_options());

@@ -243,6 +243,7 @@ TEST_CASE("objects: a put that fails leaves the old object and no chunks") {
                              .on_progress = [](uint64_t bytes, uint64_t) { return bytes < 5000; }};
   const std::string path = shelf.folder.write("data", bytes_of(9000)).string();
   check_error(store.put_file("a", path, cancelled), Errc::closed, "cancelled");
+  CHECK(store.put_file("a", path, cancelled).error().cancelled);
   check_error(called_back<ObjectInfo>(
                   [&](auto then) { return store.put_file("a", path, cancelled, std::move(then)); }),
               Errc::closed, "cancelled");
@@ -433,6 +434,28 @@ TEST_CASE("objects: transfers end with their server or their client") {
     CHECK(good(good(ObjectStore::open(js, "shelf")).get("a")) == "old");
   }
   check_error(shelf.store.put("a", "new"), Errc::closed);
+}
+
+TEST_CASE("objects: an orderly stop removes the chunks of an unfinished put, and no others") {
+  Shelf shelf;
+  good(shelf.store.put("a", "old"));
+  good(shelf.js.publish("$O.shelf.C.another", "a chunk of a put of another client"));
+  Tally begun;
+  const auto endless = [&](std::span<char> room) {
+    begun.add();
+    return room.size();
+  };
+  good(shelf.store.put_from("a", endless, {.chunk_size = 10}, [](const Result<ObjectInfo>&) {}));
+  REQUIRE(begun.reaches(100));
+  SUBCASE("the client is open") {}
+  SUBCASE("the client was closed just before") { shelf.client->close(); }
+  shelf.world.world.server->stop();
+
+  ThreadsWorld again(1, shelf.world.with_streams(local_options()));
+  const auto client = again.client();
+  JetStream js(*client, kLong);
+  CHECK(good(js.stream_info("OBJ_shelf")).messages == 3);
+  CHECK(good(good(ObjectStore::open(js, "shelf")).get("a")) == "old");
 }
 
 TEST_CASE("objects: a program without a store keeps them at its hub") {

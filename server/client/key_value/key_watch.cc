@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "server/buffers/content_hash.h"
+#include "server/client/cancellable.h"
 #include "server/client/jetstream_calls.h"
 #include "transport/platform/clock.h"
 
@@ -157,6 +158,9 @@ EntryList::EntryList(ClientLink& link, std::chrono::milliseconds timeout, KeyVal
 
 KeyValue::OnEntry EntryList::listen(WatchOptions& options) {
   const auto weak = weak_from_this();
+  on_cancel_at_home(link_, [weak] {
+    if (const auto self = weak.lock()) self->end(Cancellation::error(self->where_));
+  });
   options.on_current = [weak] {
     if (const auto self = weak.lock()) self->end({});
   };
@@ -173,6 +177,7 @@ KeyValue::OnEntry EntryList::listen(WatchOptions& options) {
 
 void EntryList::begin(Result<Subscription> watch) {
   if (!watch.ok()) return end(watch.take_error());
+  if (!then_) return;  // it was cancelled
   watch_ = std::move(watch).value();
   expect_more();
 }

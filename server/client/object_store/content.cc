@@ -127,7 +127,8 @@ Result<void> Content::release() {
 
 Result<void> Content::report(const OnProgress& callback) const {
   if (!callback || chunk.empty() || callback(bytes, size)) return {};
-  return Error{Errc::closed, 0, "", "the program has cancelled the transfer"};
+  return Error{
+      .code = Errc::closed, .text = "the program has cancelled the transfer", .cancelled = true};
 }
 
 std::string Content::finish_digest() {

@@ -66,8 +66,13 @@ class ObjectDownload final : public Transfer {
   }
 
   void open_linked_store() {
-    auto asked = store_->js.stream_info(stream_of_store(info_.link_store),
-                                        callback(&ObjectDownload::store_opened));
+    auto asked =
+        request(&ObjectDownload::store_opened, [this](auto timeout, auto then) -> Result<void> {
+          const std::string stream = stream_of_store(info_.link_store);
+          PIPIT_TRY(check_name("stream", stream, where_));
+          return ask<StreamInfo>(store_->link, js::api::stream_info(stream), timeout,
+                                 read_stream_info, std::move(then), where_);
+        });
     if (!asked.ok()) store_opened(asked.take_error());
   }
 
@@ -97,11 +102,13 @@ class ObjectDownload final : public Transfer {
   void request_chunk() {
     if (is_finished()) return;
     requested_ = true;
-    auto asked =
-        read_from_stream(store_->link, layout_.stream,
-                         {.seq = last_seq_ + 1, .next_by_subject = layout_.chunk_subject(info_.id)},
-                         layout_.allow_direct ? FirstGet::direct : FirstGet::api, store_->timeout,
-                         callback(&ObjectDownload::chunk_received), where_);
+    auto asked = request(&ObjectDownload::chunk_received, [this](auto timeout, auto then) {
+      return read_from_stream(
+          store_->link, layout_.stream,
+          {.seq = last_seq_ + 1, .next_by_subject = layout_.chunk_subject(info_.id)},
+          layout_.allow_direct ? FirstGet::direct : FirstGet::api, timeout, std::move(then),
+          where_);
+    });
     if (!asked.ok()) chunk_received(asked.take_error());
   }
 
@@ -115,6 +122,7 @@ class ObjectDownload final : public Transfer {
     advanced();
     requested_ = false;
     ++received_;
+    store_->link.transfers.chunk_bytes += chunk->payload.size();
     last_seq_ = chunk.value().seq;
     next_ = std::move(chunk.value().payload);
     proceed();

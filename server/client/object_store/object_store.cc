@@ -259,7 +259,7 @@ Result<ObjectInfo> ObjectStore::info(std::string_view name) noexcept {
                               [&](auto then) { return info(name, std::move(then)); });
 }
 Result<void> ObjectStore::info(std::string_view name, OnResult<ObjectInfo> on_info) noexcept {
-  return find_description(*state_, state_->layout, name,
+  return find_description(*state_, state_->layout, name, state_->timeout,
                           converting(object_found, std::move(on_info)), "ObjectStore::info");
 }
 

@@ -1,7 +1,13 @@
 #include "server/client/object_store/transfer.h"
 
+#include <functional>
+#include <iterator>
+#include <memory>
+#include <mutex>
 #include <utility>
+#include <vector>
 
+#include "protocol/jetstream/api_requests.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
 
@@ -9,6 +15,30 @@ namespace pipit {
 namespace {
 
 constexpr std::chrono::milliseconds kTransferTick{100}, kTransferRetry{2}, kAtOnce{0};
+
+// Once `call` is cancelled, the program's `function` has returned and is destroyed. `refusal` takes the place of its results.
+template <class R, class... Arguments>
+void revoke_on_cancel(Cancellation& call, std::function<R(Arguments...)>& function, R refusal) {
+  using Function = std::function<R(Arguments...)>;
+  struct Guarded {
+    std::recursive_mutex mutex;  // the function itself may cancel the call
+    std::shared_ptr<Function> function;
+  };
+  if (!function) return;
+  const auto guarded = std::make_shared<Guarded>();
+  guarded->function = std::make_shared<Function>(std::move(function));
+  function = [guarded, refusal = std::move(refusal)](Arguments... arguments) {
+    const std::lock_guard lock(guarded->mutex);
+    const auto running = guarded->function;
+    return running != nullptr ? (*running)(arguments...) : refusal;
+  };
+  call.on_cancel([weak = std::weak_ptr(guarded)] {
+    const auto open = weak.lock();
+    if (open == nullptr) return;
+    const std::lock_guard lock(open->mutex);
+    open->function = nullptr;
+  });
+}
 
 }  // namespace
 
@@ -22,14 +52,14 @@ Result<ObjectInfo> StoredDescription::object(const char* where) && {
 }
 
 Result<void> find_description(ObjectStoreState& store, const StoreLayout& layout,
-                              std::string_view name,
+                              std::string_view name, std::chrono::milliseconds timeout,
                               std::function<void(Result<StoredDescription>)> then,
                               const char* where) {
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
   PIPIT_TRY(check_object_name(name, where));
   // The answer to a direct get may come from a mirror that is behind.
   return read_from_stream(
-      store.link, layout.stream, 0, layout.description_subject(name), FirstGet::api, store.timeout,
+      store.link, layout.stream, 0, layout.description_subject(name), FirstGet::api, timeout,
       [then = std::move(then)](Result<StoredMessage> read) {
         if (!read.ok() && read.error().api_error != kNoMessageFound) return then(read.take_error());
         if (!read.ok()) return then(StoredDescription());
@@ -53,10 +83,81 @@ Result<void> Transfer::start(OnDone on_done) {
   const char* const fault = on_done ? content_->fault : "no callback";
   if (fault != nullptr) return Error{Errc::invalid_argument, 0, where_, fault};
   PIPIT_TRY(check());
+  PIPIT_TRY(check_object_name(name_, where_));
+  PIPIT_TRY(check_jetstream(store_->link, where_));
+  // find_description() needs one of the two rights.
+  const js::MessageGetRequest query{.last_by_subject = layout_.description_subject(name_)};
+  if (!check_right(store_->link, js::api::direct_get(layout_.stream, query), where_).ok())
+    PIPIT_TRY(check_right(store_->link, js::api::get_message(layout_.stream, query), where_));
   on_done_ = std::move(on_done);
+  cancellation_ = Cancellation::current();
+  if (cancellation_ != nullptr) {
+    revoke_on_cancel(*cancellation_, content_->on_progress, false);
+    if (!content_->is_file) {
+      const Error cancelled = Cancellation::error(where_);
+      revoke_on_cancel(*cancellation_, content_->source, Result<size_t>(cancelled));
+      revoke_on_cancel(*cancellation_, content_->sink, Result<void>(cancelled));
+    }
+  }
   if (content_->is_file && !has_caller_) on_progress_.swap(content_->on_progress);
-  return find_description(*store_, layout_, name_, callback(&Transfer::receive_description),
-                          where_);
+  return store_->link.post(callback(&Transfer::begin), where_, store_->timeout);
+}
+
+void Transfer::begin(Result<void> posted) {
+  if (!posted.ok()) return finish(posted.take_error());
+  tick();
+  if (!is_finished()) describe();
+}
+
+Result<void> Transfer::check_wanted() const {
+  if (cancellation_ != nullptr && cancellation_->is_cancelled()) return Cancellation::error(where_);
+  if (store_->link.transfers.ended) return Error{Errc::closed, 0, where_, "the client is closed"};
+  return {};
+}
+
+uint64_t Transfer::flow() const {
+  return store_->link.bulk_bytes() + store_->link.transfers.chunk_bytes;
+}
+
+void Transfer::await_answer(uint64_t number, std::shared_ptr<Cancellation> forget,
+                            std::function<void(const Error&)> fail) {
+  open_requests_.emplace(number,
+                         OpenRequest{std::move(forget), std::move(fail), Clock::now(), flow()});
+}
+
+void Transfer::answered(uint64_t number) {
+  open_requests_.erase(number);
+  const Clock::time_point now = Clock::now();
+  const uint64_t flowed = flow();
+  for (auto& [other, open] : open_requests_) {
+    open.overtaken |= other < number;
+    if (open.overtaken) continue;
+    open.since = now;
+    open.flow = flowed;
+  }
+}
+
+void Transfer::fail_late_requests() {
+  const ClientLimits& limits = store_->link.limits();
+  // No more than this waits ahead of a request. If more has passed, those were the bytes of others.
+  const uint64_t most = limits.max_pending + static_cast<uint64_t>(limits.max_payload.load());
+  const uint64_t flowed = flow();
+  const bool flows = std::exchange(last_flow_, flowed) != flowed;
+  const Clock::time_point now = Clock::now();
+  std::vector<OpenRequest> late;
+  for (auto entry = open_requests_.begin(); entry != open_requests_.end();) {
+    OpenRequest& open = entry->second;
+    if (flows && !open.overtaken && flowed - open.flow <= most) open.since = now;
+    // Twice in a row: if the home thread was held up, the answer may wait for its callback.
+    const bool is_late = now - open.since >= bounded(store_->timeout);
+    const bool is_lost = std::exchange(open.is_late, is_late) && is_late;
+    if (is_lost) late.push_back(std::move(open));
+    entry = is_lost ? open_requests_.erase(entry) : std::next(entry);
+  }
+  for (const OpenRequest& open : late) {
+    open.forget->cancel();
+    open.fail({Errc::timeout, 0, where_, "no reply in time"});
+  }
 }
 
 Result<ObjectInfo> Transfer::start_and_wait() {
@@ -93,13 +194,13 @@ Result<ObjectInfo> Transfer::start_and_wait() {
 }
 
 void Transfer::describe() {
-  auto asked =
-      find_description(*store_, layout_, name_, callback(&Transfer::receive_description), where_);
+  auto asked = request(&Transfer::receive_description, [this](auto timeout, auto then) {
+    return find_description(*store_, layout_, name_, timeout, std::move(then), where_);
+  });
   if (!asked.ok()) receive_description(asked.take_error());
 }
 
 void Transfer::receive_description(Result<StoredDescription> found) {
-  if (!std::exchange(ticking_, true)) tick();
   if (is_finished()) return;
   if (!found.ok() && retries(found.error(), callback(&Transfer::describe))) return;
   advanced();
@@ -118,6 +219,7 @@ bool Transfer::call_later(std::chrono::milliseconds delay, std::function<void()>
 void Transfer::tick() {
   handover_->ticks.fetch_add(1, std::memory_order_relaxed);
   check_step();
+  fail_late_requests();
   if (!on_done_ || call_later(kTransferTick, callback(&Transfer::tick))) return;
   if (!is_finished() || result_->ok())
     result_.emplace(Error{Errc::closed, 0, where_, "the client is closed"});
@@ -192,12 +294,16 @@ void Transfer::finish(Result<ObjectInfo> result) {
 void Transfer::close_content() {
   closing_ = true;
   if (!writes_file_) return report_result();
+  // A file cannot be stopped from getting its name, so the call is not cancelled after this.
+  if (result_->ok() && cancellation_ != nullptr && !cancellation_->seal())
+    result_.emplace(Cancellation::error(where_));
   run(result_->ok() ? &Content::complete : &Content::release);
 }
 
 void Transfer::report_result() {
   const OnDone on_done = std::exchange(on_done_, nullptr);
   on_progress_ = nullptr;
+  for (const auto& [number, open] : std::exchange(open_requests_, {})) open.forget->cancel();
   if (!has_caller_ && !running_) (void)content_->release();
   if (!running_) std::string().swap(content_->chunk);
   if (!on_done || store_->link.close_asked()) return;

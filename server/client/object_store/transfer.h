@@ -3,17 +3,22 @@
 //
 // After start() everything runs on the client's home. A timer owns the transfer until it has ended. While a step runs, the
 // home thread does not touch the Content.
+//
+// Its requests have no time limit of their own, because on a slow line one may wait long behind others. The timer gives
+// a request up when, for the timeout, no earlier one was answered and no bytes have flowed.
 #pragma once
 #include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "pipit/cancellation.h"
 #include "pipit/object_store.h"
 #include "server/client/object_store/content.h"
 #include "server/client/object_store/store_state.h"
@@ -30,7 +35,7 @@ struct StoredDescription {
 };
 // [any thread]
 Result<void> find_description(ObjectStoreState& store, const StoreLayout& layout,
-                              std::string_view name,
+                              std::string_view name, std::chrono::milliseconds timeout,
                               std::function<void(Result<StoredDescription>)> then,
                               const char* where);
 
@@ -63,6 +68,23 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   // Not called after finish().
   virtual void step_done(Result<void> result) = 0;
 
+  // Calls `send(timeout, callback)`, which sends a request, and later `then` with its result. Once the transfer is
+  // cancelled or the server stops, it returns an error instead, unless `winding_up_` is set.
+  template <class Self, class T, class Send>
+  Result<void> request(void (Self::*then)(Result<T>), const Send& send) {
+    if (!winding_up_) PIPIT_TRY(check_wanted());
+    const uint64_t number = ++requests_sent_;
+    const auto forget = std::make_shared<Cancellation>();
+    const Cancellation::Scope scope(forget.get());
+    PIPIT_TRY(send(kNoTimeout, [self = shared_from_this(), number, then](Result<T> result) {
+      const Cancellation::Scope none(nullptr);
+      self->answered(number);
+      (static_cast<Self&>(*self).*then)(std::move(result));
+    }));
+    await_answer(number, forget,
+                 [self = static_cast<Self*>(this), then](const Error& why) { (self->*then)(why); });
+    return {};
+  }
   // Reads the description of `name_` in `layout_`.
   void describe();
   // One step at a time.
@@ -92,8 +114,20 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   // A get changes these two when it follows a link.
   StoreLayout layout_;
   std::string name_;
+  bool winding_up_ = false;  // the remaining requests only clean up
 
  private:
+  using Clock = std::chrono::steady_clock;
+  static constexpr std::chrono::milliseconds kNoTimeout = std::chrono::milliseconds::max();
+
+  struct OpenRequest {
+    std::shared_ptr<Cancellation> forget;
+    std::function<void(const Error&)> fail;
+    Clock::time_point since;
+    uint64_t flow;           // flow() when it was sent, or an earlier one was answered
+    bool overtaken = false;  // a later one was answered, so it does not wait for the line
+    bool is_late = false;
+  };
   // Shared with the thread that runs a step, which must not own the transfer.
   struct Handover {
     std::atomic<bool> done{false};
@@ -105,6 +139,14 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
     std::optional<Result<ObjectInfo>> outcome;
   };
 
+  Result<void> check_wanted() const;
+  // The bytes that have passed on this client's way to the store, as far as they may delay a request.
+  uint64_t flow() const;
+  void await_answer(uint64_t number, std::shared_ptr<Cancellation> forget,
+                    std::function<void(const Error&)> fail);
+  void answered(uint64_t number);
+  void fail_late_requests();
+  void begin(Result<void> posted);
   void receive_description(Result<StoredDescription> found);
   // False: the client is closed.
   bool call_later(std::chrono::milliseconds delay, std::function<void()> call);
@@ -115,12 +157,15 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
 
   const bool writes_file_;
   const std::shared_ptr<Handover> handover_;
+  std::shared_ptr<Cancellation> cancellation_;  // of the program's call; may be null
+  std::map<uint64_t, OpenRequest> open_requests_;
+  uint64_t requests_sent_ = 0, last_flow_ = 0;
   OnDone on_done_;
   OnProgress on_progress_;  // only if the steps run on a file thread
   std::optional<Result<ObjectInfo>> result_;
   std::optional<std::chrono::steady_clock::time_point> stalled_since_;
   bool has_caller_ = false;  // start_and_wait() was used
-  bool ticking_ = false, running_ = false, closing_ = false;
+  bool running_ = false, closing_ = false;
 };
 
 // A put. Uses PutOptions::on_progress, too.

@@ -5,6 +5,9 @@
 //
 // A hub may answer the creation of a store before the subjects of its stream have reached the leaf. So the first chunk is sent
 // alone, and it and the description are sent again while nobody takes them.
+//
+// While it is certain that no description names some chunks, their purge is in OpenTransfers::purges. From the moment
+// that the description is sent until it is refused, that is not certain of the new ones.
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
@@ -32,6 +35,8 @@ constexpr size_t kRoomForChunkHeaders = 1024;
 constexpr size_t kUploadWindowBytes = size_t{1} << 20, kUploadWindowChunks = 64;
 constexpr std::chrono::milliseconds kNoStreamRetry{100};
 constexpr int kMaxDescriptionConflicts = 100;
+// Of one client, which keeps those that have failed until it is closed.
+constexpr size_t kMaxOpenPurges = 4096;
 
 class ObjectUpload final : public Transfer {
  public:
@@ -121,7 +126,7 @@ class ObjectUpload final : public Transfer {
       sending_ = retries(sent.error(), callback(&ObjectUpload::send_chunk));
       return sending_ ? void() : fail(sent.take_error());
     }
-    ++info_.chunks;
+    if (++info_.chunks == 1) purge_at_end(info_.id);
     ++unacknowledged_;
     proceed();
   }
@@ -138,14 +143,17 @@ class ObjectUpload final : public Transfer {
     }
     if (!ack.ok()) return fail(ack.take_error());
     is_taken_ = true;
+    store_->link.transfers.chunk_bytes += chunk_size_;
     advanced();
     proceed();
   }
 
   Result<void> publish(const std::string& subject, std::string_view payload,
                        const PublishOptions& options, void (ObjectUpload::*then)(Result<PubAck>)) {
-    return publish_to_stream(store_->link, subject, payload, nullptr, options, store_->timeout,
-                             callback(then), where_);
+    return request(then, [&](auto timeout, auto on_ack) {
+      return publish_to_stream(store_->link, subject, payload, nullptr, options, timeout,
+                               std::move(on_ack), where_);
+    });
   }
 
   // -- The description
@@ -158,22 +166,24 @@ class ObjectUpload final : public Transfer {
     auto sent = publish(layout_.description_subject(name_),
                         write_description(info_, layout_.store, chunk_size_), options,
                         &ObjectUpload::description_stored);
-    if (!sent.ok() && !retries(sent.error(), callback(&ObjectUpload::commit)))
-      fail(sent.take_error());
+    if (sent.ok()) return purge_at_end({});
+    if (!retries(sent.error(), callback(&ObjectUpload::commit))) fail(sent.take_error());
   }
 
   void description_stored(Result<PubAck> ack) {
     if (ack.ok()) return committed(ack.value().seq);
     const Errc code = ack.error().code;
+    if (code == Errc::timeout || code == Errc::slow_consumer || code == Errc::closed) {
+      unsure_ = ack.take_error();
+      unsure_->text += "; the change may have been stored";
+      winding_up_ = true;
+      return describe();
+    }
+    if (info_.chunks > 0) purge_at_end(info_.id);
     if (code == Errc::conflict && ++conflicts_ <= kMaxDescriptionConflicts) return describe();
     if (code == Errc::no_responders &&
         retries_after(kNoStreamRetry, callback(&ObjectUpload::commit)))
       return;
-    if (code == Errc::timeout || code == Errc::slow_consumer || code == Errc::closed) {
-      unsure_ = ack.take_error();
-      unsure_->text += "; the change may have been stored";
-      return describe();
-    }
     // A full store has no room for the description of a deleted object until the chunks are gone.
     if (code == Errc::refused && erases() && !std::exchange(purges_first_, true))
       return purge(old_id_);
@@ -190,18 +200,38 @@ class ObjectUpload final : public Transfer {
   // An empty `id` has no chunks.
   void purge(const std::string& id) {
     purged_id_ = id;
+    winding_up_ = true;
+    purge_at_end(id);
     send_purge();
+  }
+
+  js::api::Request purge_request(const std::string& id) const {
+    return js::api::purge_stream(layout_.stream, layout_.chunk_subject(id));
+  }
+
+  // Sets the chunks that are removed if the client ends now. An empty `id`: none.
+  void purge_at_end(const std::string& id) {
+    auto& purges = store_->link.transfers.purges;
+    purges.erase(purge_number_);
+    if (id.empty()) return;
+    const js::api::Request purge = purge_request(id);
+    if (!check_right(store_->link, purge, where_).ok()) return;
+    if (purges.size() >= kMaxOpenPurges) purges.erase(purges.begin());
+    purges[purge_number_] = {purge.subject(), purge.body};
   }
 
   void send_purge() {
     if (purged_id_.empty()) return purged(uint64_t{0});
-    auto asked = store_->js.purge(layout_.stream, {.subject = layout_.chunk_subject(purged_id_)},
-                                  callback(&ObjectUpload::purged));
+    auto asked = request(&ObjectUpload::purged, [this](auto timeout, auto then) {
+      return ask<uint64_t>(store_->link, purge_request(purged_id_), timeout, read_purged,
+                           std::move(then), where_);
+    });
     if (!asked.ok()) purged(asked.take_error());
   }
 
   void purged(Result<uint64_t> count) {
     if (!count.ok() && retries(count.error(), callback(&ObjectUpload::send_purge))) return;
+    if (count.ok() || count.error().api_code != 0) purge_at_end({});  // JetStream has answered
     if (failure_) {
       if (!count.ok() && !erases() && count.error().code != Errc::not_found)
         failure_->text += "; the chunks could not be removed: " + count.error().text;
@@ -214,6 +244,7 @@ class ObjectUpload final : public Transfer {
   }
 
   ObjectInfo info_;
+  const uint64_t purge_number_ = store_->link.next_number();
   uint64_t old_revision_ = 0;
   std::string old_id_, purged_id_;
   size_t chunk_size_ = 0, window_ = 1, unacknowledged_ = 0;

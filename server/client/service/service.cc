@@ -8,6 +8,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
+#include "server/client/cancellable.h"
 #include "server/client/service/service_names.h"
 #include "server/client/service/service_state.h"
 #include "server/client/wait_for.h"
@@ -167,6 +168,9 @@ Result<void> Service::drain(std::chrono::milliseconds timeout) noexcept {
 Result<void> Service::drain(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept {
   if (state_ == nullptr) return no_service(kServiceDrain);
   if (!on_done) return Error{Errc::invalid_argument, 0, kServiceDrain, "no callback"};
+  on_cancel([weak = std::weak_ptr(state_)] {
+    if (const auto state = weak.lock()) state->stop();
+  });
   return state_->drain(timeout, std::move(on_done), kServiceDrain);
 }
 

@@ -38,6 +38,7 @@ PIPIT_ABSENT(Subscription, JetStream::consume, Text, Text, ConsumeOptions,
 PIPIT_ABSENT(void, JetStream::ack, const MessageView&)
 PIPIT_ABSENT(void, JetStream::ack_and_wait, const MessageView&, OnResult<void>)
 PIPIT_ABSENT(void, JetStream::nak, const MessageView&, nanoseconds)
+PIPIT_ABSENT(void, JetStream::give_back, const MessageView&)
 PIPIT_ABSENT(void, JetStream::in_progress, const MessageView&)
 PIPIT_ABSENT(void, JetStream::term, const MessageView&, Text)
 PIPIT_ABSENT(DeliveryInfo, JetStream::delivery, const MessageView&)

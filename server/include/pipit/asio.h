@@ -7,16 +7,24 @@
 // and the signature void(Result<T>). These forms work in every run mode. pipit/await.h describes their
 // arguments and errors. Define PIPIT_BOOST_ASIO to use Boost.Asio.
 //
+// Arguments.    An operation owns copies of its arguments, so it may be deferred. It refers only to a
+//               Client, Server, Subscription or Service, which has to live until the operation begins.
 // Threads.      A handler is posted to its associated executor, so a coroutine stays on its own. A
 //               handler without one runs where pipit/await.h would resume a coroutine, perhaps inside
 //               the call, and must not block or throw. Such handlers never run inside each other.
-// Cancellation. Terminal cancellation ends the wait with Errc::closed. The call itself goes on, as if
-//               its coroutine had been destroyed.
-// Lifetime.     Destroy the server before the io_context.
+// Cancellation. Terminal cancellation stops an operation, as pipit/await.h describes. It ends with
+//               Errc::closed and Error::cancelled, unless it had its result already. next() and fetch()
+//               take every type of cancellation, and lose no message until their handler runs. emit()
+//               waits for a Source, Sink or draining callback that is running.
+// Lifetime.     Destroying an io_context cancels the operations whose handlers belong to it, destroys
+//               those handlers, and stops the servers of serve(). For an any_completion_handler this
+//               needs an executor of an io_context or thread_pool, or one of make_strand().
 #pragma once
 #include <pipit/await.h>
 
+#include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <cstddef>
 #include <deque>
 #include <functional>
@@ -24,9 +32,13 @@
 #include <mutex>
 #include <optional>
 #include <stdexcept>
+#include <string>
+#include <string_view>
 #include <tuple>
 #include <type_traits>
+#include <unordered_set>
 #include <utility>
+#include <vector>
 
 #ifdef PIPIT_BOOST_ASIO
 #include <boost/asio.hpp>
@@ -60,57 +72,250 @@ inline void call_unnested(Callback<void()> handler) noexcept {
   running = nullptr;
 }
 
-template <class T, class Handler>
-class AsioOutcome final : public Outcome<T> {
+// Something that has to end before its execution context does.
+struct AsioTask {
+  virtual ~AsioTask() = default;
+  virtual void abandon() = 0;
+};
+
+// The operations and servers of one execution context. Any thread.
+class AsioService final : public asio::execution_context::service {
  public:
-  explicit AsioOutcome(Handler handler)
-      : work_(asio::prefer(asio::get_associated_executor(handler),
-                           asio::execution::outstanding_work.tracked)),
-        handler_(std::move(handler)) {}
+  static inline asio::execution_context::id id;
+  explicit AsioService(asio::execution_context& context) : service(context) {}
+
+  // False: the context is being destroyed.
+  bool add_operation(std::shared_ptr<AsioTask> operation) {
+    const std::lock_guard lock(mutex_);
+    return !is_shut_ && operations_.insert(std::move(operation)).second;
+  }
+  void remove_operation(const std::shared_ptr<AsioTask>& operation) {
+    const std::lock_guard lock(mutex_);
+    operations_.erase(operation);
+  }
+  void add_server(std::weak_ptr<AsioTask> server) {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(servers_, [](const auto& each) { return each.expired(); });
+    servers_.push_back(std::move(server));
+  }
+
+  std::atomic<size_t> posted{0};  // handlers that wait in the queue of their executor
+
+ private:
+  // Operations first, so that a server that stops does not complete them.
+  void shutdown() override {
+    std::unique_lock lock(mutex_);
+    is_shut_ = true;
+    const auto operations = std::exchange(operations_, {});
+    const auto servers = std::exchange(servers_, {});
+    lock.unlock();
+    for (const auto& operation : operations) operation->abandon();
+    for (const auto& weak : servers)
+      if (const auto server = weak.lock()) server->abandon();
+  }
+
+  std::mutex mutex_;  // of what follows
+  std::unordered_set<std::shared_ptr<AsioTask>> operations_;
+  std::vector<std::weak_ptr<AsioTask>> servers_;
+  bool is_shut_ = false;
+};
+
+template <class Executor>
+concept HasContext = asio::can_query<const Executor&, asio::execution::context_t>::value;
+
+// The executor of an any_completion_handler can neither post nor name its context. The one inside it can.
+template <class Executor>
+concept IsErased = !HasContext<Executor> && asio::execution::is_executor<Executor>::value &&
+                   requires(const Executor& executor) {
+  executor.template target<asio::system_executor>();
+};
+
+template <class... Known, class Executor>
+asio::any_io_executor first_target(const Executor& erased) {
+  asio::any_io_executor found;
+  const auto take = [&](const auto* target) {
+    if (target != nullptr) found = *target;
+  };
+  (take(erased.template target<Known>()), ...);
+  return found;
+}
+
+// Empty if the type is not known.
+template <IsErased Executor>
+asio::any_io_executor unerased(const Executor& erased) {
+  using Io = asio::io_context::executor_type;
+  using Pool = asio::thread_pool::executor_type;
+  using Tracked =
+      typename asio::prefer_result<Io, asio::execution::outstanding_work_t::tracked_t>::type;
+  return first_target<asio::any_io_executor, Io, Tracked, Pool, asio::strand<asio::any_io_executor>,
+                      asio::strand<Io>, asio::strand<Pool>>(erased);
+}
+
+// Null: the executor has no context that a program destroys.
+template <class Executor>
+AsioService* service_of(const Executor& executor) {
+  if constexpr (std::is_same_v<Executor, asio::system_executor>) {
+    return nullptr;
+  } else if constexpr (IsErased<Executor>) {
+    const asio::any_io_executor known = unerased(executor);
+    return known ? service_of(known) : nullptr;
+  } else if constexpr (HasContext<Executor>) {
+    asio::execution_context& context = asio::query(executor, asio::execution::context);
+    return &asio::use_service<AsioService>(context);
+  } else if constexpr (asio::is_executor<Executor>::value) {
+    asio::execution_context& context = executor.context();
+    return &asio::use_service<AsioService>(context);
+  } else {
+    return nullptr;
+  }
+}
+
+// Whether the executor stands for none.
+template <class Executor>
+bool is_system(const Executor& executor) {
+  if constexpr (IsErased<Executor>)
+    return executor.template target<asio::system_executor>() != nullptr;
+  else
+    return std::is_same_v<Executor, asio::system_executor>;
+}
+
+// Never runs `function` inside this call.
+template <class Executor, class Function>
+void post_to(const Executor& executor, Function function) {
+  if constexpr (!IsErased<Executor>)
+    asio::post(executor, std::move(function));
+  else if (const asio::any_io_executor known = unerased(executor))
+    asio::post(known, std::move(function));
+  else
+    asio::post(asio::system_executor(), [executor, function] { executor.execute(function); });
+}
+
+// One operation. The service owns it until its handler is called or destroyed.
+template <class T, class Handler>
+class AsioOutcome final : public Outcome<T>, public AsioTask {
+ public:
+  explicit AsioOutcome(Handler handler) {
+    waiting_.emplace(asio::get_associated_executor(handler), std::move(handler));
+    service_ = service_of(waiting_->executor);
+  }
+
+  template <class Start>
+  void begin(Start& start) {
+    if (service_ != nullptr && !service_->add_operation(self())) return;
+    auto slot = asio::get_associated_cancellation_slot(waiting_->handler);
+    if (slot.is_connected())
+      slot.assign([weak = std::weak_ptr(self())](asio::cancellation_type type) {
+        if (const auto open = weak.lock()) open->on_signal(type);
+      });
+    const std::lock_guard lock(this->mutex);
+    detail::begin<T>(start, self());
+  }
 
   void deliver(Result<T> result) override {
-    { const std::lock_guard has_begun(this->mutex); }
-    auto call = [handler = std::move(handler_), given = std::move(result)]() mutable {
-      std::move(handler)(std::move(given));
-    };
-    if constexpr (std::is_same_v<Executor, asio::system_executor>)
-      call_unnested(std::move(call));
-    else
-      asio::post(*work_, std::move(call));
-    work_.reset();
+    std::unique_lock lock(this->mutex);
+    if (!waiting_) {
+      lock.unlock();
+      return this->discard(result);
+    }
+    result_.emplace(std::move(result));
+    const auto call = [own = self()] { own->complete(); };
+    if (is_system(waiting_->executor)) {
+      lock.unlock();
+      return call_unnested(call);
+    }
+    if (service_ != nullptr) ++service_->posted;
+    post_to(waiting_->executor, call);  // with the lock, which abandon() waits for
+  }
+
+  void abandon() override {
+    this->withdraw();
+    auto [waiting, result] = take();
+    if (result) this->discard(*result);
   }
 
  private:
   using Executor = asio::associated_executor_t<Handler>;
-  // Keeps io_context::run() from returning.
-  std::optional<std::decay_t<decltype(asio::prefer(std::declval<Executor>(),
-                                                   asio::execution::outstanding_work.tracked))>>
-      work_;
-  Handler handler_;
+  struct Waiting {
+    Waiting(const Executor& own, Handler&& given)
+        : executor(own), work(own), handler(std::move(given)) {}
+    Executor executor;
+    asio::executor_work_guard<Executor> work;  // keeps io_context::run() from returning
+    Handler handler;
+  };
+
+  std::shared_ptr<AsioOutcome> self() {
+    return std::static_pointer_cast<AsioOutcome>(this->shared_from_this());
+  }
+
+  void on_signal(asio::cancellation_type type) {
+    using Type = asio::cancellation_type;
+    const Type supported = this->undo ? Type::all : Type::terminal;
+    if ((type & supported) != Type::none && this->cancel())
+      this->finish(Cancellation::error("await"));
+  }
+
+  std::pair<std::optional<Waiting>, std::optional<Result<T>>> take() {
+    const std::lock_guard lock(this->mutex);
+    std::pair taken(std::move(waiting_), std::move(result_));
+    waiting_.reset();
+    result_.reset();
+    return taken;
+  }
+
+  void complete() {
+    auto [waiting, result] = take();
+    if (!waiting) return;
+    if (service_ != nullptr) {
+      --service_->posted;
+      service_->remove_operation(self());
+    }
+    if (!this->seal()) {
+      this->discard(*result);
+      result.emplace(Cancellation::error("await"));
+    }
+    std::move(waiting->handler)(std::move(*result));
+  }
+
+  AsioService* service_;
+  // Under the mutex, once the call has begun:
+  std::optional<Waiting> waiting_;
+  std::optional<Result<T>> result_;
 };
 
 template <class T, class Start, class Token>
 auto initiate(Awaitable<T, Start> call, Token&& token) {
-  const auto begin = [](auto handler, Awaitable<T, Start> own) {
-    auto slot = asio::get_associated_cancellation_slot(handler);
-    const auto outcome = std::make_shared<AsioOutcome<T, decltype(handler)>>(std::move(handler));
-    if (slot.is_connected())
-      slot.assign([weak = std::weak_ptr<Outcome<T>>(outcome)](asio::cancellation_type type) {
-        const auto open = weak.lock();
-        if (open != nullptr &&
-            (type & asio::cancellation_type::terminal) != asio::cancellation_type::none)
-          open->finish(Error{Errc::closed, 0, "await", "the wait was cancelled"});
-      });
-    const std::lock_guard lock(outcome->mutex);
-    own.begin(outcome);
+  const auto begin = [](auto handler, Start start) {
+    std::make_shared<AsioOutcome<T, decltype(handler)>>(std::move(handler))->begin(start);
   };
-  return asio::async_initiate<Token, void(Result<T>)>(begin, token, std::move(call));
+  return asio::async_initiate<Token, void(Result<T>)>(begin, token, std::move(call).take_start());
+}
+
+// A MessageView that stays valid.
+struct OwnedView {
+  operator const MessageView&() const { return **message; }  // NOLINT: implicit
+  std::shared_ptr<const Message> message;
+};
+
+// What an operation keeps of an argument. Objects that cannot be copied are passed on.
+template <class A>
+decltype(auto) owned(A&& argument) {
+  using Plain = std::decay_t<A>;
+  if constexpr (std::is_convertible_v<A, std::string_view> && !std::is_null_pointer_v<Plain> &&
+                !std::is_same_v<Plain, std::string>)
+    return std::string(std::string_view(argument));
+  else if constexpr (std::is_same_v<Plain, MessageView>)
+    return OwnedView{std::make_shared<const Message>(argument.retain())};
+  else if constexpr (std::is_copy_constructible_v<Plain>)
+    return Plain(std::forward<A>(argument));
+  else
+    return std::forward<A>(argument);
 }
 
 // Passes all arguments but the last to `make`; the last one is the token.
 template <class Make, class Arguments, size_t... I>
 auto initiate_last(Make make, Arguments all, std::index_sequence<I...>) {
-  return initiate(make(std::get<I>(std::move(all))...), std::get<sizeof...(I)>(std::move(all)));
+  return initiate(make(detail::owned(std::get<I>(std::move(all)))...),
+                  std::get<sizeof...(I)>(std::move(all)));
 }
 
 }  // namespace detail
@@ -125,6 +330,7 @@ auto initiate_last(Make make, Arguments all, std::index_sequence<I...>) {
   }
 #define PIPIT_STATIC(name, function) PIPIT_METHOD(name)
 PIPIT_AWAITABLE_CALLS(PIPIT_METHOD, PIPIT_STATIC)
+PIPIT_METHOD(consume)
 PIPIT_METHOD(stop)
 PIPIT_METHOD(lame_duck)
 PIPIT_METHOD(connections)
@@ -137,34 +343,76 @@ PIPIT_METHOD(leafnodes)
 namespace detail {
 
 // Calls Server::poll() when fd() is readable or timeout() has passed.
-struct AsioRunner : std::enable_shared_from_this<AsioRunner> {
-  AsioRunner(asio::io_context& io, std::unique_ptr<Server> own, int fd)
-      : server(std::move(own)), readable(io, fd), timer(io) {}
-
-  // A handler that keeps the server alive only while it polls.
-  auto on_event(bool of_fd) {
-    return [weak = weak_from_this(), of_fd](const auto& cancelled) {
-      if (const auto self = weak.lock(); self != nullptr && !cancelled) self->poll(of_fd);
-    };
+class AsioRunner final : public AsioTask, public std::enable_shared_from_this<AsioRunner> {
+ public:
+  AsioRunner(asio::io_context& io, std::unique_ptr<Server> server, int fd)
+      : server_(std::move(server)), service_(*service_of(io.get_executor())) {
+    readable_.emplace(io, fd);
+    timer_.emplace(io);
   }
-  void poll(bool of_fd) {
-    const Result<void> polled = server->poll();
-    if (polled.ok()) return wait(of_fd);
-    readable.cancel();
-    timer.cancel();
+
+  Server* server() const { return server_.get(); }
+  void start() {
+    service_.add_server(weak_from_this());
+    wait();
+  }
+  void abandon() override {
+    readable_.reset();
+    timer_.reset();
+    server_->stop();
+  }
+
+ private:
+  // More than one poll() brings, and few enough that a chain of handlers cannot stop the server.
+  static constexpr int kMostYields = 4096;
+
+  // Handlers keep the server alive only while they poll.
+  void wait() {
+    const auto weak = weak_from_this();
+    if (!std::exchange(waits_for_fd_, true))
+      readable_->async_wait(asio::posix::descriptor_base::wait_read, [weak](const auto& cancelled) {
+        const auto self = weak.lock();
+        if (self == nullptr || cancelled) return;
+        self->waits_for_fd_ = false;
+        self->poll();
+      });
+    const std::chrono::milliseconds timeout = server_->timeout();
+    if (timeout.count() < 0) return;
+    timer_->expires_after(timeout);
+    timer_->async_wait([weak](const auto& cancelled) {
+      if (const auto self = weak.lock(); self != nullptr && !cancelled) self->poll();
+    });
+  }
+
+  // A reader takes one message in each handler, and a poll() brings a thousand. So handlers run first.
+  void poll() {
+    if (is_yielding_) return;
+    if (service_.posted > 0 && ++yields_ < kMostYields) return yield();
+    yields_ = 0;
+    const Result<void> polled = server_->poll();
+    if (polled.ok()) return wait();
+    readable_->cancel();
+    timer_->cancel();
     if (polled.error().code != Errc::closed) throw std::logic_error(polled.error().text);
   }
-  void wait(bool for_fd) {
-    if (for_fd) readable.async_wait(asio::posix::descriptor_base::wait_read, on_event(true));
-    const std::chrono::milliseconds timeout = server->timeout();
-    if (timeout.count() < 0) return;
-    timer.expires_after(timeout);
-    timer.async_wait(on_event(false));
+
+  void yield() {
+    is_yielding_ = true;
+    asio::post(timer_->get_executor(), [weak = weak_from_this()] {
+      const auto self = weak.lock();
+      if (self == nullptr) return;
+      self->is_yielding_ = false;
+      self->poll();
+    });
   }
 
-  std::unique_ptr<Server> server;
-  asio::posix::stream_descriptor readable;  // a duplicate of Server::fd()
-  asio::steady_timer timer;
+  const std::unique_ptr<Server> server_;
+  AsioService& service_;
+  // Both are empty once the io_context is destroyed.
+  std::optional<asio::posix::stream_descriptor> readable_;  // a duplicate of Server::fd()
+  std::optional<asio::steady_timer> timer_;
+  int yields_ = 0;
+  bool waits_for_fd_ = false, is_yielding_ = false;
 };
 
 }  // namespace detail
@@ -178,13 +426,13 @@ inline Result<std::shared_ptr<Server>> serve(detail::asio::io_context& io, Optio
   options.loop = nullptr;
   auto server = Server::create(std::move(options));
   if (!server.ok()) return server.take_error();
-  PIPIT_TRY(server.value()->start());
-  const int fd = ::fcntl(server.value()->fd(), F_DUPFD_CLOEXEC, 0);
+  PIPIT_TRY(server->start());
+  const int fd = ::fcntl(server->fd(), F_DUPFD_CLOEXEC, 0);
   if (fd < 0)
     return Error{Errc::io, errno, "serve", "cannot duplicate the descriptor of the server"};
   const auto runner = std::make_shared<detail::AsioRunner>(io, std::move(server).value(), fd);
-  runner->wait(true);
-  return std::shared_ptr<Server>(runner, runner->server.get());
+  runner->start();
+  return std::shared_ptr<Server>(runner, runner->server());
 }
 
 #endif

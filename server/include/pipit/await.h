@@ -17,10 +17,15 @@
 //             Errc::closed. That happens on the home thread and perhaps after Client::close() has
 //             returned, so do not use a Client after this error if it may have been destroyed. Stop a
 //             server on a libuv loop before destroying it, or the coroutines resume in its destructor.
-// Destroying. A coroutine may be destroyed while it waits, on the thread where it would resume. The
-//             call goes on, and its result is dropped. The message of a Feed stays there for the next
-//             reader; a consumer delivers a fetched message again after its ack_wait.
+// Destroying. A coroutine may be destroyed while it waits, on the thread where it would resume. That
+//             cancels the call.
+// Cancelling. A cancelled call calls no Source, Sink or other function of the program any more, and
+//             sends no further step. What it has sent may still take effect, and it still cleans up.
+//             A put before its last step leaves the old object, and get_file() the old file. The
+//             message of a Feed stays there. next() and fetch() of a consumer return their messages by
+//             JetStream::give_back(). drain() closes at once, as at its timeout. Calls of Server go on.
 #pragma once
+#include <pipit/cancellation.h>
 #include <pipit/client.h>
 #include <pipit/feed.h>
 #include <pipit/jetstream.h>
@@ -32,9 +37,12 @@
 #include <chrono>
 #include <concepts>
 #include <coroutine>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <string>
+#include <string_view>
 #include <tuple>
 #include <type_traits>
 #include <utility>
@@ -64,14 +72,33 @@
 namespace pipit {
 namespace detail {
 
-// Where the result of one call goes. Whoever sets `settled` may call deliver().
+// Where the result of one call goes. Whoever sets `settled` may call accept().
 template <class T>
-struct Outcome {
+struct Outcome : Cancellation {
   virtual ~Outcome() = default;
   virtual void deliver(Result<T> result) = 0;
   void finish(Result<T> result) {
-    if (!settled.exchange(true)) deliver(std::move(result));
+    if (settled.exchange(true)) return discard(result);
+    accept(std::move(result));
   }
+  void accept(Result<T> result) {
+    if (!undo || !result.ok()) seal();
+    const Scope of_the_program(nullptr);
+    deliver(std::move(result));
+  }
+  // For a result that the program does not get.
+  void discard(Result<T>& result) const {
+    if (undo && result.ok()) undo(result);
+  }
+  // Nobody waits any more.
+  void withdraw() {
+    settled = true;
+    cancel();
+  }
+
+  // Returns messages to where they came from. With it, a call can be cancelled until the program has
+  // them. Set before the call begins; may be null.
+  std::function<void(Result<T>&)> undo;
   std::atomic<bool> settled{false};
   // Held while the call begins, and taken by deliver(): another thread must not go on with the
   // coroutine or handler while the call still uses its object and its arguments.
@@ -94,6 +121,16 @@ struct Completion {
   std::shared_ptr<Outcome<T>> outcome;
 };
 
+// Begins a call. Hold the mutex of `outcome` meanwhile.
+template <class T, class Start>
+void begin(Start& start, const std::shared_ptr<Outcome<T>>& outcome) {
+  const Completion<T> done(outcome);
+  if constexpr (std::is_void_v<decltype(start(done))>)
+    start(done);
+  else if (auto started = start(done); !started.ok())
+    done(Result<T>(started.take_error()));
+}
+
 }  // namespace detail
 
 // A call that has not begun. Await it once. `Start` begins it, and takes the callback.
@@ -103,7 +140,7 @@ class [[nodiscard]] Awaitable {
   explicit Awaitable(Start start) : start_(std::move(start)) {}
   Awaitable(Awaitable&&) noexcept = default;
   ~Awaitable() {
-    if (waiter_ != nullptr) waiter_->settled = true;
+    if (waiter_ != nullptr) waiter_->withdraw();
   }
 
   bool await_ready() const noexcept { return false; }
@@ -112,31 +149,26 @@ class [[nodiscard]] Awaitable {
   [[gnu::noinline]] bool await_suspend(std::coroutine_handle<> coroutine) {
     const auto waiter = waiter_ = std::make_shared<Waiter>();
     const std::lock_guard lock(waiter->mutex);
-    begin(waiter);
+    detail::begin<T>(start_, waiter);
     waiter->coroutine = coroutine;
     return !waiter->result.has_value();
   }
   Result<T> await_resume() { return std::move(*waiter_->result); }
 
-  // For adapters such as pipit/asio.h, which hold the mutex of `outcome` during this call.
-  void begin(const std::shared_ptr<detail::Outcome<T>>& outcome) {
-    const detail::Completion<T> done(outcome);
-    if constexpr (std::is_void_v<decltype(start_(done))>)
-      start_(done);
-    else if (auto started = start_(done); !started.ok())
-      done(Result<T>(started.take_error()));
-  }
+  // For adapters such as pipit/asio.h, which pass it to detail::begin().
+  Start take_start() && { return std::move(start_); }
 
  private:
   struct Waiter final : detail::Outcome<T> {
     void deliver(Result<T> given) override {
+      this->seal();
       std::unique_lock lock(this->mutex);
       result.emplace(std::move(given));
       const auto suspended = coroutine;
       lock.unlock();
       if (suspended) suspended.resume();
     }
-    std::coroutine_handle<> coroutine;  // null during begin()
+    std::coroutine_handle<> coroutine;  // null while the call begins
     std::optional<Result<T>> result;
   };
 
@@ -174,18 +206,36 @@ concept HasBothForms = requires(Self& self, Completion<ValueOf<Call, Self, A...>
   call_back<Call>(0, self, done, std::declval<A>()...);
 };
 
+inline void give_back(JetStream js, const Message& message) { (void)js.give_back(*message); }
+inline void give_back(const JetStream& js, const std::vector<Message>& messages) {
+  for (const Message& message : messages) give_back(js, message);
+}
+
 template <class Call, class Self, class... A>
 auto adapt(Self&& self, A&&... a) {
   using T = ValueOf<Call, Self, A...>;
-  return awaitable<T>(
-      [all = std::tuple<Self, A...>(std::forward<Self>(self), std::forward<A>(a)...)](
-          const Completion<T>& done) mutable {
-        return std::apply(
-            [&](auto&& object, auto&&... rest) {
-              return call_back<Call>(0, object, done, std::forward<decltype(rest)>(rest)...);
-            },
-            std::move(all));
-      });
+  return awaitable<T>([all =
+                           std::tuple<Self, A...>(std::forward<Self>(self), std::forward<A>(a)...)](
+                          const Completion<T>& done) mutable {
+    using Object = std::remove_cvref_t<Self>;
+    if constexpr (std::is_same_v<Object, JetStream> &&
+                  (std::is_same_v<T, Message> || std::is_same_v<T, std::vector<Message>>))
+      done.outcome->undo = [js = std::get<0>(all)](Result<T>& got) { give_back(js, *got); };
+    // A Server may run callbacks of the program inside its calls.
+    const Cancellation::Scope scope(std::is_same_v<Object, Server> ? nullptr : done.outcome.get());
+    return std::apply(
+        [&](auto&& object, auto&&... rest) {
+          return call_back<Call>(0, object, done, std::forward<decltype(rest)>(rest)...);
+        },
+        std::move(all));
+  });
+}
+
+inline JetStream::OnEnd ending(std::shared_ptr<FeedQueue> queue, JetStream::OnEnd then) {
+  return [queue = std::move(queue), then = std::move(then)](const Error& why) {
+    if (then) then(why);
+    queue->end(why);
+  };
 }
 
 template <class T, class Store, class Settings>
@@ -193,15 +243,13 @@ auto watch_feed(Store store, Settings options) {
   return awaitable<Feed<T>>([store = std::move(store), options = std::move(options)](
                                 const Completion<Feed<T>>& done) mutable -> Result<void> {
     const auto queue = std::make_shared<FeedQueue>(FeedLimits());
-    options.on_end = [queue, then = std::move(options.on_end)](const Error& why) {
-      if (then) then(why);
-      queue->end(why);
-    };
+    options.on_end = ending(queue, std::move(options.on_end));
     const auto push = [queue](const T& entry) { queue->push(std::make_shared<T>(entry), 0); };
     const auto begun = [queue, done](Result<Subscription> watch) {
       done(watch.ok() ? Result<Feed<T>>(Feed<T>(queue, std::move(watch).value()))
                       : watch.take_error());
     };
+    const Cancellation::Scope scope(done.outcome.get());
     return store.watch(std::move(options), push, begun);
   });
 }
@@ -245,15 +293,17 @@ PIPIT_AWAITABLE_CALLS(PIPIT_METHOD, PIPIT_STATIC)
 #undef PIPIT_RETURNS
 
 // The next message of a feed. After Errc::timeout and Errc::slow_consumer the feed goes on; any other
-// error is its end. For a consumer use next(js, stream, consumer, timeout) or fetch(), which ask only
-// for the messages that they return.
+// error is its end.
 template <class T>
 auto next(Feed<T>& feed, std::chrono::milliseconds timeout = std::chrono::milliseconds::max()) {
   return detail::awaitable<T>([queue = feed.queue(), timeout](const detail::Completion<T>& done) {
     if (queue == nullptr) return Result<void>(Error{Errc::closed, 0, "next", "the feed is empty"});
+    done.outcome->undo = [queue](Result<T>& got) {
+      queue->put_back(std::make_shared<T>(std::move(*got)));
+    };
     const auto take = [done](Result<FeedQueue::Item> item) {
-      done.outcome->deliver(item.ok() ? Result<T>(std::move(*static_cast<T*>(item.value().get())))
-                                      : item.take_error());
+      done.outcome->accept(item.ok() ? Result<T>(std::move(*static_cast<T*>(item.value().get())))
+                                     : item.take_error());
     };
     return queue->next(timeout, {{done.outcome, &done.outcome->settled}, take});
   });
@@ -268,6 +318,29 @@ auto watch(const Store& bucket, WatchOptions options = {}) {
 template <std::same_as<ObjectStore> Store>
 auto watch(const Store& store, ObjectWatchOptions options = {}) {
   return detail::watch_feed<ObjectInfo>(store, std::move(options));
+}
+
+// JetStream::consume() as a Feed. Its errors, such as a missing consumer, come from next(). Closing the
+// feed returns the unread messages to the consumer. The feed takes up to `max_messages` ahead; next() and
+// fetch() of JetStream ask only for the messages that they return.
+template <std::same_as<JetStream> Streams>
+auto consume(Streams js, std::string_view stream, std::string_view consumer,
+             ConsumeOptions options = {}) {
+  return detail::awaitable<Feed<Message>>(
+      [js, stream = std::string(stream), consumer = std::string(consumer),
+       options = std::move(options)](const detail::Completion<Feed<Message>>& done) mutable {
+        const auto queue =
+            std::make_shared<FeedQueue>(FeedLimits(), [js](const FeedQueue::Item& unread) {
+              detail::give_back(js, *static_cast<const Message*>(unread.get()));
+            });
+        options.on_end = detail::ending(queue, std::move(options.on_end));
+        auto begun =
+            js.consume(stream, consumer, std::move(options), [queue](const MessageView& message) {
+              queue->push(std::make_shared<Message>(message.retain()), 0);
+            });
+        done(begun.ok() ? Result<Feed<Message>>(Feed<Message>(queue, *std::move(begun)))
+                        : begun.take_error());
+      });
 }
 
 // The calls of Server whose callbacks get no Result.

@@ -10,6 +10,13 @@
 #define PIPIT_API
 #endif
 
+/* Marks what is defined in a header, and has to be the same object in all shared libraries of a program. */
+#if defined(_WIN32)
+#define PIPIT_ONE_COPY
+#else
+#define PIPIT_ONE_COPY PIPIT_API
+#endif
+
 /* A socket of the operating system: a SOCKET on Windows, a file descriptor elsewhere. */
 #if defined(_WIN32)
 #include <stdint.h>

@@ -1,10 +1,10 @@
 // pipit/feed.h -- a subscription or watch whose messages a coroutine takes one by one.
 //
 //   auto orders = pipit::subscribe(client, "orders.>").value();
-//   while (auto order = co_await pipit::next(orders)) std::cout << order.value()->payload;
+//   while (auto order = co_await pipit::next(orders)) std::cout << order->payload;
 //
-// pipit/await.h has next() and watch(). Any thread may use a Feed. Several coroutines may wait at one
-// Feed; each message goes to one of them.
+// pipit/await.h has next(), watch() and consume(). Any thread may use a Feed. Several coroutines may
+// wait at one Feed; each message goes to one of them.
 #pragma once
 #include <pipit/client.h>
 #include <pipit/export.h>
@@ -27,10 +27,11 @@
 namespace pipit {
 
 // How much may wait for next(). Further messages of a subscription are dropped, and next() returns
-// Errc::slow_consumer once in their place, with their number. A watch drops nothing: it stops asking
-// for entries while some are waiting.
+// Errc::slow_consumer once in their place, with their number. Before that, from 65,536 messages or
+// 8 MiB on, the server in the process slows publishers down as long as the feed is read. watch() and
+// consume() drop nothing: they stop asking for messages while some are waiting.
 struct FeedLimits {
-  size_t messages = 65536;
+  size_t messages = size_t{512} << 10;
   size_t bytes = size_t{64} << 20;
 };
 
@@ -44,13 +45,17 @@ class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
     std::function<void(Result<Item>)> take;
   };
 
-  explicit FeedQueue(FeedLimits limits) : limits_(limits) {}
+  // `on_unread` gets the items that close() drops; it may be null.
+  explicit FeedQueue(FeedLimits limits, std::function<void(const Item&)> on_unread = nullptr)
+      : limits_(limits), on_unread_(std::move(on_unread)) {}
   // Keeps the subscription, whose callbacks call push() and end(), until close().
   void attach(Subscription subscription);
   void push(Item item, size_t bytes);
   void end(const Error& why);
   // After attach().
   Result<void> next(std::chrono::milliseconds timeout, Reader reader);
+  // Makes an item the first again, because its reader was cancelled.
+  void put_back(Item item);
   void close();
 
  private:
@@ -65,6 +70,7 @@ class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
   void serve_waiting();
 
   const FeedLimits limits_;
+  const std::function<void(const Item&)> on_unread_;
   Subscription subscription_;
   std::map<uint64_t, std::weak_ptr<Reader>> waiting_;  // by the timers that own them; at home only
   std::mutex mutex_;                                   // of what follows
@@ -72,7 +78,8 @@ class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
   std::weak_ptr<SubscriptionState> state_;
   std::deque<Entry> entries_;
   size_t bytes_ = 0;
-  std::optional<Error> end_;  // follows the entries
+  std::chrono::steady_clock::time_point read_at_;  // when a reader last took an item
+  std::optional<Error> end_;                       // follows the entries
   bool closed_ = false;
 };
 

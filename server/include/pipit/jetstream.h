@@ -276,6 +276,9 @@ class PIPIT_API JetStream {
   Result<void> ack_and_wait(const MessageView& message, OnResult<void> on_stored) noexcept;
   // Requests that the message is delivered again, after `delay`.
   Result<void> nak(const MessageView& message, std::chrono::nanoseconds delay = {}) noexcept;
+  // Returns a message on which no work has begun. It is delivered again at once. On Pipit this
+  // delivery does not count towards ConsumerConfig::max_deliver; on nats-server it does.
+  Result<void> give_back(const MessageView& message) noexcept;
   // Tells the consumer that the work on the message continues. The time of ack_wait starts again.
   Result<void> in_progress(const MessageView& message) noexcept;
   // Gives up the message: it will not be delivered again, although the work on it has failed.

@@ -5,15 +5,16 @@
 // waiting, callbacks and errors see pipit/jetstream.h.
 //
 // Transfers. An object is stored and read in chunks, so its size does not matter for memory (about
-//            3 MB for a file of 1 GB). The timeout of the JetStream object applies to each step, not to the
-//            whole transfer.
+//            3 MB for a file of 1 GB). A transfer ends with Errc::timeout only if it has waited for the
+//            timeout of the JetStream object, and meanwhile no bytes of a large message have passed the
+//            client's socket or a leaf link of its account. Bytes in the buffers of a proxy cannot be seen.
 // Threads.   A call that waits uses its file, Source, Sink and OnProgress on the calling thread, where
 //            they may block. A call with a callback calls them on the client's home thread, one chunk
 //            at a time, where they must not block. Its file is read or written by one of two threads
 //            that the ObjectStore and its copies start when they need them.
 // Failures.  A put that fails or is cancelled leaves the old object as it was, and removes its own
-//            chunks. It cannot remove them if the client is closed or the server stops or does not
-//            answer, or without the right to purge the stream. They then take room in the store.
+//            chunks: at once, or else when the client is closed or the server stops. They stay in the
+//            store after a crash, if it cannot be reached even then, or without the right to purge it.
 //            After Errc::timeout, slow_consumer or closed, a put whose chunks were all sent, or an
 //            erase, may have taken effect all the same: info() tells.
 #pragma once
@@ -72,7 +73,7 @@ struct ObjectInfo {
 };
 
 // Called after each chunk with the bytes so far and the size of the object, which is 0 for
-// put_from(). If it returns false, the transfer is cancelled and ends with Errc::closed.
+// put_from(). If it returns false, the transfer ends with Errc::closed and Error::cancelled.
 using OnProgress = std::function<bool(uint64_t bytes, uint64_t size)>;
 
 struct PutOptions {

@@ -20,8 +20,9 @@
  * Waiting.   A call with "_then" does the same as the one without, and does not wait: use it in
  *            callbacks and on the thread that runs the server. A callback that has a `code` is called
  *            once, with 0 or the error; not if the call itself fails, or if the program closes the
- *            client first. After an error its pointers are null and its numbers 0. Lists, messages
- *            and entries are valid until it returns; see pipit_keep().
+ *            client first. After an error its pointers are null and its numbers 0, and
+ *            pipit_callback_error() has the text. Lists, messages and entries are valid until it
+ *            returns; see pipit_keep().
  * Handles.   Each handle has to be freed once, by the pipit_*_close() or pipit_*_free() of its
  *            kind, in any order. Null is allowed. A client whose server was closed returns PIPIT_CLOSED. */
 #pragma once

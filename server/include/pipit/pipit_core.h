@@ -334,6 +334,10 @@ PIPIT_API int pipit_flush(pipit_client* client, int64_t timeout_ms, pipit_error*
 PIPIT_API int pipit_flush_then(pipit_client* client, int64_t timeout_ms, pipit_on_code on_done,
                                void* ctx, pipit_release release, pipit_error* err);
 
+/* [callback] In a callback that has a `code`: returns that code and, unless it is 0, fills *err with
+ * the error and its text. Returns 0 outside of such a callback. `err` may be null. */
+PIPIT_API int pipit_callback_error(pipit_error* err);
+
 /* -- Messages -- */
 
 /* [callback] Keeps a message after the callback, until pipit_kept_free(). */

@@ -4,11 +4,22 @@
 // Error names the call, and contains the errno of the operating system (0 if there is none) and a
 // sentence for people. If a program violates a condition of a call ("Requires"), an assertion fails
 // instead.
+//
+//   auto client = server->connect();           // a Result<std::unique_ptr<Client>>
+//   if (!client) return client.error_code();   // a std::error_code
+//   auto sent = client->publish("hello", "");  // -> reaches through a smart pointer or Message
 #pragma once
+#include <pipit/export.h>
+
 #include <cassert>
 #include <cstdint>
+#include <cstdio>
+#include <cstdlib>
+#include <memory>
 #include <string>
 #include <string_view>
+#include <system_error>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -39,6 +50,58 @@ enum class Errc : uint16_t {
   would_block = slow_consumer,  // another name for the same error
 };
 
+namespace result_detail {
+
+class PIPIT_ONE_COPY ErrorCategory final : public std::error_category {
+ public:
+  const char* name() const noexcept override { return "pipit"; }
+  std::string message(int code) const override {
+    // clang-format off
+    switch (static_cast<Errc>(code)) {
+      case Errc::ok: return "success";
+      case Errc::invalid_argument: return "invalid argument";
+      case Errc::invalid_config: return "invalid configuration";
+      case Errc::not_built: return "feature not available";
+      case Errc::address: return "cannot open the port";
+      case Errc::io: return "input/output error";
+      case Errc::closed: return "closed";
+      case Errc::exhausted: return "limit reached";
+      case Errc::denied: return "permission denied";
+      case Errc::slow_consumer: return "queue full";
+      case Errc::no_responders: return "no responders";
+      case Errc::timeout: return "timed out";
+      case Errc::not_found: return "not found";
+      case Errc::conflict: return "conflict";
+      case Errc::refused: return "refused by JetStream";
+    }
+    return "unknown error";
+  }
+  std::error_condition default_error_condition(int code) const noexcept override {
+    switch (static_cast<Errc>(code)) {
+      case Errc::invalid_argument: return std::errc::invalid_argument;
+      case Errc::not_built: return std::errc::not_supported;
+      case Errc::io: return std::errc::io_error;
+      case Errc::denied: return std::errc::permission_denied;
+      case Errc::slow_consumer: return std::errc::operation_would_block;
+      case Errc::timeout: return std::errc::timed_out;
+      default: return {code, *this};
+    }
+    // clang-format on
+  }
+};
+
+}  // namespace result_detail
+
+// The category of Errc. A std::error_code compares with an Errc, and with the std::errc of the same
+// meaning, such as timed_out.
+PIPIT_ONE_COPY inline const std::error_category& errc_category() noexcept {
+  static const result_detail::ErrorCategory kCategory;
+  return kCategory;
+}
+inline std::error_code make_error_code(Errc code) noexcept {
+  return {static_cast<int>(code), errc_category()};
+}
+
 struct Error {
   Errc code = Errc::ok;
   int sys_errno = 0;
@@ -47,34 +110,87 @@ struct Error {
   // The codes of an error from JetStream, such as 404 and 10059; otherwise 0. The API of NATS calls
   // them `code` and `err_code`.
   uint16_t api_code = 0, api_error = 0;
+  // The program has cancelled the call. `code` is Errc::closed, but the client is not.
+  bool cancelled = false;
 
   uint16_t err_code() const noexcept { return api_error; }
+  // `code`, or std::errc::operation_canceled if `cancelled` is set.
+  std::error_code error_code() const noexcept {
+    return cancelled ? std::make_error_code(std::errc::operation_canceled) : make_error_code(code);
+  }
 };
+
+namespace result_detail {
+
+[[noreturn, gnu::cold, gnu::noinline]] inline void abort_without_value(const Error* error) {
+  if (error != nullptr)
+    (void)std::fprintf(stderr, "pipit: a Result has no value, but the error: %s: %s\n",
+                       error->where, error->text.c_str());
+  std::abort();
+}
+
+// What Result::operator-> returns. The language applies -> to it again.
+template <class T>
+decltype(auto) arrow(T& value) {
+  constexpr bool kHasArrow = requires { value.operator->(); };
+  constexpr bool kIsOptional = requires { value.has_value(); };
+  if constexpr (std::is_pointer_v<T> || (kHasArrow && !kIsOptional))
+    return value;
+  else
+    return std::addressof(value);
+}
+
+}  // namespace result_detail
 
 template <class T>
 class [[nodiscard]] Result {
  public:
+  using value_type = T;      // NOLINT(readability-identifier-naming)
+  using error_type = Error;  // NOLINT(readability-identifier-naming)
+
+  // An error, Errc::invalid_argument.
+  Result() : Result(Error{Errc::invalid_argument, 0, "Result", "no result was assigned"}) {}
   Result(T value) : state_(std::in_place_index<0>, std::move(value)) {}  // NOLINT: implicit
   // NOLINTNEXTLINE: implicit
   [[gnu::cold]] Result(Error error) : state_(std::in_place_index<1>, std::move(error)) {}
 
   bool ok() const noexcept { return state_.index() == 0; }
+  bool has_value() const noexcept { return ok(); }
   explicit operator bool() const noexcept { return ok(); }
 
-  // Requires: ok().
+  // After an error, value(), * and -> print it to stderr and abort, also with NDEBUG.
   T& value() & {
-    PIPIT_ASSERT(ok());
+    expect_value();
     return std::get<0>(state_);
   }
   const T& value() const& {
-    PIPIT_ASSERT(ok());
+    expect_value();
     return std::get<0>(state_);
   }
   // Returns a copy, not a reference to this temporary object. So this is safe:
   // for (auto& key : bucket.keys().value())
   T value() && {
-    PIPIT_ASSERT(ok());
+    expect_value();
     return std::get<0>(std::move(state_));
+  }
+  T& operator*() & { return value(); }
+  const T& operator*() const& { return value(); }
+  T operator*() && { return std::move(*this).value(); }
+  // If the value is a pointer, a smart pointer or a Message, -> reaches the object behind it.
+  decltype(auto) operator->() { return result_detail::arrow(value()); }
+  decltype(auto) operator->() const { return result_detail::arrow(value()); }
+  template <class U = T>
+  T value_or(U&& other) const& {
+    return ok() ? value() : static_cast<T>(std::forward<U>(other));
+  }
+  template <class U = T>
+  T value_or(U&& other) && {
+    return ok() ? std::move(*this).value() : static_cast<T>(std::forward<U>(other));
+  }
+
+  // Empty after a success.
+  std::error_code error_code() const noexcept {
+    return ok() ? std::error_code() : error().error_code();
   }
   // Requires: !ok().
   const Error& error() const {
@@ -87,17 +203,33 @@ class [[nodiscard]] Result {
   }
 
  private:
+  void expect_value() const {
+    if (!ok()) result_detail::abort_without_value(std::get_if<1>(&state_));
+  }
+
   std::variant<T, Error> state_;
 };
 
 template <>
 class [[nodiscard]] Result<void> {
  public:
+  using value_type = void;   // NOLINT(readability-identifier-naming)
+  using error_type = Error;  // NOLINT(readability-identifier-naming)
+
+  // A success.
   Result() = default;
   [[gnu::cold]] Result(Error error) : error_(std::move(error)), ok_(false) {}  // NOLINT: implicit
 
   bool ok() const noexcept { return ok_; }
+  bool has_value() const noexcept { return ok_; }
   explicit operator bool() const noexcept { return ok_; }
+  // After an error, prints it to stderr and aborts.
+  void value() const {
+    if (!ok_) result_detail::abort_without_value(&error_);
+  }
+  std::error_code error_code() const noexcept {
+    return ok_ ? std::error_code() : error_.error_code();
+  }
   const Error& error() const { return error_; }
   Error take_error() { return std::move(error_); }
 
@@ -107,6 +239,9 @@ class [[nodiscard]] Result<void> {
 };
 
 }  // namespace pipit
+
+template <>
+struct std::is_error_code_enum<pipit::Errc> : std::true_type {};
 
 // If `expr` fails, returns its error from the enclosing function.
 #define PIPIT_TRY(expr)                                                             \

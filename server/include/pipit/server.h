@@ -68,7 +68,8 @@ class PIPIT_API Server {
   void lame_duck(Callback<void()> done) noexcept;
 
   // [any] Closes all ports, then all connections; pending data is sent for at most 100 ms. May be called
-  // several times, on several threads, and in callbacks.
+  // several times, on several threads, and in callbacks. If a put of an object is unfinished, it first
+  // waits up to 3 seconds for the removal of its chunks.
   //   Own threads: returns when all of them have ended. On a reactor (in a callback, also of another
   //     server) it returns at once; another stop() or the destructor waits for the end.
   //   libuv loop: returns at once, and the server stops while the loop runs. Use stop(done) to be

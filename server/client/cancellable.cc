@@ -1,0 +1,97 @@
+#include "server/client/cancellable.h"
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "server/client/client_link.h"
+
+namespace pipit {
+namespace {
+
+thread_local Cancellation* current_cancellation = nullptr;
+
+}  // namespace
+
+Cancellation::Scope::Scope(Cancellation* of) noexcept
+    : outer_(std::exchange(current_cancellation, of)) {}
+
+Cancellation::Scope::~Scope() { current_cancellation = outer_; }
+
+std::shared_ptr<Cancellation> Cancellation::current() noexcept {
+  return current_cancellation == nullptr ? nullptr : current_cancellation->shared_from_this();
+}
+
+Error Cancellation::error(const char* where) {
+  return {
+      .code = Errc::closed, .where = where, .text = "the wait was cancelled", .cancelled = true};
+}
+
+bool Cancellation::cancel() noexcept {
+  std::vector<std::function<void()>> stops;
+  {
+    const std::lock_guard lock(mutex_);
+    if (state_ != State::open) return false;
+    state_ = State::cancelled;
+    stops.swap(stops_);
+  }
+  for (const auto& stop : stops) stop();
+  return true;
+}
+
+bool Cancellation::seal() noexcept {
+  const std::lock_guard lock(mutex_);
+  if (state_ == State::open) state_ = State::sealed;
+  return state_ == State::sealed;
+}
+
+void Cancellation::on_cancel(std::function<void()> stop) noexcept {
+  {
+    const std::lock_guard lock(mutex_);
+    if (state_ != State::cancelled) return stops_.push_back(std::move(stop));
+  }
+  stop();
+}
+
+void on_cancel(std::function<void()> stop) {
+  if (current_cancellation != nullptr) current_cancellation->on_cancel(std::move(stop));
+}
+
+void on_cancel_at_home(ClientLink& link, std::function<void()> stop) {
+  if (current_cancellation == nullptr) return;
+  on_cancel([weak = link.weak_from_this(), stop = std::move(stop)] {
+    const auto open = weak.lock();
+    if (open == nullptr) return;
+    if (open->here()) return stop();
+    (void)open->post([stop](const Result<void>&) { stop(); }, "cancel",
+                     std::chrono::milliseconds(0));
+  });
+}
+
+void close_on_cancel(ClientLink& link, const std::shared_ptr<SubscriptionState>& subscription) {
+  if (current_cancellation == nullptr) return;
+  on_cancel([weak_link = link.weak_from_this(), weak = std::weak_ptr(subscription)] {
+    const auto open = weak_link.lock();
+    const auto state = weak.lock();
+    if (open != nullptr && state != nullptr) open->close_subscription(state);
+  });
+}
+
+Result<void> make_cancellable(ClientLink& link, RequestOrder& order, const char* where) {
+  if (current_cancellation == nullptr) return {};
+  if (current_cancellation->is_cancelled()) return Cancellation::error(where);
+  order.cancellation = Cancellation::current();
+  order.on_reply = [call = order.cancellation,
+                    then = std::move(order.on_reply)](Result<MessageView> reply) {
+    if (call->is_cancelled()) return;
+    const Cancellation::Scope scope(call.get());
+    then(std::move(reply));
+  };
+  on_cancel_at_home(link, [&link, number = order.number] { link.cancel_timer(number); });
+  return {};
+}
+
+}  // namespace pipit

@@ -1,0 +1,27 @@
+// What a call of a client does to be stopped by the Cancellation::current() under which it begins. Without one, these
+// functions do nothing. Any thread.
+#pragma once
+#include <functional>
+#include <memory>
+
+#include "pipit/cancellation.h"
+#include "pipit/result.h"
+
+namespace pipit {
+
+class ClientLink;
+struct RequestOrder;
+struct SubscriptionState;
+
+// `stop` runs on the thread that cancels, before the call is reported as cancelled. It must not own the call.
+void on_cancel(std::function<void()> stop);
+// The same on the client's home, and so perhaps later. It is not called if the client's queue is full.
+void on_cancel_at_home(ClientLink& link, std::function<void()> stop);
+// Closes the subscription before the call is reported as cancelled.
+void close_on_cancel(ClientLink& link, const std::shared_ptr<SubscriptionState>& subscription);
+
+// Makes a request a step of the current call: if that is cancelled, the request is not sent, or is forgotten, and its
+// callback is not called. So a call that consists of requests needs nothing else. An error: it is cancelled already.
+Result<void> make_cancellable(ClientLink& link, RequestOrder& order, const char* where);
+
+}  // namespace pipit

@@ -1,0 +1,33 @@
+// LastPurges: sends OpenTransfers::purges for the clients in the process of one reactor, and lets the server wait for the
+// answers before it stops. A closed client gets no answers, so a JsApiClient sends them. On the reactor's thread, outside
+// of deliveries.
+#pragma once
+#include <cstddef>
+#include <functional>
+
+#include "server/client/open_transfers.h"
+
+namespace pipit {
+
+class Reactor;
+struct Account;
+
+class LastPurges {
+ public:
+  explicit LastPurges(Reactor& reactor) : reactor_(reactor) {}
+
+  // Ends the transfers of a client in `account`.
+  void send(const Account& account, OpenTransfers& transfers);
+  // Ends those of all clients. Calls `done` when every purge is answered or has waited for 2 to 3 seconds; perhaps in
+  // this call. Call it once.
+  void send_all(std::function<void()> done);
+
+ private:
+  void check_done();
+
+  Reactor& reactor_;
+  size_t senders_ = 0;
+  std::function<void()> done_;
+};
+
+}  // namespace pipit

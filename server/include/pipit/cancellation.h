@@ -1,0 +1,52 @@
+// pipit/cancellation.h -- how pipit/await.h and pipit/asio.h stop a call. Not for programs.
+#pragma once
+#include <pipit/export.h>
+#include <pipit/result.h>
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+namespace pipit {
+
+// Decides, once, whether a call is cancelled or keeps its result. Any thread. A shared_ptr owns it.
+class PIPIT_API Cancellation : public std::enable_shared_from_this<Cancellation> {
+ public:
+  // The calls of a client that this thread begins during a Scope belong to `of`, which may be null.
+  // So do the requests that their callbacks send. The program's own code runs in a Scope of null.
+  class PIPIT_API Scope {
+   public:
+    explicit Scope(Cancellation* of) noexcept;
+    ~Scope();
+    Scope(const Scope&) = delete;
+    Scope& operator=(const Scope&) = delete;
+
+   private:
+    Cancellation* const outer_;
+  };
+  // That of the innermost Scope of this thread, or null.
+  static std::shared_ptr<Cancellation> current() noexcept;
+  // The result of a cancelled call.
+  static Error error(const char* where);
+
+  // Runs the functions of on_cancel(), which may wait for a running callback. False: the call was
+  // cancelled or sealed before.
+  bool cancel() noexcept;
+  // From now on cancel() does nothing. False: the call is cancelled.
+  bool seal() noexcept;
+  bool is_cancelled() const noexcept { return state_ == State::cancelled; }
+  // Calls `stop` at once if the call is cancelled already.
+  void on_cancel(std::function<void()> stop) noexcept;
+
+ private:
+  enum class State : uint8_t { open, sealed, cancelled };
+
+  std::mutex mutex_;  // of stops_, and of changes of state_
+  std::atomic<State> state_{State::open};
+  std::vector<std::function<void()>> stops_;
+};
+
+}  // namespace pipit
