@@ -1,6 +1,7 @@
 // The classes of pipit/client.h: thin, over their link.
 #include "pipit/client.h"
 
+#include "server/client/cancellable.h"
 #include "server/client/client_link.h"
 #include "server/client/wait_for.h"
 
@@ -61,7 +62,9 @@ Result<void> Subscription::drain(std::chrono::milliseconds timeout,
   const auto state = state_of(link_, state_);
   if (state == nullptr) return no_subscription();
   const auto link = link_;  // the callback may destroy this Subscription before the call returns
-  return link->drain(state, timeout, std::move(on_done));
+  PIPIT_TRY(link->drain(state, timeout, std::move(on_done)));
+  close_on_cancel(*link, state);
+  return {};
 }
 Result<void> Subscription::drain(Callback<void()> on_done) noexcept {
   const auto state = state_of(link_, state_);
@@ -157,6 +160,7 @@ Result<void> Client::drain(std::chrono::milliseconds timeout) noexcept {
 Result<void> Client::drain(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept {
   if (!on_done) return Error{Errc::invalid_argument, 0, kClientDrain, "no callback"};
   const auto link = link_;  // the callback may destroy this Client before the call returns
+  on_cancel_at_home(*link, [closes = link.get()] { closes->close(); });
   return link->drain_all(
       timeout, [closes = link.get(),
                 then = OnResult<void>::Function(std::move(on_done))](Result<void> drained) {

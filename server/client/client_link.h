@@ -33,6 +33,7 @@
 #include "server/broker/client_limits.h"
 #include "server/buffers/outgoing.h"
 #include "server/client/call_queue.h"
+#include "server/client/open_transfers.h"
 #include "server/threads/doorbell.h"
 
 namespace pipit {
@@ -89,7 +90,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   Result<void> start_timer(uint64_t number, std::chrono::milliseconds delay,
                            std::function<void(const Error&)> call, const char* where,
                            std::chrono::milliseconds patience = kRoomPatience);
-  // [reactor] Destroys the callback of a timer that has not fired yet.
+  // [reactor] Destroys the callback of a timer or request that has not ended yet.
   void cancel_timer(uint64_t number);
   // Calls `then` at home, soon and not inside this call; with Errc::closed if the server stops first.
   Result<void> post(OnResult<void>::Function then, const char* where,
@@ -135,7 +136,8 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   bool is_connected() const;
   ClientStatus status() const;
   std::string server_version() const { return status().server_version; }
-  // [reactor] Grows while a large message arrives in pieces, or while a socket works off a backlog.
+  // [reactor] Grows while a large message arrives in pieces, or while a socket works off a backlog: that of
+  // the client or, in the process, those of the leaf links of its account.
   uint64_t bulk_bytes() const;
   const Identity& identity() const { return identity_; }
   const ClientLimits& limits() const { return *limits_; }
@@ -154,6 +156,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // [reactor]
   ClientHome* client = nullptr;
   bool opened = false;  // it had one
+  OpenTransfers transfers;
   // Something may be there to do; asked before it is looked for.
   void answer() { rung_.exchange(false, std::memory_order_acq_rel); }
   CallQueue& calls() { return calls_; }

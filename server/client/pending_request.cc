@@ -72,9 +72,13 @@ void ClientHome::finish_fence(FenceEnd* waiting, uint64_t number, Errc code) {
 void ClientHome::forget(uint64_t number) {
   // The callback is destroyed when the map is whole again.
   const auto node = requests_.extract(number);
+  if (node.empty() || !node.mapped()->order.to_api) return;
+  api_window_.leave(number);
+  if (api_window_.has_next() && !is_closing()) make_due();
 }
 
 void ClientHome::send_request(Command& command) {
+  if (command.other->request->is_cancelled()) return;
   const proto::Message& message = command.message;
   const uint64_t number = command.other->request->number;
   const bool to_api = PIPIT_JETSTREAM && command.other->request->to_api;
@@ -114,7 +118,8 @@ void ClientHome::send_waiting_requests(bool all) {
   while (PIPIT_JETSTREAM && !is_closing() &&
          (all ? api_window_.has_waiting() : api_window_.has_next())) {
     const ApiWindow::Call call = api_window_.next();
-    if (!requests_.contains(call.number)) {  // its time is over
+    const auto found = requests_.find(call.number);  // not if its time is over
+    if (found == requests_.end() || found->second->order.is_cancelled()) {
       api_window_.leave(call.number);
       continue;
     }

@@ -144,6 +144,12 @@ class ScriptedServer {
     say("PING\r\n");
     until("PONG\r\n");
   }
+  // Waits for the end of the connection. False: bytes have come instead.
+  bool has_ended() const {
+    std::byte next{};
+    net::wait_for_socket(fd_, net::Ready::to_read, -1, Deadline(kPatience).remaining_ms());
+    return net::receive_bytes(fd_, {&next, 1}) == 0;
+  }
   void hang_up() {
     if (fd_ >= 0) net::close_socket(std::exchange(fd_, -1));
     heard_.clear();

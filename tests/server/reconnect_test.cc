@@ -4,12 +4,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <coroutine>
 #include <future>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "pipit/jetstream.h"
+#include "pipit/await.h"
 #include "pipit_config.h"
 #include "server/client/remote/server_pool.h"
 #include "server/client/wire_text.h"
@@ -264,7 +265,44 @@ TEST_CASE("reconnect: close() waits for the server's PONG, but not for ever") {
   CHECK(client.server.until("PING\r\n") == "PUB last 0\r\n\r\n");
 }
 
+TEST_CASE("reconnect: a connect that nobody awaits any more stops dialing") {
+  ScriptedServer server;
+  {
+    auto connecting = pipit::connect_to(server.url(), {.timeout = 1h});
+    REQUIRE(connecting.await_suspend(std::noop_coroutine()));
+    server.accept();
+  }
+  CHECK(server.has_ended());
+}
+
 #if PIPIT_JETSTREAM
+TEST_CASE("reconnect: close() removes the chunks of a put that it interrupts") {
+  const TempDir folder;
+  const ConfiguredServer server("jetstream { store_dir: \"" + folder.path().string() + "\" }");
+  Observed writer, owner;
+  writer.connect(server.url());
+  owner.connect(server.url());
+  JetStream writing(*writer.client, kPatience), js(*owner.client, kPatience);
+  auto store = ObjectStore::create_store(writing, {.store = "files"});
+  REQUIRE(store.ok());
+  int reads = 0;
+  const auto source = [&](std::span<char> room) -> Result<size_t> {
+    if (++reads == 100) {
+      writer->close();
+      writer.messages.add("closed");
+    }
+    return room.size();
+  };
+  REQUIRE(store->put_from("endless", source, {.chunk_size = 1000}, [](const auto&) {}).ok());
+  CHECK(writer.messages.next() == "closed");
+  writer->close();
+  const auto stored = [&] { return js.stream("OBJ_files").value(); };
+  for (const Deadline deadline(kPatience); stored().messages > 0 && !deadline.passed();) {
+  }
+  CHECK(stored().last_seq > 0);
+  CHECK(stored().messages == 0);
+}
+
 TEST_CASE("reconnect: jobs that arrive for a closed consumer or client are given back") {
   Scripted client;
   client.connect();

@@ -14,6 +14,7 @@
 #include "pipit_config.h"
 #include "protocol/ascii.h"
 #include "protocol/subject.h"
+#include "server/client/cancellable.h"
 #include "server/client/remote/remote_client.h"
 #include "server/config/config_tls.h"
 #include "server/crypto/identity.h"
@@ -118,7 +119,11 @@ Result<std::shared_ptr<ClientLink>> start_client(
 Result<void> over_socket::connect(std::string_view urls, const ConnectOptions& options,
                                   OnResult<std::unique_ptr<Client>> on_done) noexcept {
   if (!on_done) return bad_option("no callback");
-  PIPIT_TRY(start_client(urls, options, std::move(on_done)));
+  auto link = start_client(urls, options, std::move(on_done));
+  if (!link.ok()) return link.take_error();
+  on_cancel([weak = std::weak_ptr(link.value())] {
+    if (const auto dialing = weak.lock()) dialing->close();
+  });
   return {};
 }
 

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -161,6 +162,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   bool has_dropped_ = false;  // since the status was shared
   uint64_t bulk_bytes_ = 0;
   bool closing_ = false;
+  std::map<uint64_t, OpenTransfers::Purge> last_purges_;  // that close() still has to send
   uint64_t delivered_ = 0;  // ServerConnection::bytes_delivered() when close() last looked
 };
 
