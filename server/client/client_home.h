@@ -43,7 +43,7 @@ class ClientHome {
   virtual Result<void> check_call(const char* /*where*/) { return {}; }
   virtual bool may_call() const { return true; }
   // As ClientLink::bulk_bytes().
-  virtual uint64_t bulk_bytes() { return 0; }
+  virtual uint64_t bulk_bytes() = 0;
 
  protected:
   // `timers` and `chunks` outlive it.

@@ -10,6 +10,7 @@
 #include "server/broker/endpoint.h"
 #include "server/broker/reserved_names.h"
 #include "server/broker/served_subject.h"
+#include "server/client/cancellable.h"
 #include "server/client/client_home.h"
 #include "server/client/remote_state.h"
 #include "server/threads/callback_scope.h"
@@ -207,6 +208,7 @@ Result<void> ClientLink::request(Outgoing out, std::chrono::milliseconds timeout
   order.timeout = bounded(timeout);
   order.on_reply = std::move(on_reply);
   order.to_api = to_api;
+  PIPIT_TRY(make_cancellable(*this, order, where));
   const std::string reply = identity_.inbox + std::to_string(order.number);
   out.reply = reply;
   if (auto checked = check_publish(out, where); !checked.ok()) return checked;

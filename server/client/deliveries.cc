@@ -13,6 +13,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/jetstream/puller.h"
 #include "protocol/to_size.h"
+#include "server/client/cancellable.h"
 #include "server/client/client_link.h"
 #include "server/client/consumption.h"
 #include "server/client/jetstream_calls.h"
@@ -66,6 +67,9 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
   void await_consumer();
   // For a server that is silent: ends the fetch if the consumer does not exist.
   void check_consumer();
+  void describe_consumer() {
+    (void)send_request(api_, js::api::consumer_info(stream_, consumer_), inbox_, kFetch);
+  }
   // Calls back, the first time that it is called. `error` counts only if there is no message.
   void end(std::optional<Error> error = {});
 
@@ -100,6 +104,11 @@ Result<void> Fetch::start(JetStream::OnMessages then) {
   if (!subscribed.ok()) return subscribed.take_error();
   subscription_ = subscribed.value();
   then_ = std::move(then);
+  close_on_cancel(link_, subscribed.value());
+  // The callback of a cancelled call gives back the messages that it gets.
+  on_cancel_at_home(link_, [weak = weak_from_this()] {
+    if (const auto open = weak.lock()) open->end(Cancellation::error(kFetch));
+  });
   auto asked = link_.start_timer(
       timer_, time_left() + answer_grace(patience_),
       [self](const Error& over) {
@@ -108,6 +117,14 @@ Result<void> Fetch::start(JetStream::OnMessages then) {
       },
       kFetch, time_left());
   if (asked.ok()) asked = ask();
+  // Such a server does not say that nobody takes the request.
+  if (asked.ok() && api_.is_before_2_10())
+    (void)link_.start_timer(link_.next_number(), answer_grace(patience_),
+                            [weak = weak_from_this()](const Error&) {
+                              if (const auto open = weak.lock(); open != nullptr && !open->over_)
+                                open->describe_consumer();
+                            },
+                            kFetch, {});
   if (asked.ok() || over_.exchange(true)) return {};
   unsubscribe();
   then_ = nullptr;
@@ -153,7 +170,7 @@ void Fetch::await_consumer() {
 
 void Fetch::check_consumer() {
   if (over_) return;
-  (void)send_request(api_, js::api::consumer_info(stream_, consumer_), inbox_, kFetch);
+  describe_consumer();
   auto waits = link_.start_timer(
       timer_, patience_ - answer_grace(patience_),
       [self = shared_from_this()](const Error& over) { self->end(over); }, kFetch);
@@ -194,7 +211,7 @@ void Fetch::receive(const MessageView& message) {
 void Fetch::receive_status(const MessageView& message) {
   using Kind = js::PullStatus::Kind;
   using Step = js::Puller::Step;
-  if (message.status().empty()) {  // the answer to check_consumer()
+  if (message.status().empty()) {  // the answer to describe_consumer()
     if (says_missing(message)) return end(pull_error({Kind::no_consumer}, kFetch));
     // The time is over, and the last request was interrupted.
     if (read_success(message.payload, kFetch).ok() && puller_.is_due()) end();
@@ -326,6 +343,10 @@ Result<void> JetStream::nak(const MessageView& message, std::chrono::nanoseconds
   std::string word = "-NAK";
   if (delay.count() > 0) word += " {\"delay\":" + std::to_string(delay.count()) + '}';
   return answer_delivery(*link_, message, word, "JetStream::nak");
+}
+
+Result<void> JetStream::give_back(const MessageView& message) noexcept {
+  return answer_delivery(*link_, message, js::kUnseenNak, "JetStream::give_back");
 }
 
 Result<void> JetStream::in_progress(const MessageView& message) noexcept {

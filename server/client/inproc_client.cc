@@ -128,6 +128,8 @@ void InprocClient::before_callbacks() { reactor_.mailbox().publish(); }
 int64_t InprocClient::now_ns() const { return reactor_.now_ns(); }
 int64_t InprocClient::after(int64_t delay_ns) const { return reactor_.after(delay_ns); }
 
+uint64_t InprocClient::bulk_bytes() { return account().bulk_bytes.load(std::memory_order_relaxed); }
+
 bool InprocClient::may_call() const { return !reactor_.delivery().busy(); }
 
 Result<void> InprocClient::check_call(const char* where) {
@@ -239,7 +241,8 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
   else if (!is_from_consumer(message, origin_cid))  // but from another server, which does not pause
     result = check_pending(*this, pulled_bytes_ + Inbox::cost(message));
   if (result == Delivered::no) return result;
-  if (result == Delivered::behind) result = Delivered::nearly_full;
+  if (result == Delivered::behind || state.behind.load(std::memory_order_relaxed))
+    result = Delivered::nearly_full;
   push(state, message, with_headers, slab);
   make_due();
   count_out(*sub, message.reply, message.body().size() + (with_headers ? message.header_size : 0));
@@ -335,6 +338,7 @@ void InprocClient::on_close() {
 }
 
 void InprocClient::end() {
+  InprocClients::of(reactor_).last_purges().send(account(), link_->transfers);
   end_requests();
   drop_inbox();
   lingers_ = !unseen_.all_arrived(reactor_, link_);

@@ -35,6 +35,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   // Not from inside a delivery (the log callback).
   Result<void> check_call(const char* where) override;
   bool may_call() const override;
+  uint64_t bulk_bytes() override;
 
   // InprocClients: what came by the link; true: more is waiting.
   bool run_commands();
@@ -43,6 +44,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   bool waiting() const { return !inbox_.empty() || (closing_ && !lingers_); }
   // Its callbacks have used up their time for this turn (CallbackPace).
   bool is_out_of_time() const;
+  ClientLink& link() const { return *link_; }
   bool ended() const { return finished_; }
   // InprocClients' mark.
   bool due = false;

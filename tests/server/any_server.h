@@ -41,6 +41,7 @@ inline bool is_version_2_9() {
 // TEST_CASE("..." * in_process()): a case about the server's threads or its end, or about what only a client in the process
 // is promised.
 inline doctest::skip in_process() { return {by_socket()}; }
+inline doctest::skip needs_version_2_11() { return {is_version_2_9()}; }
 
 inline std::string genuine_config(const Options& options, const std::string& store_dir) {
   const auto list = [](const char* key, const std::vector<std::string>& subjects) {

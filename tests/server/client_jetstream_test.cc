@@ -94,7 +94,8 @@ TEST_CASE("what JetStream refuses is an error of the call") {
   CHECK(js.publish("echo", "x").error().code == Errc::io);
 }
 
-TEST_CASE("streams and consumers are listed, changed and deleted; unseen settings stay") {
+TEST_CASE("streams and consumers are listed, changed and deleted; unseen settings stay" *
+          needs_version_2_11()) {
   StreamsWorld world;
   const auto client = world.client();
   JetStream js(*client, kLong);

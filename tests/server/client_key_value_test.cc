@@ -122,7 +122,8 @@ TEST_CASE("what a call returns may be used at once") {
   CHECK(keys == Texts{"hall"});
 }
 
-TEST_CASE("buckets are made as official clients make them, opened, listed and deleted") {
+TEST_CASE("buckets are made as official clients make them, opened, listed and deleted" *
+          needs_version_2_11()) {
   BucketWorld world;
   BucketConfig config;
   config.bucket = "B";
@@ -430,7 +431,10 @@ TEST_CASE("a watch ends with its bucket, though one of that name is made at once
   CHECK(told.first(1) == Texts{"a=1"});
   const auto ignore = [](const Result<MessageView>&) {};
   const std::string same = R"({"name":"KV_B","subjects":["$KV.B.>"],"max_msgs_per_subject":1})";
-  CHECK(world.client->request("$JS.API.STREAM.DELETE.KV_B", "", kLong, ignore).ok());
+  if (is_genuine())  // it runs requests at the same time
+    fine(world.client->request("$JS.API.STREAM.DELETE.KV_B", "", kLong));
+  else
+    CHECK(world.client->request("$JS.API.STREAM.DELETE.KV_B", "", kLong, ignore).ok());
   CHECK(world.client->request("$JS.API.STREAM.CREATE.KV_B", same, kLong, ignore).ok());
   CHECK(told.first(2) == Texts{"a=1", "deleted"});
 }

@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <future>
 #include <string>
 #include <thread>
 #include <vector>
@@ -147,10 +148,14 @@ TEST_CASE("on a server without JetStream calls for streams and buckets say so") 
   StreamConfig stream;
   stream.name = "S";
   CHECK(is_off(js.create_stream(stream)));
-  CHECK(is_off(js.publish("s", "")));
   CHECK(is_off(js.fetch("S", "c", 1, kLong)));
-  CHECK(is_off(js.consume("S", "c", [](const MessageView&) {})));
   CHECK(is_off(KeyValue::open(js, "B")));
+  std::promise<Errc> end;
+  const auto consuming = js.consume(
+      "S", "c", [](const MessageView&) {}, [&](const Error& error) { end.set_value(error.code); });
+  // Over a socket only the server's answer tells.
+  CHECK((by_socket() ? end.get_future().get() == Errc::not_built : is_off(consuming)));
+  if (!by_socket()) CHECK(is_off(js.publish("s", "")));
 }
 
 }  // namespace client_requests_test

@@ -69,7 +69,7 @@ class BusyReactor {
   Subscription stay_;
 };
 
-TEST_CASE("calls in a loop are neither refused nor wait for the reactor") {
+TEST_CASE("calls in a loop are neither refused nor wait for the reactor" * in_process()) {
   constexpr int kPublishes = 20'000, kSubscriptions = 5'000, kRequests = 3'000;
   ThreadsWorld world(1);
   auto client = world.client();

@@ -84,7 +84,7 @@ TEST_CASE_FIXTURE(Updating, "an update of a bucket keeps what an operator has se
       js, {.bucket = "B", .description = "old", .ttl = 1min, .more = kRepublish}));
   StreamConfig stream = good(js.stream("KV_B")).config;
   stream.max_msgs = 500;
-  stream.deny_purge = true;
+  stream.allow_direct = false;
   good(js.update_stream(stream));
   good(KeyValue::create_or_update_bucket(js, {.bucket = "B", .history = 5}));
   stream = good(js.stream("KV_B")).config;
@@ -93,7 +93,7 @@ TEST_CASE_FIXTURE(Updating, "an update of a bucket keeps what an operator has se
   CHECK(stream.max_age == 0s);
   CHECK(stream.duplicate_window == 2min);
   CHECK(stream.max_msgs == 500);
-  CHECK(stream.deny_purge);
+  CHECK_FALSE(stream.allow_direct);
   CHECK(has(stream.more, "republish"));
 }
 

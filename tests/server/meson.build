@@ -48,7 +48,8 @@ embed_stream_files = []
 if get_option('jetstream')
   embed_stream_files = files('accounts_jetstream_test.cc', 'client_at_home_test.cc', 'client_consume_test.cc',
     'client_jetstream_test.cc', 'client_key_value_test.cc', 'client_rights_test.cc', 'key_watch_test.cc', 'start_watch_test.cc')
-  embed_stream_files += files('object_store_test.cc', 'client_outages_test.cc', 'client_updates_test.cc')
+  embed_stream_files += files('object_store_test.cc', 'client_updates_test.cc')
+  embed_stream_files += windows ? [] : files('client_outages_test.cc', 'slow_transfer_test.cc')
 endif
 embed_tests = executable('embed_tests', embed_stream_files,
   'client_callbacks_test.cc', 'connections_test.cc', 'client_order_test.cc', 'client_pauses_test.cc', 'client_requests_test.cc',
@@ -61,7 +62,7 @@ embed_tests = executable('embed_tests', embed_stream_files,
 test('embedded servers', embed_tests, suite: ['fast', 'quick', 'threads'], timeout: 120)
 
 # The client's tests twice more, over a socket: see any_server.h.
-client_cases = ['--source-file=*/client_*,*/object_store_test.cc,*/await_test.cc', '--test-suite-exclude=cluster']
+client_cases = ['--source-file=*/server/client_*,*/object_store_test.cc,*/await_test.cc', '--test-suite-exclude=cluster']
 test('client of a Pipit', embed_tests, args: client_cases, env: {'PIPIT_TEST_SERVER': 'pipit'},
   suite: ['process', 'threads'], timeout: 120)
 test('client of the genuine server', embed_tests, args: client_cases, env: {'PIPIT_TEST_SERVER': 'genuine'},

@@ -363,10 +363,14 @@ std::string write_consumer_config(const ConsumerConfig& config) {
 }
 
 std::string merge_members(const std::string& kept, const std::string& wanted) {
-  const std::string own = "{" + wanted + "}";
-  const proto::JsonScan scan = proto::scan_json(own);
-  if (scan.end != proto::JsonScan::End::value || scan.size != own.size()) return wanted;
-  Members members("{" + kept + "}");
+  const auto is_valid = [](const std::string& object) {
+    const proto::JsonScan scan = proto::scan_json(object);
+    return scan.end == proto::JsonScan::End::value && scan.size == object.size();
+  };
+  const std::string old = "{" + kept + "}", own = "{" + wanted + "}";
+  if (!is_valid(old)) return kept;
+  if (!is_valid(own)) return wanted;
+  Members members(old);
   members.apply(Members(own));
   return members.rest();
 }

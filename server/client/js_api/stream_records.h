@@ -22,7 +22,7 @@ Error to_error(js::ApiError error, const char* where);
 std::string write_stream_config(const StreamConfig& config);
 std::string write_consumer_config(const ConsumerConfig& config);
 // Both are members of a JSON object, as in StreamConfig::more. Returns those of `kept` that `wanted` does not name, and
-// those of `wanted` that are not null. If `wanted` is not valid it is returned, so that the server refuses it.
+// those of `wanted` that are not null. One that is not valid is returned, so that the server refuses it.
 std::string merge_members(const std::string& kept, const std::string& wanted);
 // Returns `wanted` with the settings of `current` for which it has no field, also those of its mirror and sources.
 StreamConfig with_unknown_settings(StreamConfig wanted, const StreamConfig& current);

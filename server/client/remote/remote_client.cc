@@ -28,6 +28,7 @@ void RemoteClient::run(RemoteSetup& setup, std::shared_ptr<ClientLink> link) {
     client.end();
   }
   setup.options = {};
+  setup.on_done = nullptr;
   setup.doorbell->leave();
 }
 
@@ -249,7 +250,8 @@ void RemoteClient::run_reports() {
 void RemoteClient::begin_close() {
   take_calls();  // what was published before close()
   send_waiting_requests(true);
-  closing_ = true;
+  closing_ = link_->transfers.ended = true;
+  last_purges_ = std::exchange(link_->transfers.purges, {});
   link_->end(proto::CloseReason::client_closed);
   for (const auto& state : live_subscriptions())
     if (state->live) end_subscription(state->sid, state->own.gives_back);
@@ -265,6 +267,10 @@ void RemoteClient::begin_close() {
 bool RemoteClient::has_closed() {
   if (!is_connected()) return true;
   if (connection_->pongs() < last_ping_) return false;
+  // The server has the chunks before it gets their purge.
+  if (!has_published_)
+    for (const auto& [number, purge] : std::exchange(last_purges_, {}))
+      send_copy({.subject = purge.subject, .reply = link_->make_inbox(), .bytes = purge.body});
   drop_inbox();
   if (!has_published_) return true;
   send_ping();
