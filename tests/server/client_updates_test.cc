@@ -33,6 +33,7 @@ TEST_CASE_FIXTURE(Updating, "an update of a stream keeps what its structure does
   good(js.create_stream({.name = "O"}));
   good(js.create_stream({
       .name = "S",
+      .subjects = {"S"},
       .description = "old",
       .max_msgs = 5,
       .max_age = 1h,

@@ -178,8 +178,11 @@ Result<void> KeyValue::read(std::string_view key, uint64_t revision, bool delete
   PIPIT_TRY(check_key(key, false, where));
   if (!on_value) return Error{Errc::invalid_argument, 0, where, "no callback"};
   const std::string subject = names_->prefix + std::string(key);
+  // A hub, and nats-server 2.9, do not say that nobody answers a direct get, as for a bucket that is gone or does not allow one.
+  const bool may_be_silent = !js_.domain_.empty() || JsApi(js_).is_before_2_10();
   return read_from_stream(
-      js_, names_->stream, revision, subject, FirstGet::direct, js_.timeout_,
+      js_, names_->stream, revision, subject, may_be_silent ? FirstGet::api : FirstGet::direct,
+      js_.timeout_,
       [names = names_, subject, deleted_too, then = std::move(on_value),
        where](Result<StoredMessage> read) {
         if (!read.ok()) {

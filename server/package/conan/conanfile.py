@@ -15,7 +15,6 @@ from conan import ConanFile
 from conan.errors import ConanInvalidConfiguration
 from conan.tools.build import check_min_cppstd
 from conan.tools.files import copy, load, rmdir, save
-from conan.tools.layout import basic_layout
 from conan.tools.meson import Meson, MesonToolchain
 
 SOURCES = ("meson.build", "meson_options.txt", "LICENSE", "protocol/*", "transport/*", "jetstream/*", "server/*",
@@ -51,7 +50,8 @@ class Pipit(ConanFile):
                  excludes=("*__pycache__*", "build/*", "server/package/conan/*"))
 
     def layout(self) -> None:
-        basic_layout(self)
+        self.folders.build = f"build/{self.settings.build_type}"
+        self.folders.generators = f"{self.folders.build}/conan"
 
     def validate(self) -> None:
         check_min_cppstd(self, 20)
@@ -60,7 +60,8 @@ class Pipit(ConanFile):
 
     def generate(self) -> None:
         toolchain = MesonToolchain(self)
-        toolchain.project_options.update(tests=False, benchmarks=False, b_pch=False, b_staticpic=True, unity="on")
+        toolchain.project_options.update(tests=False, benchmarks=False, b_pch=False, b_staticpic=True)
+        toolchain.project_options.update(unity="on", unity_size=50)
         for name, (on, off) in PARTS.items():
             toolchain.project_options[name] = on if self.options.get_safe(name) else off
         toolchain.generate()
