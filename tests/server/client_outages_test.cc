@@ -210,7 +210,7 @@ TEST_CASE("a handle with a domain reaches the JetStream of the hub, also after i
   const Subscription watch = watcher.watch(bucket), jobs = worker.consume(js, "KV_B", "worker");
   watcher.expect_each_once(1);
   worker.expect_each(1);
-  if (chosen_server() == "pipit") return;  // the rest would be the same as in the process
+  if (!is_genuine()) return;  // one run is enough for the rest, which waits for heartbeats
   hub.world.stop();
   hub.world.start();
   REQUIRE(linked.reaches(2));
