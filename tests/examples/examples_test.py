@@ -136,7 +136,7 @@ def lamps(program):
 def lamps_at_a_server(program, pipit):
     config = 'listen: "127.0.0.1:-1"\njetstream { store_dir: "@DIR@" }'
     with ServerProcess(pipit, config=config) as server, tempfile.TemporaryDirectory() as folder:
-        ran = subprocess.run([program, f"nats://127.0.0.1:{server.port}"], capture_output=True, text=True,
+        ran = subprocess.run([program, f"nats://127.0.0.1:{server.port()}"], capture_output=True, text=True,
                              timeout=PATIENCE_S, check=True, cwd=folder)
         assert ran.stdout == "hall is on\n", ran.stdout
         assert not os.listdir(folder), "it has a store of its own"
