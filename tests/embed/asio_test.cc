@@ -321,6 +321,29 @@ TEST_CASE("destroying the io_context frees its coroutines, the port and the stor
   CHECK(pipit::Server::create(options).ok());
 }
 
+asio::awaitable<void> connect_and_ask(pipit::Server& server, pipit::Errc& answer) {
+  pipit::ConnectOptions options;
+  options.timeout = 20s;
+  const std::string url = "nats://127.0.0.1:" + std::to_string(server.client_port());
+  const auto client = (co_await pipit::async_connect_to(url, options, use_awaitable)).value();
+  answer = (co_await pipit::async_request(*client, "nobody", "", 1h, use_awaitable)).error().code;
+  const auto drained = co_await pipit::async_drain(*client, 1h, use_awaitable);
+  CHECK((drained.ok() && client->closed()));
+  (void)co_await pipit::async_stop(server, use_awaitable);
+}
+
+TEST_CASE("a coroutine of Asio connects over a socket") {
+  asio::io_context io;
+  pipit::Options options;
+  options.host = "127.0.0.1";
+  options.port = -1;
+  const auto server = *pipit::serve(io, options);
+  pipit::Errc answer = pipit::Errc::ok;
+  asio::co_spawn(io, connect_and_ask(*server, answer), rethrow);
+  io.run();
+  CHECK(answer == pipit::Errc::no_responders);
+}
+
 TEST_CASE("run() on another thread than serve() says so") {
   asio::io_context io;
   const auto server = pipit::serve(io, without_ports()).value();

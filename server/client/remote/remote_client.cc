@@ -98,7 +98,7 @@ void RemoteClient::look_after_connection() {
     auto result = closing_ ? std::nullopt : reconnector_.take_result();
     if (!result) return;
     if (!result->ok()) return on_attempt_failed(result->take_error());
-    begin_login(std::move(result->value()));
+    begin_login(result->value());
   }
   if (const std::optional<Error> failure = connection_->failure()) {
     const bool was_connected = is_connected();
@@ -108,7 +108,7 @@ void RemoteClient::look_after_connection() {
   }
 }
 
-void RemoteClient::begin_login(Greeted greeted) {
+void RemoteClient::begin_login(const Greeted& greeted) {
   // Replies of JetStream may be larger than any max_payload, which is 64 MiB at most in practice.
   const size_t max_message =
       std::max(options_.max_pending, ConnectOptions().max_pending) + net::SlabPool::kStandard;

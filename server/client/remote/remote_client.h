@@ -100,7 +100,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   void prepare_sleep();
   bool is_connected() const { return connection_ != nullptr && connection_->is_logged_in(); }
   void look_after_connection();
-  void begin_login(Greeted greeted);
+  void begin_login(const Greeted& greeted);
   void on_timer();
   void on_attempt_failed(Error error);
   void on_lost(const Error& error);

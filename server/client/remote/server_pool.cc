@@ -33,6 +33,7 @@ void ServerPool::insert(Known server, size_t first) {
 
 std::vector<std::string> ServerPool::shown() const {
   std::vector<std::string> all;
+  all.reserve(servers_.size());
   for (const Known& server : servers_) all.push_back(server.url.shown());
   return all;
 }
