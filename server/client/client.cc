@@ -169,8 +169,10 @@ Result<void> Client::drain(std::chrono::milliseconds timeout, OnResult<void> on_
       });
 }
 
-// Copies the link: a callback that close() waits for may destroy this Client.
-void Client::close() noexcept { std::shared_ptr(link_)->close(); }
+void Client::close() noexcept {
+  const auto link = link_;  // a callback that close() waits for may destroy this Client
+  link->close();
+}
 ClientStatus Client::status() const noexcept { return link_->status(); }
 bool Client::closed() const noexcept { return link_->closed(); }
 uint64_t Client::id() const noexcept { return status().id; }
