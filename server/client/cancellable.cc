@@ -80,6 +80,11 @@ void close_on_cancel(ClientLink& link, const std::shared_ptr<SubscriptionState>&
   });
 }
 
+std::unique_lock<std::recursive_mutex> hold_cancellation() {
+  if (current_cancellation == nullptr) return {};
+  return current_cancellation->hold();
+}
+
 Result<void> make_cancellable(ClientLink& link, RequestOrder& order, const char* where) {
   if (current_cancellation == nullptr) return {};
   if (current_cancellation->is_cancelled()) return Cancellation::error(where);

@@ -3,6 +3,7 @@
 #pragma once
 #include <functional>
 #include <memory>
+#include <mutex>
 
 #include "pipit/cancellation.h"
 #include "pipit/result.h"
@@ -20,6 +21,8 @@ void on_cancel_at_home(ClientLink& link, std::function<void()> stop);
 // Closes the subscription before the call is reported as cancelled.
 void close_on_cancel(ClientLink& link, const std::shared_ptr<SubscriptionState>& subscription);
 
+// Cancellation::hold() of the current call.
+std::unique_lock<std::recursive_mutex> hold_cancellation();
 // Makes a request a step of the current call: if that is cancelled, the request is not sent, or is forgotten, and its
 // callback is not called. So a call that consists of requests needs nothing else. An error: it is cancelled already.
 Result<void> make_cancellable(ClientLink& link, RequestOrder& order, const char* where);

@@ -190,6 +190,7 @@ Result<void> ClientLink::request(Outgoing out, std::chrono::milliseconds timeout
   order.timeout = bounded(timeout);
   order.on_reply = std::move(on_reply);
   order.to_api = to_api;
+  const auto until_sent = hold_cancellation();
   PIPIT_TRY(make_cancellable(*this, order, where));
   const std::string reply = identity_.inbox + std::to_string(order.number);
   out.reply = reply;

@@ -31,6 +31,12 @@ using namespace std::chrono_literals;
 
 constexpr std::chrono::seconds kPatience{20};
 
+enum class Steps : uint8_t {
+  messages,
+  // Turns of the io_context, ever more of them. For pulls, which a subscriber of the inboxes would keep open.
+  turns,
+};
+
 class Sweep {
  public:
   // The handler of the operation that is cancelled. It keeps no value, so that it has one type.
@@ -46,10 +52,12 @@ class Sweep {
     Sweep* sweep;
   };
 
-  explicit Sweep(bool has_threads) : server_(make_server(has_threads)) {
-    spy_ = *watcher_->subscribe(">", [this](const MessageView& message) {
+  Sweep(bool has_threads, Steps steps) : steps_(steps), server_(make_server(has_threads)) {
+    const auto note = [this](const MessageView& message) {
       asio::post(io, [this, subject = std::string(message.subject)] { saw(subject); });
-    });
+    };
+    spies_.push_back(*watcher_->subscribe(steps == Steps::messages ? ">" : "$JS.>", note));
+    if (steps == Steps::turns) spies_.push_back(*watcher_->subscribe("*", note));
     wait<void>([&](auto then) { return watcher_->flush(kPatience, then); }).value();
   }
 
@@ -77,9 +85,9 @@ class Sweep {
       signal_ = std::make_unique<asio::cancellation_signal>();
       result_.reset();
       is_over = is_emitted_ = false;
-      steps_left_ = step;
+      steps_left_ = steps_ == Steps::messages ? step : 0;
       start(Handler{this});
-      if (step == 0) cancel_after(0);
+      if (steps_left_ == 0) cancel_after(step * step * step / 8 + below(step + 1));
       run_until([&] { return result_.has_value(); });
       pass_marker();
       wait<StreamInfo>([&](auto then) { return js.stream_info("JOBS", then); }).value();
@@ -126,7 +134,9 @@ class Sweep {
     return server;
   }
 
-  void cancel_after(uint32_t turns) {
+  int below(int limit) { return static_cast<int>(random_() % static_cast<uint32_t>(limit)); }
+
+  void cancel_after(int turns) {
     if (result_) return;
     if (turns > 0) return void(asio::post(io, [this, turns] { cancel_after(turns - 1); }));
     is_emitted_ = true;
@@ -150,7 +160,7 @@ class Sweep {
   void saw(std::string_view subject) {
     if (subject == "marker") return void(++markers_);
     if (subject == "end") return void(is_after_end_ = true);
-    if (--steps_left_ == 0) cancel_after(static_cast<uint32_t>(random_() % 4));
+    if (--steps_left_ == 0) cancel_after(below(4));
     if (!is_after_end_) return;
     // Answers, events, the cleaning up, and the request of run().
     const auto allowed = {"_INBOX.",        "$JS.EVENT.", "$JS.ACK.",
@@ -166,6 +176,7 @@ class Sweep {
     return given == nullptr ? 1 : static_cast<uint32_t>(std::stoul(given));
   }
 
+  const Steps steps_;
   const uint32_t seed_ = chosen_seed();
   std::mt19937 random_{seed_};
   asio::executor_work_guard<asio::io_context::executor_type> work_{io.get_executor()};
@@ -175,18 +186,18 @@ class Sweep {
   bool has_threads_ = false, is_emitted_ = false, is_after_end_ = false;
   const std::shared_ptr<Server> server_;
   const std::unique_ptr<Client> watcher_ = *server_->connect();
-  Subscription spy_;
+  std::vector<Subscription> spies_;
 
  public:
   const std::unique_ptr<Client> client = *server_->connect();
   JetStream js{*client, kPatience};
 };
 
-std::unique_ptr<Sweep> make_sweep() {
+std::unique_ptr<Sweep> make_sweep(Steps steps = Steps::messages) {
   bool has_threads = false;
   SUBCASE("the server runs on the io_context") {}
   SUBCASE("the server has threads") { has_threads = true; }
-  auto sweep = std::make_unique<Sweep>(has_threads);
+  auto sweep = std::make_unique<Sweep>(has_threads, steps);
   const StreamConfig jobs{.name = "JOBS", .subjects = {"jobs.*"}};
   sweep->wait<StreamInfo>([&](auto then) { return sweep->js.create_stream(jobs, then); }).value();
   return sweep;
@@ -303,14 +314,16 @@ TEST_CASE("cancelled at each step: requests, streams and buckets") {
 }
 
 TEST_CASE("cancelled at each step: jobs return at once, and do not count as delivered") {
-  const auto own = make_sweep();
+  const auto own = make_sweep(Steps::turns);
   Sweep& sweep = *own;
   JetStream& js = sweep.js;
   for (int n = 0; n < 3; ++n)
     sweep.wait<PubAck>([&](auto then) { return js.publish("jobs.a", "", {}, then); }).value();
-  std::string worker = "C";
+  std::string worker;
+  int workers = 0;
   const auto prepare = [&] {
-    const ConsumerConfig config{.name = worker += "c", .ack_wait = 1h, .max_deliver = 1};
+    worker = std::to_string(++workers);
+    const ConsumerConfig config{.name = worker, .ack_wait = 1h, .max_deliver = 1};
     sweep.wait<ConsumerInfo>([&](auto then) { return js.create_consumer("JOBS", config, then); })
         .value();
   };

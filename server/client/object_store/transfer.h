@@ -13,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -72,6 +73,8 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   // cancelled or the server stops, it returns an error instead, unless `winding_up_` is set.
   template <class Self, class T, class Send>
   Result<void> request(void (Self::*then)(Result<T>), const Send& send) {
+    std::unique_lock<std::recursive_mutex> until_sent;
+    if (cancellation_ != nullptr) until_sent = cancellation_->hold();
     if (!winding_up_) PIPIT_TRY(check_wanted());
     const uint64_t number = ++requests_sent_;
     const auto forget = std::make_shared<Cancellation>();

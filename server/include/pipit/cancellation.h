@@ -40,11 +40,14 @@ class PIPIT_API Cancellation : public std::enable_shared_from_this<Cancellation>
   bool is_cancelled() const noexcept { return state_ == State::cancelled; }
   // Calls `stop` at once if the call is cancelled already.
   void on_cancel(std::function<void()> stop) noexcept;
+  // While the lock is held, cancel() waits on other threads. Hold it from checking is_cancelled()
+  // until the next step is sent.
+  std::unique_lock<std::recursive_mutex> hold() { return std::unique_lock(mutex_); }
 
  private:
   enum class State : uint8_t { open, sealed, cancelled };
 
-  std::mutex mutex_;  // of stops_, and of changes of state_
+  std::recursive_mutex mutex_;  // of stops_, and of changes of state_
   std::atomic<State> state_{State::open};
   std::vector<std::function<void()>> stops_;
 };
