@@ -314,7 +314,7 @@ TEST_CASE("destroying the io_context frees its coroutines, the port and the stor
   bool waits = false;
   asio::co_spawn(*io, wait_for_ever(server, waits), rethrow);
   if (!is_kept) server.reset();
-  while (!waits) io->run_one();
+  while (!waits) io->run_one();  // NOLINT(bugprone-infinite-loop): the coroutine sets it
   io.reset();
   CHECK(weak.use_count() == (is_kept ? 1 : 0));
   CHECK_FALSE(pipit::test::TcpClient::dial(port).has_value());

@@ -27,17 +27,18 @@ void revoke_on_cancel(Cancellation& call, std::function<R(Arguments...)>& functi
   if (!function) return;
   const auto guarded = std::make_shared<Guarded>();
   guarded->function = std::make_shared<Function>(std::move(function));
-  function = [guarded, refusal = std::move(refusal)](Arguments... arguments) {
+  const auto revoke = [guarded] {
     const std::lock_guard lock(guarded->mutex);
-    const auto running = guarded->function;
+    guarded->function = nullptr;
+  };
+  // The end of the transfer revokes it, too, so a cancellation at the same time waits for its destructor.
+  const std::shared_ptr<Guarded> used(guarded.get(), [revoke](Guarded*) { revoke(); });
+  function = [used, refusal = std::move(refusal)](Arguments... arguments) {
+    const std::lock_guard lock(used->mutex);
+    const auto running = used->function;
     return running != nullptr ? (*running)(arguments...) : refusal;
   };
-  call.on_cancel([weak = std::weak_ptr(guarded)] {
-    const auto open = weak.lock();
-    if (open == nullptr) return;
-    const std::lock_guard lock(open->mutex);
-    open->function = nullptr;
-  });
+  call.on_cancel(revoke);
 }
 
 }  // namespace

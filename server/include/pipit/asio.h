@@ -153,26 +153,22 @@ asio::any_io_executor unerased(const Executor& erased) {
 
 // Null: the executor has no context that a program destroys.
 template <class Executor>
-AsioService* service_of(const Executor& executor) {
-  if constexpr (std::is_same_v<Executor, asio::system_executor>) {
-    return nullptr;
-  } else if constexpr (IsErased<Executor>) {
-    const asio::any_io_executor known = unerased(executor);
-    return known ? service_of(known) : nullptr;
+AsioService* service_of([[maybe_unused]] const Executor& executor) {
+  asio::execution_context* context = nullptr;
+  if constexpr (IsErased<Executor>) {
+    if (const asio::any_io_executor known = unerased(executor)) return service_of(known);
   } else if constexpr (HasContext<Executor>) {
-    asio::execution_context& context = asio::query(executor, asio::execution::context);
-    return &asio::use_service<AsioService>(context);
+    if constexpr (!std::is_same_v<Executor, asio::system_executor>)
+      context = &asio::query(executor, asio::execution::context);
   } else if constexpr (asio::is_executor<Executor>::value) {
-    asio::execution_context& context = executor.context();
-    return &asio::use_service<AsioService>(context);
-  } else {
-    return nullptr;
+    context = &executor.context();
   }
+  return context == nullptr ? nullptr : &asio::use_service<AsioService>(*context);
 }
 
 // Whether the executor stands for none.
 template <class Executor>
-bool is_system(const Executor& executor) {
+bool is_system([[maybe_unused]] const Executor& executor) {
   if constexpr (IsErased<Executor>)
     return executor.template target<asio::system_executor>() != nullptr;
   else
