@@ -54,7 +54,10 @@ class Sweep {
 
   Sweep(bool has_threads, Steps steps) : steps_(steps), server_(make_server(has_threads)) {
     const auto note = [this](const MessageView& message) {
-      asio::post(io, [this, subject = std::string(message.subject)] { saw(subject); });
+      // A consumer delivers to an inbox, but under the subject of the stored message.
+      const bool is_delivery = message.reply.starts_with("$JS.ACK.");
+      const std::string subject(is_delivery ? "_INBOX." : message.subject);
+      asio::post(io, [this, subject] { saw(subject); });
     };
     spies_.push_back(*watcher_->subscribe(steps == Steps::messages ? ">" : "$JS.>", note));
     if (steps == Steps::turns) spies_.push_back(*watcher_->subscribe("*", note));

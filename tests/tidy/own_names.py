@@ -17,7 +17,7 @@ WORD = re.compile(r"\b[A-Za-z_]\w*\b")
 CALL = re.compile(r"(?<![.>\w~])(?<!std::)(?<!chrono::)(?<![^\w>]::)(\w+)\(")
 
 # Declarations at the start of a line belong to a namespace.
-KIND = r"(?:class|struct|union|enum class|enum)\s+(?:PIPIT_API\s+)?"
+KIND = r"(?:class|struct|union|enum class|enum)\s+(?!std::)(?:PIPIT_(?:API|ONE_COPY)\s+)?"
 TYPE = re.compile(rf"^(?:template <.*> ?)?{KIND}(\w+)(?!\w*;)|^using (\w+) =", re.MULTILINE)
 CONSTANT = re.compile(
     r"^(?:inline |extern |static )*(?:constexpr|const) [\w:<>, ]+ (\w+)(?:\[\w*\])? ?[={;]", re.MULTILINE
