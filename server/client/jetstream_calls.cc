@@ -175,6 +175,7 @@ Result<void> change_or_create(const JsApi& api, const StreamConfig& config, Stre
                               std::chrono::milliseconds timeout, JetStream::OnStream then,
                               const char* where) {
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  const JetStream::OnStream done = std::move(then);
   using Step = std::function<Result<void>(JetStream::OnStream)>;
   const Step update = [=, change = std::move(change)](JetStream::OnStream next) {
     return change_stream(api, config, change, timeout, std::move(next), where);
@@ -185,13 +186,13 @@ Result<void> change_or_create(const JsApi& api, const StreamConfig& config, Stre
   };
   // A callback that passes on its result, or after the error `code` takes `step`, which calls `next`.
   const auto unless = [&](Errc code, const Step& step, const JetStream::OnStream& next) {
-    return JetStream::OnStream([then, code, step, next](Result<StreamInfo> answer) {
-      if (answer.ok() || answer.error().code != code) return then(std::move(answer));
-      if (auto asked = step(next); !asked.ok()) then(asked.take_error());
+    return JetStream::OnStream([done, code, step, next](Result<StreamInfo> answer) {
+      if (answer.ok() || answer.error().code != code) return done(std::move(answer));
+      if (auto asked = step(next); !asked.ok()) done(asked.take_error());
     });
   };
   // Another client may create the stream between the first two steps.
-  return update(unless(Errc::not_found, create, unless(Errc::conflict, update, then)));
+  return update(unless(Errc::not_found, create, unless(Errc::conflict, update, done)));
 }
 
 Result<void> read_from_stream(const JsApi& api, std::string_view stream, uint64_t seq,
