@@ -115,6 +115,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   virtual void on_connect(std::string_view json);
   // All interest of the account is on its way to the other side.
   virtual void on_announced() {}
+  // The link counts as connected: at join(), or, if it leads to a hub, when the hub's interest has arrived.
+  virtual void on_connected() {}
   // The time of expect_within() is over.
   virtual void on_late() {}
   virtual void on_error(std::string_view text) = 0;
@@ -191,9 +193,11 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   bool is_heard(std::string_view subject, std::string& groups);
   int64_t write_deadline_ns() const;
   void look_at_progress();
+  void count_bulk(size_t bytes);  // see Account::bulk_bytes
   void ping();
   void on_pong();
   void announce_more();
+  void report_connected();
   void on_ping_timer();
 
   // leaf_backlog.cc
@@ -230,6 +234,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   MemberTimer<LeafLink> long_pause_timer_{*this, &LeafLink::resume_links};
   MemberTimer<LeafLink> close_timer_{*this, &LeafLink::close_as_slow};
   size_t largest_sent_ = 0;
+  size_t incomplete_ = 0;  // bytes that have arrived of a message that is not complete
   int64_t last_ping_ns_ = 0;
   int64_t progress_ns_ = 0;    // when the other side last took bytes that had to wait
   size_t unsent_ = 0;          // ByteStream::unsent_bytes(), while the stream is blocked
@@ -243,6 +248,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   bool has_written_ = false;  // since the last turn of `ping_timer_`
   bool overflows_ = false;    // messages were dropped since the link last had room
   bool joined_ = false;
+  bool reported_ = false;      // as connected
+  bool has_measured_ = false;  // `ping_timer_` has sent a PING
 };
 
 }  // namespace pipit

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The example programs do what their first lines say, seen by a NATS client on a socket.
 
-    examples_test.py HELLO_EMBED GAME_LOOP UV_HOST WEB_PORT PAGE [JOB_QUEUE LAMPS]
+    examples_test.py HELLO_EMBED GAME_LOOP UV_HOST WEB_PORT PAGE [JOB_QUEUE LAMPS [PIPIT]]
 
 WEB_PORT is "-" on a system for which it is not written.
 """
@@ -11,6 +11,8 @@ import socket
 import subprocess
 import sys
 import tempfile
+
+from tests.support.server_process import ServerProcess
 
 PATIENCE_S = 30
 
@@ -131,6 +133,15 @@ def lamps(program):
             assert ran.stdout == "hall is on\n", ran.stdout
 
 
+def lamps_at_a_server(program, pipit):
+    config = 'listen: "127.0.0.1:-1"\njetstream { store_dir: "@DIR@" }'
+    with ServerProcess(pipit, config=config) as server, tempfile.TemporaryDirectory() as folder:
+        ran = subprocess.run([program, f"nats://127.0.0.1:{server.port()}"], capture_output=True, text=True,
+                             timeout=PATIENCE_S, check=True, cwd=folder)
+        assert ran.stdout == "hall is on\n", ran.stdout
+        assert not os.listdir(folder), "it has a store of its own"
+
+
 def main():
     hello, game, host, web, page, *stored = (os.path.abspath(argument) for argument in sys.argv[1:])
     steps = {"hello_embed hears itself": lambda: hello_embed(hello),
@@ -141,6 +152,8 @@ def main():
     if stored:
         steps["job_queue does its jobs, and remembers"] = lambda: job_queue(stored[0])
         steps["lamps reports a change, also after a restart"] = lambda: lamps(stored[1])
+    if stored[2:]:
+        steps["lamps does the same at another server"] = lambda: lamps_at_a_server(*stored[1:])
     print(f"1..{len(steps)}")
     for number, (title, step) in enumerate(steps.items(), 1):
         try:

@@ -79,6 +79,14 @@ Result<T> awaited(Host& host, Awaitable<T, Start> call) {
   return std::move(*result);
 }
 
+// Threads of its own, and one of the servers of any_server.h.
+struct AnyHost : AnyServer {
+  using AnyServer::AnyServer;
+  void run_a_little(Deadline) {}
+};
+std::unique_ptr<Client> client_of(AnyHost& host) { return host.client(); }
+std::unique_ptr<Client> client_of(PollHost& host) { return good(host.server->connect()); }
+
 Options in_memory() {
   Options options = local_options();
   options.jetstream.enabled = true;
@@ -120,9 +128,9 @@ TEST_CASE_TEMPLATE("a coroutine gets its replies on the home thread", Host, Thre
   CHECK(awaited(host, flush(*client, kLong)).error().code == Errc::closed);
 }
 
-TEST_CASE_TEMPLATE("streams and buckets are used by awaits alone", Host, ThreadsHost, PollHost) {
+TEST_CASE_TEMPLATE("streams and buckets are used by awaits alone", Host, AnyHost, PollHost) {
   Host host(in_memory());
-  const auto client = good(host.server->connect());
+  const auto client = client_of(host);
   JetStream js(*client, kLong);
   const auto value = [&](auto call) { return good(awaited(host, std::move(call))); };
   value(create_stream(js, stream_of("S", {"s"})));
@@ -246,6 +254,57 @@ TEST_CASE_TEMPLATE("a coroutine may be destroyed while it waits", Host, UvHost, 
   CHECK(ends.all() == 0);
 }
 
+TEST_CASE("destroying a coroutine stops its put, and returns its job") {
+  PollHost host(in_memory());
+  const auto client = good(host.server->connect());
+  JetStream js(*client, kLong);
+  const auto value = [&](auto call) { return good(awaited(host, std::move(call))); };
+  ObjectStore files = value(create_store(js, ObjectStoreConfig{.store = "files"}));
+  value(put(files, "a", "old"));
+  Ends ends;
+  for (int step = 0; step < 5; ++step) {
+    int reads = 0;
+    const auto endless = [&](std::span<char> room) { return ++reads, Result<size_t>(room.size()); };
+    const Task putter = count_end(put_from(files, "a", endless, PutOptions{.chunk_size = 9}), ends);
+    run_until(host, [&] { return reads >= step; });
+    putter.handle.destroy();
+    const int reads_before = reads;
+    CHECK(value(get(files, "a")) == "old");
+    const Deadline deadline(kPatience);
+    while (value(stream_info(js, "OBJ_files")).messages != 2) REQUIRE_FALSE(deadline.passed());
+    CHECK(reads == reads_before);
+  }
+
+  value(create_stream(js, stream_of("S", {"s"})));
+  value(create_consumer(js, "S", ConsumerConfig{.name = "C", .ack_wait = 1h, .max_deliver = 1}));
+  const Task worker = count_end(next(js, "S", "C", 1h), ends);
+  value(flush(*client, kLong));
+  worker.handle.destroy();
+  value(pipit::publish(js, "s", "job"));
+  CHECK(value(next(js, "S", "C", kLong))->payload == "job");
+  CHECK(ends.all() == 0);
+}
+
+TEST_CASE("the feed of consume() takes no more than it may, and returns what was not read") {
+  PollHost host(in_memory());
+  const auto client = good(host.server->connect());
+  JetStream js(*client, kLong);
+  const auto value = [&](auto call) { return good(awaited(host, std::move(call))); };
+  value(create_stream(js, stream_of("S", {"s"})));
+  value(create_consumer(js, "S", ConsumerConfig{.name = "C", .ack_wait = 1h, .max_deliver = 1}));
+  constexpr uint64_t kJobs = 40;
+  for (uint64_t n = 0; n < kJobs; ++n) value(pipit::publish(js, "s", std::to_string(n)));
+  Feed<Message> jobs = value(consume(js, "S", "C", ConsumeOptions{.max_messages = 8}));
+  for (int n = 0; n < 20; ++n) CHECK(value(next(jobs))->payload == std::to_string(n));
+  CHECK(value(consumer_info(js, "S", "C")).delivered_seq <= 28);
+  jobs = value(consume(js, "S", "C"));
+  uint64_t sum = 0;
+  for (int n = 0; n < 20; ++n) sum += JetStream::delivery(*value(next(jobs)))->stream_seq;
+  CHECK(sum == (21 + kJobs) * 10);
+  value(delete_consumer(js, "S", "C"));
+  CHECK(awaited(host, next(jobs)).error().code == Errc::not_found);
+}
+
 TEST_CASE_TEMPLATE("a full feed says where it has dropped messages, and how many", Host,
                    ThreadsHost, PollHost) {
   Host host(local_options());
@@ -277,9 +336,10 @@ TEST_CASE_TEMPLATE("a full feed says where it has dropped messages, and how many
   CHECK(awaited(host, next(feed)).error().code == Errc::closed);
 }
 
-TEST_CASE("the feed of a watch stops asking while it is not read, and loses nothing") {
-  PollHost host(in_memory());
-  const auto client = good(host.server->connect());
+TEST_CASE_TEMPLATE("the feed of a watch stops asking while it is not read, and loses nothing", Host,
+                   AnyHost, PollHost) {
+  Host host(in_memory());
+  const auto client = client_of(host);
   JetStream js(*client, kLong);
   KeyValue bucket = good(awaited(host, create_bucket(js, BucketConfig{.bucket = "B"})));
   Feed<KeyValueEntry> changes = good(awaited(host, watch(bucket)));
@@ -311,9 +371,10 @@ TEST_CASE("a feed ends when a reload takes away the right to its subject") {
   CHECK(awaited(host, next(unread)).error().code == Errc::denied);
 }
 
-TEST_CASE("object stores and services are awaited like the rest") {
-  PollHost host(in_memory());
-  const auto client = good(host.server->connect());
+TEST_CASE_TEMPLATE("object stores and services are awaited like the rest", Host, AnyHost,
+                   PollHost) {
+  Host host(in_memory());
+  const auto client = client_of(host);
   JetStream js(*client, kLong);
   const auto value = [&](auto call) { return good(awaited(host, std::move(call))); };
   value(create_store(js, ObjectStoreConfig{.store = "files"}));

@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <future>
 #include <string>
 #include <thread>
 #include <vector>
@@ -84,7 +85,8 @@ TEST_CASE("a server that stops tells every open request, also of clients that it
   CHECK(answered == 0);
 }
 
-TEST_CASE("a request that is refused may publish in its callback, and is told once") {
+TEST_CASE("a request that is refused may publish in its callback, and is told once" *
+          in_process()) {
   Options options = local_options();
   options.max_subscriptions = 1;
   ThreadsWorld world(1, options);
@@ -107,7 +109,7 @@ TEST_CASE("a request that is refused may publish in its callback, and is told on
   CHECK_FALSE(told.count() > 3);
 }
 
-TEST_CASE("a request that was taken while the server stops is told so, once") {
+TEST_CASE("a request that was taken while the server stops is told so, once" * in_process()) {
   for (int round = 0; round < 15; ++round) {
     ThreadsWorld world(2);
     auto service = world.client();
@@ -146,10 +148,14 @@ TEST_CASE("on a server without JetStream calls for streams and buckets say so") 
   StreamConfig stream;
   stream.name = "S";
   CHECK(is_off(js.create_stream(stream)));
-  CHECK(is_off(js.publish("s", "")));
   CHECK(is_off(js.fetch("S", "c", 1, kLong)));
-  CHECK(is_off(js.consume("S", "c", [](const MessageView&) {})));
   CHECK(is_off(KeyValue::open(js, "B")));
+  std::promise<Errc> end;
+  const auto consuming = js.consume(
+      "S", "c", [](const MessageView&) {}, [&](const Error& error) { end.set_value(error.code); });
+  // Over a socket only the server's answer tells.
+  CHECK((by_socket() ? end.get_future().get() == Errc::not_built : is_off(consuming)));
+  if (!by_socket()) CHECK(is_off(js.publish("s", "")));
 }
 
 }  // namespace client_requests_test

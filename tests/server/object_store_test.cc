@@ -243,6 +243,7 @@ TEST_CASE("objects: a put that fails leaves the old object and no chunks") {
                              .on_progress = [](uint64_t bytes, uint64_t) { return bytes < 5000; }};
   const std::string path = shelf.folder.write("data", bytes_of(9000)).string();
   check_error(store.put_file("a", path, cancelled), Errc::closed, "cancelled");
+  CHECK(store.put_file("a", path, cancelled).error().cancelled);
   check_error(called_back<ObjectInfo>(
                   [&](auto then) { return store.put_file("a", path, cancelled, std::move(then)); }),
               Errc::closed, "cancelled");
@@ -325,9 +326,9 @@ TEST_CASE("objects: a get that fails says why, and leaves the file as it was") {
   SUBCASE("deleted") {
     fails(Errc::not_found, "deleted", [&] { good(store.erase("abc")); });
   }
-  SUBCASE("the server stops") {
-    fails(Errc::closed, "", [&] { shelf.world.world.server->stop(); });
-  }
+  if (!by_socket()) SUBCASE("the server stops") {
+      fails(Errc::closed, "", [&] { shelf.world.world.server->stop(); });
+    }
   SUBCASE("no place for the file") {
     check_error(store.get_file("abc", shelf.file + "/below"), Errc::io, "below");
     check_error(store.get_file("abc", shelf.folder.path().string()), Errc::io, "regular");
@@ -385,7 +386,7 @@ TEST_CASE("objects: small limits, and a stream without direct gets, only make tr
   CHECK(shelf.messages() == chunks + 1);
 }
 
-TEST_CASE("objects: a user without a right is denied before anything changes") {
+TEST_CASE("objects: a user without a right is denied before anything changes" * in_process()) {
   Options options = local_options();
   for (const auto& [name, subject] : {std::pair{"chunks", "$O.shelf.C.>"},
                                       {"descriptions", "$O.shelf.M.>"},
@@ -420,11 +421,11 @@ TEST_CASE("objects: transfers end with their server or their client") {
     return shelf.store.put_from("a", endless, {.chunk_size = 10}, std::move(then));
   });
   REQUIRE(begun.reaches(3));
-  SUBCASE("the server stops") {
-    shelf.world.world.server->stop();
-    REQUIRE(put.wait_for(kLong) == std::future_status::ready);
-    check_error(put.get(), Errc::closed);
-  }
+  if (!by_socket()) SUBCASE("the server stops") {
+      shelf.world.world.server->stop();
+      REQUIRE(put.wait_for(kLong) == std::future_status::ready);
+      check_error(put.get(), Errc::closed);
+    }
   SUBCASE("the client is closed") {
     shelf.client->close();
     CHECK(is_abandoned(put));  // the callback was only destroyed
@@ -435,7 +436,30 @@ TEST_CASE("objects: transfers end with their server or their client") {
   check_error(shelf.store.put("a", "new"), Errc::closed);
 }
 
-TEST_CASE("objects: a program without a store keeps them at its hub") {
+TEST_CASE("objects: an orderly stop removes the chunks of an unfinished put, and no others" *
+          in_process()) {
+  Shelf shelf;
+  good(shelf.store.put("a", "old"));
+  good(shelf.js.publish("$O.shelf.C.another", "a chunk of a put of another client"));
+  Tally begun;
+  const auto endless = [&](std::span<char> room) {
+    begun.add();
+    return room.size();
+  };
+  good(shelf.store.put_from("a", endless, {.chunk_size = 10}, [](const Result<ObjectInfo>&) {}));
+  REQUIRE(begun.reaches(100));
+  SUBCASE("the client is open") {}
+  SUBCASE("the client was closed just before") { shelf.client->close(); }
+  shelf.world.world.server->stop();
+
+  ThreadsWorld again(1, shelf.world.with_streams(local_options()));
+  const auto client = again.client();
+  JetStream js(*client, kLong);
+  CHECK(good(js.stream_info("OBJ_shelf")).messages == 3);
+  CHECK(good(good(ObjectStore::open(js, "shelf")).get("a")) == "old");
+}
+
+TEST_CASE("objects: a program without a store keeps them at its hub" * in_process()) {
   Options hub = local_options();
   hub.leafnodes.host = "127.0.0.1";
   hub.leafnodes.port = -1;

@@ -50,10 +50,12 @@ class Floor:
     all: bool = False                  # everything but headers of the operating system
 
 
+PACKAGES = "server/package/"  # its programs use the installed library
 THREADS = ("atomic", "condition_variable", "mutex", "thread")
 FLOORS = (
     Floor(VOCABULARY, world=("chrono",)),
-    Floor(VOCABULARY + "asio.h", world=("mutex",)),
+    Floor(VOCABULARY + "asio.h", world=("atomic", "chrono", "mutex")),
+    Floor(VOCABULARY + "cancellation.h", world=("atomic", "mutex")),
     Floor(VOCABULARY + "await.h", world=("atomic", "chrono", "mutex")),
     Floor(VOCABULARY + "feed.h", world=("atomic", "chrono", "mutex")),
     Floor("protocol/", third_party=("sha2.h",)),
@@ -70,6 +72,7 @@ FLOORS = (
           third_party=("simdjson.h",), world=THREADS),
     Floor("server/process/platform/", all=True, system=True),
     Floor("server/", all=True),
+    Floor(PACKAGES, ours=(VOCABULARY,), world=("chrono",)),
     Floor("docs/examples/", ours=(VOCABULARY,), third_party=("uv.h",), system=True,
           world=("chrono", "csignal", "fstream", "future", "thread")),
     Floor("bench/", all=True, system=True),
@@ -80,8 +83,9 @@ FLOORS = (
 # A subfolder may include only itself and the rows below it, so the subfolders of one row do not include each other.
 ROWS = {
     "server/": ("process c_api", ".", "monitor", "nats mqtt leaf web", "fronts", "jetstream_host", "client", "ingress",
-                "auth", "broker", "config", "accounts https", "buffers threads crypto files", "router", "include"),
-    "server/client/": ("object_store service", "key_value streams", ".", "js_api"),
+                "auth", "broker dial", "config", "accounts https", "buffers threads crypto files", "router",
+                "include"),
+    "server/client/": ("object_store service", "key_value streams remote", ".", "js_api"),
     "server/monitor/": ("system", "."),
     "server/web/": ("http", "history presence static_files", "."),
     "jetstream/": (".", "api", "follow transfer", "stream", "consumer schedule", "read", "formats setup",
@@ -138,7 +142,7 @@ def include_fault(root, rows, path, quote, name):
             return f"includes {name}: only platform folders may see the types of the operating system"
         if not allows(floor, path, ours):
             return f"includes {name}: {floor.folder} must not know it"
-        fault = row_fault(rows, path, ours)
+        fault = None if path.startswith(PACKAGES) else row_fault(rows, path, ours)
         return fault and f"includes {name}: {fault}"
     if THIRD_PARTY.match(name):
         allowed = floor.all or name.startswith(floor.third_party or ("\0",))

@@ -131,9 +131,13 @@ void HubRemote::dial() {
   ++attempts_;
   std::string connect;
   const bool early = early_hello(*settings, url, connect);
-  const std::shared_ptr<DialedHub> dialed = dialer_.dial(
-      url, remote_, remote_.dial_timeout_ns > 0 ? remote_.dial_timeout_ns : options.dial_timeout_ns,
-      connect);
+  const int64_t timeout_ns =
+      remote_.dial_timeout_ns > 0 ? remote_.dial_timeout_ns : options.dial_timeout_ns;
+  const std::shared_ptr<Dialed> dialed =
+      dialer_.dial(url,
+                   {true, remote_.tls, remote_.proxy, timeout_ns, remote_.first_info_timeout_ns,
+                    remote_.ws_compression},
+                   connect);
   if (stopped_.load()) return;
   connect.clear();
   is_far_ = dialed->connect_ns > kSlowNs && (dialed->info.tls_required || !may_say_early(url));
@@ -183,7 +187,7 @@ void HubRemote::advise_timeout() {
 bool HubRemote::early_hello(const Settings& settings, const LeafUrl& url, std::string& connect) {
   if (compression_ == Compression::used) return false;  // it cannot begin after the CONNECT
   if (!slow_plain_.contains(url.shown()) || !may_say_early(url)) return false;
-  DialedHub hub;
+  Dialed hub;
   hub.url = url;
   return say_hello(broker_, settings, account_, announced_, hub, connect).empty();
 }
@@ -219,18 +223,19 @@ int64_t HubRemote::pause_after(std::string_view why) {
 }
 
 // On the reactor.
-void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string& connect) {
+void HubRemote::take(const std::shared_ptr<Dialed>& dialed, const std::string& connect) {
   if (stopped_.load()) return;
   const std::string where = join_host_port(dialed->peer.host, dialed->peer.port);
   OutboundLeafLink::Events events;
-  events.on_joined = [self = shared_from_this(), where](const std::string& hub) {
+  events.on_joined = [self = shared_from_this()] {
     self->attempts_ = 0;
-    self->connected_ = true;
+    self->joined_ = true;
     self->advised_ = false;
-    {
-      const std::lock_guard lock(self->mutex_);
-      self->changed_ = std::chrono::steady_clock::now();
-    }
+    const std::lock_guard lock(self->mutex_);
+    self->changed_ = std::chrono::steady_clock::now();
+  };
+  events.on_connected = [self = shared_from_this(), where](const std::string& hub) {
+    self->connected_ = true;
     self->say(false, "Leafnode connection created for account: " + self->account_.name + " (" +
                          where + ", " + proto::quoted(hub) + ")");
   };
@@ -288,20 +293,11 @@ void HubRemote::lower_max_payload(size_t refused) {
                 std::to_string(refused) + " bytes or more are not sent to it");
 }
 
-// They have the names and passwords of the configured one by which the hub was reached.
 void HubRemote::discover(const LeafUrl& by, const std::vector<std::string>& urls) {
   if (remote_.ignore_discovered_servers) return;
   std::vector<LeafUrl> found;
-  for (const std::string& text : urls) {
-    const auto address = parse_leaf_url(text);
-    if (!address) continue;
-    LeafUrl url = by;
-    url.host = address->host;
-    // Certificates name hosts, and servers advertise addresses.
-    url.tls_name = is_ip_address(url.host) && !is_ip_address(by.tls_host()) ? by.tls_host() : "";
-    url.port = address->port;
-    found.push_back(std::move(url));
-  }
+  for (const std::string& text : urls)
+    if (auto url = announced_url(by, text)) found.push_back(std::move(*url));
   const std::lock_guard lock(mutex_);
   std::erase_if(found, [this](const LeafUrl& url) {
     return std::ranges::any_of(urls_, [&](const LeafUrl& known) {
@@ -313,7 +309,8 @@ void HubRemote::discover(const LeafUrl& by, const std::vector<std::string>& urls
 
 void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
   if (connected_.load()) lost_ns_ = broker_.wall_ns(net::Loop::now_ns());
-  const bool was_joined = connected_.exchange(false);
+  connected_ = false;
+  const bool was_joined = std::exchange(joined_, false);
   if (outbox_) outbox_->link_down();
   // A link may close inside a delivery. The front may have the link of a later remote by now, and checks that.
   if (remote_.rooms)

@@ -16,8 +16,8 @@
 
 #include "pipit/leafnodes.h"
 #include "server/crypto/identity.h"
+#include "server/dial/dialer.h"
 #include "server/leaf/outbox/outbox.h"
-#include "server/leaf/remotes/hub_dialer.h"
 #include "server/threads/mailbox.h"
 #include "transport/byte_stream.h"
 #include "transport/worker_pool.h"
@@ -35,12 +35,12 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
  public:
   // Makes a stream of a connection, on the loop of `reactor`, whose thread calls it. It takes the descriptor.
   using MakeStream =
-      std::function<std::unique_ptr<net::ByteStream>(uint16_t reactor, DialedHub& dialed)>;
+      std::function<std::unique_ptr<net::ByteStream>(uint16_t reactor, Dialed& dialed)>;
 
   HubRemote(Broker& broker, LeafDirectory& directory, LeafRemote remote, MakeStream make_stream);
 
   const LeafRemote& options() const { return remote_; }
-  // Whether the link is established, so that messages pass.
+  // Whether the link is established, and the hub's subscriptions have arrived.
   bool connected() const { return connected_.load(); }
   // Unix time at which the last established link has ended; before the first one, at which this was made.
   int64_t lost_ns() const { return lost_ns_.load(); }
@@ -63,7 +63,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   bool early_hello(const Settings& settings, const LeafUrl& url, std::string& connect);
   Origin link();
   LeafUrl next_url();
-  void take(const std::shared_ptr<DialedHub>& dialed, const std::string& connect);
+  void take(const std::shared_ptr<Dialed>& dialed, const std::string& connect);
   void discover(const LeafUrl& by, const std::vector<std::string>& urls);
   void tell_front(OutboundLeafLink& link);
   void on_gone(std::string_view why, int64_t pause_ns);
@@ -79,7 +79,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   Reactor& home_;
   const std::shared_ptr<Outbox> outbox_;
   const LeafRemote announced_;  // `remote_` as the hub is told of it
-  HubDialer dialer_;
+  Dialer dialer_;
   std::atomic<bool> stopped_{false}, connected_{false};
   std::atomic<int64_t> lost_ns_{0};
   std::atomic<uint32_t> attempts_{0};  // since the last link
@@ -91,6 +91,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   // Of the reactor:
   int64_t max_payload_ = 0;   // see OutboundLeafLink::Events
   bool was_lowered_ = false;  // by the present link
+  bool joined_ = false;       // the hub has accepted the present link
   // Of the thread that dials:
   size_t turn_ = 0;  // of the next url
   Random random_;
