@@ -381,6 +381,7 @@ Result<void> ClientLink::flush(std::chrono::milliseconds timeout) {
 void ClientLink::close() {
   const bool first = !close_asked_.exchange(true, std::memory_order_seq_cst);  // I2
   closed_.store(true, std::memory_order_seq_cst);                              // I2
+  if (is_remote() && remote_->is_inherited()) return;
   if (here()) {
     if (first && client != nullptr) client->close_at_home();
     return;
@@ -405,6 +406,7 @@ std::shared_ptr<SubscriptionState> ClientLink::read_handle(
 }
 
 void ClientLink::close_handle(std::shared_ptr<SubscriptionState>& handle) {
+  if (is_remote() && remote_->is_inherited()) return;
   const std::shared_ptr<SubscriptionState> state = read_handle(handle);
   if (state == nullptr) return;
   close_subscription(state);

@@ -1,6 +1,8 @@
 // Proves that pipit::connect() reaches a server by each scheme and login, and goes on with another one. All cases run
 // against a Pipit and against the genuine server.
 #include <doctest/doctest.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <chrono>
 #include <coroutine>
@@ -137,6 +139,32 @@ TEST_CASE("over a socket: a callback destroys its client, whose last message is 
   CHECK(reader.messages.next() == "bye");
 }
 
+TEST_CASE("over a socket: a child of fork() destroys its copy of a client whose callback runs") {
+  const ConfiguredServer server;
+  Observed client;
+  client.connect(server.url());
+  Record<bool> forked;
+  auto busy = client->subscribe("busy", [&](const MessageView&) {
+    client.messages.add("running");
+    forked.next();
+  });
+  REQUIRE(client->publish("busy", "").ok());
+  CHECK(client.messages.next() == "running");
+  const pid_t child = fork();
+  if (child == 0) {
+    alarm(static_cast<unsigned>(kPatience.count()));
+    busy->close();
+    client.client.reset();
+    _exit(0);
+  }
+  forked.add(true);
+  int status = -1;
+  REQUIRE(waitpid(child, &status, 0) == child);
+  CHECK(status == 0);
+  client.hears_itself();
+  CHECK(client.statuses.all().empty());
+}
+
 void drains_all(Client& worker, Observed& reader) {
   const Subscription results = reader.subscribe("done");
   REQUIRE(reader->flush(kPatience).ok());
@@ -179,6 +207,9 @@ TEST_CASE("over a socket: options and URLs that cannot work are refused at once"
   const auto bad = pipit::connect("nats://ann:secret@");
   REQUIRE_FALSE(bad.ok());
   CHECK_FALSE(contains(bad.error().text, "secret"));
+  // Without its end this token would be a host.
+  for (const char* rest : {"/x@", "?x@", "#x@"})
+    CHECK(attempt(unused.url() + rest + "127.0.0.1") == Errc::invalid_argument);
   CHECK(attempt(unused.url(), {.inbox_prefix = "a.*"}) == Errc::invalid_argument);
   CHECK(attempt(unused.url(), {.ping_interval = 0ms}) == Errc::invalid_argument);
   const Errc of_keys = PIPIT_NKEYS ? Errc::invalid_argument : Errc::not_built;
@@ -313,6 +344,7 @@ TEST_CASE("over a socket: tls:// and wss://") {
   const auto refused = pipit::connect(plain.url("tls://"), {.timeout = kPatience});
   REQUIRE_FALSE(refused.ok());
   CHECK(contains(refused.error().text, "does not offer TLS"));
+  CHECK(attempt(plain.url() + "," + plain.url("tls://")) == Errc::io);
 }
 
 TEST_CASE("over a socket: a client certificate, and TLS before the INFO") {

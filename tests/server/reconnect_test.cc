@@ -357,6 +357,13 @@ TEST_CASE("reconnect: pauses lie between rounds, grow, and are jittered") {
   CHECK(pool.on_lost(60'000 * kMs) == 0);
 }
 
+TEST_CASE("reconnect: after a server has asked for TLS, a WebSocket needs it, too") {
+  const ConnectOptions options{.randomize = false};
+  ServerPool pool({*parse_leaf_url("a:1"), *parse_leaf_url("ws://b:2")}, options);
+  pool.on_connected(true);
+  CHECK(pool.shown() == std::vector<std::string>{"tls://a:1", "wss://b:2"});
+}
+
 TEST_CASE("reconnect: servers are tried in a random order, and announced ones are forgotten") {
   const ConnectOptions options;
   std::set<int> firsts;

@@ -35,8 +35,17 @@ Error left_out_part(const char* part) {
   return {Errc::not_built, 0, kConnectCall, std::string("this pipit is built without ") + part};
 }
 
+// Such a URL would be read with a part of the secret as its host, which is looked up and shown in errors.
+bool has_unescaped_secret(std::string_view text, const LeafUrl& url) {
+  if (const size_t end = text.find("://"); end != text.npos) text.remove_prefix(end + 3);
+  return !url.websocket && text.find('@', text.find_first_of("/?#")) != text.npos;
+}
+
 Result<std::vector<LeafUrl>> parse_urls(std::string_view list, bool with_tls) {
   std::vector<LeafUrl> urls;
+  const char* const hint = list.find('@') == list.npos
+                               ? ""
+                               : ": percent-encode / ? # % and commas in a password or token";
   while (!list.empty()) {
     const size_t comma = std::min(list.find(','), list.size());
     const std::string_view text = proto::trimmed(list.substr(0, comma));
@@ -44,15 +53,17 @@ Result<std::vector<LeafUrl>> parse_urls(std::string_view list, bool with_tls) {
     if (text.empty()) continue;
     std::optional<LeafUrl> url = parse_leaf_url(text, kClientPort);
     // The text may hold a password, so the error does not repeat it.
-    if (!url ||
+    if (!url || has_unescaped_secret(text, *url) ||
         std::ranges::any_of(url->path + url->query, [](unsigned char c) { return c <= ' '; }))
-      return bad_option("URL number " + std::to_string(urls.size() + 1) + " is not valid");
-    url->secure = url->secure || with_tls;
-    if (url->secure && !PIPIT_TLS) return left_out_part("TLS");
+      return bad_option("URL number " + std::to_string(urls.size() + 1) + " is not valid" + hint);
+    with_tls = with_tls || url->secure;
     if (url->websocket && !PIPIT_WEBSOCKET) return left_out_part("WebSocket");
     urls.push_back(std::move(*url));
   }
   if (urls.empty()) return bad_option("there is no URL");
+  if (with_tls && !PIPIT_TLS) return left_out_part("TLS");
+  // The servers get the same login, so none is reached in the clear if one is not.
+  for (LeafUrl& url : urls) url.secure = with_tls;
   return urls;
 }
 

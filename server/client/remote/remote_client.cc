@@ -124,15 +124,19 @@ void RemoteClient::begin_login(const Greeted& greeted) {
 
 void RemoteClient::on_timer() {
   if (!is_connected()) return connection_->fail(Errc::timeout, "no answer to the login in time");
-  if (closing_) {
-    const uint64_t delivered = connection_->bytes_delivered();
-    if (std::exchange(delivered_, delivered) == delivered)
-      connection_->fail(Errc::timeout, "the server takes nothing");
-  } else {
-    connection_->check_life(options_.max_pings_out);
-    shared_.slabs().free_spares();
-  }
-  setup_.timers.arm(timer_, after(in_ns(closing_ ? options_.timeout : options_.ping_interval)));
+  if (closing_) return check_progress();
+  connection_->check_life(options_.max_pings_out);
+  shared_.slabs().free_spares();
+  setup_.timers.arm(timer_, after(in_ns(options_.ping_interval)));
+}
+
+void RemoteClient::check_progress() {
+  constexpr int kChecksPerTimeout = 16;
+  const uint64_t delivered = connection_->bytes_delivered();
+  if (std::exchange(delivered_, delivered) != delivered) quiet_checks_ = 0;
+  if (quiet_checks_++ == kChecksPerTimeout)
+    return connection_->fail(Errc::timeout, "the server takes nothing");
+  setup_.timers.arm(timer_, after(in_ns(options_.timeout) / kChecksPerTimeout));
 }
 
 void RemoteClient::on_login() {
@@ -257,9 +261,7 @@ void RemoteClient::begin_close() {
     if (state->live) end_subscription(state->sid, state->own.gives_back);
   end_requests();
   fences_.clear();
-  if (!is_connected()) return;
-  delivered_ = connection_->bytes_delivered();
-  setup_.timers.arm(timer_, after(in_ns(options_.timeout)));
+  if (is_connected()) check_progress();
 }
 
 // Closing a socket with unread input resets the connection, and the server may then lose what it has not read yet.

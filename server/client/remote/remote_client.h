@@ -113,6 +113,8 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   void report_error(const Error& error);
   void run_reports();
   void begin_close();
+  // Ends the connection of a client that closes, if the server has taken nothing for `timeout`.
+  void check_progress();
   // True: the server has all that it will get.
   bool has_closed();
   void end();
@@ -164,6 +166,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   bool closing_ = false;
   std::map<uint64_t, OpenTransfers::Purge> last_purges_;  // that close() still has to send
   uint64_t delivered_ = 0;  // ServerConnection::bytes_delivered() when close() last looked
+  int quiet_checks_ = 0;    // since it has changed
 };
 
 }  // namespace pipit

@@ -42,7 +42,7 @@ void ServerPool::on_connected(bool with_tls) {
   rounds_ = 0;
   for (Known& server : servers_) {
     server.refusals = 0;
-    if (with_tls && !server.url.websocket) server.url.secure = true;
+    if (with_tls) server.url.secure = true;
   }
 }
 

@@ -20,7 +20,8 @@
 // Closing.    Client::close() waits until the server has all that was published, or has taken nothing
 //             for `timeout`, and until the home has destroyed all callbacks. In a callback it does not
 //             wait, and the home sends the rest. While the client reconnects, close() drops the messages
-//             that were kept.
+//             that were kept; drain() waits for them.
+// Fork.       Connect after fork(). In a child, the parent's clients and subscriptions can only be destroyed.
 #pragma once
 #include <pipit/callback.h>
 #include <pipit/client.h>
@@ -48,7 +49,7 @@ struct ConnectOptions {
   std::string user = {}, password = {}, token = {};
   std::string nkey = {};         // the seed of a user, "SU..."
   std::string credentials = {};  // a file with a JWT and its seed; read for each attempt
-  // Without it, TLS is used if the URL or the server asks for it, and from then on with all servers.
+  // Without it, TLS is used with all servers if any URL asks for it, or once a server has asked for it.
   ClientTls tls = {};
   // The first tokens of the subjects on which replies arrive, for users who may not read "_INBOX.>".
   std::string inbox_prefix = "_INBOX";
