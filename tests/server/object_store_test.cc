@@ -276,6 +276,22 @@ TEST_CASE("objects: an object is erased from a store that is full") {
   good(shelf.store.put("b", "x"));
 }
 
+TEST_CASE("objects: a put keeps its chunks if another subscriber answers its description") {
+  Shelf shelf;
+  const Subscription other =
+      good(shelf.client->subscribe("$O.shelf.M.*", [&](const MessageView& description) {
+        (void)shelf.client->respond(description, "hello");
+      }));
+  // The stream may answer first.
+  for (int round = 0; round < 20; ++round) {
+    const std::string name = std::to_string(round);
+    (void)shelf.store.put(name, "new");
+    const Deadline deadline(kPatience);
+    while (!shelf.store.info(name).ok()) REQUIRE_FALSE(deadline.passed());
+    CHECK(good(shelf.store.get(name)) == "new");
+  }
+}
+
 TEST_CASE("objects: of many puts of one name at a time, the chunks of one stay") {
   Shelf shelf;
   std::vector<std::future<Result<ObjectInfo>>> puts;

@@ -228,6 +228,8 @@ void Transfer::tick() {
 }
 
 void Transfer::run(Content::Step step) {
+  // A cancelled call must not open or create the program's file.
+  if (auto wanted = check_wanted(); !wanted.ok() && !closing_) return step_done(std::move(wanted));
   running_ = true;
   ClientLink& link = store_->link;
   const std::function<void()> task = [step, content = content_, handover = handover_, &link,

@@ -173,7 +173,9 @@ class ObjectUpload final : public Transfer {
   void description_stored(Result<PubAck> ack) {
     if (ack.ok()) return committed(ack.value().seq);
     const Errc code = ack.error().code;
-    if (code == Errc::timeout || code == Errc::slow_consumer || code == Errc::closed) {
+    // Errc::io: another subscriber has answered before the stream.
+    if (code == Errc::timeout || code == Errc::slow_consumer || code == Errc::closed ||
+        code == Errc::io) {
       unsure_ = ack.take_error();
       unsure_->text += "; the change may have been stored";
       winding_up_ = true;
@@ -185,8 +187,11 @@ class ObjectUpload final : public Transfer {
         retries_after(kNoStreamRetry, callback(&ObjectUpload::commit)))
       return;
     // A full store has no room for the description of a deleted object until the chunks are gone.
-    if (code == Errc::refused && erases() && !std::exchange(purges_first_, true))
-      return purge(old_id_);
+    // The object still exists, so this purge is no cleaning up: a cancellation prevents it.
+    if (code == Errc::refused && erases() && !std::exchange(purges_first_, true)) {
+      purged_id_ = old_id_;
+      return send_purge();
+    }
     fail(ack.take_error());
   }
 
@@ -239,6 +244,7 @@ class ObjectUpload final : public Transfer {
     }
     // A put has stored its object, even if the old chunks stay.
     if (!count.ok() && erases()) return finish(count.take_error());
+    winding_up_ = true;
     if (info_.revision == 0) return commit();
     finish(info_);
   }

@@ -7,7 +7,8 @@
 // Transfers. An object is stored and read in chunks, so its size does not matter for memory (about
 //            3 MB for a file of 1 GB). A transfer ends with Errc::timeout only if it has waited for the
 //            timeout of the JetStream object, and meanwhile no bytes of a large message have passed the
-//            client's socket or a leaf link of its account. Bytes in the buffers of a proxy cannot be seen.
+//            client's socket or a leaf link of its account. It cannot see bytes leave the buffers of the
+//            kernel or of a proxy, so on a very slow line choose chunks that pass within the timeout.
 // Threads.   A call that waits uses its file, Source, Sink and OnProgress on the calling thread, where
 //            they may block. A call with a callback calls them on the client's home thread, one chunk
 //            at a time, where they must not block. Its file is read or written by one of two threads
@@ -15,8 +16,8 @@
 // Failures.  A put that fails or is cancelled leaves the old object as it was, and removes its own
 //            chunks: at once, or else when the client is closed or the server stops. They stay in the
 //            store after a crash, if it cannot be reached even then, or without the right to purge it.
-//            After Errc::timeout, slow_consumer or closed, a put whose chunks were all sent, or an
-//            erase, may have taken effect all the same: info() tells.
+//            After Errc::timeout, slow_consumer, io or closed, a put whose chunks were all sent, or an
+//            erase, may have taken effect all the same: info() tells. Such a put keeps its chunks.
 #pragma once
 #include <pipit/callback.h>
 #include <pipit/export.h>
