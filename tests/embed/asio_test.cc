@@ -241,6 +241,21 @@ TEST_CASE("an any_completion_handler runs on its executor, and never inside the 
   CHECK(has_failed);
   CHECK(echo.open == 0);
 }
+
+TEST_CASE("destroying the io_context frees an any_completion_handler with an unknown executor") {
+  auto io = std::make_unique<asio::io_context>();
+  std::shared_ptr<pipit::Server> server = *pipit::serve(*io, without_ports());
+  const std::weak_ptr<pipit::Server> weak = server;
+  const auto client = *server->connect();
+  auto quiet = *pipit::subscribe(*client, "quiet");
+  pipit::async_next(
+      quiet, asio::any_completion_handler<void(Reply)>(asio::bind_executor(
+                 asio::require(io->get_executor(), asio::execution::relationship.continuation),
+                 [own = std::move(server)](const Reply&) { FAIL("the handler was called"); })));
+  io->poll();
+  io.reset();
+  CHECK(weak.expired());
+}
 #endif
 
 asio::awaitable<void> read_burst(pipit::Server& server, pipit::Feed<pipit::Message> feed,

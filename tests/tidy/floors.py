@@ -53,7 +53,7 @@ class Floor:
 THREADS = ("atomic", "condition_variable", "mutex", "thread")
 FLOORS = (
     Floor(VOCABULARY, world=("chrono",)),
-    Floor(VOCABULARY + "asio.h", world=("atomic", "chrono", "mutex")),
+    Floor(VOCABULARY + "asio.h", world=("atomic", "chrono", "mutex", "thread")),
     Floor(VOCABULARY + "cancellation.h", world=("atomic", "mutex")),
     Floor(VOCABULARY + "await.h", world=("atomic", "chrono", "mutex")),
     Floor(VOCABULARY + "feed.h", world=("atomic", "chrono", "mutex")),

@@ -17,8 +17,9 @@
 //               take every type of cancellation, and lose no message until their handler runs. emit()
 //               waits for a Source, Sink or draining callback that is running.
 // Lifetime.     Destroying an io_context cancels the operations whose handlers belong to it, destroys
-//               those handlers, and stops the servers of serve(). For an any_completion_handler this
-//               needs an executor of an io_context or thread_pool, or one of make_strand().
+//               those handlers, and stops the servers of serve(). An any_completion_handler hides its
+//               context, unless it has the plain executor of an io_context or thread_pool, or a strand of
+//               one. With another executor, use serve() or stop the server before the context ends.
 #pragma once
 #include <pipit/await.h>
 
@@ -34,6 +35,7 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <tuple>
 #include <type_traits>
 #include <unordered_set>
@@ -175,6 +177,18 @@ bool is_system([[maybe_unused]] const Executor& executor) {
     return std::is_same_v<Executor, asio::system_executor>;
 }
 
+// execute() runs a function at once on the executor's own threads. Only then another thread has to pass
+// it on: that thread may come too late for a context that is being destroyed.
+template <class Executor, class Function>
+void post_by_execute(const Executor& executor, Function function) {
+  const auto caller = std::make_shared<std::atomic<std::thread::id>>(std::this_thread::get_id());
+  executor.execute([executor, function, caller] {
+    if (caller->load() != std::this_thread::get_id()) return function();
+    asio::post(asio::system_executor(), [executor, function] { executor.execute(function); });
+  });
+  caller->store(std::thread::id());
+}
+
 // Never runs `function` inside this call.
 template <class Executor, class Function>
 void post_to(const Executor& executor, Function function) {
@@ -183,7 +197,7 @@ void post_to(const Executor& executor, Function function) {
   else if (const asio::any_io_executor known = unerased(executor))
     asio::post(known, std::move(function));
   else
-    asio::post(asio::system_executor(), [executor, function] { executor.execute(function); });
+    post_by_execute(executor, std::move(function));
 }
 
 // One operation. The service owns it until its handler is called or destroyed.
