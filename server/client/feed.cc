@@ -1,12 +1,13 @@
 // The queue between the callback of a subscription and the coroutines of pipit/feed.h.
 #include <chrono>
+#include <cstdint>
 #include <deque>
-#include <iterator>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "pipit/feed.h"
 #include "server/client/client_link.h"
@@ -158,13 +159,21 @@ Result<void> FeedQueue::next(std::chrono::milliseconds timeout, Reader reader) {
       kFeedNext);
 }
 
-void FeedQueue::wait(std::chrono::milliseconds timeout, Reader reader) {
-  // A loop that cancels its next() on a silent subject must not fill the list.
-  while (!waiting_.empty()) {
-    const auto last = std::prev(waiting_.end());
-    if (const auto open = last->second.lock(); open != nullptr && !open->settled->load()) break;
-    link_->cancel_timer(waiting_.extract(last).key());
+// Loops that cancel their next() on a silent subject must not fill the list.
+void FeedQueue::drop_cancelled_readers() {
+  std::vector<uint64_t> timers;
+  for (const auto& [timer, reader] : waiting_)
+    if (const auto open = reader.lock(); open == nullptr || open->settled->load())
+      timers.push_back(timer);
+  for (const uint64_t timer : timers) {
+    waiting_.erase(timer);
+    link_->cancel_timer(timer);
   }
+  readers_kept_ = waiting_.size();
+}
+
+void FeedQueue::wait(std::chrono::milliseconds timeout, Reader reader) {
+  if (waiting_.size() > 2 * readers_kept_) drop_cancelled_readers();
   const auto own = std::make_shared<Reader>(std::move(reader));
   const uint64_t timer = link_->next_number();
   auto waits = link_->start_timer(

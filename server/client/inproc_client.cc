@@ -282,7 +282,8 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
   else if (!is_from_consumer(message, origin_cid))  // but from another server, which does not pause
     result = check_pending(*this, pulled_bytes_ + Inbox::cost(message));
   if (result == Delivered::no) return result;
-  if (result == Delivered::behind || state.behind.load(std::memory_order_relaxed))
+  if (result == Delivered::behind || (state.behind.load(std::memory_order_relaxed) &&
+                                      !reactor_.settings().options.no_fast_producer_stall))
     result = Delivered::nearly_full;
   push(state, message, with_headers, slab);
   count_out(*sub, message.reply, message.body().size() + (with_headers ? message.header_size : 0));

@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <coroutine>
@@ -275,6 +276,60 @@ TEST_CASE("destroying a coroutine stops its put, and returns its job") {
   value(pipit::publish(js, "s", "job"));
   CHECK(value(next(js, "S", "C", kLong))->payload == "job");
   CHECK(ends.all() == 0);
+}
+
+TEST_CASE("a cancelled erase whose description was refused leaves the object") {
+  PollHost host(in_memory());
+  const auto client = good(host.server->connect());
+  JetStream js(*client, kLong);
+  const auto value = [&](auto call) { return good(awaited(host, std::move(call))); };
+  ObjectStore files = value(create_store(js, ObjectStoreConfig{.store = "files"}));
+  value(put(files, "a", "old"));
+  StreamInfo stream = value(stream_info(js, "OBJ_files"));
+  stream.config.max_msg_size = 8;
+  value(update_stream(js, stream.config));
+  Ends ends;
+  Task eraser;
+  const Subscription descriptions = good(client->subscribe("$O.files.M.*", [&](const MessageView&) {
+    if (eraser.handle) std::exchange(eraser.handle, nullptr).destroy();
+  }));
+  eraser = count_end(erase(files, "a"), ends);
+  run_until(host, [&] { return !eraser.handle; });
+  for (int round = 0; round < 3; ++round) CHECK(value(get(files, "a")) == "old");
+}
+
+TEST_CASE("a feed forgets readers that take turns to cancel") {
+  PollHost host(local_options());
+  const auto client = good(host.server->connect());
+  const Feed<Message> quiet = good(subscribe(*client, "quiet"));
+  std::vector<std::shared_ptr<std::atomic<bool>>> readers;
+  for (size_t n = 0; n < 100; ++n) {
+    if (n >= 2) *readers[n - 2] = true;
+    readers.push_back(std::make_shared<std::atomic<bool>>(false));
+    good(quiet.queue()->next(1h, {readers.back(), [](const Result<FeedQueue::Item>&) {}}));
+    good(awaited(host, flush(*client, kLong)));
+  }
+  CHECK(std::ranges::count_if(readers, [](const auto& each) { return each.use_count() > 1; }) < 9);
+}
+
+TEST_CASE("a feed with a backlog slows publishers down, unless the options forbid it") {
+  Options options = local_options();
+  SUBCASE("by default") {}
+  SUBCASE("no_fast_producer_stall") { options.no_fast_producer_stall = true; }
+  PollHost host(options);
+  const auto client = good(host.server->connect());
+  Feed<Message> feed = good(subscribe(*client, "n"));
+  const std::string payload(size_t{256} << 10, 'x');
+  bool is_slowed = false;
+  for (int round = 0; round < 100 && !is_slowed; ++round) {
+    // In a callback a paused publisher is refused.
+    good(client->flush(kLong, [&](const Result<void>&) {
+      for (int n = 0; n < 2; ++n) is_slowed |= !client->publish("n", payload).ok();
+    }));
+    good(awaited(host, flush(*client, kLong)));
+    good(awaited(host, next(feed)));
+  }
+  CHECK(is_slowed != options.no_fast_producer_stall);
 }
 
 TEST_CASE("the feed of consume() takes no more than it may, and returns what was not read") {

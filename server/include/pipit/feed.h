@@ -28,8 +28,9 @@ namespace pipit {
 
 // How much may wait for next(). Further messages of a subscription are dropped, and next() returns
 // Errc::slow_consumer once in their place, with their number. Before that, from 65,536 messages or
-// 8 MiB on, the server in the process slows publishers down as long as the feed is read. watch() and
-// consume() drop nothing: they stop asking for messages while some are waiting.
+// 8 MiB on, the server in the process slows publishers down as long as the feed is read, unless
+// Options::no_fast_producer_stall is set. `bytes` does not count what it takes to keep a message.
+// watch() and consume() drop nothing: they stop asking for messages while some are waiting.
 struct FeedLimits {
   size_t messages = size_t{512} << 10;
   size_t bytes = size_t{64} << 20;
@@ -65,14 +66,16 @@ class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
   };
   // False: the reader has to wait.
   bool serve(const Reader& reader);
-  // These two run on the client's home thread.
+  // These three run on the client's home thread.
   void wait(std::chrono::milliseconds timeout, Reader reader);
   void serve_waiting();
+  void drop_cancelled_readers();
 
   const FeedLimits limits_;
   const std::function<void(const Item&)> on_unread_;
   Subscription subscription_;
   std::map<uint64_t, std::weak_ptr<Reader>> waiting_;  // by the timers that own them; at home only
+  size_t readers_kept_ = 0;                            // by drop_cancelled_readers(); at home only
   std::mutex mutex_;                                   // of what follows
   std::shared_ptr<ClientLink> link_;
   std::weak_ptr<SubscriptionState> state_;
