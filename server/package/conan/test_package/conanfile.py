@@ -6,18 +6,23 @@ from pathlib import Path
 
 from conan import ConanFile
 from conan.tools.build import can_run
-from conan.tools.cmake import CMake, cmake_layout
+from conan.tools.cmake import CMake, CMakeToolchain, cmake_layout
 
 
 class PipitTest(ConanFile):
     settings = ("os", "arch", "compiler", "build_type")
-    generators = ("CMakeDeps", "CMakeToolchain")
+    generators = "CMakeDeps"
 
     def requirements(self) -> None:
         self.requires(self.tested_reference_str)
 
     def layout(self) -> None:
         cmake_layout(self)
+
+    def generate(self) -> None:
+        toolchain = CMakeToolchain(self)
+        toolchain.user_presets_path = False  # it would write into the source tree
+        toolchain.generate()
 
     def build(self) -> None:
         cmake = CMake(self)
@@ -26,4 +31,4 @@ class PipitTest(ConanFile):
 
     def test(self) -> None:
         if can_run(self):
-            self.run(str(Path(self.cpp.build.bindir) / "both_ways"), env="conanrun")
+            self.run(str(Path(self.build_folder, self.cpp.build.bindir, "both_ways")), env="conanrun")
