@@ -62,6 +62,7 @@ export class Broker {
     return broker;
   }
 
+  get storeDirectory() { return join(this.#directory, "store"); }
   get url() { return `nats://127.0.0.1:${this.#ports.tcp}`; }
   get websocketUrl() {
     const scheme = this.#options.websocketTls ? "wss" : "ws";
@@ -90,12 +91,14 @@ export class Broker {
     await this.#launch();
   }
 
-  // The same by SIGKILL, which lets it finish nothing.
-  async crash() {
+  // The same by SIGKILL, which lets it finish nothing. It stays down until `meanwhile` has resolved.
+  async crash(meanwhile = () => {}) {
     const [child, exit] = [this.#child, this.#exit];
     this.#child = undefined;
     child.kill("SIGKILL");
     await within(exit, "end of the broker by SIGKILL");
+    await this.stop();
+    await meanwhile();
     await this.restart();
   }
 
@@ -122,7 +125,7 @@ export class Broker {
       `authorization { timeout: 60\n${authorization} }`,  // a busy browser may need more than 2 s for its CONNECT
       tls,
       more,
-      jetstream ? `jetstream { store_dir: "${join(this.#directory, "store")}" }` : "",
+      jetstream ? `jetstream { store_dir: "${this.storeDirectory}" }` : "",
       http ? `http: "127.0.0.1:${this.#ports.monitor}"` : "",
       https ? `https: "127.0.0.1:${this.#ports.monitor}"` : "",
       isGenuine ? "" : `reactors: ${reactors}`,

@@ -17,7 +17,7 @@ export class Chromium {
   #lastId = 0;
   #session;
   #loaded = new Set();  // ids of the navigations whose documents are loaded
-  #onLoaded;
+  #onLoaded = new Map();
 
   // With `more` on its command line.
   static async start(more = []) {
@@ -38,18 +38,24 @@ export class Chromium {
                                           { url: "about:blank", newWindow: !behind, background: behind });
     const { sessionId } = await this.#call("Target.attachToTarget", { targetId, flatten: true });
     this.#session = sessionId;
-    await this.#call("Page.enable");
-    await this.#call("Page.setLifecycleEventsEnabled", { enabled: true });
-    if (first) await this.#call("Page.addScriptToEvaluateOnNewDocument", { source: first });
-    const { errorText, loaderId } = await this.#call("Page.navigate", { url });
+    const call = (method, params) => this.#call(method, params, undefined, sessionId);
+    await call("Page.enable");
+    await call("Page.setLifecycleEventsEnabled", { enabled: true });
+    if (first) await call("Page.addScriptToEvaluateOnNewDocument", { source: first });
+    await this.go(url, sessionId);
+    return sessionId;
+  }
+
+  // Loads a page into a tab. The same address without a hash is loaded again.
+  async go(url, page = this.#session) {
+    const { errorText, loaderId } = await this.#call("Page.navigate", { url }, undefined, page);
     if (errorText) throw new Error(`${url}: ${errorText}`);
     // The empty page of this window, and other windows, report loads too.
     const loaded = new Promise((resolve) => {
-      this.#onLoaded = () => { if (this.#loaded.has(loaderId)) resolve(); };
-      this.#onLoaded();
+      if (this.#loaded.has(loaderId)) resolve();
+      else this.#onLoaded.set(loaderId, resolve);
     });
     await within(loaded, `loading ${url}`);
-    return sessionId;
   }
 
   // Goes back to the window of an earlier page.
@@ -90,9 +96,9 @@ export class Chromium {
   }
 
   // As a window, or a telephone, of this width would show the page; the picture is a PNG.
-  async picture(width, height = 800) {
+  async picture(width, height = 800, deviceScaleFactor = 1) {
     await this.#call("Emulation.setDeviceMetricsOverride",
-                     { width, height, deviceScaleFactor: 1, mobile: width < 500 });
+                     { width, height, deviceScaleFactor, mobile: width < 500 });
     const { data } = await this.#call("Page.captureScreenshot");
     return Buffer.from(data, "base64");
   }
@@ -109,12 +115,17 @@ export class Chromium {
     return { bytes: usedSize, nodes: (await this.#call("Memory.getDOMCounters")).nodes };
   }
 
-  // A key of the keyboard, by its name: "Tab", "Enter".
-  async press(key) {
-    const code = { Tab: 9, Enter: 13 }[key];
+  // Types into the element that has the focus.
+  async type(text) {
+    await this.#call("Input.insertText", { text });
+  }
+
+  // A key of the keyboard, by its name: "Tab", "Enter", "ArrowDown".
+  async press(key, { alt = false, shift = false } = {}) {
+    const code = { Tab: 9, Enter: 13, ArrowDown: 40 }[key], modifiers = (alt ? 1 : 0) + (shift ? 8 : 0);
     for (const type of ["keyDown", "keyUp"]) {
       await this.#call("Input.dispatchKeyEvent",
-        { type, key, code: key, windowsVirtualKeyCode: code, text: type === "keyDown" && key === "Enter" ? "\r" : undefined });
+        { type, key, modifiers, code: key, windowsVirtualKeyCode: code, text: type === "keyDown" && key === "Enter" ? "\r" : undefined });
     }
   }
 
@@ -169,7 +180,7 @@ export class Chromium {
   #receive({ id, result, error, method, params }) {
     if (method === "Page.lifecycleEvent" && params.name === "load") {
       this.#loaded.add(params.loaderId);
-      this.#onLoaded?.();
+      this.#onLoaded.get(params.loaderId)?.();
     }
     const call = this.#calls.get(id);
     if (!call) return;

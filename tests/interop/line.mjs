@@ -8,6 +8,7 @@ export class Line {
   #sockets = new Set();
   #frozen = false;
   #cut = false;
+  #losesAnswers = false;
 
   // To the WebSocket port that `url` names.
   static async to(url) {
@@ -18,7 +19,7 @@ export class Line {
       const far = connect({ host: hostname, port, allowHalfOpen: true });
       for (const [from, to] of [[near, far], [far, near]]) {
         line.#sockets.add(from);
-        from.on("data", (bytes) => to.write(bytes));
+        from.on("data", (bytes) => { if (from === near || !line.#losesAnswers) to.write(bytes); });
         from.on("end", () => to.end());
         from.on("error", () => to.destroy());
         from.on("close", () => line.#sockets.delete(from));
@@ -42,9 +43,15 @@ export class Line {
     for (const socket of this.#sockets) socket.resume();
   }
 
+  // Until cut(): what the page sends still arrives, but nothing comes back.
+  loseAnswers() {
+    this.#losesAnswers = true;
+  }
+
   // Ends all connections, and each new one at once.
   cut() {
     this.#cut = true;
+    this.#losesAnswers = false;
     for (const socket of this.#sockets) socket.destroy();
   }
 

@@ -54,6 +54,10 @@ if node.found()
     env: interop_env + (sanitized ? {} : {'PIPIT_SHORT_MINUTES': short_minutes.full_path()}),
     depends: [pipit] + (sanitized ? [] : [short_minutes]),
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
+  test('module for pages', node, args: ['--test-reporter=tap', files('module.test.mjs')], env: interop_env,
+    depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
+  test('module for pages, moving between fronts', node, args: ['--test-reporter=tap', files('moving_pages.test.mjs')],
+    env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
   test('interop page_live', node, args: ['--test-reporter=tap', files('page_live.test.mjs')], env: interop_env,
     depends: pipit, suite: 'interop', protocol: 'tap', timeout: 200)
   if get_option('mqtt').allowed()

@@ -13,6 +13,15 @@ if not sanitized
     args: [files('lint.py'), meson.project_source_root(), meson.project_build_root(),
            meson.project_source_root() / 'build/linters/bin'])
 endif
+node = find_program('node', required: false)
+if node.found() and not sanitized
+  node_tools = meson.project_source_root() / 'tests/interop/node_modules'
+  test('eslint', node, suite: 'tidy', timeout: 120, workdir: meson.project_source_root(),
+    args: [node_tools / 'eslint/bin/eslint.js', '--config', meson.current_source_dir() / 'page/eslint.config.mjs',
+           'server/package/page', 'docs/examples/chat'])
+  test('types of the module for pages', node, suite: 'tidy', timeout: 120,
+    args: [node_tools / 'typescript/bin/tsc', '--project', files('page/tsconfig.json')])
+endif
 clang = find_program('clang++', required: false)
 if clang.found() and not sanitized and tls_found and wslay.found()
   test('includes finds faults', python, args: [files('includes_test.py'), clang.full_path()],

@@ -5,17 +5,17 @@ import { json } from "node:stream/consumers";
 
 // A real service has a database, with hashes of the passwords, and limits the attempts and sizes of requests.
 const people = new Map([
-  ["ann", { password: "annann", rooms: ["lobby", "garden"] }],
-  ["ben", { password: "benben", rooms: ["lobby"] }],
-  ["mia", { password: "miamia", rooms: ["lobby", "garden"] }],
+  ["ann", { password: "annann", rooms: ["lobby", "garden", "kitchen"] }],
+  ["ben", { password: "benben", rooms: ["lobby", "kitchen"] }],
+  ["mia", { password: "miamia", rooms: ["lobby", "garden", "kitchen"], role: "moderator" }],
 ]);
 const sessions = new Map();
 const lifetime = Number(process.env.TOKEN_SECONDS ?? 3600);
 
-function tokenFor(sub, rooms) {
+function tokenFor(sub, { rooms, role }) {
   const encode = (part) => Buffer.from(JSON.stringify(part)).toString("base64url");
   const iat = Math.floor(Date.now() / 1000);
-  const claims = { iss: "login", aud: "chat", sub, rooms, iat, exp: iat + lifetime };
+  const claims = { iss: "login", aud: "chat", sub, rooms, role, iat, exp: iat + lifetime };
   const signed = `${encode({ alg: "HS256", typ: "JWT" })}.${encode(claims)}`;
   return `${signed}.${createHmac("sha256", process.env.CHAT_SECRET).update(signed).digest("base64url")}`;
 }
@@ -26,6 +26,6 @@ createServer(async (request, response) => {
   if (people.has(name) && people.get(name).password === password) sessions.set(session = randomUUID(), name);
   name = sessions.get(session);
   if (!name) return response.writeHead(401).end();
-  const { rooms } = people.get(name);
-  response.end(JSON.stringify({ session, rooms, token: tokenFor(name, rooms), expires_in: lifetime }));
+  const person = people.get(name);
+  response.end(JSON.stringify({ session, token: tokenFor(name, person), rooms: person.rooms, expires_in: lifetime }));
 }).listen(8000, "127.0.0.1");

@@ -1,0 +1,157 @@
+// The page of the chat: signing in, the choice of the room, writing and bans. pipit.js is the module for pages, as `run` bundles it.
+import { $, avatar, dayOf, element, nameOf, note, timeOf } from "./elements.js";
+import { Pipit, SendError } from "./pipit.js";
+import { Room } from "./room.js";
+
+const kOffline = "You are offline. What you write is sent when the connection is back.";
+const phone = matchMedia("(width < 44rem)");
+const rooms = new Map();
+let me, current, shownPeople;
+
+const pipit = new Pipit({
+  login: "http://127.0.0.1:8000/",
+  onState: showState,
+  onWaiting: (waiting) => { for (const room of rooms.values()) room.showWaiting(waiting); },
+  onError: showError,
+});
+
+function showError(error) {
+  if (!(error instanceof SendError)) {
+    reportError(error);
+    note(error.message);
+  } else if (!error.isDiscarded) {
+    note(`Not sent: ${error.message}`);
+    $("text").value ||= error.unsent.text;
+  }
+}
+
+function showState({ name, user, ban }) {
+  const isOther = user?.id !== me?.id;
+  me = user;
+  [$("welcome").hidden, $("app").hidden] = [Boolean(user), !user];
+  $("app").dataset.state = $("state").textContent = name;
+  $("banner").textContent = ban ? `You are banned until ${dayOf(ban.until).replace("Today", "")} ${timeOf(ban.until)}. ${ban.reason && `Reason: ${ban.reason}`}`
+    : name === "offline" ? kOffline : "";
+  for (const control of $("say").elements) control.disabled = Boolean(ban);
+
+  // A new token may name other rooms.
+  const names = user?.claims.rooms ?? [];
+  if (isOther || String(names) !== String([...rooms.keys()])) {
+    for (const room of rooms.values()) room.close();
+    rooms.clear();
+    for (const roomName of names) rooms.set(roomName, new Room(pipit, roomName, draw));
+    for (const room of rooms.values()) room.showWaiting(pipit.waiting);
+    $("rooms").replaceChildren(...[...rooms.values()].map(({ link }) => element("li", {}, link)));
+    $("logs").append(...[...rooms.values()].map(({ log }) => log));
+    $("my-avatar").replaceChildren(user ? avatar(user.id) : "");
+    $("my-name").textContent = user ? nameOf(user.id) : "";
+    enter();
+  }
+  if (!user) $("login").elements.name.focus();
+}
+
+// Opens the room that the address names. A phone shows either the list or a room.
+function enter() {
+  const left = current;
+  if (left) left.draft = $("text").value;
+  current = rooms.get(location.hash.slice(1)) ?? (phone.matches ? undefined : rooms.values().next().value);
+  for (const room of rooms.values()) [room.log.hidden, room.link.ariaCurrent] = room === current ? [false, "page"] : [true, null];
+  $("app").classList.toggle("in-room", Boolean(current));
+  $("title").textContent = current ? nameOf(current.name) : "";
+  Object.assign($("text"), { value: current?.draft ?? "", placeholder: `Message ${$("title").textContent}` });
+  $("show-people").ariaExpanded = "false";
+  draw();
+  // On a touch screen, a focused field would cover the room with the keyboard.
+  (current ? $(matchMedia("(pointer: coarse)").matches ? "title" : "text") : left?.link)?.focus();
+}
+
+function draw() {
+  if (!document.hidden) current?.markRead();
+  const unread = [...rooms.values()].reduce((sum, room) => sum + room.unread, 0);
+  document.title = `${unread ? `(${unread}) ` : ""}Pipit chat`;
+  const { people = [], isPartial = false, typists = new Map() } = current ?? {};
+  const names = [...typists.keys()].map(nameOf);
+  const typing = names.length > 2 ? "Several people are typing" : names.length > 0 ? `${names.join(" and ")} ${names[1] ? "are" : "is"} typing` : "";
+  if ($("typing").textContent !== typing) $("typing").textContent = typing;
+  $("partial").hidden = !isPartial;
+  if (people === shownPeople) return;
+  shownPeople = people;
+  const focused = document.activeElement.closest("#people li")?.dataset.id;
+  $("show-people").textContent = `${people.length} here`;
+  $("people").replaceChildren(...people.toSorted((a, b) => a.id.localeCompare(b.id)).map(personRow));
+  [...$("people").children].find((row) => row.dataset.id === focused)?.querySelector("button")?.focus();
+}
+
+function personRow({ id, data }) {
+  const about = [id === me.id && "you", data?.role].filter(Boolean).join(", ");
+  const row = element("li", {}, avatar(id), element("div", {}, element("b", {}, nameOf(id)), element("span", {}, about)));
+  row.dataset.id = id;
+  // The role only shows the button. The server decides by its own list of moderators.
+  if (me.claims.role === "moderator" && id !== me.id) row.append(element("button", { ariaLabel: `Ban ${nameOf(id)}`, onclick: () => askToBan(id) }, "Ban"));
+  return row;
+}
+
+async function moderate(verb, request) {
+  const { error, fronts } = (await pipit.nats.request(`$PIPIT.${verb}`, JSON.stringify(request), { timeout: 10_000 })).json();
+  if (error) throw new Error(error.description);
+  return fronts?.silent?.length ? ` It reaches ${fronts.silent.join(" and ")} later.` : "";
+}
+
+function askToBan(identity) {
+  const form = $("ban").querySelector("form"), name = nameOf(identity);
+  const undo = () => moderate("UNBAN", { identity }).then((more) => note(`The ban of ${name} is lifted.${more}`), showError);
+  form.reset();
+  form.onsubmit = (event) => {
+    event.preventDefault();
+    $("ban").close();
+    moderate("BAN", { identity, duration: form.duration.value, reason: form.reason.value || undefined })
+      .then((more) => note(`${name} is banned.${more}`, element("button", { onclick: undo }, "Undo")), showError);
+  };
+  $("ban-title").textContent = `Ban ${name}?`;
+  $("ban").showModal();
+}
+
+async function signIn(proof) {
+  $("login-error").textContent = "";
+  try {
+    await pipit.signIn(proof);
+    $("login").reset();
+  } catch (error) {
+    $("login-error").textContent = error.name === "Error" ? error.message : "The login service does not answer.";
+  }
+}
+
+$("login").onsubmit = (event) => {
+  event.preventDefault();
+  signIn(Object.fromEntries(new FormData($("login"))));
+};
+$("guests").append(...["ann", "ben", "mia"].map((name) =>
+  element("button", { type: "button", onclick: () => signIn({ name, password: name + name }) }, avatar(`login#${name}`), nameOf(name))));
+$("sign-out").onclick = () => pipit.signOut();
+$("ban-cancel").onclick = () => $("ban").close();
+$("show-people").onclick = () => { $("show-people").ariaExpanded = $("show-people").ariaExpanded !== "true"; };
+
+$("say").onsubmit = (event) => {
+  event.preventDefault();
+  const text = $("text").value.trim();
+  $("text").value = "";
+  if (text) current.send(text).catch(showError);
+  $("text").focus();
+};
+$("text").oninput = () => current.typed();
+$("text").onkeydown = (event) => {
+  if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
+  event.preventDefault();
+  $("say").requestSubmit();
+};
+
+addEventListener("keydown", (event) => {
+  if (event.key === "Escape") $("show-people").ariaExpanded = "false";
+  const step = event.altKey && { ArrowDown: 1, ArrowUp: -1 }[event.key], names = [...rooms.keys()];
+  if (!step || names.length === 0 || $("ban").open) return;
+  event.preventDefault();
+  location.hash = names.at((names.indexOf(current?.name) + step) % names.length);
+});
+addEventListener("hashchange", enter);
+addEventListener("visibilitychange", draw);
+phone.addEventListener("change", enter);

@@ -1,0 +1,156 @@
+// One room: its entry in the list of rooms, its messages, and who is there and types.
+import { avatar, dayOf, element, isSameDay, nameOf, note, timeOf } from "./elements.js";
+
+const kTypingMs = 4000, kGroupMs = 5 * 60_000;
+
+export class Room {
+  people = [];
+  isPartial = false;
+  typists = new Map();  // their timers, by identity
+  unread = 0;
+  draft = "";
+  #pipit;
+  #me;
+  #feed;
+  #subscriptions;
+  #first;  // the oldest message that is shown, and its row
+  #last;
+  #readKey;
+  #readUntil;
+  #waitingRows = new Map();
+  #typedAt = 0;
+  #preview = element("span", { className: "preview" });
+  #time = element("time");
+  #badge = element("span", { className: "badge" });
+  #older = element("button", { className: "older", hidden: true, onclick: () => this.#loadOlder() }, "Earlier messages");
+  #start = element("p", { className: "start", hidden: true });
+  #messages = element("ol", { className: "messages" });
+  #waiting = element("ol", { className: "waiting", ariaLabel: "Not sent yet" });
+  #observer;
+
+  // Calls `changed` when a message has arrived, or when the people or the typists have changed.
+  constructor(pipit, name, changed) {
+    [this.#pipit, this.#me, this.name, this.subject] = [pipit, pipit.state.user.id, name, `chat.${name}`];
+    this.#readKey = `read ${this.#me} ${name}`;
+    this.#readUntil = Number(localStorage.getItem(this.#readKey));
+    this.#start.append(element("b", {}, `Welcome to ${nameOf(name)}`), "This is where the conversation begins.");
+    this.link = element("a", { href: `#${name}` }, element("span", { className: "hash", ariaHidden: "true" }, "#"),
+                        element("b", {}, nameOf(name)), this.#time, this.#preview, this.#badge);
+    this.log = element("section", { className: "log", tabIndex: 0, hidden: true, ariaLabel: `Messages in ${name}` },
+                       element("div", {}, this.#older, this.#start, this.#messages, this.#waiting));
+    this.#observer = new IntersectionObserver((entries) => { if (entries.at(-1).isIntersecting) this.#loadOlder(); }, { root: this.log });
+    this.#observer.observe(this.#older);
+
+    this.#feed = pipit.follow(this.subject, {
+      onMessage: (message) => { this.#append(message); changed(); },
+      onLoaded: () => this.#loaded(),
+      onReset: () => { this.#clear(); changed(); },
+    });
+    this.#subscriptions = [
+      this.#feed,
+      pipit.presence(this.subject, (people, isPartial) => { Object.assign(this, { people, isPartial }); changed(); }),
+      pipit.subscribe(`typing.${name}`, ({ sender }) => {
+        if (sender === this.#me) return;
+        clearTimeout(this.typists.get(sender));
+        this.typists.set(sender, setTimeout(() => { this.typists.delete(sender); changed(); }, kTypingMs));
+        changed();
+      }),
+    ];
+  }
+
+  close() {
+    for (const subscription of this.#subscriptions) subscription.stop();
+    this.#observer.disconnect();
+    this.log.remove();
+  }
+
+  send(text) {
+    this.#typedAt = 0;
+    this.log.scrollTop = 0;  // its end, because the log is laid out from the bottom
+    return this.#pipit.send(this.subject, text);
+  }
+
+  typed() {
+    if (this.#pipit.state.name !== "online" || Date.now() - this.#typedAt < kTypingMs / 2) return;
+    this.#typedAt = Date.now();
+    this.#pipit.nats.publish(`typing.${this.name}`);
+  }
+
+  markRead() {
+    if (this.unread === 0) return;
+    this.#setUnread(0);
+    localStorage.setItem(this.#readKey, this.#readUntil = this.#last.time.getTime());
+  }
+
+  showWaiting(waiting) {
+    const own = waiting.filter(({ subject }) => subject === this.subject);
+    for (const { id, text } of own.filter((message) => !this.#waitingRows.has(message.id))) {
+      const discard = element("button", { onclick: () => { this.#pipit.discard(id); this.#removeWaiting(id); } }, "Discard");
+      this.#waitingRows.set(id, this.#waiting.appendChild(element("li", { className: "message own" },
+        element("p", { className: "text", dir: "auto" }, text), element("small", {}, "Waiting to be sent", discard))));
+    }
+    // The acknowledgement may arrive a moment before the message, and the row should not blink.
+    for (const id of this.#waitingRows.keys()) if (!own.some((message) => message.id === id)) setTimeout(() => this.#removeWaiting(id), 1000);
+  }
+
+  #removeWaiting(id) {
+    this.#waitingRows.get(id)?.remove();
+    this.#waitingRows.delete(id);
+  }
+
+  #setUnread(count) {
+    this.unread = count;
+    this.#badge.replaceChildren(...count ? [count > 49 ? "49+" : count, element("span", { className: "spoken" }, " unread")] : []);
+  }
+
+  #row(message, previous) {
+    const { sender, time, text, gap } = message, isOwn = sender === this.#me;
+    const isNewDay = !previous || !isSameDay(previous.time, time);
+    const continues = !isNewDay && !gap && previous.sender === sender && time - previous.time < kGroupMs;
+    return element("li", { className: `message${isOwn ? " own" : ""}${continues ? " continues" : ""}` },
+      gap || isNewDay ? element("span", { className: "divider" }, gap ? "Some messages may have expired" : dayOf(time)) : "",
+      avatar(sender),
+      element("span", { className: "meta" }, element("b", {}, nameOf(sender)), element("time", { dateTime: time.toISOString() }, timeOf(time))),
+      element("p", { className: "text", dir: "auto" }, text));
+  }
+
+  #append(message) {
+    const { id, sender, time, text } = message, isOwn = sender === this.#me;
+    const row = this.#messages.appendChild(this.#row(message, this.#last));
+    this.#first ??= { message, row };
+    this.#last = message;
+    if (isOwn) this.#removeWaiting(id);
+    else if (time > this.#readUntil) this.#setUnread(this.unread + 1);
+    clearTimeout(this.typists.get(sender));
+    this.typists.delete(sender);
+    this.#preview.textContent = `${isOwn ? "You" : nameOf(sender)}: ${text}`;
+    this.#time.textContent = isSameDay(time, new Date()) ? timeOf(time) : dayOf(time);
+  }
+
+  #loaded() {
+    this.#older.hidden = !this.#feed.more;
+    this.#start.hidden = this.#feed.more;
+    this.#messages.ariaLive = "polite";  // screen readers announce only what arrives from now on
+    if (!this.#last) this.#preview.textContent = "No messages yet";
+  }
+
+  #clear() {
+    this.#first = this.#last = undefined;
+    this.#messages.ariaLive = "off";
+    for (const part of [this.#messages, this.#preview, this.#time]) part.replaceChildren();
+    this.#setUnread(0);
+  }
+
+  async #loadOlder() {
+    const older = await this.#feed.older().catch((error) => { note(error.message); return []; });
+    if (older.length > 0) {
+      // The row that was the first may now continue another.
+      const messages = [...older, this.#first.message], rows = messages.map((message, index) => this.#row(message, messages[index - 1]));
+      this.#messages.ariaLive = "off";
+      this.#first.row.replaceWith(...rows);
+      this.#first = { message: older[0], row: rows[0] };
+    }
+    if (!this.#feed.more && document.activeElement === this.#older) this.log.focus();
+    requestAnimationFrame(() => this.#loaded());
+  }
+}

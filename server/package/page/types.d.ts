@@ -1,0 +1,178 @@
+// The module for web pages: a login, rooms, sending and presence, on top of the official client. See docs/BROWSERS.md.
+//
+// Feeds and subscriptions may be made at any time. They last through reconnects and changes of the login, until stop().
+// A handler may call any method. What it throws, or rejects with, goes to `onError` and ends nothing.
+import type { ConnectionOptions, MsgHdrs, NatsConnection } from "@nats-io/nats-core";
+
+export interface Options {
+  /**
+   * The login service; leave it out if the server needs no token. A URL is sent the proof as JSON by POST. It answers with a
+   * `Login`, or refuses with 401 or 403. A function returns null to refuse. The proof is what `signIn` was given, or
+   * `{ session }` to renew the token. A refused renewal signs out; one that fails in another way is repeated.
+   */
+  login?: string | ((proof: any) => Promise<Login | null>);
+  /** WebSocket URLs, such as those of several fronts. They are tried in random order. Default: the page's origin. */
+  servers?: string | string[];
+  /**
+   * Keeps the login and the waiting messages over a reload. With the default, `sessionStorage`, each tab has a login of its
+   * own. With `localStorage` all tabs share one, and it outlasts them. Null keeps nothing.
+   */
+  storage?: Pick<Storage, "getItem" | "setItem" | "removeItem" | "key" | "length"> | null;
+  /** Begins the keys in the storage. Two applications of one origin need different ones. Default: "pipit". */
+  storageKey?: string;
+  /** The shortest `duplicate_window` of the streams that the page sends to. Default: two minutes, as in the server. */
+  duplicateWindowMs?: number;
+  /** More options for the official client, such as `user` and `pass`. Default of `inboxPrefix`: `_INBOX.` and the token's `sub`. */
+  nats?: ConnectionOptions;
+  /** Called with the first state, and with each change. */
+  onState?: (state: State) => unknown;
+  /** Called when `waiting` has changed. */
+  onWaiting?: (waiting: Waiting[]) => unknown;
+  /** Gets the errors that no promise can report: of handlers, subscriptions and the storage. Default: `reportError`. */
+  onError?: (error: unknown) => unknown;
+}
+
+export interface Login {
+  /** A JWT with `iss`, `sub` and `exp`. It is renewed before four fifths of its life are over, and when the server refuses it. */
+  token: string;
+  /** Any JSON value. Without one, the previous one is kept. */
+  session?: unknown;
+}
+
+export interface User {
+  /** The identity, `ISSUER#SUB`. */
+  id: string;
+  /** Those of the newest token. */
+  claims: Record<string, any>;
+}
+
+export interface State {
+  /**
+   * "connecting" follows a login or the end of a token. "offline" follows a lost connection or a failed attempt, and a silent
+   * cut after 25 s, or later if the browser slows the timers of a hidden tab. In these states and in "banned" the module
+   * keeps trying to connect.
+   */
+  name: "connecting" | "online" | "offline" | "banned" | "signed out";
+  user?: User;
+  /** While banned. The reason is the moderator's text, or empty. */
+  ban?: { until: Date; reason: string };
+  /** While offline: why the server refused, if it said so. */
+  error?: string;
+}
+
+/** All of it but `sender` is up to the sender. Show it as text, never as HTML. */
+export interface Message {
+  subject: string;
+  /** The identity that the server wrote into `Pipit-User`. Empty without `sender_header`. */
+  sender: string;
+  /** `Nats-Msg-Id`, or empty. */
+  id: string;
+  text: string;
+  data: Uint8Array;
+  headers: MsgHdrs;
+}
+
+export interface StoredMessage extends Message {
+  seq: number;
+  time: Date;
+  /** The stream may have removed messages between the previous one of this feed and this one. */
+  gap: boolean;
+}
+
+export interface FollowOptions {
+  /** How many stored messages to begin with, from 1 to 1,000. Large messages may make them fewer. Default: 50. */
+  last?: number;
+  /** Gets each message once, in the order of the stream. */
+  onMessage: (message: StoredMessage) => unknown;
+  /** The stored messages have been passed to `onMessage`, if there are any. */
+  onLoaded?: () => unknown;
+  /** Remove all messages: the login has ended or changed, or the stream was recreated or restored. The feed starts again. */
+  onReset?: () => unknown;
+}
+
+export interface Subscription {
+  /** No handler is called after this. */
+  stop(): void;
+}
+
+export interface Feed extends Subscription {
+  /** Whether there are messages before the oldest one that the page was given. */
+  readonly more: boolean;
+  /**
+   * Up to `count` of those (1 to 1,000, default 50), oldest first. Overlapping calls never return a message twice.
+   * Rejects while offline, and if the server cannot give them now.
+   */
+  older(count?: number): Promise<StoredMessage[]>;
+}
+
+export interface Person {
+  id: string;
+  /** Only for display. */
+  name: string;
+  /** The claims that `presence_claims` names. */
+  data?: Record<string, unknown>;
+}
+
+export interface Waiting {
+  id: string;
+  subject: string;
+  text: string;
+  /** When `send` was called. */
+  time: Date;
+  /** Why the last attempt failed. There will be another. */
+  error?: string;
+}
+
+/** A message will not be sent, or not again. */
+export class SendError extends Error {
+  constructor(message: string, unsent: Waiting, isDiscarded?: boolean);
+  unsent: Waiting;
+  /** The page itself has given it up. */
+  isDiscarded: boolean;
+}
+
+export class Pipit {
+  /** Connects at once if the storage has a login, or if none is needed. */
+  constructor(options?: Options);
+
+  readonly state: State;
+  /** The official client's connection, from the first "online" of a login until that login ends. It reconnects by itself. */
+  readonly nats: NatsConnection | undefined;
+  /** The messages of the current login that no stream has acknowledged, oldest first. */
+  readonly waiting: Waiting[];
+
+  /** Asks the login service for a token, and connects. If it rejects, the previous login stays. */
+  signIn(proof?: unknown): Promise<User>;
+  /** Forgets the login. Its waiting messages are kept until the same user signs in again. */
+  signOut(): void;
+  /** Resolves with `nats` once the state is "online". Rejects after `close`. */
+  connected(): Promise<NatsConnection>;
+
+  /** Reads the history of a subject, and then its new messages. This makes the user present there. */
+  follow(subject: string, options: FollowOptions): Feed;
+
+  /**
+   * Keeps the message until a stream has it, and resolves with its sequence. Messages to one subject are stored in the order
+   * of the calls, and once. After half of the duplicate window, the history is searched before each repetition; a user who
+   * may not read that history repeats without a search.
+   *
+   * Rejects with a `SendError` if nobody is signed in, if 1,000 messages or a million characters are waiting, or if the server
+   * refuses this message for good. After a reload that error goes to `onError`. While no stream answers, the message waits.
+   */
+  send(subject: string, text: string): Promise<number>;
+  /** Gives up a waiting message, whose `send` rejects. An earlier attempt may still be stored. */
+  discard(id: string): void;
+
+  /**
+   * Calls the handler with all who are present, at first and after each change. `partial`: the list may be wrong, because the
+   * page is offline or its front is cut off from others. The subject has no wildcards.
+   */
+  presence(subject: string, handler: (people: Person[], partial: boolean) => unknown): Subscription;
+  /** Like `presence`, but only their number is sent. */
+  count(subject: string, handler: (count: number, partial: boolean) => unknown): Subscription;
+  /** A plain subscription. It misses what is published while the page is offline. */
+  subscribe(subject: string, handler: (message: Message) => unknown): Subscription;
+
+  /** Ends the connection, all feeds and all subscriptions. The storage keeps what it has, and no waiting `send` settles. */
+  close(): void;
+}

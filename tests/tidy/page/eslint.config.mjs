@@ -1,0 +1,17 @@
+// For the module for pages and the example chat. Run from the root.
+import { createRequire } from "node:module";
+
+const require = createRequire(new URL("../../interop/", import.meta.url));
+const globals = require("globals");
+
+export default [
+  { ignores: ["docs/examples/chat/public/pipit.js"] },
+  require("@eslint/js").configs.recommended,
+  { files: ["**/*.js"], languageOptions: { globals: globals.browser } },
+  { files: ["**/*.mjs"], languageOptions: { globals: globals.node } },
+  { rules: {
+    "eqeqeq": "error", "no-shadow": "error", "no-var": "error", "no-eval": "error", "prefer-const": ["error", { destructuring: "all" }],
+    // Text from users stays text.
+    "no-restricted-properties": ["error", ...["innerHTML", "outerHTML", "insertAdjacentHTML"].map((property) => ({ property }))],
+  } },
+];
