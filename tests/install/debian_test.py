@@ -187,12 +187,13 @@ def the_container_serves_and_its_volume_keeps_streams(debian):
 
 def the_newest_client_is_installed_and_bundled():
     """With the npm of this machine. manual.test.mjs runs the programs, with the versions that the tests name."""
-    with tempfile.TemporaryDirectory(prefix="pipit-manual-") as folder:
-        shutil.copy(ROOT / "docs/examples/chat/login.js", folder)
-        shutil.copytree(ROOT / "docs/examples/chat/more", Path(folder, "more"))
+    with tempfile.TemporaryDirectory(prefix="pipit-manual-") as root:
+        for part in "docs/examples/chat/more", "server/package/page":
+            shutil.copytree(ROOT / part, Path(root, part))
+        folder = Path(root, "docs/examples/chat")
         for line in lines(BROWSERS, "The client in your page"):
             run("bash", "-ec", line, cwd=folder, stdin=subprocess.DEVNULL)
-        for name in "settings.js", "nats.js":
+        for name in "settings.js", "pipit.js":
             check(Path(folder, "public", name).stat().st_size > 100_000, name)
 
 

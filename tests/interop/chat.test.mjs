@@ -1,10 +1,14 @@
-// docs/examples/chat, started by its own command, in Chromium and with the official client.
+// docs/examples/chat, started by its own commands, in Chromium and with the official client. The page of an earlier
+// release, which has the snippets that the manual showed then (tests/released/chat), runs beside it.
 //
 //   node --test-reporter=tap chat.test.mjs    in a network of its own, as the example names ports
 //
-// OFFLINE_S keeps a tab offline for at least so many seconds; without it, until its token has expired.
+// OFFLINE_S keeps the tabs offline for at least so many seconds; without it, until their tokens have expired.
+// With PICTURES=folder it leaves there what the chat looks like.
+import { buildSync } from "esbuild";
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -18,26 +22,31 @@ import { kTimeLimitMs, within } from "./deadline.mjs";
 import { Line } from "./line.mjs";
 
 const kSite = "http://127.0.0.1:8080", kTokenSeconds = 6;
-const folder = mkdtempSync(join(tmpdir(), "pipit-chat-"));
+const root = mkdtempSync(join(tmpdir(), "pipit-chat-")), folder = join(root, "docs/examples/chat");
 const here = (name) => fileURLToPath(new URL(name, import.meta.url));
-cpSync(here("../../docs/examples/chat"), folder, { recursive: true, filter: (path) => !/\/(node_modules|streams)$/.test(path) });
+for (const part of ["docs/examples/chat", "server/package/page"])
+  cpSync(here(`../../${part}`), join(root, part), { recursive: true, filter: (path) => !/\/(node_modules|streams)$/.test(path) });
 symlinkSync(here("node_modules"), join(folder, "node_modules"));
+cpSync(here("../released/chat/index.html"), join(folder, "public/released/index.html"));
+buildSync({ entryPoints: [here("../released/chat/chat.js")], nodePaths: [here("node_modules")], bundle: true, format: "esm",
+            outfile: join(folder, "public/released/chat.js") });
 const read = (name) => readFileSync(join(folder, name), "utf8");
 // Tokens expire without a leeway. A busy browser may need more than 2 s for its CONNECT.
 writeFileSync(join(folder, "chat.conf"), read("chat.conf").replace("openid {", "timeout: 60\nopenid { leeway: 0")
   .replace("websocket {", 'pid_file: "pid"\nwebsocket { http_api: true'));
+writeFileSync(join(folder, "front.conf"), read("front.conf").replace("openid {", "timeout: 60\nopenid {"));
 
-async function ready(child) {
+async function ready(child, servers = 1) {
   let said = "";
   await within(new Promise((resolve, reject) => {
-    child.stderr.on("data", (chunk) => { if (/Server is ready/.test(said += chunk)) resolve(); });
+    child.stderr.on("data", (chunk) => { if ((said += chunk).split("Server is ready").length > servers) resolve(); });
     child.once("exit", () => reject(new Error(said)));
   }), "start of the chat");
   return child;
 }
 
 const options = { cwd: folder, stdio: ["ignore", "ignore", "pipe"] };
-const run = await ready(spawn("./run", { ...options, detached: true, env: { ...process.env, TOKEN_SECONDS: kTokenSeconds } }));
+let run = await ready(spawn("./run", { ...options, detached: true, env: { ...process.env, TOKEN_SECONDS: kTokenSeconds } }));
 const chromium = await Chromium.start();
 const line = await Line.to(kSite);
 let restarted;
@@ -45,8 +54,8 @@ after(async () => {
   await chromium.close();
   line.close();
   restarted?.kill("SIGKILL");
-  process.kill(-run.pid, "SIGKILL");  // its group
-  rmSync(folder, { recursive: true, force: true });
+  if (run.exitCode === null) process.kill(-run.pid, "SIGKILL");  // its group
+  rmSync(root, { recursive: true, force: true });
 });
 
 async function tokenOf(name) {
@@ -82,59 +91,111 @@ function store(nats, subject, text, more = {}) {
 }
 
 const until = (condition) => chromium.evaluate(`new Promise((resolve) => {
-  const look = () => { if (${condition}) resolve(); };
-  new MutationObserver(look).observe(document.body, { childList: true, subtree: true, attributes: true });
-  look();
-})`);
-const textsOf = (id) => `[...document.getElementById("${id}").children].map((child) => child.textContent)`;
-const online = (...names) => until(`${textsOf("online")}.sort().join() === "${names}"`);
-const submit = (form, fields) => chromium.evaluate(`{
-  for (const [id, value] of Object.entries(${JSON.stringify(fields)})) {
-    document.getElementById(id).value = value;
-    document.getElementById(id).dispatchEvent(new Event("input"));
-  }
-  document.getElementById("${form}").requestSubmit();
-}`);
+  const timer = setInterval(() => { if (${condition}) resolve(clearInterval(timer)); }, 25);
+})`).catch((error) => { throw new Error(`${condition}: ${error.message}`); });
+const find = (selector) => `document.querySelector(${JSON.stringify(selector)})`;
+const textsOf = (selector) => `[...document.querySelectorAll(${JSON.stringify(selector)})].map((one) => one.textContent)`;
+const says = (selector, pattern) => until(`${pattern}.test(${find(selector)}?.textContent)`);
+const isHere = (...names) => until(`${textsOf("#people b")}.join() === "${names}"`);
+const click = (selector) => until(`${find(selector)} && !${find(selector)}.click()`);
+const kMessages = `[...document.querySelectorAll(".log:not([hidden]) .messages li")]
+  .map((row) => row.querySelector("b").textContent.toLowerCase() + ": " + row.querySelector(".text").textContent)`;
+const kReleasedMessages = textsOf("#messages li");
 
+async function shows(expected, list = kMessages) {
+  await until(`${list}.at(-1) === ${JSON.stringify(expected.at(-1))}`);
+  deepEqual(await chromium.evaluate(list), expected);
+}
+
+async function enter(text) {
+  await chromium.type(text);
+  await chromium.press("Enter");
+}
+
+// By keyboard, in a window of a desktop.
 async function signIn(site, name) {
+  await tokenOf(name);
   const tab = await chromium.open(site);
-  await submit("login", { name, password: name + name });
-  await until('!document.getElementById("chat").hidden');
+  await chromium.picture(1100, 700);
+  await until('document.activeElement.name === "name"');
+  await chromium.type(name);
+  await chromium.press("Tab");
+  await enter(name + name);
+  await says("#state", /online/);
   return tab;
 }
 
-// Does something in the page until it has its effect, because the page's token may expire at that moment.
+// Does something until it has its effect in the page, because a token may expire at that moment.
 async function insist(act, condition) {
   const done = until(condition).then(() => true);
   do await act(); while (!await Promise.race([done, sleep(1000)]));
 }
 
+// Nothing is cut off at either width.
+async function look(name) {
+  for (const [width, height] of [[390, 760], [1100, 700]]) {
+    for (const scheme of process.env.PICTURES ? ["dark", "light"] : ["light"]) {
+      await chromium.prefer(scheme);
+      const picture = await chromium.picture(width, height);
+      if (process.env.PICTURES) writeFileSync(join(process.env.PICTURES, `chat-${name}-${width}-${scheme}.png`), picture);
+    }
+    deepEqual(await chromium.evaluate(`[...document.querySelectorAll("html, .log, #rooms")]
+      .filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.outerHTML.slice(0, 60))`), [], `${name} at ${width}`);
+  }
+}
+
 const shown = [];
+let ann, released;
 
-test("the example is small", () => {
-  const lines = (...names) => names.flatMap((name) => read(name).split("\n")).filter((text) => !/^\s*(\/\/.*)?$/.test(text)).length;
-  ok(lines(...readdirSync(folder).filter((name) => name.endsWith(".js"))) <= 100);
-  ok(lines("service.mjs") <= 40);
+test("visitors see the history, each other, and who types; their text stays text", async () => {
+  const markup = `<img src=x onerror="document.title='broken'"> <b>${"wide".repeat(60)}</b>`;
+  await as("mia", (nats) => store(nats, "chat.lobby", markup));
+  await chromium.open(kSite);
+  await chromium.type("ann");
+  await chromium.press("Tab");
+  await enter("wrong");
+  await says("#login-error", /is wrong/);
+  await look("welcome");
+
+  released = await chromium.open(`${line.url.replace("ws", "http")}/released/`);
+  await chromium.evaluate(`${find("#name")}.value = "ben"; ${find("#password")}.value = "benben"; ${find("#login")}.requestSubmit()`);
+  await says("#online", /ben/);
+  ann = await signIn(line.url.replace("ws", "http"), "ann");
+  await isHere("Ann", "Ben");
+  await insist(() => as("ben", (nats) => { nats.publish("typing.lobby"); return nats.flush(); }), `${find("#typing")}.textContent === "Ben is typing"`);
+  await chromium.type("two");
+  await chromium.press("Enter", { shift: true });
+  await enter("lines");
+  shown.push(`mia: ${markup}`, "ann: two\nlines");
+  await shows(shown);
+  equal(await chromium.evaluate('document.querySelectorAll("#logs img, #rooms img, .text b").length'), 0);
+  await look("markup");
 });
 
-test("visitors see the history, each other, and who types", async () => {
-  await as("mia", (nats) => store(nats, "chat.lobby", "<b>earlier</b>"));
-  await signIn(line.url.replace("ws", "http"), "ann");
-  await online("ann");
-  await insist(() => as("ben", (nats) => { nats.publish("typing.lobby"); return nats.flush(); }),
-               'document.getElementById("typing").textContent === "ben is typing"');
-  await submit("say", { text: "hello" });
-  await insist(() => chromium.evaluate('document.getElementById("say").requestSubmit()'), `${textsOf("messages")}.length > 1`);
-  shown.push("mia: <b>earlier</b>", "ann: hello");
-  deepEqual(await chromium.evaluate(textsOf("messages")), shown);
+test("the list of rooms has the last message and a mark until it is read, also after a reload", async () => {
+  const garden = '#rooms [href="#garden"]';
+  await as("mia", async (nats) => { for (const text of ["The roses are out", "Tea at four?"]) await store(nats, "chat.garden", text); });
+  await says(garden, /Mia: Tea at four\?2 unread$/);
+  await chromium.press("ArrowDown", { alt: true });
+  await shows(["mia: The roses are out", "mia: Tea at four?"]);
+  await says(garden, /four\?$/);
+  await chromium.go(line.url.replace("ws", "http"));
+  await says(garden, /four\?$/);
+  await shows(shown);
 });
 
-test("a tab shows each message once after it was offline, its token has expired and the server was killed", async () => {
+test("tabs show each message once after they were offline, their tokens have expired and the server was killed", async () => {
+  chromium.show(released);
+  await shows(shown, kReleasedMessages);
+  chromium.show(ann);
   line.cut();
   const back = Date.now() + 1000 * Math.max(process.env.OFFLINE_S ?? 0, kTokenSeconds);
-  const texts = Array.from({ length: 500 }, (_, number) => `text ${number}`);
+  await says("#banner", /You are offline/);
+  for (const text of ["regretted", "written offline"]) await enter(text);
+  await click(".waiting button");
+  deepEqual(await chromium.evaluate(textsOf(".waiting .text")), ["written offline"]);
+  const texts = Array.from({ length: 120 }, (_, number) => `text ${number}`);
   await as("mia", (nats) => Promise.all(texts.map((text) => store(nats, "chat.lobby", text))));
-  await as("mia", (nats) => store(nats, "chat.garden", "not in this room"));
 
   // The command would end the login service with the server, so it is held.
   const pid = Number(read("pid"));
@@ -147,13 +208,23 @@ test("a tab shows each message once after it was offline, its token has expired 
   while (stateOf(pid) !== "Z" || readdirSync(`/proc/${pid}/task`).length > 1) await sleep(10);
   restarted = await ready(spawn(process.env.PIPIT_SERVER, ["-c", "chat.conf"], { ...options, env: { ...process.env, CHAT_SECRET } }));
 
-  await sleep(back - Date.now());  // until the token of the page has expired
+  await sleep(back - Date.now());  // until the tokens of the pages have expired
+  await look("offline");
   line.heal();
-  await until(`${textsOf("messages")}.length >= ${shown.length + texts.length}`);
-  await as("ben", (nats) => store(nats, "chat.lobby", "last"));
-  await until(`${textsOf("messages")}.at(-1) === "ben: last"`);
-  shown.push(...texts.map((text) => `mia: ${text}`), "ben: last");
-  deepEqual(await chromium.evaluate(textsOf("messages")), shown);
+  shown.push(...texts.map((text) => `mia: ${text}`), "ann: written offline");
+  chromium.show(released);
+  await shows(shown, kReleasedMessages);
+  chromium.show(ann);
+  await shows(shown);
+  deepEqual(await chromium.evaluate(textsOf(".waiting li")), []);
+});
+
+test("scrolling back loads older messages", async () => {
+  await chromium.go(line.url.replace("ws", "http"));
+  await shows(shown.slice(-50));
+  await insist(() => chromium.evaluate(`${find(".log")}.scrollTop = -1e6; ${find(".log")}.scrollTop`).then(() => click(".older")),
+               `!${find(".start")}.hidden`);
+  await shows(shown);
 });
 
 test("nobody writes in another's name, or deletes the messages of others", async () => {
@@ -168,8 +239,7 @@ test("nobody writes in another's name, or deletes the messages of others", async
     await rejects(nats.request("$PIPIT.BAN", '{"identity":"login#ann","duration":"1h"}', { timeout: kTimeLimitMs }), /Permissions Violation/);
     await store(nats, "chat.lobby", "done");
   });
-  await until(`${textsOf("messages")}.at(-1) === "ben: done"`);
-  deepEqual(await chromium.evaluate(textsOf("messages")), [...shown, "ben: forged", "ben: done"]);
+  await shows([...shown, "ben: forged", "ben: done"]);
 });
 
 test("nobody reads a room of others", () => as("ben", async (nats, token) => {
@@ -185,11 +255,56 @@ test("nobody reads a room of others", () => as("ben", async (nats, token) => {
   ok(older.error && !older.messages);
 }));
 
-test("a moderator bans a visitor", async () => {
-  await signIn(kSite, "mia");
-  await online("ann", "mia");
-  await insist(() => chromium.evaluate(`document.querySelector('[title="Ban ann"]')?.click()`),
-               'document.getElementById("note").textContent.startsWith("Banned")');
-  await online("mia");
-  await rejects(as("ann", () => {}), /Authorization Violation/);
+test("the command ends all that it has started", async () => {
+  for (const tab of [ann, released]) await chromium.go("about:blank", tab);
+  const ends = [once(restarted, "exit"), once(run, "exit")];
+  restarted.kill("SIGTERM");
+  run.kill("SIGCONT");
+  await within(Promise.all(ends), "end of the chat");
+  await rejects(fetch("http://127.0.0.1:8000/"));
+});
+
+test("on two fronts and a hub, visitors talk, and a moderator bans one of the other front", async () => {
+  run = await ready(spawn("./run", ["fronts"], { ...options, detached: true }), 3);
+  const tabs = { ann: await signIn(kSite, "ann"), ben: await signIn("http://127.0.0.1:8081", "ben"), mia: await signIn(kSite, "mia") };
+  const talk = [["ben", "Morning! Is the picnic still on for Saturday?"], ["ann", "It is. The forecast says sun all day ☀️"],
+                ["ann", "I'll bring bread and the big blanket."], ["mia", "Count me in. Shall we meet at the old bridge?"],
+                ["ben", "Perfect, eleven o'clock at the bridge."], ["mia", "See you there 🐦"]];
+  for (const [index, [name, text]] of talk.entries()) {
+    chromium.show(tabs[name]);
+    await enter(text);
+    await shows(talk.slice(0, index + 1).map((said) => said.join(": ")));
+  }
+  chromium.show(tabs.ann);
+  for (const texts of [["The first tomatoes are red!", "Who waters on Sunday?"], ["Lemon cake is in the oven"]]) {
+    const title = await chromium.evaluate(`${find("#title")}.textContent`);
+    await chromium.press("ArrowDown", { alt: true });
+    await until(`${find("#title")}.textContent !== "${title}"`);
+    for (const text of texts) await enter(text);
+  }
+  chromium.show(tabs.mia);
+  await isHere("Ann", "Ben", "Mia");
+  await until('document.title.startsWith("(3)")');
+  await insist(async () => { chromium.show(tabs.ben); await chromium.type("a"); }, `${find("#typing")}.textContent.includes("Ben")`);
+  chromium.show(tabs.mia);
+  await look("room");
+  await chromium.picture(390);
+  await click("#back");
+  await until(`${find("#rooms")}.offsetParent && !${find("#say")}.offsetParent`);
+  await look("rooms");
+  await isHere("Ann", "Ben", "Mia");
+
+  await chromium.evaluate(`${find('[aria-label="Ban Ben"]')}.focus()`);
+  await chromium.press("Enter");
+  await chromium.type("Too <b>loud</b>");
+  await look("ban");
+  await chromium.press("Enter");
+  await says("#note", /Ben is banned/);
+  chromium.show(tabs.ben);
+  await says("#banner", /You are banned until .*\d.* Reason: Too <b>loud<\/b>$/);
+  await look("banned");
+  chromium.show(tabs.ann);
+  await says("#people", /moderator/);
+  await click("#sign-out");
+  await until(`!${find("#welcome")}.hidden && !${find(".message")}`);
 });

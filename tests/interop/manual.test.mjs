@@ -6,12 +6,12 @@
 //   node --test-reporter=tap manual.test.mjs    in a network of its own, as the programs name ports
 import { build } from "esbuild";
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { exec, spawn } from "node:child_process";
+import { exec, execFileSync, execSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer, request as passOn } from "node:http";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -24,12 +24,16 @@ import { kTimeLimitMs, within } from "./deadline.mjs";
 const kSite = "http://127.0.0.1:8001";
 const example = (name) => fileURLToPath(new URL(`../../docs/examples/chat/${name}`, import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "pipit-manual-"));
-symlinkSync(fileURLToPath(new URL("node_modules", import.meta.url)), join(folder, "node_modules"));
-for (const name of ["public", "more"]) mkdirSync(join(folder, name));
+for (const name of ["public", "more", "node_modules/pipit-page"]) mkdirSync(join(folder, name), { recursive: true });
+for (const name of [".bin", "@nats-io", "esbuild"])
+  symlinkSync(fileURLToPath(new URL(`node_modules/${name}`, import.meta.url)), join(folder, "node_modules", name));
+// The module comes from the package that npm makes of it.
+execFileSync("npm", ["pack", "--offline", "--silent", example("../../../server/package/page")], { cwd: folder });
+execSync("tar -xf pipit-page-*.tgz --strip-components=1 -C node_modules/pipit-page", { cwd: folder });
 const text = readFileSync(new URL("../../docs/BROWSERS.md", import.meta.url), "utf8");
 const files = {};
 for (const [, code] of text.matchAll(/^```\w+\n(.*?)^```$/gms)) {
-  const name = /^(?:#|\/\/) (\S+\.\w+)\n/.exec(code)?.[1];
+  const name = /^(?:#|<!--) (\S+\.\w+)(?: -->)?\n/.exec(code)?.[1];
   if (!name) continue;
   files[name] = code;
   writeFileSync(join(folder, name), code);
@@ -123,7 +127,7 @@ function subjectsFor(name) {
 writeFileSync(join(folder, "more.conf"), files["chat.conf"]
   .replace("publish: [", () => `publish: [${kPrograms.flatMap(subjectsFor).map((subject) => `"${subject}", `).join("")}`)
   .replace("jetstream {", `jetstream { ${/`(buckets: .*?)`/.exec(text)[1]}`)
-  .replace("same_origin: true", `http_api: true, allowed_origins: ["${kSite}"]`)
+  .replace("same_origin: true", `http_api: true, allowed_origins: ["${kSite}", "http://127.0.0.1:8080"]`)
   .replace("authorization {", "authorization { timeout: 60, users: [ { user: backend, password: secret } ]"));
 let broker = await startBroker("more.conf");
 start(process.execPath, example("service.mjs"));
@@ -163,7 +167,7 @@ function logsWhatItSays(name) {
 }
 
 test("the manual shows the files of the example", () => {
-  for (const name of ["chat.conf", "login.js"]) equal(files[name], readFileSync(example(name), "utf8"));
+  for (const name of ["chat.conf", "public/small.html"]) equal(files[basename(name)], readFileSync(example(name), "utf8"));
 });
 
 test("a back end shares a file, and makes a consumer", async () => {
@@ -182,7 +186,28 @@ test("the client is bundled as the manual shows", async () => {
     const run = start("sh", "-c", command);
     equal((await once(run, "exit"))[0], 0, run.said);
   }
-  for (const name of ["settings", "nats"]) ok(readFileSync(join(folder, `public/${name}.js`)).length > 100_000);
+  for (const name of ["settings", "pipit"]) ok(readFileSync(join(folder, `public/${name}.js`)).length > 100_000);
+  ok(readFileSync(join(folder, "node_modules/pipit-page/types.d.ts")).length > 0);
+});
+
+test("the first page is a whole chat", async () => {
+  const address = "http://127.0.0.1:8080/small.html";
+  const submit = (form, fields) => chromium.evaluate(`{
+    for (const [name, value] of Object.entries(${JSON.stringify(fields)})) document.querySelector(\`#${form} [name=\${name}]\`).value = value;
+    document.getElementById("${form}").requestSubmit();
+  }`);
+  writeFileSync(join(folder, "public/small.html"), files["small.html"]);
+  await chromium.open(address);
+  await chromium.shown("state", "signed out");
+  await submit("login", { name: "ben", password: "benben" });
+  await chromium.shown("people", "ben");
+  await submit("say", { text: "<b>bold</b>" });
+  await chromium.shown("messages", "login#ben: <b>bold</b>");
+  await chromium.go(address);
+  await chromium.shown("state", "online");
+  await chromium.shown("messages", "login#ben: <b>bold</b>");
+  equal(await chromium.evaluate('document.getElementById("messages").children.length'), 2);
+  await chromium.go("about:blank");
 });
 
 const shell = async (command) => (await promisify(exec)(command, { timeout: kTimeLimitMs })).stdout;

@@ -142,7 +142,7 @@ class Account {
     const number = ++this.#signIns;
     const login = await this.#ask(proof);
     if (number !== this.#signIns) throw new Error("The sign-in was cancelled.");
-    if (!login) throw new Error("The sign-in was refused.");
+    if (!login) throw Object.assign(new Error("The sign-in was refused."), { code: 401 });
     this.#keep(login);
     return userOf(login.token);
   }
@@ -459,9 +459,6 @@ class History {
     const session = this.#session, position = this.#position, oldest = position?.oldest ?? 0;
     if (!position || !this.more) return [];
     if (!session?.isOpen) throw new Error("The page is offline.");
-    // A front that is behind would leave out the messages between the end of its copy and the oldest one of the page.
-    const [newest] = (await session.before(this.#subject, kEnd, 1)).messages;
-    if (!(newest?.seq >= oldest)) throw new Error("The server does not have these messages now.");
     const batch = await session.before(this.#subject, oldest, count);
     if (position !== this.#position || position.oldest !== oldest || batch.stream !== position.stream) return [];
     position.oldest = batch.messages[0]?.seq ?? oldest;

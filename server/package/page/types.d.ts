@@ -141,7 +141,7 @@ export class Pipit {
   /** The messages of the current login that no stream has acknowledged, oldest first. */
   readonly waiting: Waiting[];
 
-  /** Asks the login service for a token, and connects. If it rejects, the previous login stays. */
+  /** Asks the login service for a token, and connects. A refusal has the `code` 401. After any error the previous login stays. */
   signIn(proof?: unknown): Promise<User>;
   /** Forgets the login. Its waiting messages are kept until the same user signs in again. */
   signOut(): void;

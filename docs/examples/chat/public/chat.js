@@ -117,7 +117,7 @@ async function signIn(proof) {
     await pipit.signIn(proof);
     $("login").reset();
   } catch (error) {
-    $("login-error").textContent = error.name === "Error" ? error.message : "The login service does not answer.";
+    $("login-error").textContent = error.code === 401 ? "The name or the password is wrong." : "The login service does not answer.";
   }
 }
 
@@ -154,4 +154,4 @@ addEventListener("keydown", (event) => {
 });
 addEventListener("hashchange", enter);
 addEventListener("visibilitychange", draw);
-phone.addEventListener("change", enter);
+phone.addEventListener("change", () => { if (!current) enter(); });

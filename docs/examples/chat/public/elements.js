@@ -13,7 +13,7 @@ export const nameOf = (id) => id.replace("login#", "").replace(/^./u, (first) =>
 
 export function avatar(id) {
   const made = element("span", { className: "avatar", ariaHidden: "true" }, [...nameOf(id)][0]);
-  made.style.setProperty("--hue", [...id].reduce((hue, character) => (hue * 37 + character.codePointAt(0) * 11) % 360, 0));
+  made.style.setProperty("--hue", [...id].reduce((hue, character) => (hue * 97 + character.codePointAt(0) * 47) % 360, 0));
   return made;
 }
 
