@@ -304,13 +304,15 @@ describe("the module for pages", { concurrency: 4 }, () => {
     line.heal();
     await sees("ben", "mia");
 
-    // A subscription of the official client lasts through the reconnect.
-    await ben.run(() => { visitor.pipit.nats.subscribe("chat.aside", { callback: () => { visitor.heard = true; } }); });
+    // A subscription of the official client lasts through the reconnect, and its exception ends nothing.
+    await ben.run(() => { visitor.pipit.nats.subscribe("chat.aside", { callback: () => { throw new Error("heard"); } }); });
     await moderate("LOGOUT");
     await ben.until(() => traffic.received.includes("logged out") && visitor.state === "online");
     await ben.run(() => visitor.pipit.nats.flush());
     await mia.run(() => visitor.pipit.send("chat.aside", "hello"));
-    await ben.until(() => visitor.heard);
+    await ben.until(() => visitor.errors.includes("heard"));
+    await send(mia, ["after it"]);
+    await shows(ben, ["mia: after it"]);
 
     const reason = "<b>Spam</b> & 100 % 'ü'", { until } = await moderate("BAN", { duration: "1h", reason });
     for (const isReloaded of [false, true]) {

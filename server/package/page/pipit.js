@@ -287,7 +287,7 @@ class Connection {
 
   /**
    * @param {NonNullable<Options["nats"]>} options
-   * @param {{ changed(): void, tokenRefused(): void, report(error: unknown): void, serverTime(): number }} owner
+   * @param {{ changed(): void, tokenRefused(): void, call: Call, report(error: unknown): void, serverTime(): number }} owner
    */
   constructor(options, owner) {
     this.#owner = owner;
@@ -309,6 +309,7 @@ class Connection {
       try {
         this.nats = await wsconnect(options);
         if (this.#isClosed) return this.nats.close();
+        this.#guard(this.nats);
         const statuses = this.nats.status();
         this.#connected(this.nats);
         for await (const status of statuses) {
@@ -317,10 +318,20 @@ class Connection {
           else if (status.type === "reconnect") this.#connected(this.nats);
         }
       } catch (error) {
+        if (this.#failures === 0 && (error instanceof TypeError || error instanceof InvalidArgumentError)) this.#owner.report(error);
         this.#refused(error);
       }
       this.#lost();
     }
+  }
+
+  /** The client stops reading for good when a callback throws, also one that the page has given it. @param {NatsConnection} nats */
+  #guard(nats) {
+    const subscribe = nats.subscribe.bind(nats);
+    nats.subscribe = (subject, options = {}) => {
+      const { callback } = options;
+      return subscribe(subject, callback ? { ...options, callback: (...values) => { this.#owner.call(callback, ...values); } } : options);
+    };
   }
 
   #delayMs() { return this.#ban ? kBannedRetryMs : backoffMs(this.#failures); }
@@ -627,7 +638,8 @@ class Outbox {
       const entries = this.own.filter((each) => each.subject === subject), [entry] = entries;
       if (!entry) break;
       try {
-        if (Math.abs(Date.now() - entry.checked) > this.#windowMs / 2) await this.#search(session, entries);
+        if (!entry.resolve && !this.#store.get(`waiting ${entry.id}`)) this.#settle(entry, 0);  // the tab that wrote it has settled it
+        else if (Math.abs(Date.now() - entry.checked) > this.#windowMs / 2) await this.#search(session, entries);
         else this.#settle(entry, await this.#publish(session, entry));
         failures = 0;
       } catch (error) {
@@ -719,6 +731,8 @@ export class Pipit {
     }
     const account = this.#account = new Account(options.login, store, () => this.#setOwner(account.user?.id));
     globalThis.addEventListener?.("storage", (event) => { if (store.isChangedBy(event, "login")) account.load(); }, listening);
+    // A page that the browser kept for its Back button has missed those events.
+    globalThis.addEventListener?.("pageshow", ({ persisted }) => { if (persisted && options.storage !== null) account.load(); }, listening);
     account.load();
   }
 
@@ -821,7 +835,8 @@ export class Pipit {
         inboxPrefix: inboxOf(user.claims.sub), authenticator: tokenAuthenticator(() => this.#owner === owner ? this.#token : ""),
       };
       this.#connection = new Connection({ servers: this.#options.servers ?? location.origin, ...credentials, ...this.#options.nats }, {
-        changed: () => this.#update(), tokenRefused: () => this.#account?.renew(), report: this.#report, serverTime: () => this.#serverTime(),
+        changed: () => this.#update(), tokenRefused: () => this.#account?.renew(), serverTime: () => this.#serverTime(),
+        call: this.#call, report: this.#report,
       });
     }
     this.#update();

@@ -136,7 +136,10 @@ export class Pipit {
   constructor(options?: Options);
 
   readonly state: State;
-  /** The official client's connection, from the first "online" of a login until that login ends. It reconnects by itself. */
+  /**
+   * The official client's connection, from the first "online" of a login until that login ends. It reconnects by itself,
+   * and what the callbacks of its subscriptions throw goes to `onError`.
+   */
   readonly nats: NatsConnection | undefined;
   /** The messages of the current login that no stream has acknowledged, oldest first. */
   readonly waiting: Waiting[];
