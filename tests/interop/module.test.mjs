@@ -25,7 +25,7 @@ async function world(t, stream = {}, more = kRooms) {
   t.after(async () => { for (const close of closers.reverse()) await close(); });
   const own = (thing) => { closers.push(() => thing.close()); return thing; };
   const start = async (text) => own(await Broker.start({ jetstream: true, more: text, authorization: kAuthorization }));
-  const broker = await start(more), line = own(await Line.to(broker.websocketUrl)), site = own(await Site.start(chromium));
+  const broker = await start(more), line = own(await Line.to(broker.websocketUrl)), site = own(await Site.start());
 
   async function backend(use) {
     const nats = await connect({ servers: broker.url, user: "backend", pass: "secret", reconnect: false });
@@ -47,7 +47,7 @@ async function world(t, stream = {}, more = kRooms) {
   // A tab with one visitor. Without a name it uses what the storage has.
   async function visit(name, options = {}, tab) {
     if (!tab) {
-      tab = await site.open();
+      tab = await site.open(chromium);
       closers.push(tab.leave);
     }
     await tab.run(async (name, { shared, anonymous, ...options }) => {

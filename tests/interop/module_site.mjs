@@ -23,11 +23,9 @@ export class Site {
   tokenSeconds = 3600;
   status = 200;  // of the login service
   #server;
-  #chromium;
 
-  static async start(chromium) {
+  static async start() {
     const site = new Site();
-    site.#chromium = chromium;
     site.#server = createServer((request, response) => site.#answer(request, response)).listen(0, "127.0.0.1");
     await once(site.#server, "listening");
     return site;
@@ -36,8 +34,8 @@ export class Site {
   get url() { return `http://127.0.0.1:${this.#server.address().port}/`; }
 
   // A new tab. Its methods run a function in the page, with arguments that JSON can carry.
-  async open() {
-    const chromium = this.#chromium, session = await chromium.open(this.url);
+  async open(chromium) {
+    const session = await chromium.open(this.url);
     const evaluate = (code, limitMs) => { chromium.show(session); return chromium.evaluate(code, limitMs); };
     const call = (code, values) => `(${code})(...${JSON.stringify(values)})`;
     return {

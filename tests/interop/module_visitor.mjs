@@ -49,7 +49,7 @@ globalThis.until = async (condition, limitMs) => {
   for (const end = performance.now() + limitMs; !condition(); await new Promise((resolve) => setTimeout(resolve, 50))) {
     if (performance.now() < end) continue;
     const all = (globalThis.visitor ? [visitor] : visitors).map(({ pipit, states, errors, shown, people, isPartial }) =>
-      ({ state: pipit.state, states: states.slice(-5), waiting: pipit.waiting[0], errors: errors.slice(-3), shown: shown.length, people: people?.length, isPartial }));
+      ({ state: pipit.state.name, states: states.slice(-5), waiting: pipit.waiting[0], errors: errors.slice(-3), shown: shown.length, people: people?.length, isPartial }));
     throw new Error(`in vain: ${condition}`.slice(0, 400) + `\n${all.map((one) => JSON.stringify(one)).join("\n")}`);
   }
 };

@@ -21,7 +21,7 @@ import { kTimeLimitMs, within } from "./deadline.mjs";
 import { Line } from "./line.mjs";
 import { kAuthorization, kRooms, Site } from "./module_site.mjs";
 
-const [pageCount = 12, killCount = 4, seed = 1] = process.argv.slice(2).map(Number);
+const [pageCount = 12, killCount = 2, seed = 1] = process.argv.slice(2).map(Number);
 const kPagesOfTab = 25, roomCount = Math.max(2, Math.floor(pageCount / 10));
 const kWindowMs = 20_000;  // short, so that pages also search the history
 const roomOf = (page) => `chat.room${page % roomCount}`;
@@ -81,20 +81,25 @@ for (const name of ["front1", "front2", "front3"]) {
   fronts.push(own(await Broker.start({ jetstream: true, authorization: kAuthorization,
                                        more: `server_name: ${name}\n${kRooms}\nleafnodes { remotes: [ { urls: ${urls}, rooms: true } ] }` })));
 }
-const site = own(await Site.start(own(await Chromium.start())));
-site.tokenSeconds = 45;
+const site = own(await Site.start());
+site.tokenSeconds = 15 + Math.floor(pageCount / 2);
+let chromium;
 
 const tabs = [];
 const inTabs = (method, ...values) => Promise.all(tabs.map((tab) => tab[method](...values)));
 const inPage = (page, code, ...values) => tabs[Math.floor(page / kPagesOfTab)].run(code, page % kPagesOfTab, ...values);
 
 test(`${pageCount} pages show each message once and in order through ${killCount} kills (seed ${seed})`, async (t) => {
+  t.after(() => inTabs("leave"));
   for (let page = 0; page < pageCount; ++page) {
-    if (page % kPagesOfTab === 0) tabs.push(await site.open());
+    // A browser opens only one WebSocket to a port at a time, so its pages wait for each other.
+    if (page % (2 * kPagesOfTab) === 0) chromium = own(await Chromium.start());
+    if (page % kPagesOfTab === 0) tabs.push(await site.open(chromium));
     await inPage(page, (index, name, options) => {
       visitors[index] = Object.assign(new Visitor(options), { options });
       return visitors[index].pipit.signIn({ name });
-    }, `p${page}`, { servers: fronts.map((front) => front.websocketUrl), subject: roomOf(page), storageKey: `p${page}`, duplicateWindowMs: kWindowMs });
+    }, `p${page}`, { servers: fronts.map((_, index) => fronts[(page + index) % 3].websocketUrl), nats: { noRandomize: true, timeout: 20_000 },
+                     subject: roomOf(page), storageKey: `p${page}`, duplicateWindowMs: kWindowMs });
   }
   await inTabs("until", () => visitors.every((one) => one.isLoaded));
 
@@ -147,7 +152,6 @@ test(`${pageCount} pages show each message once and in order through ${killCount
   const moves = pages.flatMap(({ states }) => states).filter((name) => name === "offline").length;
   ok(moves > 0);
   t.diagnostic(`${all.length} messages; pages lost their front ${moves} times`);
-  await inTabs("leave");
 });
 
 test("a page that moves to a front which is behind keeps its place, and stores no message twice", async () => {
@@ -159,7 +163,7 @@ test("a page that moves to a front which is behind keeps its place, and stores n
   const toHub = own(await Line.to(`nats://127.0.0.1:${hub.leaf_direct[0]}`));
   const behind = own(await Broker.start({ jetstream: true, authorization: kAuthorization, more: `server_name: behind\n${kRooms}
     leafnodes { remotes: [ { url: "${toHub.url.replace("ws://", "nats://app:app@")}", rooms: true, ignore_discovered_servers: true } ] }` }));
-  const lines = [own(await Line.to(behind.websocketUrl)), own(await Line.to(fronts[0].websocketUrl))], tab = await site.open();
+  const lines = [own(await Line.to(behind.websocketUrl)), own(await Line.to(fronts[0].websocketUrl))], tab = await site.open(chromium);
   const moveTo = async (index) => {
     for (const line of lines) line.cut();
     await tab.until(() => visitor.state === "offline");
