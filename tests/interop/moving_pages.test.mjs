@@ -173,9 +173,9 @@ test("a page that moves to a front which is behind keeps its place, and stores n
   const send = (text) => tab.run((to, words) => { visitor.pipit.send(to, words); }, subject, text);
   const shows = (...texts) => tab.until((expected) => String(visitor.shown) === String(expected), texts.map((text) => `ann: ${text}`));
   site.tokenSeconds = 3600;
-  lines[1].cut();
+  lines[1].cut();  // the page tries it first, and must not forget it
   await tab.run((options) => (globalThis.visitor = new Visitor(options)).pipit.signIn({ name: "ann" }),
-                { servers: lines.map(({ url }) => url), subject, duplicateWindowMs: windowMs });
+                { servers: [lines[1].url, lines[0].url], nats: { noRandomize: true }, subject, duplicateWindowMs: windowMs });
   await send("one");
   await shows("one");
 

@@ -309,6 +309,7 @@ class Connection {
       try {
         this.nats = await wsconnect(options);
         if (this.#isClosed) return this.nats.close();
+        this.nats.setServers([options.servers ?? []].flat());  // the client has dropped those that failed before its first connect
         this.#guard(this.nats);
         const statuses = this.nats.status();
         this.#connected(this.nats);

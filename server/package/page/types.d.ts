@@ -167,7 +167,7 @@ export class Pipit {
   discard(id: string): void;
 
   /**
-   * Calls the handler with all who are present, at first and after each change. `partial`: the list may be wrong, because the
+   * Calls the handler with all who are present, at first and after each change. `partial`: the list may be wrong, as when the
    * page is offline or its front is cut off from others. The subject has no wildcards.
    */
   presence(subject: string, handler: (people: Person[], partial: boolean) => unknown): Subscription;
