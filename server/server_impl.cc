@@ -7,9 +7,13 @@
 #include "pipit_config.h"
 #include "protocol/quote.h"
 #include "server/auth/logins.h"
+#include "server/client/inproc_clients.h"
 #include "server/config/config_memory.h"
 #include "server/config/config_origins.h"
 #include "server/config/reload_check.h"
+#include "server/fronts/bans/front_bans.h"
+#include "server/fronts/front.h"
+#include "server/fronts/history/history_copies.h"
 #include "server/jetstream_host/setup/configured_streams.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
@@ -17,6 +21,7 @@
 #include "server/mqtt/mqtt.h"
 #include "server/takeover.h"
 #include "server/threads/callback_scope.h"
+#include "server/web/presence/fronts/shared_presence.h"
 #include "transport/platform/handover.h"
 #include "transport/platform/socket.h"
 #include "transport/platform/thread.h"
@@ -72,7 +77,7 @@ Result<void> Server::Impl::bind() {
   system_ = std::make_unique<SystemAccount>(status_);
   remotes_ = std::make_unique<HubRemotes>(
       broker_, leaves_,
-      [this](uint16_t reactor, DialedHub& dialed) { return loops_[reactor]->join(dialed); });
+      [this](uint16_t reactor, Dialed& dialed) { return loops_[reactor]->join(dialed); });
   status_.lost_remotes = [this] { return remotes_->lost(); };
   status_.unconnected_remotes = [this] { return remotes_->unconnected(); };
   status_.outboxes = [this] { return remotes_->outboxes(); };
@@ -81,8 +86,18 @@ Result<void> Server::Impl::bind() {
     status_.overview = overview_.get();
   }
   broker_.owner = this;
+  fronts_.take_settings();
   drive_ = Drive::make(options, loops_);
   return {};
+}
+
+void Server::Impl::add_parts(fronts::Front& front) {
+  fronts::add_history_copies(front);
+
+  front.add(std::make_unique<fronts::FrontBans>(front, bans_));
+
+  // Presence.
+  front.add(std::make_unique<presence::SharedPresence>(front));
 }
 
 void Server::Impl::warn_of(const std::string& misfit) {
@@ -246,8 +261,9 @@ Result<std::shared_ptr<ClientLink>> Server::Impl::admit(const ClientOptions& opt
       configured.account = std::move(login.account);
       configured.identity = std::move(login.identity);
     }
-    if (const std::string why = ban_refusal(broker_, grant == nullptr ? configured : *grant);
-        !why.empty())
+    const LoginGrant& user = grant == nullptr ? configured : *grant;
+    if (bans_.awaits_hub(user)) return Error{Errc::timeout, 0, kWhere, std::string(Bans::kNotRead)};
+    if (const std::string why = bans_.refusal_of(user).why; !why.empty())
       return Error{Errc::denied, 0, kWhere, std::string(proto::err::kAuthorization) + ": " + why};
   }
   ReactorLoop* home = nullptr;
@@ -328,6 +344,7 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   broker_.change_settings(std::move(options));
   logins_.prepare();
   with_jetstream([this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });
+  fronts_.take_settings();
   remotes_->take_settings();
   const int64_t surplus = broker_.connections.load(std::memory_order_relaxed) - limit;
   if (lowered && surplus > 0) {
@@ -397,11 +414,30 @@ void Server::Impl::begin_stop(std::function<void()> done) {
   if (done) done();
 }
 
-// On reactor 0. Listeners first, so that nobody new comes; then slow checks, whose answers go to
-// reactors; then clients, on all reactors before JetStream ends on one: else a client would see its
-// requests refused, for no reason of theirs.
+// On reactor 0. Listeners first, so that nobody new comes. Then the chunks of unfinished puts are
+// removed, which needs JetStream or the links to hubs.
 void Server::Impl::stop_serving() {
   close_listeners(true);
+  bool all_run = false;
+  {
+    const std::lock_guard lock(mutex_);
+    all_run = all_run_;
+  }
+  if (!all_run) return stop_services(false);
+  const auto left = std::make_shared<std::atomic<size_t>>(loops_.size());
+  const auto purged = [this, left] {
+    if (--*left == 0) loops_[0]->reactor().mailbox().post([this] { stop_services(true); });
+  };
+  for (const auto& loop : loops_)
+    loop->reactor().mailbox().post([&reactor = loop->reactor(), purged] {
+      InprocClients::of(reactor).last_purges().send_all(purged);
+    });
+}
+
+// On reactor 0. First slow checks, whose answers go to reactors; then clients, on all reactors before
+// JetStream ends on one: else a client would see its requests refused, for no reason of theirs.
+void Server::Impl::stop_services(bool all_run) {
+  fronts_.stop();
   if (overview_ != nullptr) overview_->stop();
   // The event has to reach the links to hubs, on whatever reactor, before they close.
   system_->tell_end("SHUTDOWN");
@@ -410,11 +446,6 @@ void Server::Impl::stop_serving() {
   logins_.stop();
   bans_.stop();
   listeners_.stop_handshakes();
-  bool all_run = false;
-  {
-    const std::lock_guard lock(mutex_);
-    all_run = all_run_;
-  }
   if (jetstream_ == nullptr || !all_run) return stop_reactors();
   on_reactors([this](size_t i) { tell_jetstream_clients(*jetstream_, i); },
               [this] {

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "pipit/jetstream.h"
 #include "pipit/pipit.h"
 #include "pipit/server.h"
 
@@ -20,7 +21,8 @@ struct pipit_server {
   pipit_hooks run_mode;  // of the hooks only that
 };
 struct pipit_client {
-  std::unique_ptr<pipit::Client> client;
+  std::shared_ptr<pipit::Client> client;
+  std::string domain = {};  // of JetStream
 };
 struct pipit_sub {
   pipit::Subscription sub;
@@ -49,6 +51,9 @@ inline pipit_msg msg_of(const MessageView& view) {
 inline std::chrono::milliseconds milliseconds(int64_t count) {
   return std::chrono::milliseconds(std::clamp<int64_t>(count, 0, int64_t{365} * 24 * 3600 * 1000));
 }
+inline JetStream streams_of(const pipit_client* client, int64_t timeout_ms = 5000) {
+  return JetStream(*client->client, milliseconds(timeout_ms)).in_domain(client->domain);
+}
 // A limit from a structure that a program has zeroed means no limit.
 inline int64_t limit(int64_t value) { return value == 0 ? -1 : value; }
 // A handle of a message, which is the caller's.
@@ -65,9 +70,28 @@ template <class T>
 int answer(pipit_error* err, const char* call, const Result<T>& result) {
   return result.ok() ? 0 : fail(err, call, result.error());
 }
+// The `code` argument of a callback. While it lives, pipit_callback_error() finds the error, so write code_of() in the
+// expression that calls the program.
+class CallbackCode {
+ public:
+  explicit CallbackCode(const Error* error)
+      : error_(error), outer_(std::exchange(current_, error)) {}
+  ~CallbackCode() { current_ = outer_; }
+  CallbackCode(const CallbackCode&) = delete;
+
+  // NOLINTNEXTLINE: implicit
+  operator int() const { return error_ == nullptr ? 0 : static_cast<int>(error_->code); }
+  // Null: there is no such callback on this thread, or its call has succeeded.
+  static const Error* current() { return current_; }
+
+ private:
+  static inline thread_local const Error* current_ = nullptr;
+  const Error* const error_;
+  const Error* const outer_;
+};
 template <class T>
-int code_of(const Result<T>& result) {
-  return result.ok() ? 0 : static_cast<int>(result.error().code);
+CallbackCode code_of(const Result<T>& result) {
+  return CallbackCode(result.ok() ? nullptr : &result.error());
 }
 inline constexpr const char* kNullHandle = "a handle is null";
 inline constexpr const char* kNullOut = "the place for the result is null";

@@ -100,6 +100,8 @@ bool Admission::charge_login() {
        {&details.name, &details.lang, &details.version, &details.user, &details.identity})
     login.text_bytes += string_bytes(text->size());
   login.text_bytes += string_bytes(client_.peer_info().certificate.size());
+  if (details.proof != nullptr)
+    login.text_bytes += string_bytes(details.proof->presence_data().size());
   if (const auto& given = details.given)
     login.text_bytes +=
         sizeof *given + given->user.size() + given->password.size() + given->token.size();
@@ -261,13 +263,13 @@ void Admission::log_in(proto::Connect&& connect, bool connected) {
   authenticate(request);
 }
 
-void Admission::authenticate(const RequestRef& request) {
+LoginDecision Admission::new_decision(const RequestRef& request) {
   Reactor& home = reactor();
   const Logins& logins = Logins::of(home.broker());
   // `home` may be gone once `answers` are closed.
-  const LoginDecision decision([&home, origin = client_.origin(), request,
-                                version = settings().login_version,
-                                answers = logins.answers](const AuthResult& result) {
+  return LoginDecision([&home, origin = client_.origin(), request,
+                        version = settings().login_version,
+                        answers = logins.answers](const AuthResult& result) {
     answers->post(home.mailbox(), [&home, origin, request, version, result] {
       auto* const client = static_cast<RemoteEndpoint*>(home.find(origin));
       if (client == nullptr) return;
@@ -278,12 +280,20 @@ void Admission::authenticate(const RequestRef& request) {
         client->admission().authenticate(request);
     });
   });
-  logins.authenticate(settings(), request, decision);
+}
+
+void Admission::authenticate(const RequestRef& request) {
+  const LoginDecision decision = new_decision(request);
+  Logins::of(client_.broker_).authenticate(settings(), request, decision);
   AuthResult result;
   if (decision.settle(result)) return finish_login(*request, std::move(result));
+  await_decision(decision);
+}
+
+void Admission::await_decision(const LoginDecision& decision) {
   decision_ = std::make_unique<LoginDecision>(decision);
   client_.pauses().pause(Pause::login);
-  home.timers().arm(*this, home.after(settings().auth_timeout_ns(client_.way_)));
+  reactor().timers().arm(*this, reactor().after(settings().auth_timeout_ns(client_.way_)));
 }
 
 void Admission::finish_login(const LoginRequest& request, AuthResult result) {
@@ -317,11 +327,7 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
   if (client_.way_ == kPageClient && result.grant.by_settings && !settings().users.empty() &&
       (request.connect.password.empty() || !request.connect.nkey.empty()))
     return deny("the monitoring port lets in users with a password only");
-  // The credentials were right, so this is no failed login of the address.
-  if (const std::string why = ban_refusal(client_.broker_, result.grant,
-                                          limits_ == nullptr ? 0 : limits_->presented_issued_ns);
-      !why.empty())
-    return deny(why);
+  if (is_stopped_by_bans(request, result)) return;
   apply_grant(request, std::move(result.grant));
   client_.on_logged_in(request.connected);
   check_proof();  // it may have changed while the answer was on its way
@@ -534,11 +540,6 @@ void Admission::on_reload(const Settings& before) {
 void Admission::turn_away() {
   log_denial("its login does not hold after the reload");
   client_.reject(CloseReason::auth_violation, {});
-}
-
-void Admission::revoke_login(std::string_view why) {
-  client_.say(LogLevel::debug, why);
-  client_.reject(CloseReason::auth_revoked, proto::err::kAuthRevoked);
 }
 
 void Admission::check_login_again(const Settings& before) {

@@ -98,6 +98,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   int64_t max_taken() const;
   // Bytes of headers and payload of the largest message that was sent.
   size_t largest_sent() const { return largest_sent_; }
+  bool is_of_fronts() const { return (cid_ & kOfFronts) != 0; }
   bool joined() const { return joined_; }
   const Peer& other_side() const { return peer_; }
 
@@ -114,6 +115,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   virtual void on_connect(std::string_view json);
   // All interest of the account is on its way to the other side.
   virtual void on_announced() {}
+  // The link counts as connected: at join(), or, if it leads to a hub, when the hub's interest has arrived.
+  virtual void on_connected() {}
   // The time of expect_within() is over.
   virtual void on_late() {}
   virtual void on_error(std::string_view text) = 0;
@@ -138,6 +141,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
     bool is_waiting = false;  // to be written
     proto::Message message;   // as it is sent: `to` is set, and `reply` may end with the subject
     std::string groups;
+    std::string headers;             // replace those of `message`, unless they are empty
     std::string subject, to, reply;  // of `message`, unless those lie in `slab`
     // Has the bytes of `message`. It is kept until flush(), since the next message mostly lies in the same one.
     net::SlabRef slab;
@@ -159,6 +163,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
 
   void handle(proto::LeafEvent event);
   void on_message();
+  // For a subject that begins with kFrontSubjects, in an account with fronts.
+  void on_front_message(proto::Message message, const net::SlabRef& slab);
   void on_mqtt_copy(proto::Message message, const net::SlabRef& slab);
   // A server would close the link for an error, so this only writes to the log.
   void refuse_publish(const proto::Message& message, bool by_rights) override;
@@ -168,6 +174,9 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   bool check_size(bool is_complete);
   bool may_send_special(const SubscriptionRecord& sub, std::string_view to,
                         const proto::Message& message, uint64_t origin_cid);
+  // In an account with fronts.
+  bool may_send_among_fronts(std::string_view to, const proto::Message& message,
+                             uint64_t origin_cid) const;
   size_t most_subscriptions();
   void send_error(std::string_view text);
   void announce_answers(std::string_view reply);
@@ -179,12 +188,16 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void copy_names();
   void write_gathered();
   void flush_written();
+  // Appends a message by copying all of it.
+  void write_copy(const Outgoing& message, std::string_view groups);
   bool is_heard(std::string_view subject, std::string& groups);
   int64_t write_deadline_ns() const;
   void look_at_progress();
+  void count_bulk(size_t bytes);  // see Account::bulk_bytes
   void ping();
   void on_pong();
   void announce_more();
+  void report_connected();
   void on_ping_timer();
 
   // leaf_backlog.cc
@@ -221,6 +234,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   MemberTimer<LeafLink> long_pause_timer_{*this, &LeafLink::resume_links};
   MemberTimer<LeafLink> close_timer_{*this, &LeafLink::close_as_slow};
   size_t largest_sent_ = 0;
+  size_t incomplete_ = 0;  // bytes that have arrived of a message that is not complete
   int64_t last_ping_ns_ = 0;
   int64_t progress_ns_ = 0;    // when the other side last took bytes that had to wait
   size_t unsent_ = 0;          // ByteStream::unsent_bytes(), while the stream is blocked
@@ -234,6 +248,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   bool has_written_ = false;  // since the last turn of `ping_timer_`
   bool overflows_ = false;    // messages were dropped since the link last had room
   bool joined_ = false;
+  bool reported_ = false;      // as connected
+  bool has_measured_ = false;  // `ping_timer_` has sent a PING
 };
 
 }  // namespace pipit

@@ -5,6 +5,9 @@
 //
 // A hub may answer the creation of a store before the subjects of its stream have reached the leaf. So the first chunk is sent
 // alone, and it and the description are sent again while nobody takes them.
+//
+// While it is certain that no description names some chunks, their purge is in OpenTransfers::purges. From the moment
+// that the description is sent until it is refused, that is not certain of the new ones.
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
@@ -32,6 +35,8 @@ constexpr size_t kRoomForChunkHeaders = 1024;
 constexpr size_t kUploadWindowBytes = size_t{1} << 20, kUploadWindowChunks = 64;
 constexpr std::chrono::milliseconds kNoStreamRetry{100};
 constexpr int kMaxDescriptionConflicts = 100;
+// Of one client, which keeps those that have failed until it is closed.
+constexpr size_t kMaxOpenPurges = 4096;
 
 class ObjectUpload final : public Transfer {
  public:
@@ -74,7 +79,7 @@ class ObjectUpload final : public Transfer {
     const std::optional<ObjectInfo>& old = found.value().info;
     old_id_ = old ? old->id : "";
     if (old && old->chunks > 0) {
-      auto allowed = check_right(store_->link, js::api::purge_stream(layout_.stream, ""), where_);
+      auto allowed = check_right(store_->js, js::api::purge_stream(layout_.stream, ""), where_);
       if (!allowed.ok()) return fail(allowed.take_error());
     }
     if (!erases()) return proceed();
@@ -121,7 +126,7 @@ class ObjectUpload final : public Transfer {
       sending_ = retries(sent.error(), callback(&ObjectUpload::send_chunk));
       return sending_ ? void() : fail(sent.take_error());
     }
-    ++info_.chunks;
+    if (++info_.chunks == 1) purge_at_end(info_.id);
     ++unacknowledged_;
     proceed();
   }
@@ -138,14 +143,17 @@ class ObjectUpload final : public Transfer {
     }
     if (!ack.ok()) return fail(ack.take_error());
     is_taken_ = true;
+    store_->link.transfers.chunk_bytes += chunk_size_;
     advanced();
     proceed();
   }
 
   Result<void> publish(const std::string& subject, std::string_view payload,
                        const PublishOptions& options, void (ObjectUpload::*then)(Result<PubAck>)) {
-    return publish_to_stream(store_->link, subject, payload, nullptr, options, store_->timeout,
-                             callback(then), where_);
+    return request(then, [&](auto timeout, auto on_ack) {
+      return publish_to_stream(store_->js, subject, payload, nullptr, options, timeout,
+                               std::move(on_ack), where_);
+    });
   }
 
   // -- The description
@@ -158,25 +166,32 @@ class ObjectUpload final : public Transfer {
     auto sent = publish(layout_.description_subject(name_),
                         write_description(info_, layout_.store, chunk_size_), options,
                         &ObjectUpload::description_stored);
-    if (!sent.ok() && !retries(sent.error(), callback(&ObjectUpload::commit)))
-      fail(sent.take_error());
+    if (sent.ok()) return purge_at_end({});
+    if (!retries(sent.error(), callback(&ObjectUpload::commit))) fail(sent.take_error());
   }
 
   void description_stored(Result<PubAck> ack) {
     if (ack.ok()) return committed(ack.value().seq);
     const Errc code = ack.error().code;
+    // Errc::io: another subscriber has answered before the stream.
+    if (code == Errc::timeout || code == Errc::slow_consumer || code == Errc::closed ||
+        code == Errc::io) {
+      unsure_ = ack.take_error();
+      unsure_->text += "; the change may have been stored";
+      winding_up_ = true;
+      return describe();
+    }
+    if (info_.chunks > 0) purge_at_end(info_.id);
     if (code == Errc::conflict && ++conflicts_ <= kMaxDescriptionConflicts) return describe();
     if (code == Errc::no_responders &&
         retries_after(kNoStreamRetry, callback(&ObjectUpload::commit)))
       return;
-    if (code == Errc::timeout || code == Errc::slow_consumer || code == Errc::closed) {
-      unsure_ = ack.take_error();
-      unsure_->text += "; the change may have been stored";
-      return describe();
-    }
     // A full store has no room for the description of a deleted object until the chunks are gone.
-    if (code == Errc::refused && erases() && !std::exchange(purges_first_, true))
-      return purge(old_id_);
+    // The object still exists, so this purge is no cleaning up: a cancellation prevents it.
+    if (code == Errc::refused && erases() && !std::exchange(purges_first_, true)) {
+      purged_id_ = old_id_;
+      return send_purge();
+    }
     fail(ack.take_error());
   }
 
@@ -190,18 +205,38 @@ class ObjectUpload final : public Transfer {
   // An empty `id` has no chunks.
   void purge(const std::string& id) {
     purged_id_ = id;
+    winding_up_ = true;
+    purge_at_end(id);
     send_purge();
+  }
+
+  js::api::Request purge_request(const std::string& id) const {
+    return js::api::purge_stream(layout_.stream, layout_.chunk_subject(id));
+  }
+
+  // Sets the chunks that are removed if the client ends now. An empty `id`: none.
+  void purge_at_end(const std::string& id) {
+    auto& purges = store_->link.transfers.purges;
+    purges.erase(purge_number_);
+    if (id.empty()) return;
+    const js::api::Request purge = purge_request(id);
+    if (!check_right(store_->js, purge, where_).ok()) return;
+    if (purges.size() >= kMaxOpenPurges) purges.erase(purges.begin());
+    purges[purge_number_] = {JsApi(store_->js).subject(purge), purge.body};
   }
 
   void send_purge() {
     if (purged_id_.empty()) return purged(uint64_t{0});
-    auto asked = store_->js.purge(layout_.stream, {.subject = layout_.chunk_subject(purged_id_)},
-                                  callback(&ObjectUpload::purged));
+    auto asked = request(&ObjectUpload::purged, [this](auto timeout, auto then) {
+      return ask<uint64_t>(store_->js, purge_request(purged_id_), timeout, read_purged,
+                           std::move(then), where_);
+    });
     if (!asked.ok()) purged(asked.take_error());
   }
 
   void purged(Result<uint64_t> count) {
     if (!count.ok() && retries(count.error(), callback(&ObjectUpload::send_purge))) return;
+    if (count.ok() || count.error().api_code != 0) purge_at_end({});  // JetStream has answered
     if (failure_) {
       if (!count.ok() && !erases() && count.error().code != Errc::not_found)
         failure_->text += "; the chunks could not be removed: " + count.error().text;
@@ -209,11 +244,13 @@ class ObjectUpload final : public Transfer {
     }
     // A put has stored its object, even if the old chunks stay.
     if (!count.ok() && erases()) return finish(count.take_error());
+    winding_up_ = true;
     if (info_.revision == 0) return commit();
     finish(info_);
   }
 
   ObjectInfo info_;
+  const uint64_t purge_number_ = store_->link.next_number();
   uint64_t old_revision_ = 0;
   std::string old_id_, purged_id_;
   size_t chunk_size_ = 0, window_ = 1, unacknowledged_ = 0;

@@ -8,6 +8,7 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/outbox_copy.h"
 #include "protocol/json_writer.h"
+#include "protocol/message_ids.h"
 #include "protocol/sha256.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
@@ -51,6 +52,7 @@ Outbox::Outbox(Broker& broker, Reactor& home, const LeafRemote& remote)
       home_(home),
       account_(remote.account),
       options_(remote.outbox),
+      scopes_ids_(remote.rooms),
       deny_exports_(remote.deny_exports),
       answer_inbox_("_INBOX." + make_unique_id() + "."),
       window_charge_(broker.memory, MemoryKind::outbox),
@@ -137,7 +139,7 @@ std::shared_ptr<SubscriptionState> Outbox::listen(const std::string& inbox,
 
 void Outbox::ask(const js::api::Request& request, const Then& then) {
   const auto asked = pipit::ask(
-      *client_, request, kTimeout,
+      JsApi(*client_), request, kTimeout,
       [weak = weak_from_this(), then](Result<MessageView> answer) {
         const auto self = weak.lock();
         if (self && !self->stopped_) then(std::move(answer));
@@ -188,8 +190,8 @@ void Outbox::make_stream() {
 
 // Gives it the settings of this outbox, or makes it.
 void Outbox::change_stream(const std::function<void(const Result<StreamInfo>&)>& then) {
-  const auto asked = update_or_create(
-      *client_, outbox_stream(options_), kTimeout,
+  const auto asked = change_or_create(
+      JsApi(*client_), outbox_stream(options_), nullptr, kTimeout,
       [weak = weak_from_this(), then](const Result<StreamInfo>& stream) {
         const auto self = weak.lock();
         if (self && !self->stopped_) then(stream);
@@ -297,7 +299,7 @@ void Outbox::pull() {
   const js::PullRequest request =
       puller_.next({.batch = kBatch, .expires_ns = kPullExpiresNs, .max_bytes = bytes});
   asked_ns_ = now;
-  (void)send_request(*client_, js::api::pull(options_.stream, kConsumer, request),
+  (void)send_request(JsApi(*client_), js::api::pull(options_.stream, kConsumer, request),
                      pull_inbox_ + std::to_string(++pulls_), kOutbox);
 }
 
@@ -334,7 +336,12 @@ void Outbox::on_pulled(const MessageView& message) {
     proto::remove_header(taken.headers, "Nats-Msg-Id");
     taken.id.clear();
   }
-  if (taken.id.empty()) taken.id = marks_.id_of(taken);
+  // The edge has acknowledged equal ids of two senders, so the hub must not take them for duplicates.
+  if (taken.id.empty())
+    taken.id = marks_.id_of(taken);
+  else if (const std::string_view sender = proto::sender_in(taken.headers);
+           scopes_ids_ || !sender.empty())
+    taken.id = proto::scoped_id(sender, taken.id);
   using Verdict = OutboxMarks::Verdict;
   // One that comes again was refused.
   const bool may_be_sent =

@@ -12,6 +12,8 @@
 #include "server/auth/jwt/operator_mode.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/fronts/front.h"
+#include "server/fronts/fronts.h"
 #include "server/https/host_port.h"
 #include "server/leaf/remotes/hub_login.h"
 #include "server/leaf/remotes/outbound_leaf_link.h"
@@ -42,6 +44,7 @@ constexpr std::chrono::seconds kLongOutage{60};
 // An outbox keeps its reactor when a reload changes the remotes. So the old one has stopped before the new one resets their
 // consumer, and takes no message that the new one would never get.
 Reactor& home_of(Broker& broker, const LeafRemote& remote, const Account& account) {
+  if (remote.rooms) return broker.fronts->home_of(account);
   const std::shared_ptr<const Settings> settings = broker.settings();
   const std::vector<LeafRemote>& all = settings->options.leafnodes.remotes;
   const size_t number = remote.outbox.subjects.empty()
@@ -128,9 +131,13 @@ void HubRemote::dial() {
   ++attempts_;
   std::string connect;
   const bool early = early_hello(*settings, url, connect);
-  const std::shared_ptr<DialedHub> dialed = dialer_.dial(
-      url, remote_, remote_.dial_timeout_ns > 0 ? remote_.dial_timeout_ns : options.dial_timeout_ns,
-      connect);
+  const int64_t timeout_ns =
+      remote_.dial_timeout_ns > 0 ? remote_.dial_timeout_ns : options.dial_timeout_ns;
+  const std::shared_ptr<Dialed> dialed =
+      dialer_.dial(url,
+                   {true, remote_.tls, remote_.proxy, timeout_ns, remote_.first_info_timeout_ns,
+                    remote_.ws_compression},
+                   connect);
   if (stopped_.load()) return;
   connect.clear();
   is_far_ = dialed->connect_ns > kSlowNs && (dialed->info.tls_required || !may_say_early(url));
@@ -180,7 +187,7 @@ void HubRemote::advise_timeout() {
 bool HubRemote::early_hello(const Settings& settings, const LeafUrl& url, std::string& connect) {
   if (compression_ == Compression::used) return false;  // it cannot begin after the CONNECT
   if (!slow_plain_.contains(url.shown()) || !may_say_early(url)) return false;
-  DialedHub hub;
+  Dialed hub;
   hub.url = url;
   return say_hello(broker_, settings, account_, announced_, hub, connect).empty();
 }
@@ -216,18 +223,19 @@ int64_t HubRemote::pause_after(std::string_view why) {
 }
 
 // On the reactor.
-void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string& connect) {
+void HubRemote::take(const std::shared_ptr<Dialed>& dialed, const std::string& connect) {
   if (stopped_.load()) return;
   const std::string where = join_host_port(dialed->peer.host, dialed->peer.port);
   OutboundLeafLink::Events events;
-  events.on_joined = [self = shared_from_this(), where](const std::string& hub) {
+  events.on_joined = [self = shared_from_this()] {
     self->attempts_ = 0;
-    self->connected_ = true;
+    self->joined_ = true;
     self->advised_ = false;
-    {
-      const std::lock_guard lock(self->mutex_);
-      self->changed_ = std::chrono::steady_clock::now();
-    }
+    const std::lock_guard lock(self->mutex_);
+    self->changed_ = std::chrono::steady_clock::now();
+  };
+  events.on_connected = [self = shared_from_this(), where](const std::string& hub) {
+    self->connected_ = true;
     self->say(false, "Leafnode connection created for account: " + self->account_.name + " (" +
                          where + ", " + proto::quoted(hub) + ")");
   };
@@ -239,6 +247,11 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
     events.on_open = [&broker = broker_, for_outbox = events.on_open](OutboundLeafLink& link) {
       catch_up_with_hub(broker);
       if (for_outbox) for_outbox(link);
+    };
+  if (remote_.rooms)
+    events.on_open = [this, for_others = events.on_open](OutboundLeafLink& link) {
+      if (for_others) for_others(link);
+      tell_front(link);
     };
   // nats-server does not announce the limit of an account or a user. Without it, an outbox would repeat a large message.
   events.max_payload = max_payload_;
@@ -263,6 +276,16 @@ void HubRemote::take(const std::shared_ptr<DialedHub>& dialed, const std::string
   if (!link->closing()) link_ = {link->cid(), link->slot(), home_.index()};
 }
 
+void HubRemote::tell_front(OutboundLeafLink& link) {
+  fronts::Front* const front = broker_.fronts->find(account_);
+  if (front == nullptr || stopped_.load()) return;
+  const auto after_round_trip = [home = &home_, id = link.origin()](std::function<void()> then) {
+    if (Endpoint* const open = home->find(id))
+      static_cast<LeafLink*>(open)->after_round_trip(std::move(then));
+  };
+  front->link_up({link.cid(), link.domain(), link.max_message(), after_round_trip});
+}
+
 void HubRemote::lower_max_payload(size_t refused) {
   max_payload_ = static_cast<int64_t>(refused) - 1;
   was_lowered_ = true;
@@ -270,20 +293,11 @@ void HubRemote::lower_max_payload(size_t refused) {
                 std::to_string(refused) + " bytes or more are not sent to it");
 }
 
-// They have the names and passwords of the configured one by which the hub was reached.
 void HubRemote::discover(const LeafUrl& by, const std::vector<std::string>& urls) {
   if (remote_.ignore_discovered_servers) return;
   std::vector<LeafUrl> found;
-  for (const std::string& text : urls) {
-    const auto address = parse_leaf_url(text);
-    if (!address) continue;
-    LeafUrl url = by;
-    url.host = address->host;
-    // Certificates name hosts, and servers advertise addresses.
-    url.tls_name = is_ip_address(url.host) && !is_ip_address(by.tls_host()) ? by.tls_host() : "";
-    url.port = address->port;
-    found.push_back(std::move(url));
-  }
+  for (const std::string& text : urls)
+    if (auto url = announced_url(by, text)) found.push_back(std::move(*url));
   const std::lock_guard lock(mutex_);
   std::erase_if(found, [this](const LeafUrl& url) {
     return std::ranges::any_of(urls_, [&](const LeafUrl& known) {
@@ -295,8 +309,14 @@ void HubRemote::discover(const LeafUrl& by, const std::vector<std::string>& urls
 
 void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
   if (connected_.load()) lost_ns_ = broker_.wall_ns(net::Loop::now_ns());
-  const bool was_joined = connected_.exchange(false);
+  connected_ = false;
+  const bool was_joined = std::exchange(joined_, false);
   if (outbox_) outbox_->link_down();
+  // A link may close inside a delivery. The front may have the link of a later remote by now, and checks that.
+  if (remote_.rooms)
+    broker_.fronts->post(account_, [id = link().cid](fronts::Front* front) {
+      if (front != nullptr) front->link_down(id);
+    });
   {
     const std::lock_guard lock(mutex_);
     link_ = {};

@@ -36,14 +36,14 @@ SubjectPermissions rules_of_hub(const proto::LeafSubjects& hub,
 
 OutboundLeafLink& OutboundLeafLink::open(Reactor& reactor, LeafDirectory& directory,
                                          Account& account, const LeafRemote& remote,
-                                         const DialedHub& dialed, std::string_view connect,
+                                         const Dialed& dialed, std::string_view connect,
                                          std::unique_ptr<net::ByteStream> stream, Events events) {
   reactor.awake();
   const uint64_t number = reactor.broker().next_cid.fetch_add(1, std::memory_order_relaxed);
   const uint32_t cluster = directory.enter_cluster(dialed.info.cluster, account);
   auto& opened = RemoteEndpoint::open<OutboundLeafLink>(
-      reactor, {kLeafTcp, link_id(number, cluster, !remote.hub), std::move(stream)}, directory,
-      account, remote, dialed.info, std::move(events));
+      reactor, {kLeafTcp, link_id(number, cluster, !remote.hub, remote.rooms), std::move(stream)},
+      directory, account, remote, dialed.info, std::move(events));
   if (!opened.closing()) opened.begin(connect);
   return opened;
 }
@@ -57,7 +57,7 @@ OutboundLeafLink::OutboundLeafLink(Reactor& reactor, uint32_t slot, Accepted&& a
       first_info_(std::move(first_info)),
       events_(std::move(events)) {
   enter_as(cid_, account.name);
-  sender_rules_.is_trusted = remote_.trust_sender_header;
+  sender_rules_.is_trusted = remote_.trust_sender_header || remote_.rooms;
 }
 
 void OutboundLeafLink::begin(std::string_view connect) {
@@ -97,7 +97,7 @@ void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
   const std::string hub =
       first_info_.server_name.empty() ? first_info_.server_id : first_info_.server_name;
   was_accepted_ = true;
-  events_.on_joined(hub);
+  events_.on_joined();
   imports_ = info.import_rules;
   int64_t max_payload = 0;
   for (const int64_t max : {first_info_.max_payload, info.max_payload, events_.max_payload})
@@ -117,7 +117,6 @@ bool OutboundLeafLink::hears(std::string_view subject) const {
   return PermissionSet(rights).may_publish(subject);
 }
 
-// A hub announces all its interest before it answers a PING.
 void OutboundLeafLink::on_announced() {
   if (events_.on_open) after_round_trip([this] { events_.on_open(*this); });
 }
