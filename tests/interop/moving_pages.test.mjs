@@ -187,7 +187,7 @@ test("a page that moves to a front which is behind keeps its place, and stores n
   await send("three");
   await atHub(async (nats) => equal((await (await jetstreamManager(nats)).streams.getMessage("CHAT", { last_by_subj: subject })).string(), "three"));
   await moveTo(0);
-  await tab.until(() => visitor.people.length === 1 && visitor.isPartial && visitor.pipit.waiting[0].error);
+  await tab.until(() => visitor.people?.length === 1 && visitor.isPartial && visitor.pipit.waiting[0].error);
   await sleep(2 * windowMs);
   toHub.heal();
   await send("four");
