@@ -95,6 +95,7 @@ void Manager::assemble() {
   followers_->progress().share(storage_.commits(), [this] { expect_commit(); });
   for (const auto& shard : shards_) {
     shard->watch(storage_.stores().file);
+    shard->use(catalogue_->job_streams());
     shard->progress().share(storage_.commits(), [this] { expect_commit(); });
     shard->tell_changes([this] { followers_->wake(); });
     shard->tell_rousing([this](const std::string& stream) { followers_->rouse(stream); });

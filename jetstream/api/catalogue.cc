@@ -128,6 +128,7 @@ Result<void> Catalogue::recover(store::Clock& clock) {
       continue;
     }
     followers_->set(setup);
+    job_streams_.put(setup);
     defined.push_back(setup);
   }
   for (const SetupRef& setup : defined) {
@@ -235,6 +236,7 @@ void Catalogue::keep(SetupRef setup) {
       reserved_in(reserved_, config) += static_cast<uint64_t>(config.max_bytes);
   }
   followers_->set(setup);
+  job_streams_.put(setup);
 }
 
 std::optional<ApiError> Catalogue::create(StreamConfig config, int64_t now_ns, SetupRef& out) {
@@ -301,6 +303,7 @@ std::optional<ApiError> Catalogue::update(const StreamSetup& old, StreamConfig c
 std::optional<ApiError> Catalogue::remove(const StreamSetup& stream) {
   const std::string name = stream.name();
   followers_->drop(stream);
+  job_streams_.remove(name);
   // Nobody publishes to it any more; what was on its way is answered.
   if (!homes_.run(homes_.of(name), [name](Shard& shard) { shard.close(name); }))
     return api_error(JsErr::stream_delete, "the server stops");

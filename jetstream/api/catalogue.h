@@ -22,6 +22,7 @@
 #include "jetstream/follow/followers.h"
 #include "jetstream/setup/stream_setup.h"
 #include "jetstream/stream/homes.h"
+#include "jetstream/stream/job_streams.h"
 #include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
@@ -73,6 +74,7 @@ class Catalogue {
   const std::map<std::string, SetupRef, std::less<>>& by_name() const { return streams_; }
   const StandingStreams& standing() const { return standing_; }
   Homes& homes() { return homes_; }
+  JobStreams& job_streams() { return job_streams_; }
 
   // [worker] `config` is checked and complete. Nothing: done, and `out` is the stream as it is now.
   std::optional<ApiError> create(StreamConfig config, int64_t now_ns, SetupRef& out);
@@ -126,6 +128,7 @@ class Catalogue {
   Stores& stores_;
   CommitWait& commits_;
   Homes& homes_;
+  JobStreams job_streams_{homes_};
   AccountRoom *file_room_ = nullptr, *memory_room_ = nullptr;
   Followers* followers_ = nullptr;
   StandingStreams standing_{stores_.reserved};

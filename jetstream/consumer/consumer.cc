@@ -196,7 +196,39 @@ Interest::Need Consumer::need(uint64_t seq, std::string_view subject) const {
 
 void Consumer::note_exceeded(const DeliveryState::Exceeded& exceeded) {
   note({ConsumerEvent::Kind::exceeded, exceeded.stream_seq, 0, exceeded.deliveries, {}, 0});
-  extras_.make().given_up.add(exceeded.stream_seq, world_.now_ns());
+  if (world_.stores_advisories(*this))
+    transient_->advised.push_back(exceeded.stream_seq);
+  else
+    give_up(exceeded.stream_seq);
+}
+
+void Consumer::give_up(uint64_t seq) {
+  state_.exceed(seq);
+  extras_.make().given_up_ns = world_.now_ns();
+}
+
+// Call it after tell().
+void Consumer::await_advisories() {
+  constexpr int64_t kAskAgainNs = 10'000'000;
+  if (!transient_ || transient_->advised.empty()) return;
+  if (world_.await_advisories(*this, transient_->advised))
+    transient_->advised.clear();
+  else
+    plan(world_.now_ns() + kAskAgainNs);
+}
+
+void Consumer::advised(const std::vector<uint64_t>& seqs, bool is_safe) {
+  for (const uint64_t seq : seqs) {
+    if (!state_.is_parked(seq)) continue;
+    if (is_safe)
+      give_up(seq);
+    else
+      state_.park(seq, false);
+  }
+  // The store refuses messages for some time after a failure.
+  constexpr int64_t kAdviseAgainNs = 2'000'000'000;
+  if (!is_safe) expire_ns_ = world_.now_ns() + kAdviseAgainNs;
+  world_.wake(*this);
 }
 
 void Consumer::plan(int64_t at_ns) {
@@ -247,6 +279,7 @@ Consumer::Then Consumer::run() {
   }
   plan(expire_ns_);
   if (transient_) tell();
+  await_advisories();
   count_memory();
   if (is_unused()) return Then::expire;
   if (stop == Stop::budget) return Then::go_on;
@@ -306,7 +339,7 @@ bool Consumer::is_unused() {
 void Consumer::free_transient() {
   if (searching_ || has_arrived() || !transient_->events.empty() || !transient_->again.empty())
     return;
-  if (transient_->line_pause != 0) return;
+  if (transient_->line_pause != 0 || !transient_->advised.empty()) return;
   if (transient_->retry_ns == 0 || transient_->retry_ns <= world_.now_ns()) transient_.reset();
 }
 
@@ -400,7 +433,12 @@ ConsumerStats Consumer::stats() const {
   stats.delivered_ns = delivered_ns_;
   stats.acked_ns = acked_ns_;
   stats.paused = was_paused_;
-  if (extras_) stats.given_up = extras_->given_up;
+  stats.given_up.count = state_.given_up();
+  if (extras_) stats.given_up.last_ns = extras_->given_up_ns;
+  std::vector<uint64_t>& seqs = stats.given_up.seqs;
+  for (auto run = state_.next_given_up(0); run && seqs.size() < GivenUp::kListed;
+       run = state_.next_given_up(run->first + 1))
+    seqs.push_back(run->first);
   if (!config().is_push())
     stats.readers = waiting_.readers(ConsumerStats::kReaders);
   else if (heard_)

@@ -8,6 +8,9 @@
 // Redeliveries come before new messages. Messages that limits have removed no longer wait for an acknowledgement once
 // the removal is committed, and an advisory reports them. Of other deleted messages a consumer only forgets how often
 // it has delivered them.
+//
+// If a stream stores the advisory MAX_DELIVERIES, a message is given up only when that stream has committed or refused the
+// advisory. Until then it is parked, so a restart may repeat the advisory, but cannot lose it.
 #pragma once
 #include <cstdint>
 #include <memory>
@@ -77,6 +80,10 @@ class Consumer final : private PullQueue::Wire {
     virtual void consumed(uint64_t seq) { done({seq, seq}); }
     // `reply` is answered when `ticket` is safe.
     virtual void answer(store::Ticket ticket, std::string_view reply) = 0;
+    // Does a stream store the MAX_DELIVERIES advisories of this consumer?
+    virtual bool stores_advisories(const Consumer&) { return false; }
+    // Calls advised() when that stream has dealt with all that was published so far. False: try again later.
+    virtual bool await_advisories(Consumer&, const std::vector<uint64_t>&) { return false; }
 
    private:
     friend class Consumer;
@@ -120,6 +127,8 @@ class Consumer final : private PullQueue::Wire {
   Result<store::Ticket> save(Save what);
   // `search`: what searches() said when it was asked for.
   void found(FoundMessages found, uint64_t search);
+  // See World::await_advisories(). Without `is_safe` the disk has failed meanwhile.
+  void advised(const std::vector<uint64_t>& seqs, bool is_safe);
   uint64_t searches() const { return searches_; }
   // Messages were deleted, or went by a limit: those that wait for an acknowledgement may be among
   // them, and make room for others then. How many it had to look at.
@@ -175,15 +184,16 @@ class Consumer final : private PullQueue::Wire {
     std::optional<PushWindow> window;  // of push consumers with flow control
     std::optional<Pace> pace;
     std::optional<Pin> pin;
-    GivenUp given_up;
-    int64_t beats_ns = 0;    // the next heartbeat of a push consumer
-    int64_t repeats_ns = 0;  // its owner's rate allows no redelivery and no history before
-    int64_t reset_ns = 0;    // of the last reset()
+    int64_t given_up_ns = 0;  // of the latest message
+    int64_t beats_ns = 0;     // the next heartbeat of a push consumer
+    int64_t repeats_ns = 0;   // its owner's rate allows no redelivery and no history before
+    int64_t reset_ns = 0;     // of the last reset()
   };
   // What a consumer needs for a short time. save() frees it when nothing of it is in use.
   struct Transient {
     std::vector<Arrived> arrived;       // pull requests that were not accepted yet
     std::vector<ConsumerEvent> events;  // to be told
+    std::vector<uint64_t> advised;      // parked messages, for World::await_advisories()
     std::vector<std::string> answers;   // to acknowledgements that want one
     std::vector<MessageRef> again;      // read for redelivery
     uint64_t sought_again = 0;          // as search() was told
@@ -217,6 +227,8 @@ class Consumer final : private PullQueue::Wire {
   bool is_paused();
   std::vector<uint64_t> find_gone();
   void note_exceeded(const DeliveryState::Exceeded& exceeded);
+  void give_up(uint64_t seq);
+  void await_advisories();
   void tell();
   void accept_all();
   bool accept(const Arrived& request, bool may_search);

@@ -10,19 +10,13 @@
 
 namespace pipit::js {
 
-// Messages that were delivered max_deliver times without success, since the start of the server.
+// Messages that were delivered max_deliver times without success, and that the stream still has.
 struct GivenUp {
-  static constexpr size_t kRemembered = 5;
+  static constexpr size_t kListed = 5;
 
   uint64_t count = 0;
-  int64_t last_ns = 0;                // Unix time
-  std::vector<uint64_t> last_seqs{};  // of the latest ones in the stream, at most kRemembered
-  void add(uint64_t seq, int64_t now_ns) {
-    ++count;
-    last_ns = now_ns;
-    if (last_seqs.size() == kRemembered) last_seqs.erase(last_seqs.begin());
-    last_seqs.push_back(seq);
-  }
+  int64_t last_ns = 0;           // Unix time of the latest one; 0: none since the start
+  std::vector<uint64_t> seqs{};  // of the first ones, at most kListed
 };
 
 struct ConsumerStats {

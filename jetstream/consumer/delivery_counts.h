@@ -1,6 +1,5 @@
 // DeliveryCounts: the number of redeliveries of messages by one consumer, by stream sequence. Adjacent
-// messages with equal counts share one entry, because a consumer whose messages all reach max_deliver
-// may have to remember millions of them while the stream keeps them.
+// messages with equal counts share one entry.
 //
 // No I/O. One thread.
 #pragma once

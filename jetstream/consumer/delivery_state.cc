@@ -53,11 +53,55 @@ void DeliveryState::has_new_time(uint64_t seq) {
 
 uint64_t DeliveryState::deliveries(uint64_t seq) const {
   if (!repeats_) return 1;
-  return repeats_->unseen.contains(seq) ? 0 : repeats_->counts.times(seq) + 1;
+  if (repeats_->unseen.contains(seq)) return 0;
+  return repeats_->given_up.times(seq).value_or(repeats_->counts.times(seq)) + 1;
+}
+
+uint64_t DeliveryState::next_counted(uint64_t seq) const {
+  const uint64_t counted = repeats_ ? repeats_->counts.next(seq) : 0;
+  const auto run = next_given_up(seq);
+  return run && (counted == 0 || run->first < counted) ? run->first : counted;
+}
+
+template <class Visit>
+void DeliveryState::visit_counts(const Visit& visit) const {
+  if (!repeats_) return;
+  const DeliveryCounts::Runs& counts = repeats_->counts.runs();
+  auto counted = counts.begin();
+  std::optional<GivenUpMessages::Run> dropped = next_given_up(0), joined;
+  while (dropped || counted != counts.end()) {
+    GivenUpMessages::Run run;
+    if (dropped && (counted == counts.end() || dropped->first < counted->first)) {
+      run = *dropped;
+      dropped = next_given_up(run.last + 1);
+    } else {
+      run = {counted->first, counted->second.last, counted->second.times};
+      ++counted;
+    }
+    if (joined && joined->last + 1 == run.first && joined->times == run.times)
+      run.first = joined->first;
+    else if (joined)
+      visit(*joined);
+    joined = run;
+  }
+  if (joined) visit(*joined);
+}
+
+// Those of the run that are not pending were given up.
+void DeliveryState::restore_counts(GivenUpMessages::Run run) {
+  Repeats& repeats = repeats_.make();
+  repeats.erase({run.first, run.last});
+  auto waits = pending().lower_bound(run.first);
+  for (; waits != pending().end() && waits->first <= run.last; ++waits) {
+    if (waits->first > run.first) repeats.given_up.insert({run.first, waits->first - 1, run.times});
+    repeats.counts.set(waits->first, run.times);
+    run.first = waits->first + 1;
+  }
+  if (run.first <= run.last) repeats.given_up.insert(run);
 }
 
 bool DeliveryState::needs(uint64_t seq) const {
-  if (repeats_ && repeats_->counts.contains(seq)) return true;
+  if (repeats_ && (repeats_->counts.contains(seq) || repeats_->given_up.times(seq))) return true;
   if (seq <= floor_.stream) return false;
   return policy_ != AckPolicy::explicitly || seq > delivered_.stream ||
          pending().find(seq) != pending().end();
@@ -115,7 +159,7 @@ void DeliveryState::set_time(uint64_t seq, Pending& pending, int64_t at_ns) {
 }
 
 void DeliveryState::enqueue(uint64_t seq, Pending& pending) {
-  if (pending.queued != 0) return;
+  if (pending.queued != 0 || pending.is_parked) return;
   pending.queued = ++repeats_.make().last_place;
   repeats_->queue.emplace(pending.queued, seq);
 }
@@ -161,7 +205,7 @@ bool DeliveryState::ack(uint64_t seq, uint64_t consumer_seq) {
 bool DeliveryState::removed(uint64_t seq) {
   const auto found = find(seq);
   const bool waited = found.has_value();
-  const bool was_counted = repeats_ && repeats_->counts.erase(seq);
+  const bool was_counted = repeats_ && repeats_->erase({seq, seq}) > 0;
   if (!was_counted && !waited) return false;
   note(kAcked, seq);
   if (!waited) return false;
@@ -174,14 +218,14 @@ bool DeliveryState::removed(uint64_t seq) {
 void DeliveryState::ack_through(uint64_t seq, uint64_t consumer_seq) {
   if (const auto found = find(seq); found) consumer_seq = (*found)->second.consumer_seq;
   while (!pending().empty() && pending().begin()->first <= seq) erase(open_->pending.begin());
-  if (repeats_) repeats_->counts.erase({0, seq});
+  if (repeats_) repeats_->erase({0, seq});
   floor_ = {std::min(consumer_seq, delivered_.consumer), seq};
   if (pending().empty()) floor_ = delivered_;
 }
 
 bool DeliveryState::nak(uint64_t seq) {
   const auto found = find(seq);
-  if (!found) return false;
+  if (!found || (*found)->second.is_parked) return false;
   enqueue(seq, (*found)->second);
   (*found)->second.at_ns = 0;  // due at once after a restart, too
   note(kTime, seq, 0);
@@ -204,7 +248,7 @@ bool DeliveryState::give_back(uint64_t seq) {
 bool DeliveryState::nak(uint64_t seq, int64_t delay_ns, const ConsumerRules& config,
                         int64_t now_ns) {
   const auto found = find(seq);
-  if (!found) return false;
+  if (!found || (*found)->second.is_parked) return false;
   dequeue((*found)->second);
   if (delay_ns < 0 || is_last_delivery(config, seq)) delay_ns = 0;
   set_time(seq, (*found)->second, later(now_ns - wait_of(config, seq), delay_ns));
@@ -230,10 +274,10 @@ void DeliveryState::forget(store::SequenceRange gone) {
   auto waits = pending().lower_bound(gone.first);
   for (; waits != pending().end() && waits->first <= gone.last; ++waits) {
     if (waits->first > gone.first)
-      repeats_->forgotten += repeats_->counts.erase({gone.first, waits->first - 1});
+      repeats_->forgotten += repeats_->erase({gone.first, waits->first - 1});
     gone.first = waits->first + 1;
   }
-  if (gone.first <= gone.last) repeats_->forgotten += repeats_->counts.erase(gone);
+  if (gone.first <= gone.last) repeats_->forgotten += repeats_->erase(gone);
 }
 
 void DeliveryState::is_written() {
@@ -253,13 +297,27 @@ void DeliveryState::purged_below(uint64_t seq) {
   floor_ = pending().empty() ? delivered_ : floor;
 }
 
-// It waits no more, but is remembered: it is still to be had from the stream.
+void DeliveryState::park(uint64_t seq, bool is_parked) {
+  const auto found = find(seq);
+  if (!found) return;
+  dequeue((*found)->second);
+  (*found)->second.is_parked = is_parked;
+  has_new_time(seq);
+}
+
+bool DeliveryState::is_parked(uint64_t seq) const {
+  const auto found = pending().find(seq);
+  return found != pending().end() && found->second.is_parked;
+}
+
 void DeliveryState::exceed(uint64_t seq) {
   const auto found = find(seq);
   if (!found) return;
   note(kExceeded, seq);
   const uint64_t first = (*found)->second.consumer_seq;
-  repeats_.make().counts.set(seq, deliveries(seq));
+  const uint64_t times = deliveries(seq);
+  repeats_.make().erase({seq, seq});
+  repeats_->given_up.insert({seq, seq, times});
   erase(*found);
   move_floor(first, seq);
 }
@@ -280,26 +338,22 @@ int64_t DeliveryState::expire(const ConsumerRules& config, int64_t now_ns,
   PendingMap none;
   PendingMap& all = open_ ? open_->pending : none;
   int64_t next_ns = repeats_ ? std::exchange(repeats_->due_ns, 0) : 0;
-  std::vector<uint64_t> over;
   size_t looked = 0;
   auto at = all.lower_bound(repeats_ ? std::exchange(repeats_->looked_to, 0) : 0);
   for (; at != all.end() && looked < kLookedAtOnce; ++at, ++looked) {
     auto& [seq, pending] = *at;
-    if (pending.queued != 0) continue;
+    if (pending.queued != 0 || pending.is_parked) continue;
     const int64_t due_ns = later(pending.at_ns, wait_of(config, seq));
     if (due_ns > now_ns) {
       next_ns = next_ns == 0 ? due_ns : std::min(next_ns, due_ns);
     } else if (is_last_delivery(config, seq)) {
-      over.push_back(seq);
+      pending.is_parked = true;
+      exceeded.push_back({seq, deliveries(seq)});
     } else {
       enqueue(seq, pending);
     }
   }
   if (at != all.end()) repeats_.make().looked_to = at->first;
-  for (const uint64_t seq : over) {
-    exceeded.push_back({seq, deliveries(seq)});
-    exceed(seq);
-  }
   if (repeats_ && repeats_->looked_to != 0) {
     repeats_->due_ns = next_ns;
     return now_ns + kMillisNs;
@@ -312,9 +366,8 @@ int64_t DeliveryState::expire(const ConsumerRules& config, int64_t now_ns,
 std::optional<DeliveryState::Exceeded> DeliveryState::give_up(const ConsumerRules& config,
                                                               uint64_t seq) {
   if (!is_last_delivery(config, seq)) return {};
-  const uint64_t times = deliveries(seq);
-  exceed(seq);
-  return Exceeded{seq, times};
+  park(seq);
+  return Exceeded{seq, deliveries(seq)};
 }
 
 void DeliveryState::expire_all() {
@@ -329,7 +382,7 @@ void DeliveryState::roll_back(uint64_t last_seq) {
     for (auto& [seq, pending] : open_->pending) pending.queued = 0;
   }
   if (repeats_) {
-    repeats_->counts.erase({last_seq + 1, ~uint64_t{0}});
+    repeats_->erase({last_seq + 1, ~uint64_t{0}});
     repeats_->unseen.erase(repeats_->unseen.upper_bound(last_seq), repeats_->unseen.end());
     repeats_->queue.clear();
   }
@@ -365,22 +418,24 @@ size_t DeliveryState::memory_bytes() const {
       repeats_ ? repeats_->queue.size() + repeats_->counts.runs().size() + repeats_->unseen.size()
                : 0;
   return std::max(kBytesOfPending * pending().size(),
-                  kPendingNode * pending().size() + kOtherNode * others);
+                  kPendingNode * pending().size() + kOtherNode * others) +
+         (repeats_ ? repeats_->given_up.memory_bytes() : 0);
 }
 
 size_t DeliveryState::encoded_bytes() const {
   constexpr size_t kPendingBytes = 12, kCountBytes = 2, kRunBytes = 12;
-  const size_t counts = redelivered() > kCountedSingly ? kRunBytes * repeats_->counts.runs().size()
-                                                       : kCountBytes * to_size(redelivered());
+  const size_t counts =
+      redelivered() > kCountedSingly
+          ? kRunBytes * (repeats_->counts.runs().size() + to_size(repeats_->given_up.most_runs()))
+          : kCountBytes * to_size(redelivered());
   return kPendingBytes * pending().size() + counts;
 }
 
 std::string DeliveryState::encode() const {
   const Repeats none;
-  const DeliveryCounts& counts = repeats_ ? repeats_->counts : none.counts;
   const std::set<uint64_t>& unseen = repeats_ ? repeats_->unseen : none.unseen;
   std::string out;
-  const bool runs = counts.size() > kCountedSingly || !unseen.empty();
+  const bool runs = redelivered() > kCountedSingly || !unseen.empty();
   put_varint(out, !unseen.empty()   ? kUnseenVersion
                   : runs            ? kRunsVersion
                   : begins_at_ == 0 ? kStateVersion
@@ -395,20 +450,22 @@ std::string DeliveryState::encode() const {
     put_varint(out, each.consumer_seq);
     put_signed(out, each.at_ns / kMillisNs);
   }
-  put_varint(out, runs ? counts.runs().size() : counts.size());
+  uint64_t entries = runs ? 0 : redelivered();
+  if (runs) visit_counts([&entries](const GivenUpMessages::Run&) { ++entries; });
+  put_varint(out, entries);
   before = 0;
-  for (const auto& [first, run] : counts.runs()) {
+  visit_counts([&](const GivenUpMessages::Run& run) {
     if (runs) {
-      put_varint(out, first - std::exchange(before, run.last));
-      put_varint(out, run.last - first);
+      put_varint(out, run.first - std::exchange(before, run.last));
+      put_varint(out, run.last - run.first);
       put_varint(out, run.times);
-      continue;
+      return;
     }
-    for (uint64_t seq = first; seq <= run.last; ++seq) {
+    for (uint64_t seq = run.first; seq <= run.last; ++seq) {
       put_varint(out, seq - std::exchange(before, seq));
       put_varint(out, run.times);
     }
-  }
+  });
   if (runs || begins_at_ != 0) put_varint(out, begins_at_);
   before = 0;
   for (const uint64_t each : unseen) put_varint(out, each - std::exchange(before, each));
@@ -436,7 +493,7 @@ bool DeliveryState::decode(std::string_view text) {
     const uint64_t times = reader.number();
     if (first < seq || last < first) return false;  // larger than a sequence can be
     if (version >= kRunsVersion && last > read.delivered_.stream) return false;
-    if (reader.ok()) read.repeats_.make().counts.set({first, last}, times);
+    if (reader.ok()) read.restore_counts({first, last, times});
     seq = last;
   }
   if (version != kStateVersion) read.begins_at_ = reader.number();
@@ -449,10 +506,10 @@ bool DeliveryState::decode(std::string_view text) {
 
 DeliveryState::Values DeliveryState::values() const {
   Values values{delivered_, floor_, {pending().begin(), pending().end()}, {}};
-  if (!repeats_) return values;
-  for (const auto& [first, run] : repeats_->counts.runs())
-    for (uint64_t seq = first; seq <= run.last; ++seq)
+  visit_counts([&values](const GivenUpMessages::Run& run) {
+    for (uint64_t seq = run.first; seq <= run.last; ++seq)
       values.redelivered.emplace_hint(values.redelivered.end(), seq, run.times);
+  });
   return values;
 }
 
@@ -471,7 +528,7 @@ void DeliveryState::set_values(const Values& values) {
       open_.make().pending[seq] = {std::min(pending.consumer_seq, delivered_.consumer),
                                    pending.at_ns, 0};
   for (const auto& [seq, times] : values.redelivered)
-    if (seq <= delivered_.stream && times > 0) repeats_.make().counts.set(seq, times);
+    if (seq <= delivered_.stream && times > 0) restore_counts({seq, seq, times});
   if (pending().empty()) floor_ = delivered_;
 }
 

@@ -15,6 +15,7 @@
 
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/consumer/delivery_counts.h"
+#include "jetstream/consumer/given_up.h"
 #include "jetstream/consumer/lazy.h"
 
 namespace pipit::js {
@@ -31,6 +32,7 @@ class DeliveryState {
     uint64_t consumer_seq = 0;  // of its first delivery
     int64_t at_ns = 0;          // of the latest one; its time to acknowledge runs from then
     uint64_t queued = 0;        // its place among those to deliver again; 0: it is none
+    bool is_parked = false;     // see park()
     bool operator==(const Pending&) const = default;
   };
   using PendingMap = std::map<uint64_t, Pending>;  // by stream sequence
@@ -65,9 +67,14 @@ class DeliveryState {
   // Those that wait for an acknowledgement, by their stream sequence.
   PendingView pending() const { return PendingView(open_ ? &open_->pending : nullptr); }
   // Those that were delivered more than once, or as often as they may be.
-  uint64_t redelivered() const { return repeats_ ? repeats_->counts.size() : 0; }
+  uint64_t redelivered() const { return repeats_ ? repeats_->counts.size() + given_up() : 0; }
   // The first of these messages from `seq` on; 0: there is none.
-  uint64_t next_counted(uint64_t seq) const { return repeats_ ? repeats_->counts.next(seq) : 0; }
+  uint64_t next_counted(uint64_t seq) const;
+  // Those that exceed() has dropped, and the first ones of them from `seq` on.
+  uint64_t given_up() const { return repeats_ ? repeats_->given_up.size() : 0; }
+  std::optional<GivenUpMessages::Run> next_given_up(uint64_t seq) const {
+    return repeats_ ? repeats_->given_up.next(seq) : std::nullopt;
+  }
   // How often a message was delivered; 0: its only delivery was returned by give_back().
   uint64_t deliveries(uint64_t seq) const;
   // How long after Pending::at_ns a message is due again: ack_wait, or the backoff of its latest delivery.
@@ -116,14 +123,19 @@ class DeliveryState {
   // A purge has taken all before this message: it counts as the next one.
   void purged_below(uint64_t seq);
 
-  // Queues those whose time to acknowledge is over, and drops those that were delivered as often as
+  // Queues those whose time to acknowledge is over, and parks those that were delivered as often as
   // they may be. Returns when to ask again; 0: when something else happens. Where very many wait it looks at some
   // thousand of them at a time.
   int64_t expire(const ConsumerRules& config, int64_t now_ns, std::vector<Exceeded>& exceeded);
   // With another configuration all have to be looked at again.
   void look_anew();
-  // A message that is due again was delivered as often as it may be: it is dropped.
+  // A message that is due again was delivered as often as it may be: it is parked.
   std::optional<Exceeded> give_up(const ConsumerRules& config, uint64_t seq);
+  // A parked message stays pending, but it is never due and takes no nak. Not among the changes, and not encoded.
+  void park(uint64_t seq, bool is_parked = true);
+  bool is_parked(uint64_t seq) const;
+  // The message is not pending any more, but is remembered: it is still to be had from the stream.
+  void exceed(uint64_t seq);
   // All that wait are due now: they go to somebody else.
   void expire_all();
 
@@ -165,7 +177,8 @@ class DeliveryState {
   };
   // What a consumer needs only while it delivers messages again, remembers that it has, or looks for those that are due.
   struct Repeats {
-    DeliveryCounts counts;      // redeliveries
+    DeliveryCounts counts;  // redeliveries of pending messages
+    GivenUpMessages given_up;
     std::set<uint64_t> unseen;  // pending messages whose first delivery was returned unseen
     std::map<uint64_t, uint64_t> queue;  // to deliver again: the message of each place
     uint64_t last_place = 0;
@@ -177,7 +190,11 @@ class DeliveryState {
     bool look_again = false;
 
     bool is_unused() const {
-      return counts.empty() && unseen.empty() && queue.empty() && forgotten == 0 && looked_to == 0;
+      return counts.empty() && given_up.empty() && unseen.empty() && queue.empty() &&
+             forgotten == 0 && looked_to == 0;
+    }
+    uint64_t erase(store::SequenceRange range) {
+      return counts.erase(range) + given_up.erase(range);
     }
   };
 
@@ -192,7 +209,10 @@ class DeliveryState {
   void erase(PendingMap::iterator found);
   void move_floor(uint64_t consumer_seq, uint64_t seq);
   void ack_through(uint64_t seq, uint64_t consumer_seq);
-  void exceed(uint64_t seq);
+  void restore_counts(GivenUpMessages::Run run);
+  // Calls `visit` with the runs of both kinds of counts, in the order of their sequences.
+  template <class Visit>
+  void visit_counts(const Visit& visit) const;
   bool is_last_delivery(const ConsumerRules& config, uint64_t seq) const;
 
   SequencePair delivered_, floor_;

@@ -77,6 +77,8 @@ class Host {
   virtual ~Host() = default;
   // Publishes from the server itself, in order with earlier calls. Everything is copied.
   virtual void publish(const HostMessage& message) = 0;
+  // True while messages of publish() wait in the host, because a subscriber has made it pause.
+  virtual bool has_unsent() const { return false; }
   // Only inside Receiver::receive(): whoever published that message pauses until Guest::is_behind()
   // says no, on whatever reactor it lives.
   virtual void hold_back() {}

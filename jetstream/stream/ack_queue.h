@@ -27,7 +27,7 @@ struct PendingAck {
     read,      // direct gets wait for it
   };
 
-  Stream* stream = nullptr;
+  Stream* stream = nullptr;   // null: of Shard::when_settled(), and `seq` is its number
   store::Ticket ticket = 0;   // of the message
   store::Ticket through = 0;  // and of what had to go because of it
   uint64_t seq = 0;

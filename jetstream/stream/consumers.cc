@@ -16,10 +16,8 @@ constexpr std::string_view kNext = "$JS.API.CONSUMER.MSG.NEXT.", kFlow = "$JS.FC
 constexpr std::string_view kDeleted = "409 Consumer Deleted";
 constexpr std::string_view kForeignStatus = "NATS/1.0 403 Consumer Belongs To Another User\r\n\r\n";
 
-constexpr size_t kSearchedAtOnce = 8192;
 // Without a limit, clean_up() of a long stream would queue reads faster than the disk answers them.
 constexpr uint8_t kFarReadsAtOnce = 4;
-constexpr int64_t kSearchRestNs = 10'000'000;
 
 // The result of a search, whose memory counts while it waits for the reactor.
 struct CountedSearch {
@@ -357,64 +355,6 @@ void Consumers::look_for_gone() {
   for (Consumer* const each : remembering_) looked += each->messages_went();
   looked_ns_ = now_ns() + static_cast<int64_t>(looked) * kRestForEachNs;
   want_gaps();
-}
-
-// Those before the stream's first message need no search.
-void Consumers::want_gaps() {
-  const auto state = stream().store->state(stream().id);
-  if (!state || state.value().messages == state.value().last_seq + 1 - state.value().first_seq)
-    return;
-  gaps_.wanted = true;
-  if (gaps_.next_ns == 0 && gaps_.began_ns == 0) gaps_.next_ns = now_ns();
-}
-
-void Consumers::look_for_gaps() {
-  gaps_.next_ns = 0;
-  if (gaps_.from == 0) {
-    if (!std::exchange(gaps_.wanted, false)) return;
-    gaps_.from = 1;
-  }
-  uint64_t from = 0;
-  for (Consumer* const each : remembering_)
-    if (const uint64_t next = each->next_counted(gaps_.from); next != 0)
-      from = from == 0 ? next : std::min(from, next);
-  gaps_.from = from;
-  if (from == 0) {
-    if (gaps_.wanted) gaps_.next_ns = now_ns() + kSearchRestNs;
-    return;
-  }
-  gaps_.began_ns = now_ns();
-  shard_.reader().read(shard_.home(), [&shard = shard_, stream = stream_.setup_ref(), from] {
-    std::vector<uint64_t> there;
-    uint64_t through = 0;  // 0: it could not be found out
-    const auto state = stream->store->state(stream->id);
-    if (auto listed = stream->store->list(stream->id, {}, from, kSearchedAtOnce); state && listed) {
-      there = std::move(listed).value();
-      through = there.size() < kSearchedAtOnce ? state.value().committed_seq : there.back();
-    }
-    return [&shard, stream, from, through, there = std::move(there)] {
-      if (Stream* const same = shard.find_same(*stream))
-        same->consumers().found_gaps(from, through, there);
-    };
-  });
-}
-
-void Consumers::found_gaps(uint64_t from, uint64_t through, const std::vector<uint64_t>& there) {
-  constexpr int64_t kRestTimes = 20;  // most of the time is for other work
-  const int64_t now = now_ns();
-  gaps_.next_ns = now + kRestTimes * (now - std::exchange(gaps_.began_ns, 0)) + 1;
-  gaps_.from = through < from ? 0 : through + 1;
-  shard_.deliver_soon(stream_);
-  if (through < from) return;  // it failed, and is repeated when more have left
-  std::vector<store::SequenceRange> gaps;
-  uint64_t next = from;
-  for (const uint64_t seq : there) {
-    if (seq > next) gaps.push_back({next, seq - 1});
-    next = seq + 1;
-  }
-  if (next <= through) gaps.push_back({next, through});
-  for (Consumer* const each : remembering_)
-    if (each->forget(gaps)) wake(*each);
 }
 
 void Consumers::purged(uint64_t below) {

@@ -116,6 +116,10 @@ class Consumers final : public Receiver, public Consumer::World {
   void search(Consumer& consumer, MessageSearch search) override;
   void wake(Consumer& consumer) override;
   void answer(store::Ticket ticket, std::string_view reply) override;
+  // consumers_jobs.cc
+  bool stores_advisories(const Consumer& consumer) override;
+  bool await_advisories(Consumer& consumer, const std::vector<uint64_t>& seqs) override;
+  SetupRef advisory_stream(const Consumer& consumer) const;
 
   void listen();
   bool keeps_all() const { return stream().config.retention == Retention::limits; }

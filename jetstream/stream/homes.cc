@@ -13,17 +13,17 @@ size_t Homes::of(std::string_view name) const {
   return hash % homes_.size();
 }
 
-// The first reactor shows its messages to the others at the end of a turn. A task that is posted to it may still run in that
+// A reactor shows its messages to the others at the end of a turn. A task that is posted to it may still run in that
 // turn; one that this task posts runs in the next.
-void Homes::post_behind(size_t home, std::function<void()> fn,
-                        std::function<void()> otherwise) const {
+void Homes::post_behind(size_t home, std::function<void()> fn, std::function<void()> otherwise,
+                        size_t from) const {
   const auto posting = [this, &otherwise](size_t to, std::function<void()> task) {
     return [this, to, task = std::move(task), otherwise]() mutable {
       if (!post(to, std::move(task))) otherwise();
     };
   };
-  if (home != 0) fn = posting(0, posting(home, std::move(fn)));
-  posting(0, std::move(fn))();
+  if (home != from) fn = posting(from, posting(home, std::move(fn)));
+  posting(from, std::move(fn))();
 }
 
 bool Homes::run(size_t home, std::function<void(Shard&)> fn) {

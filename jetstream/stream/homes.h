@@ -28,9 +28,10 @@ class Homes {
   bool post(size_t home, std::function<void()> fn) const {
     return homes_[home].post(std::move(fn));
   }
-  // The same, but that reactor has handled all messages that the first one has sent to it so far. If a reactor has closed,
-  // `otherwise` runs in place of `fn`, on any thread.
-  void post_behind(size_t home, std::function<void()> fn, std::function<void()> otherwise) const;
+  // The same, but that reactor has handled all messages that the reactor `from` has sent to it so far. If a reactor has
+  // closed, `otherwise` runs in place of `fn`, on any thread.
+  void post_behind(size_t home, std::function<void()> fn, std::function<void()> otherwise,
+                   size_t from = 0) const;
   // Runs `fn` there and waits for it. False: it did not run, or the server stops and nobody knows.
   // What it refers to must live on if this returns early. [not a reactor's thread, once those run]
   bool run(size_t home, std::function<void(Shard&)> fn);

@@ -65,6 +65,15 @@ void Shard::wait(AckWhen when, const PendingAck& ack, const AckTexts& texts) {
   (when == AckWhen::written ? written_ : durable_).push(ack, texts);
 }
 
+void Shard::when_settled(AckWhen when, store::Ticket ticket, std::function<void()> then) {
+  if (when == AckWhen::at_once || ticket == 0) return then();
+  PendingAck ack;
+  ack.ticket = ack.through = ticket;
+  ack.seq = ++last_task_;
+  tasks_.emplace(ack.seq, std::move(then));
+  wait(when, ack, {});
+}
+
 void Shard::tell_failures() {
   const uint64_t failures = progress_.failures();
   if (std::exchange(failures_told_, failures) != failures) settle();
@@ -165,12 +174,14 @@ void Shard::release(AckQueue& queue, store::Ticket through,
         ack.through = ack.ticket;
   while (!queue.empty()) {
     const PendingAck& ack = queue.front();
-    if (const auto found = failure(ack.ticket); found != failed.end())
+    const auto found = failure(ack.ticket);
+    if (found == failed.end() && ack.through > through) break;
+    if (ack.stream == nullptr) [[unlikely]]
+      tasks_.extract(ack.seq).mapped()();
+    else if (found != failed.end())
       ack.stream->failed(ack, queue.texts(), found->error);
-    else if (ack.through <= through)
-      ack.stream->stored(ack, queue.texts());
     else
-      break;
+      ack.stream->stored(ack, queue.texts());
     queue.pop();
   }
 }

@@ -31,6 +31,7 @@ namespace pipit::js {
 
 class DirectReader;
 class Stream;
+struct JobStreams;
 
 class Shard final : public Guest {
  public:
@@ -65,6 +66,8 @@ class Shard final : public Guest {
 
   // For Stream: an append that waits.
   void wait(AckWhen when, const PendingAck& ack, const AckTexts& texts);
+  // Calls `then` when the ticket is safe or has failed, which progress().failures() tells apart. At once for the ticket 0.
+  void when_settled(AckWhen when, store::Ticket ticket, std::function<void()> then);
   // For Stream: sends the error replies for all writes that have failed so far, before the stream accepts
   // the next message.
   void tell_failures();
@@ -100,6 +103,10 @@ class Shard final : public Guest {
     return followers_ ? followers_(stream, seq, subject) : Interest::Need::none;
   }
   void ask_followers(AskFollowers ask) { followers_ = std::move(ask); }
+
+  // Before the reactor runs. Without it no consumer knows other streams.
+  void use(JobStreams& streams) { job_streams_ = &streams; }
+  JobStreams* job_streams() const { return job_streams_; }
 
   // Guest
   void turn() override;
@@ -144,6 +151,9 @@ class Shard final : public Guest {
   std::function<void(const std::string&)> rouse_;
   AskFollowers followers_;
   StreamWaiters waiters_;
+  JobStreams* job_streams_ = nullptr;
+  std::map<uint64_t, std::function<void()>> tasks_;  // of when_settled()
+  uint64_t last_task_ = 0;
 };
 
 }  // namespace pipit::js

@@ -41,6 +41,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
 
   // js::Host
   void publish(const js::HostMessage& message) override;
+  bool has_unsent() const override { return !waiting_.empty(); }
   void hold_back() override { hold_back_ = true; }
   uint64_t pause_of(std::string_view subject) override;
   bool lasts(uint64_t pause) override;

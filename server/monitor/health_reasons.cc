@@ -341,6 +341,17 @@ void judge_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
     say_always(HealthKind::unread, "Nobody reads " + stream + " for " + name, std::move(more),
                "Start its program, or delete the consumer.");
   };
+  if (consumer.gave_up) {
+    std::vector<std::string> seqs;
+    seqs.reserve(consumer.given_up_seqs.size());
+    for (const uint64_t seq : consumer.given_up_seqs) seqs.push_back(count_text(seq));
+    say(HealthKind::gave_up, name + " gave up messages of " + stream,
+        name + " gave up " + count_text(consumer.given_up, "message", "messages"),
+        "They were delivered as often as they may be (max_deliver), and never acknowledged.",
+        "Look into why it fails on them: " +
+            std::string(seqs.size() == 1 ? "number " : "numbers ") + joined(seqs) + " of " +
+            stream + ".");
+  }
   switch (consumer.trouble) {
     case ConsumerFigures::Trouble::none:
       return;
@@ -368,18 +379,6 @@ void judge_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
       return say_always(HealthKind::slower, name + " is slower than its stream",
                         waits + ", the first for " + since + ", and they become more.",
                         "Start a second reader, or fetch more at a time.");
-    case ConsumerFigures::Trouble::gave_up: {
-      std::vector<std::string> seqs;
-      seqs.reserve(consumer.given_up_seqs.size());
-      for (const uint64_t seq : consumer.given_up_seqs) seqs.push_back(count_text(seq));
-      return say(
-          HealthKind::gave_up, name + " gave up messages of " + stream,
-          name + " gave up " + count_text(consumer.given_up, "message", "messages"),
-          "They were delivered as often as they may be (max_deliver), and never acknowledged.",
-          "Look into why it fails on them: " +
-              std::string(seqs.size() == 1 ? "number " : "numbers ") + joined(seqs) + " of " +
-              stream + ".");
-    }
   }
 }
 

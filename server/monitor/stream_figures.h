@@ -19,14 +19,13 @@ enum class StreamOwner : uint8_t { none, outbox, mqtt };
 inline constexpr std::string_view kMqttStreamPrefix = "$MQTT_";
 
 struct ConsumerFigures {
-  // What is wrong. Each but the last two has lasted for five minutes.
+  // What is wrong. Each but the last has lasted for five minutes.
   enum class Trouble : uint8_t {
     none,
     stopped,    // as many messages as may be are unacknowledged, and no acknowledgement comes
     unread,     // messages wait, and no client asks for them
     slower,     // clients read, and ever more messages wait
     will_miss,  // within an hour the stream removes messages that it has not delivered
-    gave_up,    // messages reached max_deliver in the last ten minutes
   };
 
   std::string account, stream, name;
@@ -38,8 +37,10 @@ struct ConsumerFigures {
   uint64_t ack_pending = 0, redelivered = 0;
   int64_t max_ack_pending = 0;
   int64_t delivered_ns = 0, acked_ns = 0;  // the latest delivery and acknowledgement
-  uint64_t given_up = 0;                   // messages that reached max_deliver
-  std::vector<uint64_t> given_up_seqs{};   // the latest of them
+  uint64_t given_up = 0;                   // messages in the stream that reached max_deliver
+  std::vector<uint64_t> given_up_seqs{};   // the first of them
+  // Such messages lie in a work queue or an interest stream, or one was given up in the last ten minutes.
+  bool gave_up = false;
   bool is_read = false, paused = false, push = false;
   std::vector<std::string> reader_subjects{};  // where its clients receive
   bool has_listener = false;                   // a subscription matches one of these subjects
@@ -47,6 +48,9 @@ struct ConsumerFigures {
   StreamOwner owner = StreamOwner::none;
   std::string mqtt_client{};  // the id of the client whose session it belongs to; empty: not known
   bool is_absent = false;     // that client
+
+  bool has_job_trouble() const { return gave_up; }
+  bool is_troubled() const { return trouble != Trouble::none || has_job_trouble(); }
 };
 
 struct StreamFigures {

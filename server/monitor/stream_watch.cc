@@ -125,7 +125,7 @@ struct StreamWatch::Candidate {
 
 bool StreamWatch::furthest_first(const Candidate& a, const Candidate& b) {
   const auto key = [](const ConsumerFigures& c) {
-    return std::tuple(c.trouble == ConsumerTrouble::none && c.waiting == 0,
+    return std::tuple(!c.is_troubled() && c.waiting == 0,
                       c.oldest_ns == 0 ? INT64_MAX : c.oldest_ns, ~c.waiting);
   };
   return key(a.figures) < key(b.figures);
@@ -144,8 +144,7 @@ void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
   keep(
       most, [](const Candidate&) { return true; }, furthest_first);
   keep(
-      kSuspects,
-      [](const Candidate& each) { return each.figures.trouble == ConsumerTrouble::gave_up; },
+      kSuspects, [](const Candidate& each) { return each.figures.has_job_trouble(); },
       [](const Candidate& a, const Candidate& b) {
         return a.stats.given_up.last_ns > b.stats.given_up.last_ns;
       });
@@ -283,7 +282,7 @@ ConsumerFigures StreamWatch::take(const js::ConsumerStats& stats, const StreamFi
   f.delivered_ns = stats.delivered_ns;
   f.acked_ns = stats.acked_ns;
   f.given_up = stats.given_up.count;
-  f.given_up_seqs = stats.given_up.last_seqs;
+  f.given_up_seqs = stats.given_up.seqs;
   f.push = config.is_push();
   f.paused = stats.paused;
   f.is_read = f.push ? !stats.readers.empty() : stats.requests > 0;
@@ -308,8 +307,8 @@ void StreamWatch::look_at(js::StreamStats& seen, StreamFigures& stream,
     f = take(candidate.stats, stream, waiting);
     candidate.active_ns = std::max(
         {now.start_ns, f.delivered_ns, f.acked_ns, candidate.stats.consumer->created_ns()});
-    if (f.given_up > 0 && now.ns - candidate.stats.given_up.last_ns < 10 * minute_ns_)
-      f.trouble = ConsumerTrouble::gave_up;
+    f.gave_up = f.given_up > 0 && (seen.stream->config.retention != js::Retention::limits ||
+                                   now.ns - candidate.stats.given_up.last_ns < 10 * minute_ns_);
     stream.waiting += waiting;
     if (waiting > 0 && (stream.furthest.empty() || f.oldest_ns < stream.furthest_ns))
       stream.furthest = f.name, stream.furthest_ns = f.oldest_ns;
@@ -381,7 +380,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
                 [&](const auto& each) { return now_ns - each.second.seen_ns > 2 * minute_ns_; });
   std::ranges::stable_sort(candidates, furthest_first);
   for (size_t i = 0; i < candidates.size(); ++i)
-    if (i < wanted.consumers || candidates[i].figures.trouble != ConsumerTrouble::none)
+    if (i < wanted.consumers || candidates[i].figures.is_troubled())
       all.behind.push_back(std::move(candidates[i].figures));
 
   let_reactors_run();

@@ -169,6 +169,10 @@ TEST_CASE("max_deliver: then it is left alone, but remembered") {
       REQUIRE(exceeded.size() == 1);
       CHECK(exceeded[0].deliveries == 1);
     }
+    CHECK(state.is_parked(1));
+    CHECK_FALSE(state.nak(1));
+    state.exceed(1);
+    CHECK(state.given_up() == 1);
     CHECK(state.pending().empty());
     CHECK(state.redelivered() == 1);
     CHECK(state.ack_floor() == SequencePair{1, 1});
@@ -197,6 +201,32 @@ TEST_CASE("very many messages that were given up take little room") {
   REQUIRE(again.decode(state.encode()));
   CHECK(again.redelivered() == 2);
   CHECK(state.encode().front() == 1);
+}
+
+TEST_CASE("messages that were given up between others take a few bits each") {
+  constexpr uint64_t kMessages = 140'000;
+  DeliveryState state(AckPolicy::explicitly, 1);
+  for (uint64_t seq = 1; seq <= kMessages; ++seq) {
+    state.deliver(seq, kSecond);
+    if (seq % 1000 == 0) state.deliver_again(seq, kSecond);
+    if (seq % 2 == 0)
+      state.exceed(seq);
+    else
+      state.ack(seq, seq);
+  }
+  DeliveryState again(AckPolicy::explicitly, 1);
+  REQUIRE(again.decode(state.encode()));
+  for (DeliveryState* const each : {&state, &again}) {
+    CHECK(each->given_up() == kMessages / 2);
+    CHECK(each->memory_bytes() < kMessages / 4);
+    CHECK(each->deliveries(1000) == each->deliveries(1002) + 1);
+    each->forget({999, 131'999});
+    CHECK(each->given_up() == kMessages / 2 - 65'500);
+    CHECK(each->next_counted(999) == 132'000);
+    CHECK_FALSE(each->needs(70'000));
+    each->forget({0, kMessages});
+    CHECK(each->memory_bytes() == 0);
+  }
 }
 
 TEST_CASE("backoff: each delivery has its own wait, the last one for good") {

@@ -1,0 +1,77 @@
+// This part of Consumers searches for deleted messages in the middle of the stream, among those that consumers remember.
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "jetstream/stream/consumers.h"
+#include "jetstream/stream/direct_reader.h"
+#include "jetstream/stream/shard.h"
+#include "jetstream/stream/stream.h"
+
+namespace pipit::js {
+namespace {
+
+constexpr size_t kSearchedAtOnce = 8192;
+constexpr int64_t kSearchRestNs = 10'000'000;
+
+}  // namespace
+
+// Those before the stream's first message need no search.
+void Consumers::want_gaps() {
+  const auto state = stream().store->state(stream().id);
+  if (!state || state.value().messages == state.value().last_seq + 1 - state.value().first_seq)
+    return;
+  gaps_.wanted = true;
+  if (gaps_.next_ns == 0 && gaps_.began_ns == 0) gaps_.next_ns = now_ns();
+}
+
+void Consumers::look_for_gaps() {
+  gaps_.next_ns = 0;
+  if (gaps_.from == 0) {
+    if (!std::exchange(gaps_.wanted, false)) return;
+    gaps_.from = 1;
+  }
+  uint64_t from = 0;
+  for (Consumer* const each : remembering_)
+    if (const uint64_t next = each->next_counted(gaps_.from); next != 0)
+      from = from == 0 ? next : std::min(from, next);
+  gaps_.from = from;
+  if (from == 0) {
+    if (gaps_.wanted) gaps_.next_ns = now_ns() + kSearchRestNs;
+    return;
+  }
+  gaps_.began_ns = now_ns();
+  shard_.reader().read(shard_.home(), [&shard = shard_, stream = stream_.setup_ref(), from] {
+    std::vector<uint64_t> there;
+    uint64_t through = 0;  // 0: it could not be found out
+    const auto state = stream->store->state(stream->id);
+    if (auto listed = stream->store->list(stream->id, {}, from, kSearchedAtOnce); state && listed) {
+      there = std::move(listed).value();
+      through = there.size() < kSearchedAtOnce ? state.value().committed_seq : there.back();
+    }
+    return [&shard, stream, from, through, there = std::move(there)] {
+      if (Stream* const same = shard.find_same(*stream))
+        same->consumers().found_gaps(from, through, there);
+    };
+  });
+}
+
+void Consumers::found_gaps(uint64_t from, uint64_t through, const std::vector<uint64_t>& there) {
+  constexpr int64_t kRestTimes = 20;  // most of the time is for other work
+  const int64_t now = now_ns();
+  gaps_.next_ns = now + kRestTimes * (now - std::exchange(gaps_.began_ns, 0)) + 1;
+  gaps_.from = through < from ? 0 : through + 1;
+  shard_.deliver_soon(stream_);
+  if (through < from) return;  // it failed, and is repeated when more have left
+  std::vector<store::SequenceRange> gaps;
+  uint64_t next = from;
+  for (const uint64_t seq : there) {
+    if (seq > next) gaps.push_back({next, seq - 1});
+    next = seq + 1;
+  }
+  if (next <= through) gaps.push_back({next, through});
+  for (Consumer* const each : remembering_)
+    if (each->forget(gaps)) wake(*each);
+}
+
+}  // namespace pipit::js

@@ -1,0 +1,48 @@
+// This part of Consumers works with other streams on behalf of a consumer whose jobs have failed.
+#include <memory>
+#include <utility>
+
+#include "jetstream/stream/consumers.h"
+#include "jetstream/stream/job_streams.h"
+#include "jetstream/stream/shard.h"
+#include "jetstream/stream/stream.h"
+
+namespace pipit::js {
+
+SetupRef Consumers::advisory_stream(const Consumer& consumer) const {
+  const JobStreams* const others = shard_.job_streams();
+  if (others == nullptr) return nullptr;
+  return others->advisories.find({settings(), stream().name(), consumer.name()});
+}
+
+bool Consumers::stores_advisories(const Consumer& consumer) {
+  return advisory_stream(consumer) != nullptr;
+}
+
+// If the server stops first, nobody answers, and the next start publishes the advisories again.
+bool Consumers::await_advisories(Consumer& consumer, const std::vector<uint64_t>& seqs) {
+  if (shard_.host()->has_unsent()) return false;
+  const SetupRef target = advisory_stream(consumer);
+  Homes& homes = shard_.job_streams()->homes;
+  Shard& there = target ? homes.shard(homes.of(target->name())) : shard_;
+  const auto answer = [&homes, &there, home = shard_.home(), seqs,
+                       who = std::weak_ptr(all_.at(consumer.name())),
+                       failures = there.progress().failures()] {
+    homes.post(home, [who, seqs, is_safe = there.progress().failures() == failures] {
+      if (const Shared one = who.lock()) one->advised(seqs, is_safe);
+    });
+  };
+  const auto wait = [&there, target, answer] {
+    if (there.host() == nullptr) return;
+    Stream* const same = target ? there.find_same(*target) : nullptr;
+    if (same == nullptr) return answer();
+    same->do_behind([&there, same, answer] {
+      there.when_settled(same->setup().ack_when, same->under_way(), answer);
+    });
+  };
+  homes.post_behind(
+      there.home(), wait, [] {}, shard_.home());
+  return true;
+}
+
+}  // namespace pipit::js
