@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "jetstream/config/job_keys.h"
 #include "protocol/go_duration.h"
 #include "protocol/permit.h"
 #include "protocol/quote.h"
@@ -92,6 +93,8 @@ std::optional<ApiError> bound_consumer(std::string_view headers, std::string_vie
   const auto is_too_long = [](int64_t wait_ns) { return wait_ns > kLongestAckWaitNs; };
   if (is_too_long(config.ack_wait_ns) || std::ranges::any_of(config.backoff_ns, is_too_long))
     return not_permitted("ack_wait and backoff of this user are limited to one hour");
+  if (std::ranges::any_of(nak_delays_of(config), is_too_long))
+    return not_permitted("pipit.nak_delays of this user are limited to one hour");
   if (config.is_push())
     if (auto fault = check_destination(headers, config.deliver_subject)) return fault;
   if (auto fault = old != nullptr ? check_owner(headers, *old)

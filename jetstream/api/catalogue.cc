@@ -1,5 +1,6 @@
 #include "jetstream/api/catalogue.h"
 
+#include "jetstream/config/job_keys.h"
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/follow/source_notes.h"
 #include "jetstream/schedule/schedules.h"
@@ -237,6 +238,8 @@ void Catalogue::keep(SetupRef setup) {
   }
   followers_->set(setup);
   job_streams_.put(setup);
+  if (const std::string ignored = find_ignored_key(config); !ignored.empty())
+    settings_.log(Settings::Say::warning, "Stream " + shown(config.name) + " ignores " + ignored);
 }
 
 std::optional<ApiError> Catalogue::create(StreamConfig config, int64_t now_ns, SetupRef& out) {

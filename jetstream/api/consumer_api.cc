@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "jetstream/config/job_keys.h"
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/consumer/consumer_log.h"
 #include "jetstream/consumer/consumer_memory.h"
@@ -103,6 +104,7 @@ std::optional<ApiError> ConsumerApi::create(const SetupRef& stream, ConsumerConf
   if (old != nullptr) config.pause_until = old->rules().pause_until;
   set_static_metadata(config);
   if (auto fault = check_consumer(context, config)) return fault;
+  if (auto fault = check_job_keys(config)) return fault;
   if (old != nullptr) {
     if (request.action == ConsumerAction::create &&
         !same_consumer(without_permit(old->config()), without_permit(config)))

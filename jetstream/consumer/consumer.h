@@ -220,6 +220,7 @@ class Consumer final : private PullQueue::Wire {
   std::vector<Arrived> take_arrived();
   void free_transient();
   void acknowledge(const AckPlace& place, bool sampled, int64_t now);
+  bool nak(uint64_t seq, std::optional<int64_t> delay_ns, int64_t now);
   std::string_view check_group(PullRequest& request);
   std::optional<PullQueue::Taker> next_taker(size_t size, uint64_t pending, bool may_repeat);
   void advise(const Advisory& advisory);

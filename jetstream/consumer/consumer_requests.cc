@@ -6,6 +6,7 @@
 #include <system_error>
 #include <utility>
 
+#include "jetstream/config/job_keys.h"
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/later.h"
 #include "protocol/go_duration.h"
@@ -161,7 +162,7 @@ void Consumer::ack(const HostMessage& message) {
         const bool latest = !config().is_push() && place->deliveries == state_.deliveries(seq);
         if (latest && state_.give_back(seq))
           noted_bytes_ = SIZE_MAX / 2;  // save() writes the whole state
-      } else if (nak.delay_ns ? state_.nak(seq, *nak.delay_ns, config(), now) : state_.nak(seq)) {
+      } else if (this->nak(seq, nak.delay_ns, now)) {
         note_event(ConsumerEvent::Kind::naked, {});
       }
       expire_ns_ = 1;
@@ -178,6 +179,15 @@ void Consumer::ack(const HostMessage& message) {
   else if (!message.reply.empty() && !ahead)
     transient_.make().answers.emplace_back(message.reply);
   world_.wake(*this);
+}
+
+// False: the message does not wait for an acknowledgement.
+bool Consumer::nak(uint64_t seq, std::optional<int64_t> delay_ns, int64_t now) {
+  if (!delay_ns)
+    if (const std::vector<int64_t> delays = nak_delays_of(config()); !delays.empty())
+      delay_ns =
+          delays[to_size(std::clamp<uint64_t>(state_.deliveries(seq), 1, delays.size())) - 1];
+  return delay_ns ? state_.nak(seq, *delay_ns, config(), now) : state_.nak(seq);
 }
 
 void Consumer::acknowledge(const AckPlace& place, bool sampled, int64_t now) {

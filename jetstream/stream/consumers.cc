@@ -242,6 +242,7 @@ Consumer* Consumers::find(std::string_view name) const {
 void Consumers::insert(Shared consumer) {
   Consumer& one = *consumer;
   stream().consumers->put(one.setup_ref());
+  log_ignored_key(one.setup());
   if (Consumer* const former = find(one.name())) remove_filters(*former);
   all_.erase(one.name());
   all_.emplace(one.name(), std::move(consumer));
@@ -296,6 +297,7 @@ Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
   if (until != one->setup().rules().pause_until)
     advise(pause_advisory({settings(), stream().name(), one->name()}, now_ns(), until));
   stream().consumers->put(consumer);
+  log_ignored_key(*consumer);
   rouse(*one);
   remove_filters(*one);
   auto entry = all_.extract(one->name());

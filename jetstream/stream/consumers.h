@@ -119,6 +119,7 @@ class Consumers final : public Receiver, public Consumer::World {
   // consumers_jobs.cc
   bool stores_advisories(const Consumer& consumer) override;
   bool await_advisories(Consumer& consumer, const std::vector<uint64_t>& seqs) override;
+  void log_ignored_key(const ConsumerSetup& consumer) const;
   SetupRef advisory_stream(const Consumer& consumer) const;
 
   void listen();

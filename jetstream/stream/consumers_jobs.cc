@@ -2,12 +2,21 @@
 #include <memory>
 #include <utility>
 
+#include "jetstream/config/job_keys.h"
 #include "jetstream/stream/consumers.h"
 #include "jetstream/stream/job_streams.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
+#include "protocol/quote.h"
 
 namespace pipit::js {
+
+void Consumers::log_ignored_key(const ConsumerSetup& consumer) const {
+  if (const std::string ignored = find_ignored_key(consumer.rules()); !ignored.empty())
+    settings().log(Settings::Say::warning, "Consumer " + proto::quoted(consumer.name()) +
+                                               " of stream " + proto::quoted(stream().name()) +
+                                               " ignores " + ignored);
+}
 
 SetupRef Consumers::advisory_stream(const Consumer& consumer) const {
   const JobStreams* const others = shard_.job_streams();

@@ -1,0 +1,105 @@
+#include "jetstream/config/job_keys.h"
+
+#include <algorithm>
+#include <span>
+
+#include "protocol/ascii.h"
+#include "protocol/go_duration.h"
+#include "protocol/quote.h"
+
+namespace pipit::js {
+namespace {
+
+using Metadata = decltype(ConsumerRules::metadata);
+
+constexpr std::string_view kOwnPrefix = "pipit.";
+constexpr std::string_view kConsumerKeys[] = {kNakDelaysKey};
+constexpr std::string_view kStreamKeys[] = {kOutboxKey};
+constexpr std::string_view kNeedsExplicitAcks = "it needs ack_policy explicit";
+
+std::string excerpt(std::string_view text) { return proto::quoted(text.substr(0, 80)); }
+
+std::string about(std::string_view key, const std::string& fault) {
+  return fault.empty() ? fault : "metadata " + std::string(key) + ": " + fault;
+}
+
+// Splits the value of `key` at its commas. Like the functions below, it returns a fault or an empty text.
+std::string read_items(const Metadata& metadata, std::string_view key, size_t most,
+                       size_t item_bytes, std::vector<std::string_view>& items) {
+  const auto found = metadata.find(key);
+  if (found == metadata.end()) return {};
+  std::string_view rest = found->second;
+  if (rest.size() > most * item_bytes)
+    return "it is longer than " + std::to_string(most * item_bytes) + " bytes";
+  for (;;) {
+    if (items.size() == most) return "it has more than " + std::to_string(most) + " entries";
+    const size_t comma = rest.find(',');
+    items.push_back(proto::trimmed(rest.substr(0, comma)));
+    if (comma == rest.npos) return {};
+    rest.remove_prefix(comma + 1);
+  }
+}
+
+std::string read_delays(const ConsumerRules& config, std::vector<int64_t>& delays) {
+  constexpr int64_t kLongestNs = 24 * 3600 * proto::kSecondNs;
+  std::vector<std::string_view> items;
+  if (std::string fault = read_items(config.metadata, kNakDelaysKey, 32, 32, items);
+      !fault.empty() || items.empty())
+    return fault;
+  if (config.ack_policy != AckPolicy::explicitly) return std::string(kNeedsExplicitAcks);
+  for (const std::string_view item : items) {
+    const auto delay_ns = proto::parse_go_duration(item);
+    if (!delay_ns || *delay_ns < 0 || *delay_ns > kLongestNs)
+      return excerpt(item) + " is not a duration from 0 to 24h, such as \"10s\"";
+    delays.push_back(*delay_ns);
+  }
+  return {};
+}
+
+std::string find_bad_value(const ConsumerRules& config) {
+  std::vector<int64_t> delays;
+  return about(kNakDelaysKey, read_delays(config, delays));
+}
+
+// The nearest known key is the one that shares most pairs of adjacent letters.
+std::string find_unknown_key(const Metadata& metadata, std::span<const std::string_view> known) {
+  for (auto at = metadata.lower_bound(kOwnPrefix);
+       at != metadata.end() && at->first.starts_with(kOwnPrefix); ++at) {
+    const std::string_view key = at->first;
+    if (std::ranges::find(known, key) != known.end()) continue;
+    const auto shared_pairs = [key](std::string_view other) {
+      size_t count = 0;
+      for (size_t i = kOwnPrefix.size(); i + 1 < other.size(); ++i)
+        count += key.find(other.substr(i, 2), kOwnPrefix.size()) != key.npos;
+      return count;
+    };
+    return "metadata " + excerpt(key) + " is unknown here; the nearest key is " +
+           std::string(*std::ranges::max_element(known, {}, shared_pairs));
+  }
+  return {};
+}
+
+}  // namespace
+
+std::vector<int64_t> nak_delays_of(const ConsumerRules& config) {
+  std::vector<int64_t> delays;
+  if (!read_delays(config, delays).empty()) delays.clear();
+  return delays;
+}
+
+std::optional<ApiError> check_job_keys(const ConsumerRules& config) {
+  const std::string fault = find_bad_value(config);
+  if (fault.empty()) return {};
+  return api_error(JsErr::consumer_create, fault);
+}
+
+std::string find_ignored_key(const ConsumerRules& config) {
+  const std::string fault = find_bad_value(config);
+  return fault.empty() ? find_unknown_key(config.metadata, kConsumerKeys) : fault;
+}
+
+std::string find_ignored_key(const StreamConfig& config) {
+  return find_unknown_key(config.metadata, kStreamKeys);
+}
+
+}  // namespace pipit::js

@@ -1,0 +1,28 @@
+// The keys of `metadata` for job queues (docs/JOBS.md). A request with a bad value is refused. A stored or restored
+// configuration may have one all the same: then the key has no effect. Pure functions; any thread.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "jetstream/config/consumer_config.h"
+#include "jetstream/config/stream_config.h"
+#include "protocol/jetstream/api_errors.h"
+
+namespace pipit::js {
+
+inline constexpr std::string_view kNakDelaysKey = "pipit.nak_delays";
+
+// The nanoseconds that a plain NAK of each delivery waits; the last one repeats. Empty: it does not wait.
+std::vector<int64_t> nak_delays_of(const ConsumerRules& config);
+
+// The refusal of a request, which names the key.
+std::optional<ApiError> check_job_keys(const ConsumerRules& config);
+
+// For the log: a key that begins with "pipit." and has no effect, and why. Empty: there is none.
+std::string find_ignored_key(const ConsumerRules& config);
+std::string find_ignored_key(const StreamConfig& config);
+
+}  // namespace pipit::js
