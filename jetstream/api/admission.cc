@@ -2,9 +2,11 @@
 #include <algorithm>
 
 #include "jetstream/api/api.h"
+#include "jetstream/config/job_keys.h"
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/config/stream_config_check.h"
 #include "jetstream/setup/consumer_limits.h"
+#include "protocol/quote.h"
 
 namespace pipit::js {
 namespace {
@@ -23,6 +25,18 @@ ApiOutcome check_memory(const Catalogue& catalogue, std::string_view stream) {
   return insufficient_memory(owner->refuse(kMemoryOfStream));
 }
 
+ApiOutcome check_receiver(Catalogue& catalogue, const StreamConfig& config) {
+  if (ApiOutcome refused = check_job_keys(config)) return refused;
+  std::string fault = catalogue.job_streams().receivers.find_conflict(config);
+  for (const std::string& entry : letter_origins_of(config))
+    if (const SetupRef origin = catalogue.find(entry.substr(0, entry.find('.')));
+        origin && is_servers_own(origin->config))
+      fault = "metadata " + std::string(kDeadLettersKey) + ": " + proto::quoted(entry) +
+              " belongs to an outbox";
+  if (fault.empty()) return {};
+  return api_error(JsErr::stream_invalid_config, fault);
+}
+
 }  // namespace
 
 ApiOutcome Api::create_checked(std::string_view name, StreamConfigRequest& request, SetupRef& out) {
@@ -36,6 +50,7 @@ ApiOutcome Api::create_checked(std::string_view name, StreamConfigRequest& reque
     out = catalogue_.find(config.name);
     return {};
   }
+  if (ApiOutcome refused = check_receiver(catalogue_, config)) return refused;
   if (ApiOutcome refused = check_memory(catalogue_, config.name)) return refused;
   return catalogue_.create(std::move(config), clock_.wall_ns(), out);
 }
@@ -44,6 +59,7 @@ ApiOutcome Api::update_checked(std::string_view name, StreamConfigRequest& reque
   const CheckContext context = context_of(settings_, catalogue_.standing(), request.pedantic);
   if (const auto* const there = catalogue_.find_set_aside(name)) return there->error;
   if (ApiOutcome refused = check_update(context, name, request.config)) return refused;
+  if (ApiOutcome refused = check_receiver(catalogue_, request.config)) return refused;
   const SetupRef old = catalogue_.find(request.config.name);
   if (ApiOutcome refused = check_consumer_limits(*old, request.config.consumer_limits))
     return refused;

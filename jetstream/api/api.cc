@@ -17,7 +17,7 @@ namespace {
 // A request, by its subject behind "$JS.API.": '*' is one token, '>' one or more.
 struct Endpoint {
   std::string_view subject;
-  std::string_view type;  // of the response, behind "io.nats.jetstream.api.v1."
+  std::string_view type;  // of the response, behind kTypePrefix unless it has a dot
   ApiOutcome (Api::*handle)(ApiCall&);
   std::string_view on_error = {};  // members that the response has besides the error
   bool minds_level = false;  // looks itself at the API level that the request wants, or does not
@@ -25,6 +25,11 @@ struct Endpoint {
 
 constexpr std::string_view kTypePrefix = "io.nats.jetstream.api.v1.";
 constexpr std::string_view kConsumerInfoType = "consumer_info_response";
+
+std::string type_of(const Endpoint& endpoint) {
+  const bool is_whole = endpoint.type.find('.') != std::string_view::npos;
+  return std::string(is_whole ? "" : kTypePrefix).append(endpoint.type);
+}
 
 }  // namespace
 
@@ -67,6 +72,7 @@ struct ApiEndpoints {
        R"(,"paused":false,"pause_until":"0001-01-01T00:00:00Z")", true},
       {"CONSUMER.UNPIN.*.*", "consumer_unpin_response", &Api::consumer_unpin},
       {"CONSUMER.RESET.*.*", "consumer_reset_response", &Api::consumer_reset, R"(,"reset_seq":0)"},
+      {"PIPIT.REPLAY.*.*.*", "io.pipit.v1.replay_response", &Api::replay},
       {">", "system_response", &Api::unknown},
   };
   static const Endpoint& find(std::string_view endpoint);
@@ -92,7 +98,7 @@ const Endpoint& ApiEndpoints::find(std::string_view endpoint) {
 std::string ApiEndpoints::refuse(const Endpoint& endpoint, const ApiError& error) {
   std::string text;
   proto::JsonWriter json(text);
-  json.begin_object().field("type", std::string(kTypePrefix) + std::string(endpoint.type));
+  json.begin_object().field("type", type_of(endpoint));
   json.key("error");
   write_api_error(json, error);
   return text.append(endpoint.on_error).append("}");
@@ -108,7 +114,7 @@ std::string Api::execute(const ApiRequest& request) {
   total_.fetch_add(1, std::memory_order_relaxed);
   std::string text;
   proto::JsonWriter json(text);
-  json.begin_object().field("type", std::string(kTypePrefix) + std::string(found->type));
+  json.begin_object().field("type", type_of(*found));
   ApiCall call{{},   {},       request.body,  request.headers,
                json, endpoint, request.reply, request.by_server};
   proto::Tokens wanted, given;

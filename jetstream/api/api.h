@@ -101,6 +101,8 @@ class Api {
   ApiOutcome consumer_unpin(ApiCall& call);
   ApiOutcome consumer_reset(ApiCall& call);
   ApiOutcome find(const ApiCall& call, SetupRef& stream, ConsumerRef& consumer) const;
+  // api_replay.cc
+  ApiOutcome replay(ApiCall& call);
   // What is not there.
   ApiOutcome cluster_only(ApiCall& call);
   ApiOutcome not_built(ApiCall& call);

@@ -54,6 +54,13 @@ void write_consumer(proto::JsonWriter& json, const Settings& settings, const Str
     json.field("pause_remaining", until->unix_ns() - now_ns);
   }
   json.field("ts", proto::format_unix_ns(now_ns));
+  if (const auto& jobs = report.jobs) {
+    json.key("pipit").begin_object().field("given_up", report.given_up);
+    json.field("dying", jobs->dying).field("replaying", jobs->replaying);
+    if (!jobs->receiver.empty()) json.field("receiver", jobs->receiver);
+    if (!jobs->refusal.empty()) json.field("refusal", jobs->refusal);
+    json.end_object();
+  }
   if (consumer.rules().priority_groups.empty()) return;
   json.key("priority_groups").begin_array().begin_object();
   json.field("group", consumer.rules().priority_groups.front());

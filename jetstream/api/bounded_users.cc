@@ -126,6 +126,8 @@ std::optional<ApiError> check_destinations(std::string_view headers, const Strea
   if ((config.mirror && names_subjects(*config.mirror)) ||
       std::ranges::any_of(config.sources, names_subjects))
     return not_permitted("a mirror or source of this user has neither `external` nor `consumer`");
+  if (config.metadata.contains(kDeadLettersKey))
+    return not_permitted("this user may not set pipit.dead_letters_of");
   if (config.republish) return check_destination(headers, config.republish->destination);
   return std::nullopt;
 }
@@ -133,6 +135,11 @@ std::optional<ApiError> check_destinations(std::string_view headers, const Strea
 std::optional<ApiError> check_restore(std::string_view headers) {
   if (!proto::BoundedUser::of(headers)) return std::nullopt;
   return not_permitted("this user may not restore a stream");
+}
+
+std::optional<ApiError> check_replay(std::string_view headers) {
+  if (!proto::BoundedUser::of(headers)) return std::nullopt;
+  return not_permitted("this user may not replay dead letters");
 }
 
 }  // namespace pipit::js

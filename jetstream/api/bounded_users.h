@@ -23,9 +23,10 @@ std::optional<ApiError> bound_consumer(std::string_view headers, std::string_vie
                                        const StreamSetup& stream, ConsumerConfig& config);
 std::optional<ApiError> check_owner(std::string_view headers, const ConsumerSetup& consumer);
 std::optional<ApiError> check_destination(std::string_view headers, std::string_view subject);
-// Checks where a stream republishes, and where its mirror and sources are delivered.
+// Checks where a stream republishes, where its mirror and sources are delivered, and that it receives no dead letters.
 std::optional<ApiError> check_destinations(std::string_view headers, const StreamConfig& config);
 // A backup may contain any consumers, and messages in any name.
 std::optional<ApiError> check_restore(std::string_view headers);
+std::optional<ApiError> check_replay(std::string_view headers);
 
 }  // namespace pipit::js

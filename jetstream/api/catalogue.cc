@@ -1,5 +1,7 @@
 #include "jetstream/api/catalogue.h"
 
+#include <algorithm>
+
 #include "jetstream/config/job_keys.h"
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/follow/source_notes.h"
@@ -35,6 +37,8 @@ store::StreamSettings Catalogue::settings_of(const StreamConfig& config,
   settings.async = config.persist_mode == PersistMode::async;
   settings.max_age_ns = config.max_age_ns;
   settings.duplicate_window_ns = config.duplicate_window_ns;
+  if (config.storage != StorageKind::memory && !letter_origins_of(config).empty())
+    settings.duplicate_window_ns = std::max(settings.duplicate_window_ns, kLetterIdLifeNs);
   settings.compress = config.compression != Compression::none;
   settings.copy = config.mirror.has_value();
   settings.config = write_stored_stream({created, config, restored_ns});
@@ -54,6 +58,7 @@ std::shared_ptr<store::MemoryOwner> Catalogue::new_owner(std::string_view stream
 
 void Catalogue::derive(StreamSetup& setup) {
   setup.ack_when = ack_when(setup.config);
+  setup.receives_letters = !letter_origins_of(setup.config).empty();
   const bool memory = setup.config.storage == StorageKind::memory;
   setup.store_limit = memory ? &settings_.max->memory : &settings_.max->file;
   setup.memory_store = memory ? &stores_.memory : nullptr;
@@ -238,8 +243,10 @@ void Catalogue::keep(SetupRef setup) {
   }
   followers_->set(setup);
   job_streams_.put(setup);
-  if (const std::string ignored = find_ignored_key(config); !ignored.empty())
-    settings_.log(Settings::Say::warning, "Stream " + shown(config.name) + " ignores " + ignored);
+  for (const std::string& ignored :
+       {find_ignored_key(config), job_streams_.receivers.find_conflict(config)})
+    if (!ignored.empty())
+      settings_.log(Settings::Say::warning, "Stream " + shown(config.name) + " ignores " + ignored);
 }
 
 std::optional<ApiError> Catalogue::create(StreamConfig config, int64_t now_ns, SetupRef& out) {

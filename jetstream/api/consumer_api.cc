@@ -9,6 +9,7 @@
 #include "jetstream/consumer/consumer_log.h"
 #include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/message_search.h"
+#include "jetstream/consumer/replays.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
@@ -233,6 +234,18 @@ std::optional<ApiError> ConsumerApi::reset(const SetupRef& stream, const Consume
   out.report.pinned = before.report.pinned;
   out.report.pinned_ns = before.report.pinned_ns;
   out.pending = start.value().pending.messages;
+  return {};
+}
+
+std::optional<ApiError> ConsumerApi::replay(const SetupRef& stream, const ConsumerRef& consumer,
+                                            ReplayOrder& order) {
+  homes_.catch_up(stream->name());  // with the acknowledgements that were sent before
+  const auto shared = std::make_shared<ReplayOrder>(std::move(order));
+  if (auto failed = change(stream, [consumer, shared](Consumers& consumers) {
+        return consumers.replay(consumer->name(), *shared);
+      }))
+    return failed;
+  order = std::move(*shared);
   return {};
 }
 

@@ -67,6 +67,9 @@ class ConsumerApi {
   // It begins anew with the message `seq`; 0: behind its ack floor, and `seq` says where that is.
   std::optional<ApiError> reset(const SetupRef& stream, const ConsumerRef& consumer, uint64_t& seq,
                                 ConsumerState& out);
+  // Updates the figures of `order`.
+  std::optional<ApiError> replay(const SetupRef& stream, const ConsumerRef& consumer,
+                                 ReplayOrder& order);
   // Nothing: no pause any more.
   std::optional<ApiError> pause(const SetupRef& stream, const ConsumerRef& consumer,
                                 std::optional<proto::Timestamp> until);

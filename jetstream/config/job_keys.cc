@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <span>
 
+#include "jetstream/config/stream_config_check.h"
 #include "protocol/ascii.h"
 #include "protocol/go_duration.h"
 #include "protocol/quote.h"
@@ -14,7 +15,8 @@ using Metadata = decltype(ConsumerRules::metadata);
 
 constexpr std::string_view kOwnPrefix = "pipit.";
 constexpr std::string_view kConsumerKeys[] = {kNakDelaysKey};
-constexpr std::string_view kStreamKeys[] = {kOutboxKey};
+constexpr std::string_view kStreamKeys[] = {kDeadLettersKey, kOutboxKey};
+constexpr std::string_view kMqttPrefix = "$MQTT_";
 constexpr std::string_view kNeedsExplicitAcks = "it needs ack_policy explicit";
 
 std::string excerpt(std::string_view text) { return proto::quoted(text.substr(0, 80)); }
@@ -56,6 +58,33 @@ std::string read_delays(const ConsumerRules& config, std::vector<int64_t>& delay
   return {};
 }
 
+std::string read_origins(const StreamConfig& config, std::vector<std::string_view>& items) {
+  if (std::string fault =
+          read_items(config.metadata, kDeadLettersKey, 64, 2 * kNameBytesMax + 8, items);
+      !fault.empty() || items.empty())
+    return fault;
+  if (config.mirror) return "a mirror cannot receive dead letters";
+  if (config.allow_msg_counter) return "a stream of counters cannot receive dead letters";
+  if (config.retention == Retention::interest)
+    return "a stream with interest retention cannot receive dead letters";
+  if (is_servers_own(config)) return "a stream of MQTT or of an outbox cannot receive dead letters";
+  const auto is_name = [](std::string_view name) {
+    return is_valid_asset_name(name) && name.size() <= kNameBytesMax;
+  };
+  for (const std::string_view item : items) {
+    const size_t dot = item.find('.');
+    if (!is_name(item.substr(0, dot)) || (dot != item.npos && !is_name(item.substr(dot + 1))))
+      return excerpt(item) + " is neither STREAM nor STREAM.CONSUMER";
+    if (item.starts_with(kMqttPrefix)) return excerpt(item) + " belongs to MQTT";
+  }
+  return {};
+}
+
+std::string find_bad_value(const StreamConfig& config) {
+  std::vector<std::string_view> items;
+  return about(kDeadLettersKey, read_origins(config, items));
+}
+
 std::string find_bad_value(const ConsumerRules& config) {
   std::vector<int64_t> delays;
   return about(kNakDelaysKey, read_delays(config, delays));
@@ -87,6 +116,22 @@ std::vector<int64_t> nak_delays_of(const ConsumerRules& config) {
   return delays;
 }
 
+std::vector<std::string> letter_origins_of(const StreamConfig& config) {
+  std::vector<std::string_view> items;
+  if (!read_origins(config, items).empty()) return {};
+  return {items.begin(), items.end()};
+}
+
+bool is_servers_own(const StreamConfig& config) {
+  return config.name.starts_with(kMqttPrefix) || config.metadata.contains(kOutboxKey);
+}
+
+std::optional<ApiError> check_job_keys(const StreamConfig& config) {
+  const std::string fault = find_bad_value(config);
+  if (fault.empty()) return {};
+  return api_error(JsErr::stream_invalid_config, fault);
+}
+
 std::optional<ApiError> check_job_keys(const ConsumerRules& config) {
   const std::string fault = find_bad_value(config);
   if (fault.empty()) return {};
@@ -99,7 +144,8 @@ std::string find_ignored_key(const ConsumerRules& config) {
 }
 
 std::string find_ignored_key(const StreamConfig& config) {
-  return find_unknown_key(config.metadata, kStreamKeys);
+  const std::string fault = find_bad_value(config);
+  return fault.empty() ? find_unknown_key(config.metadata, kStreamKeys) : fault;
 }
 
 }  // namespace pipit::js

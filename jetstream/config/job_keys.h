@@ -14,11 +14,18 @@
 namespace pipit::js {
 
 inline constexpr std::string_view kNakDelaysKey = "pipit.nak_delays";
+inline constexpr std::string_view kDeadLettersKey = "pipit.dead_letters_of";
 
 // The nanoseconds that a plain NAK of each delivery waits; the last one repeats. Empty: it does not wait.
 std::vector<int64_t> nak_delays_of(const ConsumerRules& config);
 
+// Whose dead letters a stream receives: "STREAM" or "STREAM.CONSUMER". Empty: it is no receiver.
+std::vector<std::string> letter_origins_of(const StreamConfig& config);
+// True for the streams of MQTT and of outboxes, which neither send nor receive dead letters.
+bool is_servers_own(const StreamConfig& config);
+
 // The refusal of a request, which names the key.
+std::optional<ApiError> check_job_keys(const StreamConfig& config);
 std::optional<ApiError> check_job_keys(const ConsumerRules& config);
 
 // For the log: a key that begins with "pipit." and has no effect, and why. Empty: there is none.

@@ -5,6 +5,7 @@
 
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/consumer/consumer_memory.h"
+#include "jetstream/consumer/jobs.h"
 #include "jetstream/consumer/later.h"
 #include "protocol/permit.h"
 
@@ -47,6 +48,8 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
   has_permit_ = !setup_->permit().empty();
   if (!state_.pending().empty()) expire_ns_ = 1;
 }
+
+Consumer::~Consumer() = default;
 
 void Consumer::update(ConsumerRef setup) {
   const bool filters = setup->filter().patterns() != filter().patterns() ||
@@ -114,6 +117,7 @@ std::vector<uint64_t> Consumer::find_gone() {
   const bool gaps = now.messages < now.last_seq + 1 - now.first_seq;
   for (const auto& [seq, pending] : state_.pending()) {
     if (seq >= now.first_seq && !gaps) break;
+    if (pending.is_replay) continue;
     const auto there = world_.recent().read(world_.stream(), seq);
     if (!there && there.error().code == Errc::invalid_argument) gone.push_back(seq);
   }
@@ -146,6 +150,8 @@ size_t Consumer::messages_went() {
 void Consumer::purged(uint64_t below) {
   const size_t before = state_.pending().size();
   state_.purged_below(below);
+  // As a change, the purge would be applied before the pending replays are known.
+  if (jobs_) noted_bytes_ = SIZE_MAX / 2;
   for (const uint64_t seq : find_gone()) state_.removed(seq);
   if (state_.pending().size() < before) acked_ns_ = world_.now_ns();
   forget_search();  // what it brings was counted before
@@ -178,10 +184,11 @@ void Consumer::set_pace() {
 
 void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
   state_.reset(seq);
+  if (jobs_) jobs_->reset();
   extras_.make().reset_ns = world_.now_ns();
   feed_ = MessageFeed(start);
   proven_from_ = start.first_seq;
-  if (transient_) transient_->again.clear();
+  if (transient_) transient_->again.clear(), transient_->advised.clear();
   forget_search();
   looked_through_ = 0;
   delivered_ns_ = acked_ns_ = 0;
@@ -203,6 +210,7 @@ void Consumer::note_exceeded(const DeliveryState::Exceeded& exceeded) {
 }
 
 void Consumer::give_up(uint64_t seq) {
+  if (jobs_ && jobs_->die(seq, Death::Reason::max_deliver)) return;
   state_.exceed(seq);
   extras_.make().given_up_ns = world_.now_ns();
 }
@@ -219,7 +227,7 @@ void Consumer::await_advisories() {
 
 void Consumer::advised(const std::vector<uint64_t>& seqs, bool is_safe) {
   for (const uint64_t seq : seqs) {
-    if (!state_.is_parked(seq)) continue;
+    if (!state_.is_parked(seq) || (jobs_ && jobs_->is_dying(seq))) continue;
     if (is_safe)
       give_up(seq);
     else
@@ -280,6 +288,7 @@ Consumer::Then Consumer::run() {
   plan(expire_ns_);
   if (transient_) tell();
   await_advisories();
+  if (jobs_) jobs_->run(stop == Stop::budget);
   count_memory();
   if (is_unused()) return Then::expire;
   if (stop == Stop::budget) return Then::go_on;
@@ -305,6 +314,10 @@ uint64_t Consumer::stream_end() const {
 // True if the stream is known to have no new message for this consumer up to the sequence `through`.
 bool Consumer::has_none(uint64_t through) const { return feed_.looked_through() >= through; }
 
+bool Consumer::is_due_before_feed() const {
+  return state_.to_deliver_again() > 0 || (jobs_ && jobs_->has_due());
+}
+
 // After deliver(), which returned `stop`: there is nothing to deliver now up to the returned sequence. Nothing: there may
 // be.
 std::optional<uint64_t> Consumer::looked_through(Stop stop, int64_t now_ns) const {
@@ -312,7 +325,7 @@ std::optional<uint64_t> Consumer::looked_through(Stop stop, int64_t now_ns) cons
   // with nats-server.
   if (stop == Stop::stalled && waiting_.is_due(now_ns)) return UINT64_MAX;
   // While others write fast, each search ends before the stream does.
-  if (stop != Stop::at_end && (stop != Stop::searching || state_.to_deliver_again() > 0)) return {};
+  if (stop != Stop::at_end && (stop != Stop::searching || is_due_before_feed())) return {};
   const uint64_t through = feed_.looked_through();
   return stop == Stop::at_end && stream_end() <= through ? UINT64_MAX : through;
 }
@@ -349,30 +362,44 @@ Result<store::Ticket> Consumer::save(Save what) {
     answers.swap(transient_->answers);
     free_transient();
   }
-  store::Ticket ticket = 0;
+  auto kept = write_notes(what, !answers.empty() || what == Save::awaited);
+  if (jobs_ && jobs_->wants_sync()) jobs_->saved(kept);
+  // After a failure, who wanted an answer asks again.
+  if (kept)
+    for (const std::string& reply : answers) world_.answer(kept.value(), reply);
+  return kept;
+}
+
+Result<store::Ticket> Consumer::write_notes(Save what, bool is_awaited) {
+  const std::string job_changes = jobs_ ? jobs_->take_changes() : std::string();
   if (setup_->notes() == 0) {
     (void)state_.take_changes();
-  } else if (const bool shrunk = state_.forgotten() > kForgottenMost;
-             state_.has_changed() || shrunk || !answers.empty() || what != Save::changes) {
-    ConsumerLog notes(*world_.stream().store, setup_->notes());
-    const std::string changes = state_.take_changes();
-    noted_bytes_ += changes.size() + kNoteBytes;
-    const bool awaited = !answers.empty() || what == Save::awaited;
-    const bool all =
-        what != Save::changes || shrunk || noted_bytes_ > kNotedMost + state_.encoded_bytes();
-    if (what == Save::all) notes_ = {};  // its place may be another's
-    const bool is_queue = world_.stream().config.retention == Retention::workqueue;
-    auto kept = all ? notes.keep(*setup_, state_, notes_, is_queue ? proven_from_ : 0)
-                    : notes.add(name(), notes_, changes, awaited);
-    if (!kept) {
-      noted_bytes_ = SIZE_MAX / 2;  // all of it next time; who wanted an answer asks again
-      return kept;
-    }
-    if (all) noted_bytes_ = 0, state_.is_written();
-    ticket = kept.value();
+    return store::Ticket{0};
   }
-  for (const std::string& reply : answers) world_.answer(ticket, reply);
-  return ticket;
+  const bool is_synced = jobs_ && jobs_->wants_sync();
+  // Earlier releases drop a consumer with the records of Jobs, so an idle one is written without them.
+  const bool changes_version =
+      notes_.has_jobs ? jobs_->is_empty() && state_.pending().empty() : !job_changes.empty();
+  const bool is_whole =
+      what != Save::changes || state_.forgotten() > kForgottenMost || changes_version;
+  if (!state_.has_changed() && job_changes.empty() && !is_whole && !is_awaited && !is_synced)
+    return store::Ticket{0};
+  ConsumerLog notes(*world_.stream().store, setup_->notes(), is_synced);
+  const std::string changes = state_.take_changes();
+  noted_bytes_ += changes.size() + job_changes.size() + kNoteBytes;
+  // The records of Jobs take a small part of what they take in memory.
+  const bool all = is_whole || noted_bytes_ > kNotedMost + state_.encoded_bytes() +
+                                                  (jobs_ ? jobs_->memory_bytes() / 16 : 0);
+  if (what == Save::all) notes_ = {};  // its place may be another's
+  const bool is_queue = world_.stream().config.retention == Retention::workqueue;
+  auto kept = all ? notes.keep(*setup_, state_, notes_, is_queue ? proven_from_ : 0,
+                               jobs_ ? jobs_->encode() : std::string())
+                  : notes.add(name(), notes_, changes, is_awaited, job_changes);
+  if (!kept)
+    noted_bytes_ = SIZE_MAX / 2;  // all of it next time
+  else if (all)
+    noted_bytes_ = 0, state_.is_written();
+  return kept;
 }
 
 void Consumer::end(std::string_view status) {
@@ -388,9 +415,10 @@ void Consumer::server_stops() {
 ConsumerReport Consumer::report() {
   const auto state = world_.stream().store->state(world_.stream().id);
   if (state) state_.removed_below(state.value().first_seq);
+  if (jobs_) jobs_->settle();
   ConsumerReport report;
   report.delivered = state_.delivered();
-  report.ack_floor = state_.ack_floor();
+  report.ack_floor = state_.exact_floor();
   report.delivered_ns = delivered_ns_;
   report.acked_ns = acked_ns_;
   report.ack_pending = state_.pending().size();
@@ -403,7 +431,9 @@ ConsumerReport Consumer::report() {
     report.pinned_ns = pin()->since_ns;
   }
   report.next_seq = feed_.next_seq();
-  report.lasts = feed_.lasts_left();
+  report.lasts = feed_.lasts_left() + (jobs_ ? jobs_->undelivered() : 0);
+  report.given_up = state_.given_up();
+  report.jobs = job_figures();
   report.filter = filter_ref();
   return report;
 }
@@ -411,7 +441,7 @@ ConsumerReport Consumer::report() {
 void Consumer::count_memory() {
   constexpr size_t kRequestBytes = 192;
   const size_t bytes = kMemoryOfConsumer + state_.memory_bytes() + feed_.memory_bytes() +
-                       kRequestBytes * waiting_.size();
+                       kRequestBytes * waiting_.size() + (jobs_ ? jobs_->memory_bytes() : 0);
   const bool has_limit = memory_.owner() != nullptr;
   const uint64_t counted = memory_.bytes();
   if (has_limit || counted == 0 || bytes > counted + kMemoryStepWithoutLimit ||
@@ -426,7 +456,8 @@ ConsumerStats Consumer::stats() const {
   stats.filter = filter_ref();
   stats.delivered = state_.delivered().consumer;
   stats.next_seq = feed_.next_seq();
-  stats.lasts = feed_.lasts_left();
+  stats.lasts = feed_.lasts_left() + (jobs_ ? jobs_->undelivered() : 0);
+  stats.jobs = job_figures();
   stats.ack_pending = state_.pending().size();
   stats.redelivered = config().max_deliver == 1 ? 0 : state_.redelivered();
   stats.requests = waiting_.size();

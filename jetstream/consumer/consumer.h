@@ -13,6 +13,7 @@
 // advisory. Until then it is parked, so a restart may repeat the advisory, but cannot lose it.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -39,6 +40,9 @@
 
 namespace pipit::js {
 
+struct LetterOrder;
+struct ReplayOrder;
+
 // What a ConsumerInfo says of one that is at work.
 struct ConsumerReport {
   SequencePair delivered, ack_floor;
@@ -48,8 +52,10 @@ struct ConsumerReport {
   std::string pinned;  // the client that a priority group is for; empty: none
   int64_t pinned_ns = 0;
   uint64_t next_seq = 0;  // what it has still to deliver begins there,
-  uint64_t lasts = 0;     // behind so many of last_per_subject
+  uint64_t lasts = 0;     // behind so many others: of last_per_subject, or of Consumer::Jobs
   std::shared_ptr<const ConsumerFilter> filter;
+  uint64_t given_up = 0;
+  std::shared_ptr<const JobFigures> jobs;  // null: no key of job queues applies
 };
 
 class Consumer final : private PullQueue::Wire {
@@ -84,6 +90,11 @@ class Consumer final : private PullQueue::Wire {
     virtual bool stores_advisories(const Consumer&) { return false; }
     // Calls advised() when that stream has dealt with all that was published so far. False: try again later.
     virtual bool await_advisories(Consumer&, const std::vector<uint64_t>&) { return false; }
+    // Runs the function on a thread that may wait, and what it returns here, if the consumer is still there.
+    using FarRead = std::function<std::function<void(Consumer&)>()>;
+    virtual void read_far(Consumer&, const FarRead&) {}
+    // Has the receiver carry out the order when the ticket is synced. Calls letters_sent() later.
+    virtual void send_letters(Consumer&, store::Ticket, const std::shared_ptr<LetterOrder>&) {}
 
    private:
     friend class Consumer;
@@ -91,6 +102,7 @@ class Consumer final : private PullQueue::Wire {
   };
 
   Consumer(World& world, ConsumerRef setup, DeliveryState state, MessageFeed feed);
+  ~Consumer() override;
 
   const ConsumerSetup& setup() const { return *setup_; }
   const ConsumerRef& setup_ref() const { return setup_; }
@@ -151,7 +163,8 @@ class Consumer final : private PullQueue::Wire {
 
   ConsumerReport report();
   ConsumerStats stats() const;
-  std::string encoded_state() const { return state_.encode(); }
+  // For a backup: as DeliveryState::plain() has it.
+  std::string encoded_state() const;
   // What a message of its stream is to it.
   Interest::Need need(uint64_t seq, std::string_view subject) const;
 
@@ -160,21 +173,31 @@ class Consumer final : private PullQueue::Wire {
     notes_.whole = whole;
     if (proven_from != 0 && proven_from < proven_from_) proven_from_ = proven_from;
   }
+  void restore_jobs(std::string_view records);
+  // The stream that gets its dead letters; null: none. True: the caller has to wake it.
+  bool set_receiver(SetupRef receiver);
+  void letters_sent(const LetterOrder& order);
+  // False: it has no receiver. The caller has to wake and save it.
+  bool replay(ReplayOrder& order);
+
   // [Consumers] Is it on the list of those to run?
   bool& is_awake() { return awake_; }
   // True if it remembers single messages, so it has to be informed when they are deleted from the stream.
-  bool remembers_messages() const { return !state_.pending().empty() || state_.redelivered() > 0; }
+  bool remembers_messages() const;
   // [Consumers] Its place in the list of those that wait for a match, counted from 1; 0: it is not in the list.
   uint32_t& selective_at() { return selective_at_; }
 
  private:
   friend class TimerQueue<Consumer>;
+  class Jobs;
 
   struct Arrived {
     std::string reply, body, permit;
     uint64_t stream_end = UINT64_MAX;  // the stream's last sequence when accept_all() first saw it
   };
   enum class Stop : uint8_t { nobody, at_end, stalled, backed_up, searching, budget };
+  // Where a message comes from: the feed, the queue of redeliveries, or Jobs::next().
+  enum class From : uint8_t { feed, again, jobs };
   struct Pin {
     std::string id, group;
     int64_t since_ns = 0, until_ns = 0;
@@ -219,6 +242,11 @@ class Consumer final : private PullQueue::Wire {
   bool has_arrived() const { return transient_ && !transient_->arrived.empty(); }
   std::vector<Arrived> take_arrived();
   void free_transient();
+  Jobs& make_jobs();
+  std::shared_ptr<const JobFigures> job_figures() const;
+  Result<store::Ticket> write_notes(Save what, bool is_awaited);
+  void take_ack(const AckPlace& place, const AckWord& word, int64_t now);
+  bool is_due_before_feed() const;
   void acknowledge(const AckPlace& place, bool sampled, int64_t now);
   bool nak(uint64_t seq, std::optional<int64_t> delay_ns, int64_t now);
   std::string_view check_group(PullRequest& request);
@@ -242,15 +270,18 @@ class Consumer final : private PullQueue::Wire {
   Stop deliver();
   bool waits_for_line();
   Stop wait_for_client();
+  bool waits_for_count();
   Stop next_again(uint64_t seq, MessageRef& message);
   Stop next_new(size_t wanted);
-  bool send(const store::MessageView& message, bool again);
+  bool send(const store::MessageView& message, From from);
   bool is_history(const store::MessageView& message);
   bool waits_for_rate();
   int64_t charge(const proto::Permit& permit, uint64_t seq, size_t bytes, bool again);
   void ask_for_flow();
   // `again`: the message that it looks for is to be delivered again; 0: none is.
   void search(MessageSearch search, uint64_t again = 0);
+  bool begin_search();
+  void end_search(bool has_failed);
   void forget_search();
   void beat();
   SequencePair place() const;
@@ -266,6 +297,7 @@ class Consumer final : private PullQueue::Wire {
   PullQueue waiting_;
   Lazy<Extras> extras_;
   Lazy<Transient> transient_;
+  std::unique_ptr<Jobs> jobs_;  // null until they are needed
 
   store::MemoryCharge memory_;
   store::MemoryTally read_ahead_;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/jobs.h"
 #include "jetstream/consumer/later.h"
 #include "jetstream/read/message_lookup.h"
 #include "protocol/header_edit.h"
@@ -78,7 +79,8 @@ Consumer::Stop Consumer::deliver() {
     if (waits_for_line()) return Stop::stalled;
     if (config().is_push() ? is_backed_up(config().deliver_subject) : waiting_.is_backed_up(*this))
       return wait_for_client();
-    MessageRef held;  // of one that is delivered again
+    if (jobs_) jobs_->settle();
+    MessageRef held;  // of one that is not from the feed
     const auto again = state_.next_again();
     if (again)
       if (const auto exceeded = state_.give_up(config(), *again)) {
@@ -87,16 +89,23 @@ Consumer::Stop Consumer::deliver() {
         continue;
       }
     if (again && waits_for_rate()) return Stop::stalled;
-    const Stop stop = again ? next_again(*again, held) : next_new(most);
+    const From from = again                                     ? From::again
+                      : jobs_ && jobs_->has_due() && !is_full() ? From::jobs
+                                                                : From::feed;
+    const bool is_new = from == From::feed;
+    if (!is_new && waits_for_count()) return Stop::searching;
+    const Stop stop = is_new  ? next_new(most)
+                      : again ? next_again(*again, held)
+                              : jobs_->next(held);
     if (stop != Stop::budget) return stop;
-    if (again && !held) continue;
-    const store::MessageView* const message = again ? held.get() : feed_.front().get();
-    if (!again && feed_.is_last_of_subject() && !filter().takes(message->subject)) {
+    if (!is_new && !held) continue;
+    const store::MessageView* const message = is_new ? feed_.front().get() : held.get();
+    if (is_new && feed_.is_last_of_subject() && !filter().takes(message->subject)) {
       feed_.pop();  // it was chosen with earlier filters
       if (old > 0) --old;
       continue;
     }
-    if (old > 0 && !again) {
+    if (old > 0 && is_new) {
       const auto there = world_.recent().read(world_.stream(), message->seq, old--);
       if (!there && there.error().code == Errc::invalid_argument) {
         feed_.pop_gone();
@@ -106,7 +115,7 @@ Consumer::Stop Consumer::deliver() {
     // Clients take this for the end of what was there when they began. Not for ever, as it need not settle where
     // very much is written.
     constexpr int kCountedAgainMost = 4;
-    if (!again && feed_.pending() == 0 && feed_.has_missed() &&
+    if (is_new && feed_.pending() == 0 && feed_.has_missed() &&
         counted_again_ < kCountedAgainMost &&
         !feed_.count_new(world_.stream(), filter(), world_.recent())) {
       if (searching_) return Stop::searching;
@@ -125,19 +134,22 @@ Consumer::Stop Consumer::deliver() {
     }
     bytes += message->headers.size() + message->payload.size();
     has_skipped_ = false;
-    if (!send(*message, again.has_value())) return has_skipped_ ? wait_for_client() : Stop::nobody;
+    if (!send(*message, from)) return has_skipped_ ? wait_for_client() : Stop::nobody;
   }
   return Stop::budget;
 }
 
+// Each message says how many are left, which nobody knows after a start.
+bool Consumer::waits_for_count() {
+  if (feed_.is_counted()) return false;
+  if (searching_) return true;
+  feed_.rest();  // what is ahead is counted, too
+  search(feed_.search(1));
+  return true;
+}
+
 Consumer::Stop Consumer::next_again(uint64_t seq, MessageRef& message) {
-  // Each message says how many are left, which nobody knows after a start.
-  if (!feed_.is_counted()) {
-    if (searching_) return Stop::searching;
-    feed_.rest();  // what is ahead is counted, too
-    search(feed_.search(1));
-    return Stop::searching;
-  }
+  if (jobs_ && jobs_->is_replay(seq)) return jobs_->load_again(seq, message);
   if (transient_) {
     std::vector<MessageRef>& again = transient_->again;
     const auto read = std::find_if(again.begin(), again.end(),
@@ -207,13 +219,25 @@ Consumer::Stop Consumer::next_new(size_t wanted) {
   return Stop::searching;
 }
 
-void Consumer::search(MessageSearch search, uint64_t again) {
-  const int64_t now = world_.now_ns();
+// False: the last search has failed, and the next one has to wait.
+bool Consumer::begin_search() {
   Transient& transient = transient_.make();
-  if (now < transient.retry_ns) return plan(transient.retry_ns);
-  searching_ = true;
-  transient.sought_again = again;
-  transient.searched_ns = now;
+  transient.searched_ns = world_.now_ns();
+  searching_ = transient.searched_ns >= transient.retry_ns;
+  if (!searching_) plan(transient.retry_ns);
+  return searching_;
+}
+
+void Consumer::end_search(bool has_failed) {
+  constexpr int64_t kRetryNs = 250'000'000;
+  searching_ = false;
+  if (has_failed) transient_.make().retry_ns = world_.now_ns() + kRetryNs;
+  world_.wake(*this);
+}
+
+void Consumer::search(MessageSearch search, uint64_t again) {
+  if (!begin_search()) return;
+  transient_->sought_again = again;
   search.filter = filter_ref();
   world_.search(*this, std::move(search));
 }
@@ -225,10 +249,8 @@ void Consumer::forget_search() {
 
 void Consumer::found(FoundMessages found, uint64_t search) {
   if (search != searches_) return;  // it is wanted no more
-  constexpr int64_t kRetryNs = 250'000'000;
-  searching_ = false;
+  const bool has_failed = found.failed;
   Transient& transient = transient_.make();
-  if (found.failed) transient.retry_ns = world_.now_ns() + kRetryNs;
   if (transient.sought_again != 0) {
     if (found.messages.empty() && !found.failed) state_.removed(transient.sought_again);
     transient.again = std::move(found.messages);
@@ -239,7 +261,7 @@ void Consumer::found(FoundMessages found, uint64_t search) {
     if (found.counted) recount_ns_ = now + kRestTimes * (now - transient.searched_ns);
     feed_.found(std::move(found));
   }
-  world_.wake(*this);
+  end_search(has_failed);
 }
 
 // The position that heartbeats report. It may lie behind the last delivered message, as the filter
@@ -273,13 +295,15 @@ std::optional<PullQueue::Taker> Consumer::next_taker(size_t size, uint64_t pendi
 }
 
 // False: nobody takes it.
-bool Consumer::send(const store::MessageView& message, bool again) {
+bool Consumer::send(const store::MessageView& message, From from) {
+  const bool again = from == From::again;
   AckPlace place;
   place.deliveries = again ? state_.deliveries(message.seq) + 1 : 1;
   place.stream_seq = message.seq;
   place.consumer_seq = state_.delivered().consumer + 1;
   place.ts_ns = message.ts_ns;
-  place.pending = again ? feed_.waiting() : feed_.pending();
+  place.pending = from == From::feed ? feed_.pending() : feed_.waiting();
+  if (jobs_) place.pending += jobs_->undelivered() - (from == From::jobs ? 1 : 0);
   write_ack_subject(world_.ack_subject_, world_.stream().name(), name(), place);
   HostMessage out{message.subject, world_.ack_subject_, message.headers, message.payload};
   std::string headers;
@@ -322,6 +346,8 @@ bool Consumer::send(const store::MessageView& message, bool again) {
   }
   if (again)
     state_.deliver_again(message.seq, now);
+  else if (from == From::jobs)
+    jobs_->deliver(message, now);
   else
     state_.deliver(message.seq, now);
   delivered_ns_ = now;
@@ -349,7 +375,7 @@ bool Consumer::send(const store::MessageView& message, bool again) {
     const bool stalls = config().ack_policy == AckPolicy::flow_control && is_full();
     if (flow->wants_answer() || (stalls && flow->open_question().empty())) ask_for_flow();
   }
-  if (!again) feed_.pop();
+  if (from == From::feed) feed_.pop();
   counted_again_ = 0;
   return true;
 }

@@ -13,6 +13,22 @@ namespace {
 constexpr char kWhole = 'S', kChanges = 'N', kForgotten = 'X';
 // Changes without a number, as stores of 4d561ea have them: each follows the one before it.
 constexpr char kUnnumbered = 'D';
+// These begin a state and changes that have the records of Jobs before those of the DeliveryState.
+constexpr char kJobsVersion = 5, kJobsChanges = 'j';
+
+void put_jobs(std::string& text, char mark, std::string_view jobs) {
+  if (jobs.empty()) return;
+  text += mark;
+  put_text(text, jobs);
+}
+
+// Appends the records of Jobs to `jobs`, and returns what follows them.
+std::string_view take_jobs(std::string_view text, char mark, std::string& jobs) {
+  if (!text.starts_with(mark)) return text;
+  VarintReader reader(text.substr(1));
+  jobs += reader.text();
+  return text.substr(text.size() - reader.left());
+}
 
 std::optional<ConsumerLog::Remembered> read_all(std::string_view text) {
   VarintReader reader(text);
@@ -24,7 +40,7 @@ std::optional<ConsumerLog::Remembered> read_all(std::string_view text) {
   found.config = std::move(stored->config);
   found.created_ns = stored->created.unix_ns();
   found.proven_from = stored->proven_from;
-  if (!found.state.decode(state)) return {};
+  if (!found.state.decode(take_jobs(state, kJobsVersion, found.jobs))) return {};
   return found;
 }
 
@@ -42,38 +58,42 @@ Result<store::StreamId> ConsumerLog::open(const StreamSetup& stream) {
 }
 
 Result<store::Ticket> ConsumerLog::keep(const ConsumerSetup& consumer, const DeliveryState& state,
-                                        Chain& chain, uint64_t proven_from) {
+                                        Chain& chain, uint64_t proven_from, std::string_view jobs) {
   const std::string definition = write_stored_consumer(
       {proto::timestamp_utc(consumer.created_ns()), consumer.config(), proven_from});
   std::string text(1, kWhole);
-  put_varint(text, definition.size());
-  text += definition;
+  put_text(text, definition);
+  put_jobs(text, kJobsVersion, jobs);
   text += state.encode();
   store::NewMessage message;
   message.subject = consumer.name();
   message.payload = text;
   message.more_comes = true;
   message.awaited = true;
+  message.synced = synced_;
   const auto kept = store_.append(id_, message);
   if (!kept) return kept.error();
   store::SubjectFilter older;
   older.literal = consumer.name();
   if (chain.whole > 1) (void)store_.purge(id_, older, chain.whole, 0);
-  chain = {kept.value().seq, 0};
+  chain = {kept.value().seq, 0, !jobs.empty()};
   return kept.value().ticket;
 }
 
 Result<store::Ticket> ConsumerLog::add(std::string_view name, Chain& chain,
-                                       std::string_view changes, bool awaited) {
+                                       std::string_view changes, bool awaited,
+                                       std::string_view jobs) {
   std::string text(1, kChanges);
   put_varint(text, chain.whole);
   put_varint(text, chain.changes + 1);
+  put_jobs(text, kJobsChanges, jobs);
   text += changes;
   store::NewMessage message;
   message.subject = name;
   message.payload = text;
   message.more_comes = true;
   message.awaited = awaited;
+  message.synced = synced_;
   const auto kept = store_.append(id_, message);
   if (!kept) return kept.error();
   ++chain.changes;
@@ -124,7 +144,9 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover() {
       VarintReader reader(text.substr(1));
       if (reader.number() != one->second.whole || reader.number() != one->second.next) continue;
       ++one->second.next;
-      (void)one->second.all.state.apply(text.substr(text.size() - reader.left()));
+      Remembered& all = one->second.all;
+      (void)all.state.apply(
+          take_jobs(text.substr(text.size() - reader.left()), kJobsChanges, all.jobs));
     }
   }
   std::vector<Remembered> all;

@@ -21,7 +21,9 @@ class ConsumerLog {
   // The kind of the internal stream that holds the notes.
   static constexpr std::string_view kKind = "consumers";
 
-  ConsumerLog(store::Store& store, store::StreamId id) : store_(store), id_(id) {}
+  // `synced`: its notes are synced at once, also in a store that is synced by an interval.
+  ConsumerLog(store::Store& store, store::StreamId id, bool synced = false)
+      : store_(store), id_(id), synced_(synced) {}
 
   // [worker] Finds or makes the internal stream of `stream`; 0: its consumers end with the process.
   static Result<store::StreamId> open(const StreamSetup& stream);
@@ -30,15 +32,18 @@ class ConsumerLog {
   struct Chain {
     uint64_t whole = 0;    // sequence of the latest message with all of it; 0: none
     uint64_t changes = 0;  // notes behind it
+    bool has_jobs =
+        false;  // it has the version that Jobs needs, which earlier releases cannot read
   };
   // All of it. What stood before the last but one goes: a power cut may take a message that was not
   // synced yet, and leave the removal behind it. `proven_from`: as in StoredConsumer.
+  // `jobs`: the records of Jobs::encode(), if it has any.
   Result<store::Ticket> keep(const ConsumerSetup& consumer, const DeliveryState& state,
-                             Chain& chain, uint64_t proven_from = 0);
+                             Chain& chain, uint64_t proven_from = 0, std::string_view jobs = {});
   // Adds a change of the state. A power cut may take one change and leave later ones, which mean
-  // nothing then. `awaited`: somebody waits until it is on the disk.
+  // nothing then. `awaited`: somebody waits until it is on the disk. `jobs`: only with chain.has_jobs.
   Result<store::Ticket> add(std::string_view name, Chain& chain, std::string_view changes,
-                            bool awaited);
+                            bool awaited, std::string_view jobs = {});
   // It has gone. Somebody waits until that is on the disk.
   Result<store::Ticket> forget(std::string_view name);
 
@@ -48,6 +53,7 @@ class ConsumerLog {
     DeliveryState state;
     uint64_t whole = 0;        // as in Chain
     uint64_t proven_from = 0;  // as in StoredConsumer
+    std::string jobs = {};     // all records, in their order
   };
   // [start] By name. What cannot be read is left out.
   std::vector<Remembered> recover();
@@ -55,6 +61,7 @@ class ConsumerLog {
  private:
   store::Store& store_;
   const store::StreamId id_;
+  const bool synced_;
 };
 
 }  // namespace pipit::js

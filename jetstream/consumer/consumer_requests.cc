@@ -8,6 +8,7 @@
 
 #include "jetstream/config/job_keys.h"
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/jobs.h"
 #include "jetstream/consumer/later.h"
 #include "protocol/go_duration.h"
 #include "protocol/headers.h"
@@ -98,7 +99,7 @@ bool Consumer::accept(const Arrived& arrived, bool may_search) {
   // If nothing waits and messages may be delivered, deliver() finds out whether there are any.
   const bool full = is_full();
   const bool counts = request.no_wait && (full || !waiting_.empty());
-  const bool again = state_.to_deliver_again() > 0;
+  const bool again = is_due_before_feed();
   if (counts && !has_none(arrived.stream_end)) {
     using Step = MessageFeed::Step;
     const Step step =
@@ -114,7 +115,8 @@ bool Consumer::accept(const Arrived& arrived, bool may_search) {
     return refuse("404 No Messages");
   }
   if (counts && !searching_) {
-    const uint64_t there = feed_.waiting() + state_.to_deliver_again();
+    const uint64_t there =
+        feed_.waiting() + state_.to_deliver_again() + (jobs_ ? jobs_->undelivered() : 0);
     const uint64_t wanted = waiting_.sweep(false, now, place(), *this).wanted;
     if (there > 0 && there < wanted) {
       waiting_.is_active(now);
@@ -133,37 +135,52 @@ bool Consumer::accept(const Arrived& arrived, bool may_search) {
 void Consumer::ack(const HostMessage& message) {
   const auto place = parse_ack_subject(message.subject);
   if (!place) return;
-  const int64_t now = world_.now_ns();
-  const uint64_t seq = place->stream_seq;
   const AckWord word = read_ack(message.payload);
-  const bool settles =
-      word.kind == AckKind::ack || word.kind == AckKind::next || word.kind == AckKind::term;
+  const Jobs::Ack by_jobs = jobs_ ? jobs_->take_ack(*place, word) : Jobs::Ack::usual;
   // An acknowledgement of a message that is still to be delivered is not confirmed.
-  const bool ahead = settles && seq > this->place().stream;
+  bool ahead = by_jobs == Jobs::Ack::ignored;
+  if (by_jobs == Jobs::Ack::usual) {
+    const bool settles =
+        word.kind == AckKind::ack || word.kind == AckKind::next || word.kind == AckKind::term;
+    ahead = settles && place->stream_seq > this->place().stream;
+    take_ack(*place, word, world_.now_ns());
+  }
+  if (word.kind == AckKind::next)
+    pull(message.reply, word.rest, message.headers);
+  else if (!message.reply.empty() && !ahead)
+    transient_.make().answers.emplace_back(message.reply);
+  world_.wake(*this);
+}
+
+void Consumer::take_ack(const AckPlace& place, const AckWord& word, int64_t now) {
+  const uint64_t seq = place.stream_seq;
   const auto note_event = [&](ConsumerEvent::Kind kind, std::string_view reason) {
-    note({kind, seq, place->consumer_seq, place->deliveries, std::string(reason), 0});
+    note({kind, seq, place.consumer_seq, place.deliveries, std::string(reason), 0});
   };
   switch (word.kind) {
     case AckKind::ack:
     case AckKind::next:
-      acknowledge(*place, true, now);
+      acknowledge(place, true, now);
       break;
     case AckKind::term:
-      acknowledge(*place, false, now);
+      acknowledge(place, false, now);
       note_event(ConsumerEvent::Kind::terminated, word.rest);
       break;
     case AckKind::nak: {
-      if (place->consumer_seq <= state_.ack_floor().consumer ||
-          place->consumer_seq > state_.delivered().consumer + 1)
+      if (place.consumer_seq <= state_.ack_floor().consumer ||
+          place.consumer_seq > state_.delivered().consumer + 1)
         break;  // of no delivery that waits
       const Nak nak = read_nak(word.rest);
       if (nak.unseen) {
         // A push consumer cannot tell which subscriber returned the message, so each of its deliveries counts.
-        const bool latest = !config().is_push() && place->deliveries == state_.deliveries(seq);
+        const bool latest = !config().is_push() && place.deliveries == state_.deliveries(seq);
         if (latest && state_.give_back(seq))
           noted_bytes_ = SIZE_MAX / 2;  // save() writes the whole state
       } else if (this->nak(seq, nak.delay_ns, now)) {
         note_event(ConsumerEvent::Kind::naked, {});
+        // The letter does not wait for the next pull request.
+        if (jobs_ && jobs_->has_receiver())
+          if (const auto exceeded = state_.give_up(config(), seq)) note_exceeded(*exceeded);
       }
       expire_ns_ = 1;
       break;
@@ -174,11 +191,6 @@ void Consumer::ack(const HostMessage& message) {
     case AckKind::unknown:
       break;
   }
-  if (word.kind == AckKind::next)
-    pull(message.reply, word.rest, message.headers);
-  else if (!message.reply.empty() && !ahead)
-    transient_.make().answers.emplace_back(message.reply);
-  world_.wake(*this);
 }
 
 // False: the message does not wait for an acknowledgement.

@@ -19,6 +19,17 @@ struct GivenUp {
   std::vector<uint64_t> seqs{};  // of the first ones, at most kListed
 };
 
+// Of a consumer to which a key of config/job_keys.h applies.
+struct JobFigures {
+  std::string receiver{};  // the stream that gets its dead letters; empty: none
+  std::string refusal{};   // why the receiver does not take them now; empty: it does
+  uint64_t dying = 0;      // jobs whose letters are not stored yet
+  uint64_t replaying = 0;  // letters that were replayed and are not done yet
+  // The letters since the start, and the Unix time of the latest one.
+  uint64_t max_deliver_letters = 0, terminated_letters = 0;
+  int64_t letter_ns = 0;
+};
+
 struct ConsumerStats {
   // The number of clients whose inboxes are listed.
   static constexpr size_t kReaders = 8;
@@ -27,7 +38,7 @@ struct ConsumerStats {
   std::shared_ptr<const ConsumerFilter> filter;
   uint64_t delivered = 0;    // deliveries so far
   uint64_t next_seq = 0;     // the messages that it has still to deliver begin there,
-  uint64_t lasts = 0;        // after this many messages of last_per_subject
+  uint64_t lasts = 0;        // after this many others, as in ConsumerReport
   uint64_t ack_pending = 0;  // delivered and not acknowledged
   uint64_t redelivered = 0;  // of these, delivered more than once
   uint64_t requests = 0;     // pull requests that wait
@@ -35,6 +46,7 @@ struct ConsumerStats {
   int64_t acked_ns = 0;      // and of the latest acknowledgement
   bool paused = false;
   GivenUp given_up{};
+  std::shared_ptr<const JobFigures> jobs{};  // null: no key applies
   // The subjects at which its clients receive messages. Several may belong to one client.
   std::vector<std::string> readers{};
 };

@@ -22,7 +22,11 @@ constexpr uint64_t kCountedSingly =
 
 // Of changes. All but kTold name a message.
 constexpr char kDelivered = 'd', kAgain = 'r', kAcked = 'a', kAckedAll = 'A', kTime = 't',
-               kExceeded = 'x', kTold = 'n', kPurged = 'p';
+               kExceeded = 'x', kTold = 'n', kPurged = 'p', kReplayed = 'R';
+
+bool has_time(char what) {
+  return what == kDelivered || what == kAgain || what == kTime || what == kReplayed;
+}
 
 bool acks_all(AckPolicy policy) {
   return policy == AckPolicy::all || policy == AckPolicy::flow_control;
@@ -100,11 +104,24 @@ void DeliveryState::restore_counts(GivenUpMessages::Run run) {
   if (run.first <= run.last) repeats.given_up.insert(run);
 }
 
+SequencePair DeliveryState::exact_floor(uint64_t undelivered) const {
+  SequencePair floor = floor_;
+  if (open_ && open_->is_unordered) {
+    floor = delivered_;
+    for (const auto& [seq, each] : pending())
+      if (!each.is_replay)
+        floor = {std::min(floor.consumer, each.consumer_seq - 1), std::min(floor.stream, seq - 1)};
+  }
+  if (undelivered != 0) floor.stream = std::min(floor.stream, undelivered - 1);
+  return floor;
+}
+
 bool DeliveryState::needs(uint64_t seq) const {
+  if (const auto found = pending().find(seq); found != pending().end())
+    return !found->second.is_replay;
   if (repeats_ && (repeats_->counts.contains(seq) || repeats_->given_up.times(seq))) return true;
   if (seq <= floor_.stream) return false;
-  return policy_ != AckPolicy::explicitly || seq > delivered_.stream ||
-         pending().find(seq) != pending().end();
+  return policy_ != AckPolicy::explicitly || seq > delivered_.stream;
 }
 
 std::optional<DeliveryState::PendingMap::iterator> DeliveryState::find(uint64_t seq) {
@@ -118,7 +135,7 @@ void DeliveryState::note(char what, uint64_t seq, int64_t at_ns) {
   std::string& changes = open_.make().changes;
   changes.push_back(what);
   put_signed(changes, static_cast<int64_t>(delivered_.stream - seq));
-  if (what == kDelivered || what == kAgain || what == kTime) put_signed(changes, at_ns / kMillisNs);
+  if (has_time(what)) put_signed(changes, at_ns / kMillisNs);
 }
 
 uint64_t DeliveryState::deliver(uint64_t seq, int64_t now_ns) {
@@ -130,10 +147,22 @@ uint64_t DeliveryState::deliver(uint64_t seq, int64_t now_ns) {
     return delivered_.consumer;
   }
   note(kDelivered, seq, now_ns);
+  if (seq <= delivered_.stream) open_->is_unordered = true;
   delivered_.stream = std::max(delivered_.stream, seq);
   open_->pending.emplace_hint(open_->pending.end(), seq, Pending{++delivered_.consumer, now_ns, 0});
   has_new_time(seq);
   return delivered_.consumer;
+}
+
+void DeliveryState::deliver_replay(uint64_t seq, int64_t now_ns) {
+  note(kReplayed, seq, now_ns);
+  open_->pending.emplace(seq, Pending{++delivered_.consumer, now_ns, 0});
+  mark_replay(seq);
+  has_new_time(seq);
+}
+
+void DeliveryState::mark_replay(uint64_t seq) {
+  if (const auto found = find(seq)) (*found)->second.is_replay = open_->is_unordered = true;
 }
 
 std::optional<uint64_t> DeliveryState::next_again() const {
@@ -171,7 +200,9 @@ void DeliveryState::dequeue(Pending& pending) {
 void DeliveryState::erase(PendingMap::iterator found) {
   dequeue(found->second);
   if (repeats_) repeats_->unseen.erase(found->first);
+  if (tracks_ended_) open_->ended.push_back(found->first);
   open_->pending.erase(found);
+  if (open_->pending.empty()) open_->is_unordered = false;
 }
 
 // After a message of these sequences does not wait any more.
@@ -180,7 +211,7 @@ void DeliveryState::move_floor(uint64_t consumer_seq, uint64_t seq) {
     floor_ = delivered_;
     return;
   }
-  if (consumer_seq != floor_.consumer + 1) return;
+  if (consumer_seq != floor_.consumer + 1 || open_->is_unordered) return;
   floor_ = {consumer_seq, seq};
   const auto next = open_->pending.upper_bound(seq);
   if (next != pending().end()) floor_ = {next->second.consumer_seq - 1, next->first - 1};
@@ -264,8 +295,15 @@ bool DeliveryState::progress(uint64_t seq, int64_t now_ns) {
   return true;
 }
 
+std::vector<uint64_t> DeliveryState::pending_below(uint64_t seq) const {
+  std::vector<uint64_t> seqs;
+  for (auto at = pending().begin(); at != pending().end() && at->first < seq; ++at)
+    if (!at->second.is_replay) seqs.push_back(at->first);
+  return seqs;
+}
+
 void DeliveryState::removed_below(uint64_t seq) {
-  while (!pending().empty() && pending().begin()->first < seq) removed(pending().begin()->first);
+  for (const uint64_t gone : pending_below(seq)) removed(gone);
   if (seq > 0) forget({0, seq - 1});
 }
 
@@ -288,9 +326,10 @@ void DeliveryState::purged_below(uint64_t seq) {
   if (seq <= floor_.stream + 1) return removed_below(seq);
   note(kPurged, seq);
   SequencePair floor{floor_.consumer, seq - 1};
-  while (!pending().empty() && pending().begin()->first < seq) {
-    floor.consumer = std::max(floor.consumer, pending().begin()->second.consumer_seq);
-    erase(open_->pending.begin());
+  for (const uint64_t gone : pending_below(seq)) {
+    const auto found = open_->pending.find(gone);
+    if (!open_->is_unordered) floor.consumer = std::max(floor.consumer, found->second.consumer_seq);
+    erase(found);
   }
   forget({0, seq - 1});
   delivered_.stream = std::max(delivered_.stream, seq - 1);
@@ -480,11 +519,14 @@ bool DeliveryState::decode(std::string_view text) {
   for (uint64_t* const value : {&read.delivered_.consumer, &read.delivered_.stream,
                                 &read.floor_.consumer, &read.floor_.stream})
     *value = reader.number();
-  uint64_t seq = 0;
+  uint64_t seq = 0, earlier = 0;
   for (uint64_t left = reader.number(); left > 0 && reader.ok(); --left) {
     seq += reader.number();
     const uint64_t consumer_seq = reader.number();
     read.open_.make().pending[seq] = {consumer_seq, reader.signed_number() * kMillisNs, 0};
+    if (std::exchange(earlier, consumer_seq) > consumer_seq || seq <= read.floor_.stream ||
+        seq > read.delivered_.stream)
+      read.open_->is_unordered = true;
   }
   seq = 0;
   for (uint64_t left = reader.number(); left > 0 && reader.ok(); --left) {
@@ -532,6 +574,17 @@ void DeliveryState::set_values(const Values& values) {
   if (pending().empty()) floor_ = delivered_;
 }
 
+DeliveryState DeliveryState::plain(uint64_t undelivered) const {
+  Values kept = values();
+  kept.ack_floor = exact_floor(undelivered);
+  if (undelivered != 0) kept.delivered = kept.ack_floor;
+  for (const auto& [seq, each] : pending())
+    if (each.is_replay) kept.pending.erase(seq), kept.redelivered.erase(seq);
+  DeliveryState copy(policy_, 1);
+  copy.set_values(kept);
+  return copy;
+}
+
 bool DeliveryState::apply(std::string_view changes) {
   VarintReader reader(changes);
   while (!reader.at_end()) {
@@ -543,13 +596,15 @@ bool DeliveryState::apply(std::string_view changes) {
       continue;
     }
     const uint64_t seq = delivered_.stream - static_cast<uint64_t>(reader.signed_number());
-    const bool timed = what == kDelivered || what == kAgain || what == kTime;
-    const int64_t at_ns = timed ? reader.signed_number() * kMillisNs : 0;
+    const int64_t at_ns = has_time(what) ? reader.signed_number() * kMillisNs : 0;
     const uint64_t consumer_seq = what == kAckedAll ? reader.number() : 0;
     if (!reader.ok()) break;
     switch (what) {
       case kDelivered:
         deliver(seq, at_ns);
+        break;
+      case kReplayed:
+        deliver_replay(seq, at_ns);
         break;
       case kAgain:
         deliver_again(seq, at_ns);

@@ -11,6 +11,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "jetstream/config/consumer_config.h"
@@ -33,6 +34,7 @@ class DeliveryState {
     int64_t at_ns = 0;          // of the latest one; its time to acknowledge runs from then
     uint64_t queued = 0;        // its place among those to deliver again; 0: it is none
     bool is_parked = false;     // see park()
+    bool is_replay = false;     // see deliver_replay()
     bool operator==(const Pending&) const = default;
   };
   using PendingMap = std::map<uint64_t, Pending>;  // by stream sequence
@@ -63,7 +65,10 @@ class DeliveryState {
   DeliveryState(AckPolicy policy, uint64_t first_seq);
 
   const SequencePair& delivered() const { return delivered_; }
+  // After a delivery out of order this one stays behind until nothing is pending.
   const SequencePair& ack_floor() const { return floor_; }
+  // For reports, because it may look at all pending messages. `undelivered`: the floor stays below this message; 0: none.
+  SequencePair exact_floor(uint64_t undelivered = 0) const;
   // Those that wait for an acknowledgement, by their stream sequence.
   PendingView pending() const { return PendingView(open_ ? &open_->pending : nullptr); }
   // Those that were delivered more than once, or as often as they may be.
@@ -90,6 +95,10 @@ class DeliveryState {
   // A new message was delivered; its consumer sequence. `seq` is past delivered().stream, but for
   // messages that were skipped.
   uint64_t deliver(uint64_t seq, int64_t now_ns);
+  // The same for a job that was read from its dead letter. It moves neither delivered().stream nor the floor, and stays
+  // pending when the stream loses messages. That mark is not encoded: mark_replay() restores it.
+  void deliver_replay(uint64_t seq, int64_t now_ns);
+  void mark_replay(uint64_t seq);
 
   // The next message to be delivered again; nothing: none is due.
   std::optional<uint64_t> next_again() const;
@@ -139,6 +148,12 @@ class DeliveryState {
   // All that wait are due now: they go to somebody else.
   void expire_all();
 
+  // From now on take_ended() returns the messages that have stopped being pending. Call it before take_changes().
+  void track_ended() { tracks_ended_ = true; }
+  std::vector<uint64_t> take_ended() {
+    return open_ ? std::exchange(open_->ended, {}) : std::vector<uint64_t>();
+  }
+
   // Begins anew at `seq`. Not among the changes.
   void reset(uint64_t seq);
   // The stream ends at `last_seq`, earlier than this knows: damage took messages.
@@ -168,12 +183,17 @@ class DeliveryState {
   Values values() const;
   // Goes on from there. What the values say beyond what they say was delivered is left out.
   void set_values(const Values& values);
+  // A copy as nats-server could have it: without replays, and with `undelivered` not 0 at exact_floor(undelivered).
+  DeliveryState plain(uint64_t undelivered) const;
 
  private:
   // What a consumer needs only while messages wait for an acknowledgement, or changes are not taken.
   struct Open {
     PendingMap pending;
     std::string changes;
+    std::vector<uint64_t> ended;
+    bool is_unordered =
+        false;  // pending messages were not first delivered in the order of the stream
   };
   // What a consumer needs only while it delivers messages again, remembers that it has, or looks for those that are due.
   struct Repeats {
@@ -213,6 +233,8 @@ class DeliveryState {
   // Calls `visit` with the runs of both kinds of counts, in the order of their sequences.
   template <class Visit>
   void visit_counts(const Visit& visit) const;
+  // The pending messages before `seq`, without replays.
+  std::vector<uint64_t> pending_below(uint64_t seq) const;
   bool is_last_delivery(const ConsumerRules& config, uint64_t seq) const;
 
   SequencePair delivered_, floor_;
@@ -220,6 +242,7 @@ class DeliveryState {
   Lazy<Open> open_;
   Lazy<Repeats> repeats_;
   AckPolicy policy_;
+  bool tracks_ended_ = false;
   bool has_told_ = false;  // without acknowledgements: how far it is now is all that changed
 };
 

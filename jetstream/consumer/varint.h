@@ -17,6 +17,11 @@ inline void put_signed(std::string& out, int64_t value) {
   put_varint(out, (static_cast<uint64_t>(value) << 1) ^ static_cast<uint64_t>(value >> 63));
 }
 
+inline void put_text(std::string& out, std::string_view text) {
+  put_varint(out, text.size());
+  out += text;
+}
+
 // Reads one number after the other. After the first fault every number is 0.
 class VarintReader {
  public:
@@ -51,6 +56,8 @@ class VarintReader {
     rest_.remove_prefix(taken.size());
     return taken;
   }
+
+  std::string_view text() { return bytes(number()); }
 
  private:
   void fail() {

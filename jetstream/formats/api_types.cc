@@ -40,6 +40,14 @@ constexpr JsonField<ResetRequest> kResetFields[] = {
 };
 constexpr JsonShape<ResetRequest> kReset{"JSApiConsumerResetRequest", kResetFields};
 
+constexpr JsonField<ReplayRequest> kReplayFields[] = {
+    {"seqs", [](JsonReader& json, ReplayRequest& r) { json.read(r.seqs.emplace(), "uint64"); }},
+    {"from_seq", [](JsonReader& json, ReplayRequest& r) { json.read(r.from_seq); }},
+    {"to_seq", [](JsonReader& json, ReplayRequest& r) { json.read(r.to_seq); }},
+    {"filter", [](JsonReader& json, ReplayRequest& r) { json.read(r.filter); }},
+};
+constexpr JsonShape<ReplayRequest> kReplay{"ReplayRequest", kReplayFields};
+
 constexpr JsonField<StreamInfoRequest> kInfoFields[] = {
     {"offset", [](JsonReader& json, StreamInfoRequest& r) { json.read(r.offset, "int"); },
      "ApiPagedRequest"},
@@ -104,6 +112,9 @@ std::string read_body(std::string_view body, UnpinRequest& out) {
 }
 std::string read_body(std::string_view body, ResetRequest& out) {
   return read_json_request(body, false, out, kReset);
+}
+std::string read_body(std::string_view body, ReplayRequest& out) {
+  return read_json_request(body, true, out, kReplay);
 }
 std::string read_body(std::string_view body, bool strict, StreamInfoRequest& out) {
   return read_json_request(body, strict, out, kInfo);

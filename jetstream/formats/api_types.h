@@ -54,6 +54,13 @@ struct PurgeRequest {
   uint64_t keep = 0;
 };
 
+// PIPIT.REPLAY; always read strictly, because a request that is not understood would choose all letters.
+struct ReplayRequest {
+  std::optional<std::vector<int64_t>> seqs;
+  uint64_t from_seq = 0, to_seq = 0;
+  std::string filter;
+};
+
 struct MessageDeleteRequest {
   uint64_t seq = 0;
   bool no_erase = false;
@@ -65,6 +72,7 @@ std::string read_body(std::string_view body, bool strict, ConsumersRequest& out)
 std::string read_body(std::string_view body, bool strict, PauseRequest& out);
 std::string read_body(std::string_view body, UnpinRequest& out);
 std::string read_body(std::string_view body, ResetRequest& out);
+std::string read_body(std::string_view body, ReplayRequest& out);
 std::string read_body(std::string_view body, bool strict, StreamInfoRequest& out);
 std::string read_body(std::string_view body, bool strict, PurgeRequest& out);
 std::string read_body(std::string_view body, bool strict, MessageGetRequest& out);

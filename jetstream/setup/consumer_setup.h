@@ -76,6 +76,7 @@ class ConsumerSetup {
   const ConsumerRules& rules() const { return *rules_; }
   const std::shared_ptr<const ConsumerRules>& rules_ref() const { return rules_; }
   const ConsumerFilter& filter() const { return filter_; }
+  bool is_durable() const { return is_durable_; }
   // Empty: it has none.
   std::string_view owner() const;
   // Of its owner; empty: it has none.

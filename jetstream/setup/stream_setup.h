@@ -48,6 +48,7 @@ struct StreamSetup {
   std::shared_ptr<ConsumerList> consumers = std::make_shared<ConsumerList>();
   // Made of the configuration.
   std::optional<proto::SubjectTransform> transform, republish;
+  bool receives_letters = false;  // see letter_origins_of()
   // The same one over all updates.
   std::shared_ptr<RefusedPublishes> refused = std::make_shared<RefusedPublishes>();
 

@@ -377,8 +377,9 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
           .ok();
     return append_group(id, messages, place, Patience::wait);
   }
-  if (options_.sync_always && std::any_of(messages.begin(), messages.end(),
-                                          [](const NewMessage& each) { return each.awaited; }))
+  if (std::any_of(messages.begin(), messages.end(), [this](const NewMessage& each) {
+        return each.synced || (each.awaited && options_.sync_always);
+      }))
     batch.wants_sync = true;
   // Should this fail the next append removes them.
   if (stream.untrimmed) {

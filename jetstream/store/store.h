@@ -88,6 +88,7 @@ struct NewMessage {
   bool awaited = false;        // somebody waits until it is durable(), though its stream is `async`
   bool beyond_limits = false;  // with discard_new: stored although max_msgs or max_bytes is reached
   bool absent = false;         // only in a group: uses up a sequence, and no message is stored
+  bool synced = false;         // as `awaited`, also in a store that is synced by an interval
 };
 
 struct StoredMessage {

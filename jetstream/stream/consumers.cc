@@ -105,6 +105,7 @@ void Consumers::open() {
         *this, stream.consumers->make(each.config, each.created_ns, notes), std::move(each.state),
         MessageFeed(next));
     one->is_kept_at(each.whole, each.proven_from);
+    one->restore_jobs(each.jobs);
     wake(*one);
     insert(std::move(one));
     farthest = std::max(farthest, next - 1);
@@ -248,6 +249,7 @@ void Consumers::insert(Shared consumer) {
   all_.emplace(one.name(), std::move(consumer));
   listen();
   add_filters(one);
+  find_receiver(one);
 }
 
 Result<store::Ticket> Consumers::save(Consumer& consumer, Consumer::Save what) {
@@ -305,6 +307,7 @@ Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
   entry.key() = one->name();
   all_.insert(std::move(entry));
   add_filters(*one);
+  find_receiver(*one);
   stream_changed();
   return save(*one, Consumer::Save::awaited);
 }

@@ -53,6 +53,10 @@ class Consumers final : public Receiver, public Consumer::World {
   Result<store::Ticket> reset(std::string_view name, uint64_t seq, const ConsumerStart& start);
   // Nothing: there is none of that name.
   std::optional<Result<store::Ticket>> remove(std::string_view name);
+  // Gives these letters of its receiver back to a consumer.
+  Result<store::Ticket> replay(std::string_view name, ReplayOrder& order);
+  // The entries of a receiver of dead letters have changed.
+  void find_receivers();
   // False: there is none of that name.
   bool unpin(std::string_view name, std::string_view group);
   // Some were deleted.
@@ -119,6 +123,10 @@ class Consumers final : public Receiver, public Consumer::World {
   // consumers_jobs.cc
   bool stores_advisories(const Consumer& consumer) override;
   bool await_advisories(Consumer& consumer, const std::vector<uint64_t>& seqs) override;
+  void read_far(Consumer& consumer, const FarRead& read) override;
+  void send_letters(Consumer& consumer, store::Ticket ticket,
+                    const std::shared_ptr<LetterOrder>& order) override;
+  void find_receiver(Consumer& consumer);
   void log_ignored_key(const ConsumerSetup& consumer) const;
   SetupRef advisory_stream(const Consumer& consumer) const;
 

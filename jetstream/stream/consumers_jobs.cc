@@ -5,6 +5,7 @@
 #include "jetstream/config/job_keys.h"
 #include "jetstream/stream/consumers.h"
 #include "jetstream/stream/job_streams.h"
+#include "jetstream/stream/letter_post.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/quote.h"
@@ -52,6 +53,55 @@ bool Consumers::await_advisories(Consumer& consumer, const std::vector<uint64_t>
   homes.post_behind(
       there.home(), wait, [] {}, shard_.home());
   return true;
+}
+
+void Consumers::find_receiver(Consumer& consumer) {
+  if (const JobStreams* const others = shard_.job_streams())
+    if (consumer.set_receiver(others->receivers.find(stream(), consumer.setup()))) wake(consumer);
+}
+
+void Consumers::find_receivers() {
+  for (const auto& [name, consumer] : all_) find_receiver(*consumer);
+}
+
+Result<store::Ticket> Consumers::replay(std::string_view name, ReplayOrder& order) {
+  Consumer* const one = find(name);
+  if (one == nullptr || !one->replay(order))
+    return Error{Errc::invalid_argument, 0, "consumer", "it has gone, or has no receiver any more"};
+  wake(*one);
+  return save(*one, Consumer::Save::awaited);
+}
+
+void Consumers::read_far(Consumer& consumer, const FarRead& read) {
+  shard_.reader().read(shard_.home(), [read, who = std::weak_ptr(all_.at(consumer.name()))] {
+    return [who, apply = read()] {
+      if (const Shared one = who.lock()) apply(*one);
+    };
+  });
+}
+
+void Consumers::send_letters(Consumer& consumer, store::Ticket ticket,
+                             const LetterOrderRef& order) {
+  Homes& homes = shard_.job_streams()->homes;
+  const auto finish = [&shard = shard_, origin = stream_.setup_ref(), order,
+                       who = std::weak_ptr(all_.at(consumer.name()))] {
+    if (const Shared one = who.lock()) return one->letters_sent(*order);
+    // The consumer was deleted meanwhile. Its successor must not get the jobs that have letters.
+    Stream* const same = shard.find_same(*origin);
+    for (const LetterOrder::Item& item : order->items)
+      if (same != nullptr && item.fate == LetterOrder::Fate::lettered && item.old_letter == 0)
+        same->consumers().consumed(item.death.seq);
+  };
+  const auto done = [&homes, home = shard_.home(), finish] { homes.post(home, finish); };
+  // A note means nothing if one before it has failed.
+  shard_.when_settled(AckWhen::durable, ticket,
+                      [&homes, &shard = shard_, origin = stream_.setup_ref(), order, done, ticket,
+                       failures = shard_.known_failures()] {
+                        if (ticket == 0 || shard.progress().failures() == failures)
+                          return post_letters(homes, shard.reader(), origin, order, done);
+                        order->fail();
+                        done();
+                      });
 }
 
 }  // namespace pipit::js

@@ -40,6 +40,7 @@ struct Publish {
   std::string own_subject, own_headers, own_payload;  // where they had to be changed
   std::optional<CounterState> counter;                // what it brings about
   std::string extra;                                  // of the ack's JSON, from a comma on
+  bool is_synced = false;                             // as in store::NewMessage
   bool in_batch = false;  // of one of either kind, whose headers are checked in another order
   // For messages that are stored together: the effects of the earlier ones. Null: this one is stored alone.
   const BatchSoFar* batch = nullptr;

@@ -5,16 +5,18 @@
 
 #include "jetstream/stream/advisory_streams.h"
 #include "jetstream/stream/homes.h"
+#include "jetstream/stream/receivers.h"
 
 namespace pipit::js {
 
 struct JobStreams {
   Homes& homes;
   AdvisoryStreams advisories = {};
+  Receivers receivers = {};
 
-  // Any stream that is new or has changed.
-  void put(const SetupRef& stream) { advisories.put(stream); }
-  void remove(const std::string& name) { advisories.remove(name); }
+  // [worker] Any stream that is new or has changed. Both wait until the consumers concerned know of it.
+  void put(const SetupRef& stream);
+  void remove(const std::string& name);
 };
 
 }  // namespace pipit::js

@@ -68,6 +68,8 @@ class Shard final : public Guest {
   void wait(AckWhen when, const PendingAck& ack, const AckTexts& texts);
   // Calls `then` when the ticket is safe or has failed, which progress().failures() tells apart. At once for the ticket 0.
   void when_settled(AckWhen when, store::Ticket ticket, std::function<void()> then);
+  // The failures of the store that consumers know of, and have written their whole states for.
+  uint64_t known_failures() const { return failures_; }
   // For Stream: sends the error replies for all writes that have failed so far, before the stream accepts
   // the next message.
   void tell_failures();

@@ -10,7 +10,9 @@
 #include "jetstream/store/refusals.h"
 #include "jetstream/stream/room.h"
 #include "jetstream/stream/shard.h"
+#include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/dead_letter.h"
 #include "protocol/jetstream/outbox_copy.h"
 #include "protocol/subject.h"
 
@@ -136,6 +138,15 @@ bool Stream::receive(const HostMessage& message) {
 
 void Stream::take(const HostMessage& message) {
   if (closed_ || (!message.headers.empty() && must_search(message))) return;
+  // Only the server may say that a message is a dead letter.
+  if (setup_->receives_letters && message.headers.find(letter::kPrefix) != std::string::npos)
+      [[unlikely]] {
+    std::string headers(message.headers);
+    proto::remove_headers_beginning(headers, letter::kPrefix);
+    HostMessage plain = message;
+    plain.headers = headers;
+    if (headers.size() != message.headers.size()) return take(plain);
+  }
   Publish publish;
   publish.subject = message.subject;
   publish.reply = setup_->config.no_ack ? std::string_view() : message.reply;
@@ -228,6 +239,7 @@ store::NewMessage Stream::new_message(const Publish& publish) const {
   message.rollup = publish.rollup != Publish::Rollup::none;
   message.beyond_limits = publish.beyond_limits;
   message.more_comes = true;
+  message.synced = publish.is_synced;
   return message;
 }
 

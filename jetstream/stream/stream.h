@@ -16,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include "jetstream/consumer/letter_order.h"
 #include "jetstream/formats/pub_ack.h"
 #include "jetstream/runtime/host.h"
 #include "jetstream/runtime/timer_queue.h"
@@ -60,6 +61,8 @@ class Stream final : public Receiver, private Schedules::Sink {
   // [Followers, on the reactor] Messages of its origin, of one of its sources.
   CopyOutcome mirror(const Copies& copies);
   CopyOutcome source(const Copies& copies);
+  // [letter_post.cc] Appends and deletes the letters of the order. Calls `done` when that is safe, or has failed.
+  void store_letters(const LetterOrderRef& order, const std::function<void()>& done);
   // It may answer direct gets for its origin from now on, if its configuration says so.
   void is_near_origin();
 

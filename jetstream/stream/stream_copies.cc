@@ -8,6 +8,8 @@
 #include "jetstream/stream/room.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
+#include "protocol/header_edit.h"
+#include "protocol/jetstream/dead_letter.h"
 
 namespace pipit::js {
 namespace {
@@ -99,6 +101,7 @@ CopyOutcome Stream::source(const Copies& copies) {
   const int64_t now = shard_.clock().wall_ns();
   const uint64_t failures = shard_.progress().failures();
   std::deque<Publish> publishes;  // which have views into themselves
+  std::deque<std::string> plain_headers;
   std::vector<Grouped> group;
   size_t through = 0;  // of the batch: in the group, or there already
   BatchSoFar so_far;
@@ -106,6 +109,10 @@ CopyOutcome Stream::source(const Copies& copies) {
   for (const store::StoredMessage& message : copies.messages) {
     Publish& publish = publishes.emplace_back(publish_of(message, now));
     publish.batch = &so_far;
+    if (setup_->receives_letters) {
+      proto::remove_headers_beginning(plain_headers.emplace_back(message.headers), letter::kPrefix);
+      publish.headers = plain_headers.back();
+    }
     const Verdict verdict = ingest_.check_copy(*setup_, publish, Ingest::Copy::of_source, failures);
     const bool twice = !publish.id.empty() && setup_->config.duplicate_window_ns > 0 &&
                        std::ranges::any_of(group, [&](const Grouped& other) {

@@ -64,7 +64,7 @@ std::string requester_of(std::string_view subject, std::string_view permitted,
       endpoint.starts_with("CONSUMER.")
           ? !starts_with_any(without_tokens(endpoint, 1), {"MSG.NEXT.", "INFO.", "NAMES.", "LIST."})
           : starts_with_any(endpoint, {"STREAM.CREATE.", "STREAM.UPDATE.", "STREAM.RESTORE.",
-                                       "STREAM.SNAPSHOT."});
+                                       "STREAM.SNAPSHOT.", "PIPIT."});
   if (needs_limits)
     return proto::BoundedUser::header_value_of(identity, rights.max_consumers(), rights.reply());
   const std::string_view tail = used_consumer_in(subject, endpoint);

@@ -10,8 +10,8 @@ namespace {
 
 constexpr std::string_view kReal = "$JS.API.";
 // What JetStream's API begins with; what is published as it is, too.
-constexpr std::string_view kEndpoints[] = {"STREAM.", "CONSUMER.", "DIRECT.",
-                                           "META.",   "SERVER.",   "ACCOUNT."};
+constexpr std::string_view kEndpoints[] = {"STREAM.", "CONSUMER.", "DIRECT.", "META.",
+                                           "SERVER.", "ACCOUNT.",  "PIPIT."};
 constexpr std::string_view kStores[] = {"$KV.", "$OBJ."};
 
 bool begins_with_one(std::string_view rest, const auto& names) {

@@ -1,0 +1,47 @@
+// The request that gives dead letters back to their consumer.
+#include <string>
+#include <utility>
+
+#include "jetstream/api/api.h"
+#include "jetstream/api/bounded_users.h"
+#include "jetstream/api/letter_choice.h"
+#include "protocol/quote.h"
+#include "protocol/subject.h"
+
+namespace pipit::js {
+namespace {
+
+ApiError bad_replay(const std::string& why) {
+  ApiError error = api_error(JsErr::bad_request);
+  error.description += ": " + why;
+  return error;
+}
+
+}  // namespace
+
+// PIPIT.REPLAY.<receiver>.<stream>.<consumer>
+ApiOutcome Api::replay(ApiCall& call) {
+  if (ApiOutcome refused = check_replay(call.headers)) return refused;
+  ReplayRequest request;
+  if (const std::string fault = read_body(call.body, request); !fault.empty())
+    return bad_replay(fault);
+  SetupRef receiver, origin;
+  ConsumerRef consumer;
+  if (ApiOutcome missing = find(call, receiver)) return missing;
+  proto::Tokens tokens;
+  tokens.split(call.endpoint);
+  call.stream = tokens[3];
+  if (ApiOutcome missing = find(call, origin, consumer)) return missing;
+  if (catalogue_.job_streams().receivers.find(*origin, *consumer) != receiver)
+    return bad_replay(proto::quoted(receiver->name()) +
+                      " does not receive the dead letters of this consumer");
+  auto order = choose_letters(*receiver, *origin, consumer->name(), request);
+  if (!order && order.error().code == Errc::invalid_argument) return bad_replay(order.error().text);
+  if (!order) return stream_error(JsErr::stream_general, order.error());
+  if (ApiOutcome failed = consumers_.replay(origin, consumer, order.value())) return failed;
+  call.json.field("replayed", order.value().replayed).field("skipped", order.value().skipped);
+  call.json.field("next_seq", order.value().next_seq);
+  return {};
+}
+
+}  // namespace pipit::js

@@ -1,0 +1,50 @@
+// This part of Consumer makes its Jobs when they are needed, and passes calls on to them.
+#include <memory>
+#include <utility>
+
+#include "jetstream/config/job_keys.h"
+#include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/jobs.h"
+
+namespace pipit::js {
+
+Consumer::Jobs& Consumer::make_jobs() {
+  if (!jobs_) jobs_ = std::make_unique<Jobs>(*this);
+  return *jobs_;
+}
+
+void Consumer::restore_jobs(std::string_view records) {
+  if (!records.empty()) make_jobs().restore(records);
+}
+
+bool Consumer::set_receiver(SetupRef receiver) {
+  if (!receiver && !jobs_) return false;
+  const bool has_work = remembers_messages();
+  make_jobs().set_receiver(std::move(receiver));
+  return has_work;
+}
+
+void Consumer::letters_sent(const LetterOrder& order) { jobs_->finished(order); }
+
+bool Consumer::replay(ReplayOrder& order) {
+  if (!jobs_ || !jobs_->has_receiver()) return false;
+  jobs_->replay(order);
+  return true;
+}
+
+bool Consumer::remembers_messages() const {
+  return !state_.pending().empty() || state_.redelivered() > 0 || (jobs_ && !jobs_->is_empty());
+}
+
+std::string Consumer::encoded_state() const {
+  return jobs_ ? state_.plain(0).encode() : state_.encode();
+}
+
+std::shared_ptr<const JobFigures> Consumer::job_figures() const {
+  if (!(jobs_ && jobs_->has_receiver()) && nak_delays_of(config()).empty()) return nullptr;
+  const auto figures = std::make_shared<JobFigures>();
+  if (jobs_) jobs_->describe(*figures);
+  return figures;
+}
+
+}  // namespace pipit::js

@@ -1,0 +1,81 @@
+#include "jetstream/consumer/dying_jobs.h"
+
+#include <algorithm>
+
+namespace pipit::js {
+namespace {
+
+constexpr size_t kBytesOfDeath = 224;
+
+// The number 0 ends a death.
+void write_death(std::string& out, const Death& death) {
+  out += DyingJobs::kRecord;
+  put_varint(out, death.seq);
+  put_varint(out, death.number);
+  if (death.number == 0) return;
+  put_varint(out, static_cast<uint64_t>(death.reason));
+  put_varint(out, death.deliveries);
+  put_text(out, death.text);
+}
+
+}  // namespace
+
+const Death* DyingJobs::find(uint64_t seq) const {
+  const auto found = places_.find(seq);
+  return found == places_.end() ? nullptr : &deaths_.find(found->second)->second;
+}
+
+std::vector<Death> DyingJobs::first(size_t most) const {
+  std::vector<Death> some;
+  for (auto at = deaths_.begin(); at != deaths_.end() && some.size() < most; ++at)
+    some.push_back(at->second);
+  return some;
+}
+
+// Numbers follow the clock, so they rise over a restart without a counter that would have to stay in the store.
+void DyingJobs::add(Death death, int64_t now_ns) {
+  death.number = std::max(last_number_ + 1, static_cast<uint64_t>(now_ns));
+  write_death(changes_, death);
+  put(std::move(death));
+}
+
+void DyingJobs::erase(uint64_t seq) {
+  if (remove(seq)) write_death(changes_, {.seq = seq});
+}
+
+void DyingJobs::put(Death death) {
+  remove(death.seq);
+  const Place place(death.reason != Death::Reason::acknowledged, death.number);
+  last_number_ = std::max(last_number_, death.number);
+  bytes_ += kBytesOfDeath + death.text.size();
+  places_[death.seq] = place;
+  deaths_[place] = std::move(death);
+}
+
+bool DyingJobs::remove(uint64_t seq) {
+  const auto found = places_.find(seq);
+  if (found == places_.end()) return false;
+  bytes_ -= kBytesOfDeath + deaths_.extract(found->second).mapped().text.size();
+  places_.erase(found);
+  return true;
+}
+
+void DyingJobs::encode(std::string& out) const {
+  for (const auto& [place, death] : deaths_) write_death(out, death);
+}
+
+void DyingJobs::apply(VarintReader& reader) {
+  Death death;
+  death.seq = reader.number();
+  death.number = reader.number();
+  if (death.number == 0) {
+    remove(death.seq);
+    return;
+  }
+  death.reason = static_cast<Death::Reason>(reader.number());
+  death.deliveries = reader.number();
+  death.text = reader.text();
+  if (reader.ok()) put(std::move(death));
+}
+
+}  // namespace pipit::js

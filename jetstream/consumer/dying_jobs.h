@@ -1,0 +1,57 @@
+// DyingJobs: the jobs of one consumer that have failed for good and whose dead letters are not safe yet. It also has replayed
+// jobs that are done, and whose letters have still to be deleted. No I/O. One thread.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "jetstream/consumer/letter_order.h"
+#include "jetstream/consumer/varint.h"
+
+namespace pipit::js {
+
+class DyingJobs {
+ public:
+  // The first byte of its records.
+  static constexpr char kRecord = 'd';
+
+  size_t size() const { return places_.size(); }
+  bool empty() const { return places_.empty(); }
+  // Null: this job is not dying.
+  const Death* find(uint64_t seq) const;
+  // Deletions of letters come first, because they may make room. Then the jobs follow in the order of their deaths.
+  std::vector<Death> first(size_t most) const;
+  // How many only wait for the deletion of their letters.
+  size_t deletions() const {
+    return static_cast<size_t>(std::distance(deaths_.begin(), deaths_.lower_bound({true, 0})));
+  }
+  size_t memory_bytes() const { return bytes_; }
+
+  // Gives the death its number, and replaces an earlier one of that job.
+  void add(Death death, int64_t now_ns);
+  void erase(uint64_t seq);
+
+  // Both append records: of all jobs, or of what has changed since the last call.
+  void encode(std::string& out) const;
+  void take_changes(std::string& out) { out += std::exchange(changes_, {}); }
+  // Reads what follows kRecord.
+  void apply(VarintReader& reader);
+
+ private:
+  using Place = std::pair<bool, uint64_t>;  // whether it gets a letter, and its number
+
+  void put(Death death);
+  bool remove(uint64_t seq);
+
+  std::map<Place, Death> deaths_;
+  std::map<uint64_t, Place> places_;  // by the sequence of the job
+  uint64_t last_number_ = 0;
+  size_t bytes_ = 0;
+  std::string changes_;
+};
+
+}  // namespace pipit::js

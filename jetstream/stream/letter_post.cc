@@ -1,0 +1,182 @@
+#include "jetstream/stream/letter_post.h"
+
+#include <algorithm>
+#include <deque>
+#include <string>
+#include <utility>
+
+#include "jetstream/consumer/consumer_memory.h"
+#include "jetstream/stream/stream.h"
+#include "protocol/ascii.h"
+#include "protocol/header_edit.h"
+#include "protocol/jetstream/dead_letter.h"
+#include "protocol/rfc3339.h"
+
+namespace pipit::js {
+namespace {
+
+using Fate = LetterOrder::Fate;
+
+constexpr size_t kOrderBytes = size_t{1} << 20, kShortOrderBytes = size_t{16} << 10;
+
+// The headers of a job, without those that instruct JetStream and those of an earlier letter. The block is built anew,
+// because a client may have sent anything.
+std::string own_headers_of(std::string_view block) {
+  const std::string own_prefix = proto::lowered(letter::kPrefix);
+  std::string kept = "NATS/1.0\r\n";
+  for (size_t at = block.find('\n'), end = 0; at != block.npos; at = end) {
+    end = block.find('\n', at + 1);
+    const std::string_view from_line_end = block.substr(at, end - at);
+    std::string_view line = from_line_end.substr(1);
+    if (line.ends_with('\r')) line.remove_suffix(1);
+    if (line.empty()) break;
+    if (!PublishHeaders(from_line_end).any() &&
+        proto::lowered(line.substr(0, own_prefix.size())) != own_prefix)
+      kept.append(line).append("\r\n");
+  }
+  return kept.append(proto::kHeaderEnd);
+}
+
+// `job` is the old letter if the job was replayed.
+std::string letter_headers(const StreamSetup& origin, const ConsumerSetup& consumer,
+                           const LetterOrder::Item& item, const std::string& id,
+                           const store::StoredMessage& job) {
+  const Death& death = item.death;
+  const auto old = item.old_letter != 0 ? letter::read(job.headers) : std::nullopt;
+  std::string headers = own_headers_of(job.headers);
+  const auto add = [&headers](std::string_view name, std::string_view value) {
+    if (!value.empty()) proto::append_header(headers, name, value);
+  };
+  add(letter::kStream, origin.name());
+  add(letter::kConsumer, consumer.name());
+  add(letter::kSequence, std::to_string(death.seq));
+  add(letter::kTime, old ? std::string(old->time) : proto::format_unix_ns(job.ts_ns));
+  add(letter::kDeliveries, std::to_string(death.deliveries));
+  add(letter::kReason,
+      death.reason == Death::Reason::terminated ? letter::kTerminated : letter::kMaxDeliver);
+  add(letter::kText, death.text);
+  add(letter::kMsgId, old ? old->msg_id : PublishHeaders(job.headers)[PublishHeader::msg_id]);
+  add(letter::kId, id);
+  return headers;
+}
+
+// Writes the letter of one job into `item`, or finds out that it needs none.
+Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order,
+                          LetterOrder::Item& item) {
+  const StreamSetup& receiver = *order.receiver;
+  const Death& death = item.death;
+  const std::string id = std::to_string(origin.created_ns) + '.' +
+                         std::to_string(order.consumer->created_ns()) + '.' +
+                         std::to_string(death.number);
+  // No id of a publisher begins with a line end.
+  std::string key = '\n' + id + ' ' + std::to_string(death.seq) + ' ' + origin.name() + ' ' +
+                    order.consumer->name();
+  const auto known = receiver.store->find_id(receiver.id, key,
+                                             static_cast<int64_t>(death.number) - kLetterIdLifeNs);
+  if (!known) return known.error();
+  if (known.value() != 0) {
+    item.fate = Fate::lettered;
+    return {};
+  }
+  auto job = item.old_letter != 0 ? receiver.store->read(receiver.id, item.old_letter)
+                                  : origin.store->read(origin.id, death.seq);
+  if (!job && job.error().code != Errc::invalid_argument) return job.take_error();
+  if (!job) {
+    item.fate = Fate::gone;
+    return {};
+  }
+  job.value().headers = letter_headers(origin, *order.consumer, item, id, job.value());
+  item.letter = std::move(job).value();
+  item.id = std::move(key);
+  return {};
+}
+
+void write_letters(const StreamSetup& origin, LetterOrder& order) {
+  if (order.receiver->config.storage == StorageKind::memory &&
+      origin.config.storage != StorageKind::memory) {
+    order.refusal = "it is in memory, and the jobs are on the disk";
+    return;
+  }
+  order.memory = store::MemoryCharge(origin.owner, store::MemoryKind::read_ahead, 0);
+  const size_t most = lacks_room_to_read_ahead(origin.memory()) ? kShortOrderBytes : kOrderBytes;
+  for (LetterOrder::Item& item : order.items) {
+    if (item.death.reason == Death::Reason::acknowledged) continue;
+    if (const auto written = write_letter(origin, order, item); !written)
+      order.refusal = written.error().text;
+    order.memory.add(item.letter.headers.size() + item.letter.payload.size());
+    if (!order.refusal.empty() || order.memory.bytes() >= most) return;
+  }
+}
+
+}  // namespace
+
+void post_letters(Homes& homes, DirectReader& reader, const SetupRef& origin,
+                  const LetterOrderRef& order, const std::function<void()>& done) {
+  Shard& there = homes.shard(homes.of(order->receiver->name()));
+  reader.read(there.home(), [&there, origin, order, done] {
+    write_letters(*origin, *order);
+    return [&there, order, done] {
+      if (there.host() == nullptr) return;
+      if (Stream* const receiver = there.find_same(*order->receiver))
+        return receiver->store_letters(order, done);
+      order->refusal = "it is not open";
+      done();
+    };
+  });
+}
+
+void Stream::store_letters(const LetterOrderRef& order, const std::function<void()>& done) {
+  const StreamConfig& config = setup_->config;
+  const uint64_t failures = shard_.progress().failures();
+  AckWhen when = setup_->ack_when;
+  store::Ticket ticket = 0;
+  std::deque<Publish> publishes;
+  std::vector<Grouped> group;
+  std::vector<LetterOrder::Item*> appended;
+  for (LetterOrder::Item& item : order->items) {
+    if (item.death.reason == Death::Reason::acknowledged) {
+      const auto removed =
+          config.deny_delete || config.sealed
+              ? Result<store::Receipt>(store::Receipt())
+              : setup_->store->remove(setup_->id, {item.old_letter, item.old_letter}, false);
+      if (removed) ticket = std::max(ticket, removed.value().ticket);
+      if (removed || removed.error().code == Errc::invalid_argument)
+        item.fate = Fate::gone;
+      else
+        order->refusal = removed.error().text;
+    } else if (!item.id.empty()) {
+      Publish& publish = publishes.emplace_back();
+      publish.subject = item.letter.subject;
+      publish.headers = item.letter.headers;
+      publish.payload = item.letter.payload;
+      publish.ts_ns = shard_.clock().wall_ns();
+      publish.is_synced = when != AckWhen::at_once;
+      if (publish.is_synced) publish.id = item.id;
+      // The letter that it replaces is deleted next.
+      publish.beyond_limits = item.old_letter != 0 && !config.deny_delete;
+      group.push_back({&publish, group.size() + 1, true, 0});
+      group.back().last_on_subject = last_before(group);
+      appended.push_back(&item);
+    }
+  }
+  expect_removals();
+  if (!group.empty() && config.sealed) {
+    order->refusal = api_error(JsErr::sealed).description;
+  } else if (!group.empty()) {
+    CopyOutcome outcome;
+    outcome.taken = group.size();
+    append_group(group, failures, outcome);
+    for (size_t i = 0; i < outcome.taken; ++i) appended[i]->fate = Fate::lettered;
+    if (outcome.refused) order->refusal = outcome.refused->text;
+    ticket = std::max(ticket, outcome.through);
+    if (outcome.taken > 0 && when == AckWhen::written) when = AckWhen::durable;
+  }
+  for (LetterOrder::Item* const item : appended) item->letter = {};
+  order->memory = {};
+  shard_.when_settled(when, ticket, [&shard = shard_, order, done, failures, when] {
+    if (when != AckWhen::at_once && shard.progress().failures() != failures) order->fail();
+    done();
+  });
+}
+
+}  // namespace pipit::js

@@ -1,0 +1,39 @@
+// Receivers: the streams of one account that receive dead letters, by the entries of their key pipit.dead_letters_of.
+// Any thread.
+#pragma once
+#include <functional>
+#include <map>
+#include <mutex>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "jetstream/setup/consumer_setup.h"
+#include "jetstream/setup/stream_setup.h"
+
+namespace pipit::js {
+
+class Receivers {
+ public:
+  // The names of streams whose consumers may have another receiver now.
+  using Origins = std::set<std::string>;
+
+  // Why this stream may not have its entries: another receiver has one, or they form a cycle. Empty: it may.
+  std::string find_conflict(const StreamConfig& config) const;
+  // Any stream that is new or has changed. One with a conflict receives nothing.
+  Origins put(const SetupRef& stream);
+  Origins remove(std::string_view name);
+  // Null: the consumer has no receiver.
+  SetupRef find(const StreamSetup& stream, const ConsumerSetup& consumer) const;
+
+ private:
+  // These two need the lock.
+  std::string conflict_of(const StreamConfig& config) const;
+  Origins erase(std::string_view name);
+
+  mutable std::mutex mutex_;
+  std::map<std::string, SetupRef, std::less<>> by_entry_;
+  std::map<std::string, Origins, std::less<>> origins_;  // by the name of the receiver
+};
+
+}  // namespace pipit::js
