@@ -57,6 +57,7 @@ void write_consumer(proto::JsonWriter& json, const Settings& settings, const Str
   if (const auto& jobs = report.jobs) {
     json.key("pipit").begin_object().field("given_up", report.given_up);
     json.field("dying", jobs->dying).field("replaying", jobs->replaying);
+    json.field("held", jobs->held).field("active_keys", jobs->active_keys);
     if (!jobs->receiver.empty()) json.field("receiver", jobs->receiver);
     if (!jobs->refusal.empty()) json.field("refusal", jobs->refusal);
     json.end_object();

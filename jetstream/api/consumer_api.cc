@@ -76,6 +76,8 @@ std::optional<ApiError> ConsumerApi::change(const SetupRef& stream, const Change
   homes_.run(homes_.of(stream->name()), [result, stream, change](Shard& shard) {
     if (Stream* const there = shard.find(stream->name())) *result = change(there->consumers());
   });
+  if (!*result && result->error().code == Errc::conflict)
+    return api_error(JsErr::consumer_create, result->error().text);
   if (!*result) return api_error(JsErr::consumer_store_failed, result->error().text);
   const AckWhen when = result->value() == 0 ? AckWhen::at_once : stream->ack_when;
   if (auto safe = commits_.wait(result->value(), when); !safe)

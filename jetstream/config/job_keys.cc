@@ -1,7 +1,9 @@
 #include "jetstream/config/job_keys.h"
 
 #include <algorithm>
+#include <charconv>
 #include <span>
+#include <system_error>
 
 #include "jetstream/config/stream_config_check.h"
 #include "protocol/ascii.h"
@@ -14,7 +16,7 @@ namespace {
 using Metadata = decltype(ConsumerRules::metadata);
 
 constexpr std::string_view kOwnPrefix = "pipit.";
-constexpr std::string_view kConsumerKeys[] = {kNakDelaysKey};
+constexpr std::string_view kConsumerKeys[] = {kNakDelaysKey, kParallelKeysKey};
 constexpr std::string_view kStreamKeys[] = {kDeadLettersKey, kOutboxKey};
 constexpr std::string_view kMqttPrefix = "$MQTT_";
 constexpr std::string_view kNeedsExplicitAcks = "it needs ack_policy explicit";
@@ -58,6 +60,29 @@ std::string read_delays(const ConsumerRules& config, std::vector<int64_t>& delay
   return {};
 }
 
+std::string read_tokens(const ConsumerRules& config, std::optional<KeyTokens>& tokens) {
+  std::vector<std::string_view> items;
+  if (std::string fault = read_items(config.metadata, kParallelKeysKey, 16, 16, items);
+      !fault.empty() || items.empty())
+    return fault;
+  if (config.ack_policy != AckPolicy::explicitly) return std::string(kNeedsExplicitAcks);
+  if (config.deliver_policy == DeliverPolicy::last_per_subject)
+    return "it does not work with deliver_policy last_per_subject";
+  tokens.emplace();
+  if (items.size() == 1 && items.front() == "subject") return {};
+  for (const std::string_view item : items) {
+    uint32_t position = 0;
+    const auto [end, status] = std::from_chars(item.data(), item.data() + item.size(), position);
+    if (status != std::errc() || end != item.data() + item.size() ||
+        position <= (tokens->empty() ? 0 : tokens->back()))
+      return excerpt(item) +
+             " is not valid: give \"subject\", or positions of tokens that rise from 1, such as "
+             "\"2,3\"";
+    tokens->push_back(position);
+  }
+  return {};
+}
+
 std::string read_origins(const StreamConfig& config, std::vector<std::string_view>& items) {
   if (std::string fault =
           read_items(config.metadata, kDeadLettersKey, 64, 2 * kNameBytesMax + 8, items);
@@ -87,7 +112,9 @@ std::string find_bad_value(const StreamConfig& config) {
 
 std::string find_bad_value(const ConsumerRules& config) {
   std::vector<int64_t> delays;
-  return about(kNakDelaysKey, read_delays(config, delays));
+  std::optional<KeyTokens> tokens;
+  const std::string fault = about(kNakDelaysKey, read_delays(config, delays));
+  return fault.empty() ? about(kParallelKeysKey, read_tokens(config, tokens)) : fault;
 }
 
 // The nearest known key is the one that shares most pairs of adjacent letters.
@@ -114,6 +141,12 @@ std::vector<int64_t> nak_delays_of(const ConsumerRules& config) {
   std::vector<int64_t> delays;
   if (!read_delays(config, delays).empty()) delays.clear();
   return delays;
+}
+
+std::optional<KeyTokens> key_tokens_of(const ConsumerRules& config) {
+  std::optional<KeyTokens> tokens;
+  if (!read_tokens(config, tokens).empty()) tokens.reset();
+  return tokens;
 }
 
 std::vector<std::string> letter_origins_of(const StreamConfig& config) {

@@ -14,10 +14,16 @@
 namespace pipit::js {
 
 inline constexpr std::string_view kNakDelaysKey = "pipit.nak_delays";
+inline constexpr std::string_view kParallelKeysKey = "pipit.parallel_keys";
 inline constexpr std::string_view kDeadLettersKey = "pipit.dead_letters_of";
 
 // The nanoseconds that a plain NAK of each delivery waits; the last one repeats. Empty: it does not wait.
 std::vector<int64_t> nak_delays_of(const ConsumerRules& config);
+
+// The rising positions, from 1, of the tokens of a subject that are its key; none: the whole subject.
+using KeyTokens = std::vector<uint32_t>;
+// Nothing: the consumer does not order its jobs by keys.
+std::optional<KeyTokens> key_tokens_of(const ConsumerRules& config);
 
 // Whose dead letters a stream receives: "STREAM" or "STREAM.CONSUMER". Empty: it is no receiver.
 std::vector<std::string> letter_origins_of(const StreamConfig& config);

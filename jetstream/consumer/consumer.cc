@@ -45,6 +45,7 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
   waiting_.is_active(world.now_ns());
   if (config().flow_control) extras_.make().window.emplace();
   set_pace();
+  set_keys();
   has_permit_ = !setup_->permit().empty();
   if (!state_.pending().empty()) expire_ns_ = 1;
 }
@@ -64,6 +65,7 @@ void Consumer::update(ConsumerRef setup) {
     proven_from_ = feed_.next_seq();
     forget_search();
   }
+  set_keys();
   if (target) state_.expire_all();
   state_.look_anew();
   if (extras_ && config().priority_policy != PriorityPolicy::pinned_client) extras_->pin.reset();
@@ -114,6 +116,7 @@ std::vector<uint64_t> Consumer::find_gone() {
   if (!state) return gone;
   const store::StreamState& now = state.value();
   if (now.first_seq > 0) state_.forget({0, now.first_seq - 1});
+  if (jobs_) jobs_->invalidate(now.first_seq);
   const bool gaps = now.messages < now.last_seq + 1 - now.first_seq;
   for (const auto& [seq, pending] : state_.pending()) {
     if (seq >= now.first_seq && !gaps) break;
@@ -140,6 +143,7 @@ size_t Consumer::messages_went() {
           deliveries, "Unacknowledged message was deleted", 0});
     state_.removed(seq);
   }
+  if (jobs_ && jobs_->keys() != nullptr && jobs_->keys()->has_invalid()) world_.wake(*this);
   if (gone.empty()) return looked;
   acked_ns_ = world_.now_ns();
   world_.wake(*this);
@@ -151,7 +155,7 @@ void Consumer::purged(uint64_t below) {
   const size_t before = state_.pending().size();
   state_.purged_below(below);
   // As a change, the purge would be applied before the pending replays are known.
-  if (jobs_) noted_bytes_ = SIZE_MAX / 2;
+  if (jobs_) noted_bytes_ = SIZE_MAX / 2, jobs_->invalidate(UINT64_MAX);
   for (const uint64_t seq : find_gone()) state_.removed(seq);
   if (state_.pending().size() < before) acked_ns_ = world_.now_ns();
   forget_search();  // what it brings was counted before
@@ -197,7 +201,8 @@ void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
 
 Interest::Need Consumer::need(uint64_t seq, std::string_view subject) const {
   if (seq < state_.begins_at() || !filter().takes(subject)) return Interest::Need::none;
-  if (state_.needs(seq)) return Interest::Need::waiting;
+  if (state_.needs(seq) || (jobs_ && jobs_->held() > 0 && jobs_->keys()->holds(seq, subject)))
+    return Interest::Need::waiting;
   return seq >= proven_from_ ? Interest::Need::done : Interest::Need::none;
 }
 
@@ -246,14 +251,16 @@ void Consumer::plan(int64_t at_ns) {
 Consumer::Then Consumer::run() {
   next_ns_ = 0;
   count_memory();
+  const size_t bytes_of_each = DeliveryState::kBytesOfPending +
+                               (jobs_ && jobs_->keys() != nullptr ? KeyOrder::kBytesOfKey : 0);
   // One message is always allowed, so a consumer whose client acknowledges keeps delivering.
   if (memory_.owner() != nullptr)
     ack_window_ = static_cast<uint32_t>(std::clamp<uint64_t>(
-        state_.pending().size() + memory_.owner()->room() / DeliveryState::kBytesOfPending, 1,
-        UINT32_MAX));
+        state_.pending().size() + memory_.owner()->room() / bytes_of_each, 1, UINT32_MAX));
   // Without its owner's right it is unused, and so expires.
   const bool lacks_right = has_permit_ && is_revoked(setup_->permit());
   if (lacks_right) end(PullQueue::kRevoked);
+  if (jobs_) jobs_->settle();
   accept_all();
   const int64_t now = world_.now_ns();
   if (expire_ns_ != 0 && expire_ns_ <= now) {
@@ -269,6 +276,7 @@ Consumer::Then Consumer::run() {
       plan(now + std::clamp((now - waiting_.active_ns()) / 8, kFirstLookNs, kLastLookNs));
   }
   if (transient_) tell();
+  if (jobs_) jobs_->prepare();
   const Stop stop = deliver();
   // For those who wait and take none of what there is, or may not, it is as if there were none.
   const bool at_end =
@@ -418,7 +426,7 @@ ConsumerReport Consumer::report() {
   if (jobs_) jobs_->settle();
   ConsumerReport report;
   report.delivered = state_.delivered();
-  report.ack_floor = state_.exact_floor();
+  report.ack_floor = state_.exact_floor(jobs_ ? jobs_->first_held() : 0);
   report.delivered_ns = delivered_ns_;
   report.acked_ns = acked_ns_;
   report.ack_pending = state_.pending().size();

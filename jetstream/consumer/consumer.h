@@ -91,7 +91,7 @@ class Consumer final : private PullQueue::Wire {
     // Calls advised() when that stream has dealt with all that was published so far. False: try again later.
     virtual bool await_advisories(Consumer&, const std::vector<uint64_t>&) { return false; }
     // Runs the function on a thread that may wait, and what it returns here, if the consumer is still there.
-    using FarRead = std::function<std::function<void(Consumer&)>()>;
+    using FarRead = std::function<std::function<void(Consumer&)>(const StreamSetup& stream)>;
     virtual void read_far(Consumer&, const FarRead&) {}
     // Has the receiver carry out the order when the ticket is synced. Calls letters_sent() later.
     virtual void send_letters(Consumer&, store::Ticket, const std::shared_ptr<LetterOrder>&) {}
@@ -107,6 +107,8 @@ class Consumer final : private PullQueue::Wire {
   const ConsumerSetup& setup() const { return *setup_; }
   const ConsumerRef& setup_ref() const { return setup_; }
   const std::string& name() const { return setup_->name(); }
+  // Why it cannot become `setup` now; empty: it can.
+  std::string check_update(const ConsumerSetup& setup) const;
   void update(ConsumerRef setup);
 
   // As they arrive, inside a delivery; run() does the rest.
@@ -243,6 +245,7 @@ class Consumer final : private PullQueue::Wire {
   std::vector<Arrived> take_arrived();
   void free_transient();
   Jobs& make_jobs();
+  void set_keys();
   std::shared_ptr<const JobFigures> job_figures() const;
   Result<store::Ticket> write_notes(Save what, bool is_awaited);
   void take_ack(const AckPlace& place, const AckWord& word, int64_t now);

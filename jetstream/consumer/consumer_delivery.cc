@@ -112,6 +112,11 @@ Consumer::Stop Consumer::deliver() {
         continue;
       }
     }
+    if (is_new && jobs_ && jobs_->hold(*message, turn_ns_)) {
+      bytes += message->headers.size() + message->payload.size();
+      feed_.pop();
+      continue;
+    }
     // Clients take this for the end of what was there when they began. Not for ever, as it need not settle where
     // very much is written.
     constexpr int kCountedAgainMost = 4;
@@ -201,6 +206,7 @@ Consumer::Stop Consumer::next_new(size_t wanted) {
   }
   if (state_.pending().size() < ack_window_ / 2) lacks_memory_ = false;
   if (searching_) return Stop::searching;
+  if (jobs_) wanted = std::max(wanted, jobs_->held_in_a_row());
   if (feed_.is_empty()) turn_ns_ = world_.now_ns();
   // In work queues what goes was consumed.
   if (feed_.is_empty() && world_.stream().config.retention == Retention::limits &&
@@ -350,6 +356,7 @@ bool Consumer::send(const store::MessageView& message, From from) {
     jobs_->deliver(message, now);
   else
     state_.deliver(message.seq, now);
+  if (jobs_ && from == From::feed) jobs_->begin(message, now);
   delivered_ns_ = now;
   if (config().ack_policy == AckPolicy::none) {
     world_.consumed(message.seq);

@@ -13,6 +13,21 @@ Consumer::Jobs& Consumer::make_jobs() {
   return *jobs_;
 }
 
+void Consumer::set_keys() {
+  if (const auto tokens = key_tokens_of(config()); tokens || jobs_) make_jobs().set_keys(tokens);
+}
+
+// Held jobs are found by the filters and the key, so neither may change under them.
+std::string Consumer::check_update(const ConsumerSetup& setup) const {
+  if (!jobs_ || jobs_->keys() == nullptr || (state_.pending().empty() && jobs_->is_empty()))
+    return {};
+  if (key_tokens_of(setup.rules()) == jobs_->keys()->tokens() &&
+      setup.filter().patterns() == filter().patterns())
+    return {};
+  return "metadata " + std::string(kParallelKeysKey) +
+         ": neither it nor the filters can be updated while jobs are pending or held";
+}
+
 void Consumer::restore_jobs(std::string_view records) {
   if (!records.empty()) make_jobs().restore(records);
 }
@@ -37,11 +52,13 @@ bool Consumer::remembers_messages() const {
 }
 
 std::string Consumer::encoded_state() const {
-  return jobs_ ? state_.plain(0).encode() : state_.encode();
+  return jobs_ ? state_.plain(jobs_->first_held()).encode() : state_.encode();
 }
 
 std::shared_ptr<const JobFigures> Consumer::job_figures() const {
-  if (!(jobs_ && jobs_->has_receiver()) && nak_delays_of(config()).empty()) return nullptr;
+  if (!(jobs_ && (jobs_->has_receiver() || jobs_->keys() != nullptr)) &&
+      nak_delays_of(config()).empty())
+    return nullptr;
   const auto figures = std::make_shared<JobFigures>();
   if (jobs_) jobs_->describe(*figures);
   return figures;

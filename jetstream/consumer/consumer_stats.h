@@ -28,6 +28,14 @@ struct JobFigures {
   // The letters since the start, and the Unix time of the latest one.
   uint64_t max_deliver_letters = 0, terminated_letters = 0;
   int64_t letter_ns = 0;
+  uint64_t held = 0;         // jobs that wait for an earlier one of their key
+  uint64_t active_keys = 0;  // keys with pending or held jobs
+  // The pending job that has held others for the longest time.
+  struct Blocker {
+    std::string key{};
+    uint64_t seq = 0, held = 0;  // `seq` 0: there is none
+    int64_t since_ns = 0;
+  } blocker{};
 };
 
 struct ConsumerStats {

@@ -33,6 +33,8 @@ void Consumer::Jobs::restore(std::string_view records) {
       dying_.apply(reader);
     else if (kind == Replays::kRecord)
       replays_.apply(reader);
+    else if (kind == KeyOrder::kRecord && keys_)
+      keys_->apply(reader);
     else
       break;
   }
@@ -45,6 +47,22 @@ void Consumer::Jobs::restore(std::string_view records) {
     state_.park(death.seq);
     if (!is_pending(death.seq) && !is_given_up(death.seq)) dying_.erase(death.seq);
   }
+  if (held() == 0) return;
+  const StreamSetup& stream = consumer_.world_.stream();
+  if (const auto now = stream.store->state(stream.id)) {
+    keys_->roll_back(now.value().last_seq);
+    keys_->invalidate(now.value().first_seq);
+  }
+  consumer_.feed_ = MessageFeed(std::max(keys_->passed(), state_.delivered().stream) + 1);
+}
+
+void Consumer::Jobs::set_keys(const std::optional<KeyTokens>& tokens) {
+  if (keys_ ? tokens == keys_->tokens() : !tokens) return;
+  consumer_.forget_search();
+  unknown_.clear();
+  if (!tokens) return keys_.reset();
+  keys_.emplace(*tokens);
+  for (const auto& [seq, pending] : state_.pending()) unknown_.push_back(seq);
 }
 
 bool Consumer::Jobs::is_pending(uint64_t seq) const {
@@ -85,12 +103,22 @@ void Consumer::Jobs::reset() {
   dying_ = {};
   replays_ = {};
   loaded_.clear();
+  unknown_.clear();
+  if (keys_) keys_.emplace(KeyTokens(keys_->tokens()));
+}
+
+// A crash may have taken the note of a delivery, and the job is held again.
+bool Consumer::Jobs::may_be_held(uint64_t seq) const {
+  if (held() == 0 || is_pending(seq)) return false;
+  const auto job = consumer_.world_.recent().read(consumer_.world_.stream(), seq);
+  return job ? keys_->holds(seq, job.value()->subject) : job.error().code != Errc::invalid_argument;
 }
 
 Consumer::Jobs::Ack Consumer::Jobs::take_ack(const AckPlace& place, const AckWord& word) {
   const uint64_t seq = place.stream_seq;
   settle();
   if (is_dying(seq)) return Ack::taken;
+  if (may_be_held(seq)) return Ack::ignored;
   if (is_replay(seq)) {
     // A late answer to a delivery before the job's death.
     if (!is_pending(seq) || place.consumer_seq < state_.pending().find(seq)->second.consumer_seq)
@@ -122,6 +150,7 @@ void Consumer::Jobs::settle() {
   for (const uint64_t seq : state_.take_ended()) {
     dying_.erase(seq);
     replays_.erase(seq);
+    if (keys_) keys_->end(seq);
   }
 }
 
@@ -212,6 +241,7 @@ std::string Consumer::Jobs::encode() const {
   std::string records;
   dying_.encode(records);
   replays_.encode(records);
+  if (keys_) keys_->encode(records);
   return records;
 }
 
@@ -220,12 +250,13 @@ std::string Consumer::Jobs::take_changes() {
   std::string records;
   dying_.take_changes(records);
   replays_.take_changes(records);
+  if (keys_) keys_->take_changes(records);
   return records;
 }
 
 size_t Consumer::Jobs::memory_bytes() const {
   return sizeof(Jobs) + dying_.memory_bytes() + Replays::kBytesOfEach * replays_.all().size() +
-         (loaded_.empty() ? 0 : loaded_bytes_);
+         (keys_ ? keys_->memory_bytes() : 0) + (loaded_.empty() ? 0 : loaded_bytes_);
 }
 
 void Consumer::Jobs::describe(JobFigures& figures) const {
@@ -236,6 +267,7 @@ void Consumer::Jobs::describe(JobFigures& figures) const {
   figures.max_deliver_letters = max_deliver_letters_;
   figures.terminated_letters = terminated_letters_;
   figures.letter_ns = letter_ns_;
+  if (keys_) keys_->describe(figures);
 }
 
 }  // namespace pipit::js

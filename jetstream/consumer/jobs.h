@@ -1,4 +1,5 @@
-// Consumer::Jobs: what a consumer does besides, if it has a receiver of dead letters. Other consumers have no such object.
+// Consumer::Jobs: what a consumer does besides, if it has a receiver of dead letters or orders its jobs by keys
+// (key_order.h). Other consumers have no such object.
 //
 // A job that fails becomes exactly one letter, in these steps. One LetterOrder is under way at a time.
 // 1. The consumer notes the job as dying, and syncs. The job stays pending, and later acknowledgements change nothing.
@@ -15,12 +16,14 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "jetstream/consumer/consumer.h"
 #include "jetstream/consumer/dying_jobs.h"
+#include "jetstream/consumer/key_order.h"
 #include "jetstream/consumer/letter_order.h"
 #include "jetstream/consumer/replays.h"
 
@@ -36,6 +39,9 @@ class Consumer::Jobs {
   // Null: it has none any more.
   void set_receiver(SetupRef receiver);
   bool has_receiver() const { return receiver_ != nullptr; }
+  // Nothing: it does not order its jobs by keys.
+  void set_keys(const std::optional<KeyTokens>& tokens);
+  const KeyOrder* keys() const { return keys_ ? &*keys_ : nullptr; }
   // The consumer begins anew. A LetterOrder that is under way has no effect on it.
   void reset();
 
@@ -58,7 +64,7 @@ class Consumer::Jobs {
   void finished(const LetterOrder& order);
 
   // True if encode() has no records.
-  bool is_empty() const { return dying_.empty() && replays_.all().empty(); }
+  bool is_empty() const { return dying_.empty() && replays_.all().empty() && held() == 0; }
   std::string encode() const;
   std::string take_changes();
   size_t memory_bytes() const;
@@ -68,19 +74,36 @@ class Consumer::Jobs {
   void replay(ReplayOrder& order);
   bool is_replay(uint64_t seq) const { return replays_.letter_of(seq) != 0; }
   // How many jobs it has still to deliver, and whether next() has something to do.
-  uint64_t undelivered() const { return replays_.undelivered(); }
-  bool has_due() const { return replays_.has_queued(); }
+  uint64_t undelivered() const { return replays_.undelivered() + held(); }
+  bool has_due() const {
+    return replays_.has_queued() || !unknown_.empty() || (keys_ && keys_->has_due());
+  }
+  uint64_t held() const { return keys_ ? keys_->held() : 0; }
+  uint64_t first_held() const { return keys_ ? keys_->first_held() : 0; }
+  // Held jobs below this sequence may have left the stream.
+  void invalidate(uint64_t below) {
+    if (keys_) keys_->invalidate(below);
+  }
+  // Begins the reads that keep the keys right, also while nobody asks for jobs.
+  void prepare();
   // Stop::budget: `message` is to be delivered, or is null and the caller asks again.
   Stop next(MessageRef& message);
   // The same for a replayed job that is to be delivered again; null: its letter is gone.
   Stop load_again(uint64_t seq, MessageRef& message);
   // Notes the delivery of what next() has returned.
   void deliver(const store::MessageView& job, int64_t now_ns);
+  // For the next message of the stream. False: it may be delivered, and begin() follows then.
+  bool hold(const store::MessageView& job, int64_t now_ns);
+  void begin(const store::MessageView& job, int64_t now_ns) {
+    if (keys_) keys_->begin(job.seq, job.subject, now_ns);
+  }
+  // How many were held since the last one that was not. As many are likely to follow.
+  size_t held_in_a_row() const { return held_in_a_row_; }
 
  private:
   enum class Step : uint8_t { idle, noting, sending };
   // Runs on another thread. What it returns runs on the reactor, and returns false after a failure.
-  using Read = std::function<std::function<bool(Jobs&)>()>;
+  using Read = std::function<std::function<bool(Jobs&)>(const StreamSetup& stream)>;
 
   void finish(uint64_t seq);
   void drop_replay(uint64_t seq);
@@ -88,8 +111,13 @@ class Consumer::Jobs {
   void release_dying();
   bool is_pending(uint64_t seq) const;
   bool is_given_up(uint64_t seq) const;
-  bool load_now(uint64_t seq, MessageRef& message);
-  void load_far(const std::vector<uint64_t>& seqs);
+  bool may_be_held(uint64_t seq) const;
+  Stop next_replay(MessageRef& message);
+  Stop next_of_keys(MessageRef& message);
+  bool load_now(KeyOrder::Due job, MessageRef& message);
+  void load_far(const std::vector<uint64_t>& seqs, bool are_replays);
+  void learn_keys();
+  void list_keys();
   void read_far(Read read);
 
   Consumer& consumer_;
@@ -97,6 +125,9 @@ class Consumer::Jobs {
   SetupRef receiver_;
   DyingJobs dying_;
   Replays replays_;
+  std::optional<KeyOrder> keys_;
+  std::vector<uint64_t> unknown_;  // pending jobs whose keys have still to be read
+  size_t held_in_a_row_ = 0;
   Step step_ = Step::idle;
   int64_t retry_ns_ = 0;  // no LetterOrder begins before
   std::string refusal_;   // of the latest one

@@ -40,20 +40,55 @@ void Consumer::Jobs::replay(ReplayOrder& order) {
   }
 }
 
+void Consumer::Jobs::prepare() {
+  if (!keys_ || consumer_.searching_) return;
+  if (!unknown_.empty())
+    learn_keys();
+  else if (keys_->has_invalid())
+    list_keys();
+}
+
 Consumer::Stop Consumer::Jobs::next(MessageRef& message) {
-  if (consumer_.searching_) return Stop::searching;
+  if (consumer_.searching_ || !unknown_.empty()) return Stop::searching;
+  return replays_.has_queued() ? next_replay(message) : next_of_keys(message);
+}
+
+Consumer::Stop Consumer::Jobs::next_replay(MessageRef& message) {
   const uint64_t seq = replays_.queued(1).front();
-  if (!load_now(seq, message)) {
-    load_far(replays_.queued(std::min(consumer_.wanted(), kLoadedAtOnce)));
+  if (!load_now({seq, true}, message)) {
+    load_far(replays_.queued(keys_ ? kLoadedAtOnce : std::min(consumer_.wanted(), kLoadedAtOnce)),
+             true);
     return Stop::searching;
   }
-  if (!message) replays_.erase(seq);
+  if (!message) {
+    replays_.erase(seq);
+  } else if (keys_ && keys_->hold_replay(seq, message->subject)) {
+    replays_.dequeue(seq);
+    message = nullptr;
+  }
+  return Stop::budget;
+}
+
+Consumer::Stop Consumer::Jobs::next_of_keys(MessageRef& message) {
+  const KeyOrder::Due due = keys_->next();
+  if (due.seq == 0) {
+    list_keys();
+    return Stop::searching;
+  }
+  const bool is_cancelled = due.is_replay && (!is_replay(due.seq) || is_pending(due.seq));
+  if (!is_cancelled && !load_now(due, message)) {
+    load_far(keys_->upcoming(std::min(consumer_.wanted(), kLoadedAtOnce)), due.is_replay);
+    return Stop::searching;
+  }
+  if (message) return Stop::budget;
+  keys_->pop();
+  if (due.is_replay && !is_cancelled) replays_.erase(due.seq);
   return Stop::budget;
 }
 
 Consumer::Stop Consumer::Jobs::load_again(uint64_t seq, MessageRef& message) {
-  if (!load_now(seq, message)) {
-    if (!consumer_.searching_) load_far({seq});
+  if (!load_now({seq, true}, message)) {
+    if (!consumer_.searching_) load_far({seq}, true);
     return Stop::searching;
   }
   if (!message) drop_replay(seq);
@@ -61,33 +96,53 @@ Consumer::Stop Consumer::Jobs::load_again(uint64_t seq, MessageRef& message) {
 }
 
 void Consumer::Jobs::deliver(const store::MessageView& job, int64_t now_ns) {
-  replays_.deliver(job.seq);
-  state_.deliver_replay(job.seq, now_ns);
+  if (!replays_.has_queued()) keys_->pop();
+  if (is_replay(job.seq)) {
+    replays_.deliver(job.seq);
+    state_.deliver_replay(job.seq, now_ns);
+  } else {
+    state_.deliver(job.seq, now_ns);
+  }
+  begin(job, now_ns);
+}
+
+bool Consumer::Jobs::hold(const store::MessageView& job, int64_t now_ns) {
+  const bool is_held = keys_ && keys_->hold(job.seq, job.subject, now_ns);
+  held_in_a_row_ = is_held ? std::min(held_in_a_row_ + 1, kLoadedAtOnce) : 0;
+  return is_held;
 }
 
 // False: the disk would have to be waited for. Otherwise `message` is the job, or null if that is gone.
-bool Consumer::Jobs::load_now(uint64_t seq, MessageRef& message) {
-  if (auto loaded = loaded_.extract(seq)) {
+bool Consumer::Jobs::load_now(KeyOrder::Due job, MessageRef& message) {
+  if (auto loaded = loaded_.extract(job.seq)) {
     message = std::move(loaded.mapped());
     return true;
   }
-  auto letter = receiver_->store->read_now(receiver_->id, replays_.letter_of(seq));
+  if (!job.is_replay) {
+    auto held = consumer_.world_.recent().read(consumer_.world_.stream(), job.seq);
+    if (held) message = std::move(held.value());
+    return held || held.error().code == Errc::invalid_argument;
+  }
+  auto letter = receiver_->store->read_now(receiver_->id, replays_.letter_of(job.seq));
   if (!letter) return letter.error().code == Errc::invalid_argument;
-  letter.value().seq = seq;
+  letter.value().seq = job.seq;
   message = keep(std::move(letter).value());
   return true;
 }
 
-void Consumer::Jobs::load_far(const std::vector<uint64_t>& seqs) {
+void Consumer::Jobs::load_far(const std::vector<uint64_t>& seqs, bool are_replays) {
   MessageSearch search;
-  for (const uint64_t seq : seqs) search.listed.push_back(replays_.letter_of(seq));
-  read_far([stream = receiver_, search, seqs] {
-    return [search, seqs, found = find_messages(*stream, search)](Jobs& jobs) {
+  for (const uint64_t seq : seqs)
+    search.listed.push_back(are_replays ? replays_.letter_of(seq) : seq);
+  read_far([receiver = are_replays ? receiver_ : nullptr, search, seqs](const StreamSetup& stream) {
+    return [are_replays = receiver != nullptr, search, seqs,
+            found = find_messages(receiver ? *receiver : stream, search)](Jobs& jobs) {
       auto message = found.messages.begin();
       for (size_t i = 0; i < found.next; ++i) {
-        const bool is_there =
-            message != found.messages.end() && (*message)->seq == search.listed[i];
-        jobs.loaded_[seqs[i]] = is_there ? as_job(seqs[i], **message++) : nullptr;
+        MessageRef& job = jobs.loaded_[seqs[i]] = nullptr;
+        if (message == found.messages.end() || (*message)->seq != search.listed[i]) continue;
+        job = are_replays ? as_job(seqs[i], **message) : *message;
+        ++message;
       }
       jobs.loaded_bytes_ = found.bytes;
       return !found.failed;
@@ -95,14 +150,54 @@ void Consumer::Jobs::load_far(const std::vector<uint64_t>& seqs) {
   });
 }
 
+void Consumer::Jobs::learn_keys() {
+  struct Job {
+    uint64_t seq, letter;
+    std::string subject = {};  // empty: it is gone
+  };
+  std::vector<Job> some;
+  for (size_t left = unknown_.size(); left > 0 && some.size() < kLoadedAtOnce; --left)
+    some.push_back({unknown_[left - 1], replays_.letter_of(unknown_[left - 1])});
+  read_far([receiver = receiver_, wanted = std::move(some)](const StreamSetup& stream) {
+    std::vector<Job> known;
+    for (const Job& job : wanted) {
+      const auto message = job.letter != 0 ? receiver->store->read(receiver->id, job.letter)
+                                           : stream.store->read(stream.id, job.seq);
+      if (!message && message.error().code != Errc::invalid_argument) break;
+      known.push_back({job.seq, job.letter, message ? message.value().subject : std::string()});
+    }
+    return [known = std::move(known)](Jobs& jobs) {
+      jobs.settle();
+      for (const Job& job : known)
+        if (!job.subject.empty() && jobs.is_pending(job.seq))
+          jobs.keys_->begin(job.seq, job.subject, jobs.consumer_.world_.now_ns());
+      jobs.unknown_.resize(jobs.unknown_.size() - known.size());
+      return !known.empty();
+    };
+  });
+}
+
+void Consumer::Jobs::list_keys() {
+  read_far([filter = consumer_.filter_ref(), tokens = keys_->tokens(),
+            wanted = keys_->wanted_listings()](const StreamSetup& stream) {
+    std::vector<HeldListing> listings = wanted;
+    const bool is_listed = list_held(stream, *filter, tokens, listings).ok();
+    return [is_listed, listings = std::move(listings)](Jobs& jobs) {
+      if (is_listed) jobs.keys_->listed(listings);
+      return is_listed;
+    };
+  });
+}
+
 // It counts as the consumer's one search.
 void Consumer::Jobs::read_far(Read read) {
   if (!consumer_.begin_search()) return;
-  consumer_.world_.read_far(consumer_, [read = std::move(read), number = consumer_.searches_] {
-    return [apply = read(), number](Consumer& consumer) {
-      if (number == consumer.searches_) consumer.end_search(!apply(*consumer.jobs_));
-    };
-  });
+  consumer_.world_.read_far(
+      consumer_, [read = std::move(read), number = consumer_.searches_](const StreamSetup& stream) {
+        return [apply = read(stream), number](Consumer& consumer) {
+          if (number == consumer.searches_) consumer.end_search(!apply(*consumer.jobs_));
+        };
+      });
 }
 
 }  // namespace pipit::js

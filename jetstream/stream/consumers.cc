@@ -295,6 +295,8 @@ Result<store::Ticket> Consumers::reset(std::string_view name, uint64_t seq,
 Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
   Consumer* const one = find(consumer->name());
   if (one == nullptr) return Error{Errc::invalid_argument, 0, "consumer", "it has gone"};
+  if (std::string fault = one->check_update(*consumer); !fault.empty())
+    return Error{Errc::conflict, 0, "consumer", std::move(fault)};
   const auto& until = consumer->rules().pause_until;
   if (until != one->setup().rules().pause_until)
     advise(pause_advisory({settings(), stream().name(), one->name()}, now_ns(), until));

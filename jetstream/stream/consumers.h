@@ -49,6 +49,7 @@ class Consumers final : public Receiver, public Consumer::World {
   // A push consumer waits for begin().
   Result<store::Ticket> add(ConsumerRef consumer, const ConsumerStart& start);
   void begin(std::string_view name);
+  // Errc::conflict: the consumer refuses this change now.
   Result<store::Ticket> update(ConsumerRef consumer);
   Result<store::Ticket> reset(std::string_view name, uint64_t seq, const ConsumerStart& start);
   // Nothing: there is none of that name.

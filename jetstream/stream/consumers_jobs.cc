@@ -73,8 +73,9 @@ Result<store::Ticket> Consumers::replay(std::string_view name, ReplayOrder& orde
 }
 
 void Consumers::read_far(Consumer& consumer, const FarRead& read) {
-  shard_.reader().read(shard_.home(), [read, who = std::weak_ptr(all_.at(consumer.name()))] {
-    return [who, apply = read()] {
+  shard_.reader().read(shard_.home(), [read, stream = stream_.setup_ref(),
+                                       who = std::weak_ptr(all_.at(consumer.name()))] {
+    return [who, apply = read(*stream)] {
       if (const Shared one = who.lock()) apply(*one);
     };
   });

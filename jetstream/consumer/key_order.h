@@ -1,0 +1,128 @@
+// KeyOrder: which jobs of a consumer with pipit.parallel_keys wait for an earlier job of their key. A key is busy while one of
+// its jobs is pending. Its later jobs are held, and the consumer reads past them.
+//
+// Held jobs are not listed: they are all jobs of their key from its sequence `from` up to passed(). A key knows the next few
+// of them, and the store lists more. So a key takes the same memory however many jobs it holds.
+//
+// Busy keys are not stored, because the pending messages tell them. No I/O but in list_held(). One thread.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "jetstream/config/job_keys.h"
+#include "jetstream/consumer/consumer_stats.h"
+#include "jetstream/consumer/varint.h"
+#include "jetstream/setup/stream_setup.h"
+
+namespace pipit::js {
+
+// The question for the next held jobs of one key, and its answer.
+struct HeldListing {
+  std::string key, prefix;
+  bool is_literal = false;  // `prefix` is the subject of all of them
+  store::SequenceRange range = {};
+  uint64_t held = 0;    // an upper bound, which the answer may lower
+  bool counts = false;  // make `held` exact
+  std::vector<uint64_t> seqs = {};
+};
+// Answers them. It may wait for the disk; any thread.
+Result<void> list_held(const StreamSetup& stream, const ConsumerFilter& filter,
+                       const KeyTokens& tokens, std::vector<HeldListing>& listings);
+
+class KeyOrder {
+ public:
+  // The first byte of its records.
+  static constexpr char kRecord = 'k';
+  // What an active key counts for, besides its texts. It includes the next held jobs, which cannot be refused.
+  static constexpr size_t kBytesOfKey = 896;
+
+  explicit KeyOrder(KeyTokens tokens) : tokens_(std::move(tokens)) {}
+  KeyOrder(const KeyOrder&) = delete;
+
+  const KeyTokens& tokens() const { return tokens_; }
+  // An upper bound: a job that is deleted in the middle of the stream counts until its turn comes.
+  uint64_t held() const { return held_; }
+  // The last job that was held.
+  uint64_t passed() const { return passed_; }
+  // No held job lies below this sequence; 0: none is held. It looks at all keys.
+  uint64_t first_held() const;
+  bool holds(uint64_t seq, std::string_view subject) const;
+  size_t memory_bytes() const { return bytes_; }
+  void describe(JobFigures& figures) const;
+
+  // For the next job of the stream, and for a replayed one. False: it may be delivered now.
+  bool hold(uint64_t seq, std::string_view subject, int64_t now_ns);
+  bool hold_replay(uint64_t seq, std::string_view subject);
+  // The job has become pending, and has stopped being so.
+  void begin(uint64_t seq, std::string_view subject, int64_t now_ns);
+  void end(uint64_t seq);
+
+  // The next job of a free key.
+  struct Due {
+    uint64_t seq = 0;  // 0: it has to be listed first
+    bool is_replay = false;
+  };
+  bool has_due() const { return !free_.empty(); }
+  // These three need has_due(). upcoming() returns next() and the jobs of the same kind that may follow it.
+  Due next() const { return due_of(free_.begin()->second->second); }
+  std::vector<uint64_t> upcoming(size_t most) const;
+  void pop();
+
+  // Jobs below this sequence may have left the stream, so their keys have to be counted again.
+  void invalidate(uint64_t below);
+  bool has_invalid() const { return !invalid_.empty(); }
+  // For some of the invalid keys, and of the first free ones. Nothing may be held or popped until listed() has the answers.
+  std::vector<HeldListing> wanted_listings() const;
+  void listed(const std::vector<HeldListing>& listings);
+  // Damage has taken the messages after this one.
+  void roll_back(uint64_t last_seq);
+
+  // As in DyingJobs.
+  void encode(std::string& out) const;
+  void take_changes(std::string& out);
+  void apply(VarintReader& reader);
+
+ private:
+  struct Key;
+  using Entry = std::pair<const std::string, Key>;
+  // Replayed jobs come first, then the lowest sequence.
+  using FreeKeys = std::multimap<std::pair<bool, uint64_t>, Entry*>;
+  struct Key {
+    uint64_t pending = 0;  // more than 1 only if the consumer had them before it got the key
+    uint64_t job = 0;      // the latest pending one
+    int64_t since_ns = 0;  // since when that job holds others
+    uint64_t held = 0, from = 0;
+    std::vector<uint64_t> next;  // the first held jobs
+    std::vector<uint64_t> replays;
+    std::string prefix;  // of the subjects of all held jobs, which speeds up the search for them
+    bool is_literal = false, is_invalid = false, has_changed = false;
+    std::optional<FreeKeys::iterator> place;
+
+    bool is_active() const { return pending > 0 || held > 0 || !replays.empty(); }
+  };
+
+  static Due due_of(const Key& key);
+  Entry& entry_of(const std::string& text);
+  void set_held(Entry& entry, uint64_t held);
+  void set_prefix(Key& key, std::string_view prefix, bool is_literal);
+  void update(Entry& entry);
+  void write(std::string& out, const Entry& entry) const;
+
+  const KeyTokens tokens_;
+  std::unordered_map<std::string, Key> keys_;
+  std::unordered_map<uint64_t, Entry*> pending_;
+  FreeKeys free_;  // they have jobs to deliver, and none pending
+  std::vector<Entry*> changed_, invalid_;
+  uint64_t held_ = 0, passed_ = 0;
+  size_t bytes_ = 0;
+  mutable std::string text_;  // the key that is looked up; it saves an allocation
+};
+
+}  // namespace pipit::js
