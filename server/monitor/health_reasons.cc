@@ -12,6 +12,7 @@
 #include "server/broker/broker.h"
 #include "server/ingress/listener.h"
 #include "server/monitor/figure_text.h"
+#include "server/monitor/job_reasons.h"
 #include "server/monitor/monitor_jetstream.h"
 
 namespace pipit {
@@ -21,13 +22,33 @@ using HealthKind = HealthReason::Kind;
 using Show = HealthReason::Show;
 
 // Both kinds of a certificate have one name, so that an alert on it does not end when the certificate does.
-constexpr auto kKindNames = std::to_array<std::string_view>(
-    {"store",           "stream_not_opened", "disk_full_soon",  "storage_limit",
-     "memory_limit",    "stream_full",       "damaged",         "no_connections",
-     "certificate",     "link_lost",         "stopped",         "will_miss",
-     "disk_full_later", "link_lost",         "outbox_stalled",  "unread",
-     "slower",          "gave_up",           "cut_off",         "failed_logins",
-     "certificate",     "import_outdated",   "declared_stream", "reload"});
+constexpr auto kKindNames = std::to_array<std::string_view>({"store",
+                                                             "stream_not_opened",
+                                                             "disk_full_soon",
+                                                             "storage_limit",
+                                                             "memory_limit",
+                                                             "stream_full",
+                                                             "damaged",
+                                                             "no_connections",
+                                                             "certificate",
+                                                             "link_lost",
+                                                             "stopped",
+                                                             "will_miss",
+                                                             "dead_letters_refused",
+                                                             "disk_full_later",
+                                                             "link_lost",
+                                                             "outbox_stalled",
+                                                             "unread",
+                                                             "slower",
+                                                             "gave_up",
+                                                             "dead_letters",
+                                                             "key_stuck",
+                                                             "cut_off",
+                                                             "failed_logins",
+                                                             "certificate",
+                                                             "import_outdated",
+                                                             "declared_stream",
+                                                             "reload"});
 static_assert(kKindNames.size() == static_cast<size_t>(HealthKind::reload) + 1);
 
 constexpr uint64_t kFailedLogins = 30;  // from one address in ten minutes
@@ -320,6 +341,7 @@ void judge_own_consumer(const ConsumerFigures& consumer, const HealthFigures& no
 void judge_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
                     std::vector<HealthReason>& reasons) {
   if (consumer.owner != StreamOwner::none) return judge_own_consumer(consumer, now, reasons);
+  judge_jobs(consumer, now.now_ns, reasons);
   const std::string name = name_text(consumer.name), stream = name_text(consumer.stream);
   const std::string waits = count_text(consumer.waiting, "message waits", "messages wait");
   const std::string since = span_text(now.now_ns - consumer.oldest_ns);
@@ -341,17 +363,6 @@ void judge_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
     say_always(HealthKind::unread, "Nobody reads " + stream + " for " + name, std::move(more),
                "Start its program, or delete the consumer.");
   };
-  if (consumer.gave_up) {
-    std::vector<std::string> seqs;
-    seqs.reserve(consumer.given_up_seqs.size());
-    for (const uint64_t seq : consumer.given_up_seqs) seqs.push_back(count_text(seq));
-    say(HealthKind::gave_up, name + " gave up messages of " + stream,
-        name + " gave up " + count_text(consumer.given_up, "message", "messages"),
-        "They were delivered as often as they may be (max_deliver), and never acknowledged.",
-        "Look into why it fails on them: " +
-            std::string(seqs.size() == 1 ? "number " : "numbers ") + joined(seqs) + " of " +
-            stream + ".");
-  }
   switch (consumer.trouble) {
     case ConsumerFigures::Trouble::none:
       return;

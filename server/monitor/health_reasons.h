@@ -32,6 +32,7 @@ struct HealthReason {
     link_lost,          // a remote of `leafnodes` has no connection
     stopped,            // a consumer gets no more messages, because its clients do not acknowledge
     will_miss,          // the stream soon removes messages that a consumer has not delivered
+    dead_letters_refused,  // failed jobs cannot leave their stream
     // Something will go wrong, or one client suffers:
     disk_full_later,        // within a day
     link_lost_with_outbox,  // as link_lost, but its messages are stored
@@ -39,6 +40,8 @@ struct HealthReason {
     unread,                 // no client reads for a consumer
     slower,                 // a consumer is slower than its stream
     gave_up,                // a consumer has given up messages
+    dead_letters,           // jobs of a consumer have become dead letters
+    key_stuck,              // a job holds the others of its key
     cut_off,                // a client did not read fast enough
     failed_logins,          // from one address
     certificate,            // it ends soon

@@ -51,11 +51,14 @@ struct AllOfJetStream {
   std::deque<AccountMetrics> accounts;
   std::deque<StreamMetrics> streams;
   std::deque<ConsumerMetrics> consumers;
+  // Those of them that have given up messages or have a key of job queues, and the latter alone.
+  std::deque<ConsumerMetrics> failing, job_queues;
   std::deque<FollowerMetrics> sources, mirrors;
 
   size_t bytes() const {
     constexpr size_t kLabelBytes = 512;
-    return streams.size() * sizeof(StreamMetrics) + consumers.size() * sizeof(ConsumerMetrics) +
+    return streams.size() * sizeof(StreamMetrics) +
+           (consumers.size() + failing.size() + job_queues.size()) * sizeof(ConsumerMetrics) +
            (accounts.size() + sources.size() + mirrors.size()) * kLabelBytes;
   }
 };
@@ -102,8 +105,12 @@ void collect_consumers(AllOfJetStream& all, const js::Manager::ConsumerSurvey& s
                        const StreamMetrics& stream) {
   const auto found = survey.find(stream.setup->name());
   if (found == survey.end()) return;
-  for (const js::ConsumerState& each : found->second)
-    if (!each.consumer->rules().direct) all.consumers.push_back({&stream, &each});
+  for (const js::ConsumerState& each : found->second) {
+    if (each.consumer->rules().direct) continue;
+    all.consumers.push_back({&stream, &each});
+    if (each.report.jobs || each.report.given_up > 0) all.failing.push_back({&stream, &each});
+    if (each.report.jobs) all.job_queues.push_back({&stream, &each});
+  }
 }
 
 void collect_all(AllOfJetStream& all, const Broker& broker, const ConsumerDetailsRef& consumers,
@@ -233,6 +240,33 @@ void write_consumers(MetricWriter& out, std::string_view system, const AllOfJetS
   since("last_ack_seconds", "Seconds since the last acknowledgement", &Report::acked_ns);
 }
 
+void write_job_queues(MetricWriter& out, const AllOfJetStream& all) {
+  using Consumer = const ConsumerMetrics&;
+  write_each(
+      out, "pipit", "consumer", "given_up", "Messages in the stream that have reached max_deliver",
+      all.failing, +[](Consumer c) { return c.state->report.given_up; });
+  if (all.job_queues.empty()) return;
+  const auto gauge = [&](const char* name, const char* help, auto value) {
+    write_each(out, "pipit", "consumer", name, help, all.job_queues, +value);
+  };
+  gauge("dying", "Failed jobs whose dead letters are not stored yet",
+        [](Consumer c) { return c.state->report.jobs->dying; });
+  gauge("replaying", "Dead letters that were replayed and are not done yet",
+        [](Consumer c) { return c.state->report.jobs->replaying; });
+  gauge("held", "Jobs that wait for an earlier one of their key",
+        [](Consumer c) { return c.state->report.jobs->held; });
+  gauge("active_keys", "Keys with unacknowledged or held jobs",
+        [](Consumer c) { return c.state->report.jobs->active_keys; });
+  out.begin("pipit", "consumer", "dead_letters_total", "Dead letters since the start, by reason",
+            MetricType::counter);
+  out.samples(all.job_queues.size(), [&all](MetricWriter& to, size_t i) {
+    const std::string labels = labels_of(all.job_queues[i]);
+    const js::JobFigures& jobs = *all.job_queues[i].state->report.jobs;
+    to.sample(metric_labels(labels, {{"reason", "max_deliver"}}), jobs.max_deliver_letters);
+    to.sample(metric_labels(labels, {{"reason", "terminated"}}), jobs.terminated_letters);
+  });
+}
+
 // What only Pipit tells: of the store, its disk, and the messages that streams have refused.
 void write_store(MetricWriter& out, const MonitorInput& in, const std::string& labels) {
   const auto write = [&](const char* name, const char* help, auto value,
@@ -336,6 +370,7 @@ void add_stream_metrics(Broker& broker, const MonitorQuery& query, ConsumerDetai
         write_accounts_and_streams(out, system, *all);
         write_followers(out, system, *all);
         write_consumers(out, system, *all, now_ns);
+        write_job_queues(out, *all);
         out.finish();
         page->keep(all, all->bytes());
         if (consumers != nullptr) page->keep(consumers, consumers->bytes());

@@ -139,6 +139,13 @@ void write_consumers(JsonWriter& w, const std::vector<ConsumerFigures>& consumer
     w.field("redelivered", each.redelivered).field("given_up", each.given_up);
     w.field("delivered_at", ms(each.delivered_ns)).field("acked_at", ms(each.acked_ns));
     w.field("read", each.is_read);
+    if (const auto& jobs = each.jobs) {
+      w.field("dying", jobs->dying).field("replaying", jobs->replaying);
+      w.field("held", jobs->held).field("active_keys", jobs->active_keys);
+      w.field("receiver", jobs->receiver).field("refusal", jobs->refusal);
+      w.key("dead_letters").begin_object().field("max_deliver", jobs->max_deliver_letters);
+      w.field("terminated", jobs->terminated_letters).end_object();
+    }
     if (each.paused) w.field("paused", true);
     write_owner(w, each.owner);
     if (!each.mqtt_client.empty())

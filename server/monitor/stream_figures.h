@@ -4,6 +4,7 @@
 #include <array>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -17,6 +18,18 @@ inline constexpr std::array<const char*, 5> kRefusals = {"disk", "storage_limit"
 // The part of the server that a stream or consumer belongs to. People must not be advised to delete or purge these.
 enum class StreamOwner : uint8_t { none, outbox, mqtt };
 inline constexpr std::string_view kMqttStreamPrefix = "$MQTT_";
+
+// Of a consumer with a key of job queues; see js::JobFigures.
+struct JobQueueFigures {
+  std::string receiver, refusal;
+  uint64_t dying = 0, replaying = 0, held = 0, active_keys = 0;
+  uint64_t max_deliver_letters = 0, terminated_letters = 0;
+  bool has_new_letters = false;  // of the last ten minutes
+  // A job that has held others of its key for five minutes. `stuck_seq` 0: there is none.
+  std::string stuck_key;
+  uint64_t stuck_seq = 0, stuck_held = 0;
+  int64_t stuck_ns = 0;
+};
 
 struct ConsumerFigures {
   // What is wrong. Each but the last has lasted for five minutes.
@@ -41,6 +54,7 @@ struct ConsumerFigures {
   std::vector<uint64_t> given_up_seqs{};   // the first of them
   // Such messages lie in a work queue or an interest stream, or one was given up in the last ten minutes.
   bool gave_up = false;
+  std::optional<JobQueueFigures> jobs{};
   bool is_read = false, paused = false, push = false;
   std::vector<std::string> reader_subjects{};  // where its clients receive
   bool has_listener = false;                   // a subscription matches one of these subjects
@@ -49,7 +63,10 @@ struct ConsumerFigures {
   std::string mqtt_client{};  // the id of the client whose session it belongs to; empty: not known
   bool is_absent = false;     // that client
 
-  bool has_job_trouble() const { return gave_up; }
+  bool has_job_trouble() const {
+    return gave_up ||
+           (jobs && (!jobs->refusal.empty() || jobs->has_new_letters || jobs->stuck_seq != 0));
+  }
   bool is_troubled() const { return trouble != Trouble::none || has_job_trouble(); }
 };
 

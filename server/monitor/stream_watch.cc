@@ -84,6 +84,24 @@ int64_t estimated_ns(const StreamFigures& stream, uint64_t seq) {
          static_cast<int64_t>(share * static_cast<double>(stream.last_ns - stream.first_ns));
 }
 
+JobQueueFigures figures_of(const js::JobFigures& jobs, int64_t now_ns, int64_t minute_ns) {
+  JobQueueFigures f{jobs.receiver,
+                    jobs.refusal,
+                    jobs.dying,
+                    jobs.replaying,
+                    jobs.held,
+                    jobs.active_keys,
+                    jobs.max_deliver_letters,
+                    jobs.terminated_letters};
+  f.has_new_letters = jobs.letter_ns != 0 && now_ns - jobs.letter_ns < 10 * minute_ns;
+  if (jobs.blocker.seq == 0 || now_ns - jobs.blocker.since_ns < 5 * minute_ns) return f;
+  f.stuck_key = jobs.blocker.key;
+  f.stuck_seq = jobs.blocker.seq;
+  f.stuck_held = jobs.blocker.held;
+  f.stuck_ns = jobs.blocker.since_ns;
+  return f;
+}
+
 bool holds_all_it_may(const ConsumerFigures& consumer) {
   return consumer.max_ack_pending > 0 &&
          consumer.ack_pending >= static_cast<uint64_t>(consumer.max_ack_pending);
@@ -131,7 +149,7 @@ bool StreamWatch::furthest_first(const Candidate& a, const Candidate& b) {
   return key(a.figures) < key(b.figures);
 }
 
-// Keeps the `most` that are furthest behind. A consumer that has given up messages, may have stopped, or is at the end of a
+// Keeps the `most` that are furthest behind. A consumer whose jobs fail, that may have stopped, or that is at the end of a
 // short stream need not be far behind, so some of these stay, too.
 void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
   auto kept = all.begin();
@@ -146,7 +164,12 @@ void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
   keep(
       kSuspects, [](const Candidate& each) { return each.figures.has_job_trouble(); },
       [](const Candidate& a, const Candidate& b) {
-        return a.stats.given_up.last_ns > b.stats.given_up.last_ns;
+        const auto urgency = [](const js::ConsumerStats& stats) {
+          return std::pair(
+              stats.jobs && !stats.jobs->refusal.empty(),
+              std::max(stats.given_up.last_ns, stats.jobs ? stats.jobs->letter_ns : 0));
+        };
+        return urgency(a.stats) > urgency(b.stats);
       });
   keep(
       kSuspects,
@@ -309,6 +332,7 @@ void StreamWatch::look_at(js::StreamStats& seen, StreamFigures& stream,
         {now.start_ns, f.delivered_ns, f.acked_ns, candidate.stats.consumer->created_ns()});
     f.gave_up = f.given_up > 0 && (seen.stream->config.retention != js::Retention::limits ||
                                    now.ns - candidate.stats.given_up.last_ns < 10 * minute_ns_);
+    if (candidate.stats.jobs) f.jobs = figures_of(*candidate.stats.jobs, now.ns, minute_ns_);
     stream.waiting += waiting;
     if (waiting > 0 && (stream.furthest.empty() || f.oldest_ns < stream.furthest_ns))
       stream.furthest = f.name, stream.furthest_ns = f.oldest_ns;

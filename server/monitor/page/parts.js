@@ -55,6 +55,7 @@ function why(c) {
   }
   if (c.max_ack_pending > 0 && c.ack_pending >= c.max_ack_pending)
     return [lag > 300000 ? "bad" : "warn", `${num(c.ack_pending)} of ${num(c.max_ack_pending)} unac\u00adknowl\u00adedged`];
+  if (c.held && c.held === c.waiting && c.ack_pending >= c.active_keys) return ["", "held behind jobs of their keys"];
   const active = Math.max(c.delivered_at, c.acked_at);
   if (!c.read && !(read > 0) && (!active || ago(active) > 5000))
     return [lag > 300000 ? "warn" : "", active ? `nobody reads, for ${span(ago(active))}` : "nobody reads"];

@@ -39,6 +39,16 @@ const consumerColumns = (...more) => [
   column("Read /s", reading, c => num(reading(c)), "n wideonly"),
   column("New /s", arriving, c => num(arriving(c)), "n wideonly"), ...more,
   column("Why", c => why(c)[1], c => { const [css, text] = why(c); return `<span class="${css}">${text}</span>`; })];
+// Of consumers with a key of job queues.
+function jobs(consumers) {
+  const count = (title, of, css = "n") => column(title, of, c => num(of(c)), css), rows = consumers.filter(c => c.dead_letters);
+  const receiver = c => !c.receiver ? "–" : `<a href="${href("stream", c.account, c.receiver)}">${own(c.receiver)}</a>${
+    c.refusal ? `<small class="bad">refuses: ${own(c.refusal)}</small>` : ""}`;
+  return !rows.length ? "" : section("Jobs", "dead letters count since the start", table("jobs", "Jobs", [column("Consumer", consumerName),
+    count("Held", c => c.held), count("Active keys", c => c.active_keys, "n wideonly"), count("Dying", c => c.dying, "n wideonly"),
+    count("Dead by max_deliver", c => c.dead_letters.max_deliver), count("Dead by termination", c => c.dead_letters.terminated),
+    count("Replaying", c => c.replaying, "n wideonly"), column("Receiver", c => c.receiver, receiver, "wideonly")], rows, { column: 1, way: -1 }));
+}
 const clientName = column("Client", c => c.name || c.user || c.ip,
   c => `${c.cid ? `<a href="${href("client", c.cid)}">${own(c.name || "without a name")}</a>` : own(c.name || "without a name")}<small>${c.user ? own(c.user) + " in " : ""}${own(c.account)}</small>`);
 // The consumer of an MQTT session is named by a hash, which means nothing to people.
@@ -150,7 +160,7 @@ const views = {
       section("Consumers", s.consumers > list.consumers.length ? `the ${num(list.consumers.length)} furthest behind of ${num(s.consumers)}` : "", list.consumers.length ? table("of", "Consumers", [column("Consumer", consumerName), ...consumerColumns(
         column("Unacknowledged", c => c.ack_pending, c => c.max_ack_pending > 0 ? `${num(c.ack_pending)} of ${num(c.max_ack_pending)}` : num(c.ack_pending), "n wideonly"),
         column("Delivered again", c => c.redelivered, c => num(c.redelivered), "n wideonly"), column("Given up", c => c.given_up, c => num(c.given_up), "n wideonly"),
-        column("Read by", c => c.readers.join(), c => c.readers.map(own).join(", ") || "–", "wideonly"))], list.consumers, { column: 2, way: -1 }) : "<p>None.</p>")}${bucketKeys(s)}${lastMessages(s)}`;
+        column("Read by", c => c.readers.join(), c => c.readers.map(own).join(", ") || "–", "wideonly"))], list.consumers, { column: 2, way: -1 }) : "<p>None.</p>")}${jobs(list.consumers)}${bucketKeys(s)}${lastMessages(s)}`;
   },
 
   // One client or link, with its subscriptions.

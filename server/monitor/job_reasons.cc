@@ -1,0 +1,60 @@
+#include "server/monitor/job_reasons.h"
+
+#include <string>
+#include <utility>
+
+#include "server/monitor/figure_text.h"
+
+namespace pipit {
+
+void judge_jobs(const ConsumerFigures& consumer, int64_t now_ns,
+                std::vector<HealthReason>& reasons) {
+  using Kind = HealthReason::Kind;
+  const std::string name = name_text(consumer.name), stream = name_text(consumer.stream);
+  const auto add = [&](Kind kind, std::string text, std::string what, std::string more,
+                       std::string todo) {
+    reasons.push_back({kind, std::move(text), consumer.account, consumer.stream, consumer.name,
+                       std::move(what), std::move(more), std::move(todo),
+                       HealthReason::Show::stream});
+  };
+  if (consumer.gave_up) {
+    std::string seqs = consumer.given_up_seqs.size() == 1 ? "number" : "numbers";
+    for (const uint64_t seq : consumer.given_up_seqs)
+      seqs += (seq == consumer.given_up_seqs.front()  ? " "
+               : seq == consumer.given_up_seqs.back() ? " and "
+                                                      : ", ") +
+              count_text(seq);
+    add(Kind::gave_up, name + " gave up messages of " + stream,
+        name + " gave up " + count_text(consumer.given_up, "message", "messages"),
+        "They were delivered as often as they may be (max_deliver), and never acknowledged.",
+        "Look into why it fails on them: " + seqs + " of " + stream +
+            ". Then delete them, or let a stream with pipit.dead_letters_of take them.");
+  }
+  if (!consumer.jobs) return;
+  const JobQueueFigures& jobs = *consumer.jobs;
+  const std::string receiver = name_text(jobs.receiver);
+  if (!jobs.refusal.empty()) {
+    const std::string text = receiver + " refuses the dead letters of " + name;
+    add(Kind::dead_letters_refused, text, text,
+        "The cause: " + jobs.refusal + ". " + count_text(jobs.dying, "job waits", "jobs wait") +
+            " in " + stream + ". Such jobs count towards max_ack_pending.",
+        "Make room in " + receiver + ", or change its settings.");
+  }
+  if (jobs.has_new_letters)
+    add(Kind::dead_letters, "Jobs of " + name + " have become dead letters",
+        name + " has sent " +
+            count_text(jobs.max_deliver_letters + jobs.terminated_letters, "dead letter",
+                       "dead letters"),
+        "Since the start, " + count_text(jobs.max_deliver_letters) + " reached max_deliver and " +
+            count_text(jobs.terminated_letters) + " were terminated.",
+        "Read them in " + receiver + ", and replay them when the cause is fixed.");
+  if (jobs.stuck_seq != 0)
+    add(Kind::key_stuck, "A key of " + name + " is stuck",
+        "The key " + name_text(jobs.stuck_key) + " of " + name + " is stuck",
+        count_text(jobs.stuck_held, "job is", "jobs are") + " held, for " +
+            span_text(now_ns - jobs.stuck_ns) + " now.",
+        "Look into why its job does not end: number " + count_text(jobs.stuck_seq) + " of " +
+            stream + ".");
+}
+
+}  // namespace pipit

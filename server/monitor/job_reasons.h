@@ -1,0 +1,14 @@
+// The reasons of health that concern the failed and held jobs of a consumer. Any thread.
+#pragma once
+#include <cstdint>
+#include <vector>
+
+#include "server/monitor/health_reasons.h"
+
+namespace pipit {
+
+// Appends to `reasons`. `now_ns`: Unix time.
+void judge_jobs(const ConsumerFigures& consumer, int64_t now_ns,
+                std::vector<HealthReason>& reasons);
+
+}  // namespace pipit
