@@ -5,5 +5,6 @@ else
   sources += files('c_api_streams_absent.cc')
 endif
 sources += files(get_option('jetstream') ? 'c_api_object_store.cc' : 'c_api_object_store_absent.cc')
+sources += files('c_api_jobs.cc')
 server_libs += static_library('pipit_c_api', sources, kwargs: for_size,
   dependencies: server_needs)

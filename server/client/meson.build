@@ -9,6 +9,6 @@ sources = files('streams/jetstream.cc', 'key_value/key_value.cc', 'key_value/key
 if not get_option('jetstream')
   sources = files('streams/jetstream_absent.cc')
 endif
-sources += files('streams/waiting_calls.cc')
+sources += files('streams/job_queues.cc', 'streams/waiting_calls.cc')
 server_libs += static_library('pipit_client_streams', sources, kwargs: for_size,
   dependencies: server_needs)

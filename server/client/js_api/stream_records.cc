@@ -398,6 +398,30 @@ Result<std::string> read_deliver_subject(std::string_view body, const char* wher
   return read_member<std::string>(body, "deliver_subject", where);
 }
 
+std::string write_replay_options(const ReplayOptions& options) {
+  std::string body;
+  JsonWriter json(body);
+  json.begin_object().field("from_seq", options.from_seq).field("to_seq", options.to_seq);
+  json.field("filter", options.filter);
+  if (!options.seqs.empty()) {
+    json.key("seqs").begin_array();
+    for (const uint64_t seq : options.seqs) json.value(seq);
+    json.end_array();
+  }
+  json.end_object();
+  return body;
+}
+
+Result<Replayed> read_replayed(std::string_view body, const char* where) {
+  auto answer = open_answer(body, where);
+  if (!answer.ok()) return answer.take_error();
+  Replayed done;
+  answer.value().take("replayed", done.replayed);
+  answer.value().take("skipped", done.skipped);
+  answer.value().take("next_seq", done.next_seq);
+  return done;
+}
+
 Result<StoredMessage> read_stored_message(std::string_view body, const char* where) {
   auto answer = open_answer(body, where);
   if (!answer.ok()) return answer.take_error();

@@ -30,6 +30,8 @@ Result<ConsumerInfo> read_consumer_info(std::string_view body, const char* where
 // {"success":true} and nothing that matters.
 Result<void> read_success(std::string_view body, const char* where);
 Result<uint64_t> read_purged(std::string_view body, const char* where);
+std::string write_replay_options(const ReplayOptions& options);
+Result<Replayed> read_replayed(std::string_view body, const char* where);
 // Of the answer to STREAM.RESTORE: where the pieces of the backup are sent.
 Result<std::string> read_deliver_subject(std::string_view body, const char* where);
 Result<StoredMessage> read_stored_message(std::string_view body, const char* where);

@@ -97,6 +97,21 @@ Result<void> JetStream::delete_message(std::string_view stream, uint64_t seq,
                    std::move(on_deleted), kWhere);
 }
 
+// -- Dead letters
+
+Result<void> JetStream::replay(std::string_view receiver, std::string_view stream,
+                               std::string_view consumer, const ReplayOptions& options,
+                               OnResult<Replayed> on_replayed) noexcept {
+  constexpr const char* kWhere = "JetStream::replay";
+  PIPIT_TRY(check_name("stream", receiver, kWhere));
+  PIPIT_TRY(check_name("stream", stream, kWhere));
+  PIPIT_TRY(check_name("consumer", consumer, kWhere));
+  js::api::Request request{"PIPIT.REPLAY", write_replay_options(options)};
+  for (const std::string_view name : {receiver, stream, consumer})
+    request.endpoint.append(".").append(name);
+  return ask<Replayed>(*link_, request, timeout_, read_replayed, std::move(on_replayed), kWhere);
+}
+
 // -- Streams
 
 Result<void> JetStream::create_stream(const StreamConfig& config,

@@ -50,7 +50,7 @@
   METHOD(create_stream) METHOD(update_stream) METHOD(create_or_update_stream) METHOD(stream)        \
   METHOD(stream_info) METHOD(streams) METHOD(delete_stream) METHOD(purge)                           \
   METHOD(create_consumer) METHOD(update_consumer) METHOD(consumer) METHOD(consumer_info)            \
-  METHOD(consumers) METHOD(delete_consumer)                                                         \
+  METHOD(consumers) METHOD(delete_consumer) METHOD(replay)                                          \
   METHOD(info) METHOD(get) METHOD(put) METHOD(create) METHOD(update) METHOD(erase) METHOD(keys)     \
   METHOD(history) METHOD(watch)                                                                     \
   METHOD(status) METHOD(put_file) METHOD(put_from) METHOD(get_file) METHOD(get_to) METHOD(list)     \

@@ -211,6 +211,48 @@ struct PurgeOptions {
   uint64_t keep = 0;         // number of last messages to keep; not together with before_seq
 };
 
+// -- Job queues. These three write keys of `metadata`, which Pipit checks and nats-server ignores. The two of a consumer need
+// AckPolicy::each. An empty list of delays or origins removes the key.
+
+// nak() without a delay waits for the delay of its attempt; the last one repeats. Up to 32, of at most 24 hours each.
+PIPIT_API void set_nak_delays(ConsumerConfig& config,
+                              const std::vector<std::chrono::nanoseconds>& delays);
+// Messages with the same key are delivered one at a time, in order. The key consists of the tokens of the subject at these
+// positions, which rise from 1; none: of the whole subject.
+PIPIT_API void set_parallel_keys(ConsumerConfig& config, const std::vector<int>& tokens = {});
+// This stream receives the messages that are terminated or reach max_deliver: of all durable consumers of "STREAM", or of
+// "STREAM.CONSUMER". They leave a work queue when their dead letters are on the disk.
+PIPIT_API void set_dead_letters_of(StreamConfig& config, const std::vector<std::string>& origins);
+
+// The origin of a dead letter. The texts are views into its headers.
+struct DeadLetter {
+  enum class Reason : uint8_t { max_deliver, terminated };
+
+  std::string_view stream = {}, consumer = {};
+  uint64_t seq = 0;      // of the job in `stream`
+  StoredTime time = {};  // when the job was stored
+  uint64_t deliveries = 0;
+  Reason reason = Reason::max_deliver;
+  std::string_view text = {};    // the reason that term() was given, up to 256 bytes
+  std::string_view msg_id = {};  // PublishOptions::id of the job
+  std::string_view id = {};      // unique among the letters of its consumer
+};
+
+// Chooses among the dead letters of a consumer, by their sequences in the receiver. The default chooses all.
+struct ReplayOptions {
+  std::vector<uint64_t> seqs = {};    // only these; not together with the other fields
+  uint64_t from_seq = 0, to_seq = 0;  // both included; 0: no bound
+  std::string filter = {};            // only these subjects; may have wildcards
+};
+
+struct Replayed {
+  uint64_t replayed = 0;
+  // Letters that are missing, replayed already, of an earlier stream of that name, or whose job is delivered anyway.
+  uint64_t skipped = 0;
+  // Not 0: repeat the call from this sequence on, when the consumer has done some. It takes 10,000 at a time.
+  uint64_t next_seq = 0;
+};
+
 class PIPIT_API JetStream {
  public:
   using OnPubAck = std::function<void(Result<PubAck>)>;
@@ -301,6 +343,15 @@ class PIPIT_API JetStream {
   Result<void> delete_message(std::string_view stream, uint64_t seq) noexcept;
   Result<void> delete_message(std::string_view stream, uint64_t seq,
                               OnResult<void> on_deleted) noexcept;
+
+  // Reads the headers of a message of a receiver, or of a replayed job. Errc::invalid_argument: it is no dead letter.
+  static Result<DeadLetter> dead_letter(std::string_view headers) noexcept;
+  // Gives dead letters back to their consumer alone, which counts their attempts from 1. An acknowledgement deletes the
+  // letter, and another failure replaces it. nats-server does not answer this request.
+  Result<Replayed> replay(std::string_view receiver, std::string_view stream,
+                          std::string_view consumer, const ReplayOptions& options = {}) noexcept;
+  Result<void> replay(std::string_view receiver, std::string_view stream, std::string_view consumer,
+                      const ReplayOptions& options, OnResult<Replayed> on_replayed) noexcept;
 
   // -- Streams. Creating an existing stream again with the same settings succeeds.
 

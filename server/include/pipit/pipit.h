@@ -50,6 +50,7 @@
 #define pipit_consumer_list_async pipit_consumer_list_then
 #define pipit_consumer_delete_async pipit_consumer_delete_then
 #define pipit_consumer_fetch_async pipit_consumer_fetch_then
+#define pipit_replay_async pipit_replay_then
 #define pipit_ack_wait_async pipit_ack_wait_then
 #define pipit_kv_create_async pipit_kv_create_then
 #define pipit_kv_get_async pipit_kv_get_then

@@ -194,6 +194,41 @@ typedef struct {
 /* [any] Returns from which stream and consumer a message comes. */
 PIPIT_API int pipit_delivery_of(const pipit_msg* msg, pipit_delivery* out, pipit_error* err);
 
+/* -- Job queues. Set their keys by `more`: "\"metadata\":{\"pipit.dead_letters_of\":\"JOBS\"}" -- */
+
+enum pipit_dead_reason { PIPIT_DEAD_MAX_DELIVER, PIPIT_DEAD_TERMINATED };
+/* See DeadLetter. The texts are valid as long as the message. */
+typedef struct {
+  pipit_str stream, consumer;
+  uint64_t seq;
+  int64_t stored_ns;
+  uint64_t deliveries;
+  int reason; /* enum pipit_dead_reason */
+  pipit_str text, msg_id, id;
+} pipit_dead_letter;
+/* [any] Returns the origin of a dead letter, or of a replayed job. */
+PIPIT_API int pipit_dead_letter_of(const pipit_msg* msg, pipit_dead_letter* out, pipit_error* err);
+
+/* See ReplayOptions and Replayed. */
+typedef struct {
+  const uint64_t* seqs;
+  size_t seq_count;
+  uint64_t from_seq, to_seq;
+  pipit_str filter;
+} pipit_replay_options;
+typedef struct {
+  uint64_t replayed, skipped, next_seq;
+} pipit_replayed;
+typedef void (*pipit_on_replayed)(void* ctx, int code, const pipit_replayed* replayed);
+/* [client] Gives dead letters back to their consumer. `options` and `out` may be null. */
+PIPIT_API int pipit_replay(pipit_client* client, pipit_str receiver, pipit_str stream,
+                           pipit_str consumer, const pipit_replay_options* options,
+                           int64_t timeout_ms, pipit_replayed* out, pipit_error* err);
+PIPIT_API int pipit_replay_then(pipit_client* client, pipit_str receiver, pipit_str stream,
+                                pipit_str consumer, const pipit_replay_options* options,
+                                int64_t timeout_ms, pipit_on_replayed on_done, void* ctx,
+                                pipit_release release, pipit_error* err);
+
 /* -- More calls that do not wait; all are [client] -- */
 
 /* A call about one stream or consumer passes a list of one. */
