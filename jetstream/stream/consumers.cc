@@ -528,8 +528,13 @@ bool Consumers::run() {
     timers_.set(*each, each->next_ns());
     if (!lost) (void)save(*each, Consumer::Save::changes);
   }
-  if (lost)
-    for (const auto& [name, each] : all_) (void)save(*each, Consumer::Save::all);
+  if (lost) {
+    for (const auto& [name, each] : all_) {
+      (void)save(*each, Consumer::Save::all);
+      // The store may have taken back the deletions of finished messages, too.
+      if (!keeps_all()) done({1, each->stats().next_seq - 1});
+    }
+  }
   for (const std::string& name : unused) (void)remove(name);
   for (Consumer* const each : more) wake(*each);
   if (gaps_.next_ns != 0 && gaps_.next_ns <= now) look_for_gaps();
