@@ -576,6 +576,60 @@ static void imports_only_when_asked(const char* folder) {
   }
 }
 
+static void on_replayed(void* ctx, int code, const pipit_replayed* done) {
+  CHECK(code == 0 && done->replayed == 0 && done->skipped == 1);
+  add(&((probe*)ctx)->calls);
+}
+
+static void dead_letters(pipit_client* client) {
+  pipit_error err;
+  const pipit_str queue = text("FAILING"), dead = text("DEAD"), name = text("c");
+  pipit_stream_config config = {0};
+  config.name = queue;
+  OK(pipit_stream_create(client, &config, kLongMs, NULL, &err));
+  config.name = dead;
+  config.more = text("\"metadata\":{\"pipit.dead_letters_of\":\"FAILING\"}");
+  OK(pipit_stream_create(client, &config, kLongMs, NULL, &err));
+  pipit_consumer_config worker = {0};
+  worker.name = name;
+  worker.max_deliver = worker.max_ack_pending = 1;
+  OK(pipit_consumer_create(client, queue, &worker, kLongMs, NULL, &err));
+  pipit_msg msg = {0};
+  msg.subject = queue;
+  pipit_kept* job = NULL;
+  size_t count = 0;
+  pipit_dead_letter letter;
+  CHECK(pipit_dead_letter_of(&msg, &letter, &err) == PIPIT_INVALID_ARGUMENT);
+  /* The second job comes when the first one has its letter. */
+  for (int i = 0; i < 2; ++i) {
+    OK(pipit_stream_publish(client, &msg, NULL, kLongMs, NULL, &err));
+    OK(pipit_consumer_fetch(client, queue, name, 1, kLongMs, &job, &count, &err));
+    OK(pipit_ack(client, pipit_kept_msg(job), i == 0 ? PIPIT_AGAIN : PIPIT_DONE, 0, &err));
+    pipit_kept_free(job);
+  }
+  const uint64_t seq = 1;
+  pipit_replay_options options = {0};
+  options.seq_count = 1;
+  pipit_replayed done;
+  CHECK(pipit_replay(client, dead, queue, name, &options, kLongMs, &done, &err) ==
+        PIPIT_INVALID_ARGUMENT);
+  options.seqs = &seq;
+  OK(pipit_replay(client, dead, queue, name, &options, kLongMs, &done, &err));
+  CHECK(done.replayed == 1 && done.next_seq == 0);
+  static probe p;
+  OK(pipit_replay_then(client, dead, queue, name, NULL, kLongMs, on_replayed, &p, on_release,
+                       &err));
+  wait_for(&p.calls, 1);
+  wait_for(&p.released, 1);
+  OK(pipit_consumer_fetch(client, queue, name, 1, kLongMs, &job, &count, &err));
+  OK(pipit_dead_letter_of(pipit_kept_msg(job), &letter, &err));
+  CHECK(same(letter.stream, "FAILING") && letter.seq == 1 && letter.deliveries == 1);
+  CHECK(letter.reason == PIPIT_DEAD_MAX_DELIVER && letter.stored_ns > 0);
+  pipit_kept_free(job);
+  OK(pipit_stream_delete(client, dead, kLongMs, &err));
+  OK(pipit_stream_delete(client, queue, kLongMs, &err));
+}
+
 int main(void) {
   char folder[] = "/tmp/pipit-c-streams-XXXXXX";
   char config[256];
@@ -585,6 +639,7 @@ int main(void) {
            folder);
   const world w = open_world(config, 0);
   streams(w.client);
+  dead_letters(w.client);
   buckets(w.client);
   wrong_use(w.client);
   close_world(w);

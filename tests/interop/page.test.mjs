@@ -262,6 +262,20 @@ test("a stream shows how near it is to its nearest limit", () =>
       (bar) => bar.closest("tr").querySelector("a").textContent).join()`), "REFUSES");
   }));
 
+test("a stream shows its held and dead jobs", () =>
+  withBroker({}, async (own, connection, manager) => {
+    await manager.streams.add({ name: "JOBS", subjects: ["jobs"], retention: "workqueue" });
+    await manager.streams.add({ name: "DEAD<b", max_msgs: 1, discard: "new", metadata: { "pipit.dead_letters_of": "JOBS" } });
+    await manager.consumers.add("JOBS", { durable_name: "mail", ack_policy: "explicit", metadata: { "pipit.parallel_keys": "subject" } });
+    for (let i = 0; i < 5; ++i) await jetstream(connection).publish("jobs", "", { timeout: 60_000 });
+    const mail = await jetstream(connection).consumers.get("JOBS", "mail");
+    for (let i = 0; i < 2; ++i) (await mail.next()).term();
+    connection.publish("$JS.API.CONSUMER.MSG.NEXT.JOBS.mail", "1", { reply: connection.subscribe("nobody").getSubject() });
+    await chromium.open(own.monitorUrl + "#/stream/%24G/JOBS");
+    await shows("#jobs", /mail\s+3\s+1\s+1\s+0\s+1\s+0\s+DEAD<b\s*refuses: maximum messages/);
+    await look("jobs");
+  }));
+
 test("a stream that could not be opened is told of until it is deleted", () =>
   withBroker({}, async (own, connection, manager) => {
     await manager.streams.add({ name: "ORDERS", subjects: ["orders"] });

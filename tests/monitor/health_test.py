@@ -174,6 +174,24 @@ def messages_that_are_given_up():
         await_end(server, "gave_up")
 
 
+def jobs_that_fail_or_hold_others():
+    with start() as server, NatsClient(server.port()) as client, NatsClient(server.port()) as reader:
+        add_stream(client, retention="workqueue")
+        add_stream(client, "D", max_msgs=1, discard="new", metadata={"pipit.dead_letters_of": "S"})
+        add_consumer(client, metadata={"pipit.parallel_keys": "subject"})
+        publish(client, count=3)
+        reader.request(pull(reader)[0].reply, "+TERM")
+        equal(await_reason(server, "dead_letters", "attention")["what"], "c has sent 1 dead letter")
+        [second] = pull(reader)
+        reader.publish("$JS.API.CONSUMER.MSG.NEXT.S.c", "1", reply=reader.new_inbox())
+        check("number 2 of S" in await_reason(server, "key_stuck", "attention")["todo"])
+        reader.request(second.reply, "+TERM")
+        check("maximum messages" in await_reason(server, "dead_letters_refused", "trouble")["more"])
+        api(client, "STREAM.PURGE.D")
+        for kind in ("dead_letters_refused", "key_stuck", "dead_letters"):
+            await_end(server, kind)
+
+
 def consumers_among_many_that_are_further_behind():
     with start() as server, NatsClient(server.port()) as client, NatsClient(server.port()) as reader:
         for stream in "ABCD":
@@ -594,7 +612,8 @@ def a_device_that_sleeps():
 
 
 tap([(case.__name__.replace("_", " "), case) for case in (
-    consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up, full_streams, storage_limits,
+    consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up,
+    jobs_that_fail_or_hold_others, full_streams, storage_limits,
     consumers_among_many_that_are_further_behind, the_log_without_a_monitoring_port,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
     configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk,

@@ -49,6 +49,7 @@ if get_option('jetstream')
   embed_stream_files = files('accounts_jetstream_test.cc', 'client_at_home_test.cc', 'client_consume_test.cc',
     'client_jetstream_test.cc', 'client_key_value_test.cc', 'client_rights_test.cc', 'key_watch_test.cc', 'start_watch_test.cc')
   embed_stream_files += files('object_store_test.cc')
+  embed_stream_files += files('job_queues_test.cc')
 endif
 embed_tests = executable('embed_tests', embed_stream_files,
   'client_callbacks_test.cc', 'connections_test.cc', 'client_order_test.cc', 'client_pauses_test.cc', 'client_requests_test.cc',

@@ -1,0 +1,224 @@
+// A server without threads for tests of job queues: the stream Q, the receiver D of its dead letters on another reactor,
+// and the file store over a simulated disk. The test says which of them takes the next step.
+#pragma once
+#include <doctest/doctest.h>
+
+#include <array>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "jetstream/api/catalogue.h"
+#include "jetstream/config/job_keys.h"
+#include "jetstream/store/file_store.h"
+#include "jetstream/stream/direct_reader.h"
+#include "jetstream/stream/job_streams.h"
+#include "jetstream/stream/stream.h"
+#include "tests/sim/sim_vfs.h"
+#include "tests/sim/store_proxy.h"
+
+namespace pipit::js::jobs_test {
+
+// A fault in one step of jetstream/consumer/jobs.h, which the model has to notice.
+enum class Planted : uint8_t {
+  none,
+  note_not_written,    // step 1
+  letter_not_synced,   // step 2
+  id_forgotten,        // step 2, after a start
+  job_not_removed,     // step 3
+  letter_not_removed,  // after a replay
+  held_job_skipped,
+};
+
+class FaultyStore final : public store::StoreProxy {
+ public:
+  FaultyStore(store::Store& real, Planted planted) : StoreProxy(real), planted_(planted) {}
+  Id queue = 0;
+
+  Result<store::Receipt> append(Id id, const store::NewMessage& message) override {
+    if (planted_ == Planted::note_not_written && message.synced && message.payload.starts_with('N'))
+      return store::Receipt();
+    return StoreProxy::append(id, message);
+  }
+  Result<store::Receipt> append_all(Id id, std::span<const store::NewMessage> messages) override {
+    auto receipt = StoreProxy::append_all(id, messages);
+    if (planted_ == Planted::letter_not_synced && receipt)
+      receipt.value().ticket = receipt.value().through = 0;
+    return receipt;
+  }
+  Result<uint64_t> find_id(Id id, Text text, int64_t since_ns) override {
+    return planted_ == Planted::id_forgotten ? uint64_t{0}
+                                             : StoreProxy::find_id(id, text, since_ns);
+  }
+  Result<store::Receipt> remove(Id id, store::SequenceRange range, bool erase) override {
+    if (planted_ == (id == queue ? Planted::job_not_removed : Planted::letter_not_removed))
+      return store::Receipt();
+    return StoreProxy::remove(id, range, erase);
+  }
+  Result<Seqs> list(Id id, Filter filter, uint64_t seq, size_t most) override {
+    const bool is_of_key = filter.matches || !filter.literal.empty();
+    return StoreProxy::list(
+        id, filter, seq + (planted_ == Planted::held_job_skipped && is_of_key ? 1 : 0), most);
+  }
+
+ private:
+  const Planted planted_;
+};
+
+struct Heard {
+  std::string to, reply, headers, payload;
+};
+
+// Everybody listens, except to advisories.
+struct Clients final : Host {
+  std::vector<Heard> heard;
+  void publish(const HostMessage& message) override {
+    heard.push_back({std::string(message.to.empty() ? message.subject : message.to),
+                     std::string(message.reply), std::string(message.headers),
+                     std::string(message.payload)});
+  }
+  bool has_interest(std::string_view subject) override { return !subject.starts_with("$JS.EVENT"); }
+  Subscription subscribe(std::string_view, std::string_view, Receiver&) override { return 1; }
+  void unsubscribe(Subscription) override {}
+  void wake_at(int64_t) override {}
+};
+
+struct Plan {
+  StreamConfig queue, receiver;
+  ConsumerConfig consumer;
+  Planted planted = Planted::none;
+  bool sync_always = true;
+
+  Plan() {
+    for (StreamConfig* const each : {&queue, &receiver}) {
+      each->storage = StorageKind::file;
+      each->max_msgs = each->max_bytes = each->max_msgs_per_subject = each->max_msg_size = -1;
+      each->duplicate_window_ns = 100'000'000;
+    }
+    queue.name = "Q";
+    queue.retention = Retention::workqueue;
+    receiver.name = "D";
+    receiver.metadata.emplace(kDeadLettersKey, "Q");
+    consumer.name = consumer.durable_name = "c";
+    consumer.ack_policy = AckPolicy::explicitly;
+    consumer.ack_wait_ns = 30'000'000'000;
+    consumer.max_deliver = 2;
+    consumer.max_waiting = 512;
+  }
+};
+
+// What runs between two starts.
+class Server final : store::StoreListener {
+ public:
+  static constexpr uint64_t kParts = 6;
+
+  Server(store::Vfs& vfs, store::Clock& system, const Plan& plan) : clock_(system) {
+    settings_.max_buffered_msgs = settings_.max_buffered_bytes = 1 << 20;
+    settings_.new_id = [] { return std::string("id"); };
+    settings_.log = [](Settings::Say, const std::string&) {};
+    for (size_t home = 0; home < shards_.size(); ++home) {
+      shards_[home] = std::make_unique<Shard>(settings_, clock_, reader_, batches_, home);
+      shards_[home]->move_in(clients);
+      shards_[home]->use(others_);
+      homes_.add(*shards_[home], [this, home](std::function<void()> task) {
+        posted_[home].push_back(std::move(task));
+        return true;
+      });
+    }
+    REQUIRE(homes_.of("Q") != homes_.of("D"));
+    store::FileStoreOptions options;
+    options.segment_bytes = 64u << 10;
+    options.sync_always = plan.sync_always;
+    auto opened = store::FileStore::open(vfs, clock_, *this, options);
+    REQUIRE(opened.ok());
+    files = std::move(opened).value();
+    store_ = std::make_unique<FaultyStore>(*files, plan.planted);
+    internal_ = std::make_unique<InternalStreams>(*files);
+    queue = define(plan.queue, plan.sync_always);
+    receiver = define(plan.receiver, plan.sync_always);
+    store_->queue = queue->id;
+    for (const SetupRef& each : {queue, receiver})
+      REQUIRE(homes_.shard(homes_.of(each->name())).open(each));
+    if (queue->consumers->count() > 0) return;
+    const ConsumerRef consumer =
+        queue->consumers->make(plan.consumer, 1, ConsumerLog::open(*queue).value());
+    REQUIRE(consumers().add(consumer, find_start(*queue, plan.consumer).value()).ok());
+    while (files->turn()) {
+    }
+  }
+
+  // One step of a reactor, of the store or of the reader.
+  void step(uint64_t part) {
+    if (part < shards_.size()) {
+      for (const auto& task : std::exchange(posted_[part], {})) task();
+      shards_[part]->turn();
+    } else if (part == 2) {
+      reader_.turn();
+    } else if (!files->turn() && part == 3 && !files->write_an_index()) {
+      files->tidy();
+    }
+  }
+  void settle(int rounds = 12) {
+    for (uint64_t i = 0; i < rounds * kParts; ++i) step(i % kParts);
+  }
+  Stream& stream() { return *homes_.shard(homes_.of("Q")).find("Q"); }
+  Consumers& consumers() { return stream().consumers(); }
+  void pull(uint64_t batch, std::string_view more = R"("no_wait":true)") {
+    consumers().receive({"$JS.API.CONSUMER.MSG.NEXT.Q.c",
+                         "pulled",
+                         {},
+                         "{\"batch\":" + std::to_string(batch) + ',' + std::string(more) + '}'});
+  }
+  uint64_t count(const SetupRef& of) { return files->state(of->id).value().messages; }
+
+  Clients clients;
+  std::atomic<int64_t> store_limit{INT64_MAX};
+  std::unique_ptr<store::FileStore> files;
+  SetupRef queue, receiver;
+
+ private:
+  SetupRef define(const StreamConfig& config, bool sync_always) {
+    const auto setup = std::make_shared<StreamSetup>();
+    setup->config = config;
+    setup->created_ns = 1;
+    setup->store = store_.get();
+    setup->internal = internal_.get();
+    setup->store_limit = &store_limit;
+    if (!sync_always || config.persist_mode == PersistMode::async)
+      setup->ack_when = AckWhen::written;
+    for (const auto& [id, name] : files->streams())
+      if (name == config.name) setup->id = id;
+    if (setup->id == 0)
+      REQUIRE(
+          files->create_stream(config.name, Catalogue::settings_of(config, {}), 1, setup->id).ok());
+    REQUIRE(files->count_bytes(setup->id, nullptr).ok());
+    others_.put(setup);
+    return setup;
+  }
+  void written(store::Ticket through) override {
+    for (const auto& shard : shards_) shard->progress().written(through);
+  }
+  void durable(store::Ticket through) override {
+    for (const auto& shard : shards_) shard->progress().durable(through);
+  }
+  void failed(store::Ticket from, store::Ticket through, const Error& error) override {
+    for (const auto& shard : shards_) shard->progress().failed({from, through, error});
+  }
+  void lost(store::StreamId, store::SequenceRange) override {}
+
+  Settings settings_;
+  JsClock clock_;
+  Homes homes_;
+  DirectReader reader_{homes_};
+  JobStreams others_{homes_};
+  ServerBatches batches_;
+  std::unique_ptr<FaultyStore> store_;
+  std::unique_ptr<InternalStreams> internal_;
+  std::array<std::unique_ptr<Shard>, 2> shards_;
+  std::array<std::deque<std::function<void()>>, 2> posted_;
+};
+
+}  // namespace pipit::js::jobs_test
