@@ -44,9 +44,9 @@ function jobs(consumers) {
   const count = (title, of, css = "n") => column(title, of, c => num(of(c)), css), rows = consumers.filter(c => c.dead_letters);
   const receiver = c => !c.receiver ? "–" : `<a href="${href("stream", c.account, c.receiver)}">${own(c.receiver)}</a>${
     c.refusal ? `<small class="bad">refuses: ${own(c.refusal)}</small>` : ""}`;
-  return !rows.length ? "" : section("Jobs", "dead letters count since the start", table("jobs", "Jobs", [column("Consumer", consumerName),
+  return !rows.length ? "" : section("Jobs", "with dead letters by their reason, since the start", table("jobs", "Jobs", [column("Consumer", consumerName),
     count("Held", c => c.held), count("Active keys", c => c.active_keys, "n wideonly"), count("Dying", c => c.dying, "n wideonly"),
-    count("Dead by max_deliver", c => c.dead_letters.max_deliver), count("Dead by termination", c => c.dead_letters.terminated),
+    count("Max deliver", c => c.dead_letters.max_deliver), count("Terminated", c => c.dead_letters.terminated),
     count("Replaying", c => c.replaying, "n wideonly"), column("Receiver", c => c.receiver, receiver, "wideonly")], rows, { column: 1, way: -1 }));
 }
 const clientName = column("Client", c => c.name || c.user || c.ip,
