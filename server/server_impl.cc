@@ -10,6 +10,9 @@
 #include "server/config/config_memory.h"
 #include "server/config/config_origins.h"
 #include "server/config/reload_check.h"
+#include "server/fronts/bans/front_bans.h"
+#include "server/fronts/front.h"
+#include "server/fronts/history/history_copies.h"
 #include "server/jetstream_host/setup/configured_streams.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
@@ -17,6 +20,7 @@
 #include "server/mqtt/mqtt.h"
 #include "server/takeover.h"
 #include "server/threads/callback_scope.h"
+#include "server/web/presence/fronts/shared_presence.h"
 #include "transport/platform/handover.h"
 #include "transport/platform/socket.h"
 #include "transport/platform/thread.h"
@@ -81,8 +85,18 @@ Result<void> Server::Impl::bind() {
     status_.overview = overview_.get();
   }
   broker_.owner = this;
+  fronts_.take_settings();
   drive_ = Drive::make(options, loops_);
   return {};
+}
+
+void Server::Impl::add_parts(fronts::Front& front) {
+  fronts::add_history_copies(front);
+
+  front.add(std::make_unique<fronts::FrontBans>(front, bans_));
+
+  // Presence.
+  front.add(std::make_unique<presence::SharedPresence>(front));
 }
 
 void Server::Impl::warn_of(const std::string& misfit) {
@@ -246,8 +260,9 @@ Result<std::shared_ptr<ClientLink>> Server::Impl::admit(const ClientOptions& opt
       configured.account = std::move(login.account);
       configured.identity = std::move(login.identity);
     }
-    if (const std::string why = ban_refusal(broker_, grant == nullptr ? configured : *grant);
-        !why.empty())
+    const LoginGrant& user = grant == nullptr ? configured : *grant;
+    if (bans_.awaits_hub(user)) return Error{Errc::timeout, 0, kWhere, std::string(Bans::kNotRead)};
+    if (const std::string why = bans_.refusal_of(user).why; !why.empty())
       return Error{Errc::denied, 0, kWhere, std::string(proto::err::kAuthorization) + ": " + why};
   }
   ReactorLoop* home = nullptr;
@@ -328,6 +343,7 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   broker_.change_settings(std::move(options));
   logins_.prepare();
   with_jetstream([this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });
+  fronts_.take_settings();
   remotes_->take_settings();
   const int64_t surplus = broker_.connections.load(std::memory_order_relaxed) - limit;
   if (lowered && surplus > 0) {
@@ -402,6 +418,7 @@ void Server::Impl::begin_stop(std::function<void()> done) {
 // requests refused, for no reason of theirs.
 void Server::Impl::stop_serving() {
   close_listeners(true);
+  fronts_.stop();
   if (overview_ != nullptr) overview_->stop();
   // The event has to reach the links to hubs, on whatever reactor, before they close.
   system_->tell_end("SHUTDOWN");

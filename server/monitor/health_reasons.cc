@@ -13,6 +13,7 @@
 #include "server/ingress/listener.h"
 #include "server/monitor/figure_text.h"
 #include "server/monitor/job_reasons.h"
+#include "server/monitor/monitor_fronts.h"
 #include "server/monitor/monitor_jetstream.h"
 
 namespace pipit {
@@ -24,6 +25,7 @@ using Show = HealthReason::Show;
 // Both kinds of a certificate have one name, so that an alert on it does not end when the certificate does.
 constexpr auto kKindNames = std::to_array<std::string_view>({"store",
                                                              "stream_not_opened",
+                                                             "front_not_ready",
                                                              "disk_full_soon",
                                                              "storage_limit",
                                                              "memory_limit",
@@ -32,6 +34,7 @@ constexpr auto kKindNames = std::to_array<std::string_view>({"store",
                                                              "no_connections",
                                                              "certificate",
                                                              "link_lost",
+                                                             "front",
                                                              "stopped",
                                                              "will_miss",
                                                              "dead_letters_refused",
@@ -548,6 +551,7 @@ std::vector<HealthReason> judge_health(const Broker& broker) {
         is_own ? "Restore a backup." : "Restore a backup, or delete the stream to free its name.";
     reasons.push_back(std::move(reason));
   }
+  judge_fronts(broker, true, reasons);
   return reasons;
 }
 
@@ -572,6 +576,7 @@ std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& li
   judge_streams(figures, reasons);
   for (const ConsumerFigures& each : figures.store.behind) judge_consumer(each, figures, reasons);
   judge_links(figures, reasons);
+  judge_fronts(broker, false, reasons);
   judge_clients(broker, figures, reasons);
   check_start(broker.incidents, reasons);
   judge_configuration(listeners, figures, reasons);

@@ -18,6 +18,7 @@
 #include "server/monitor/health.h"
 #include "server/monitor/health_reasons.h"
 #include "server/monitor/monitor_accounts.h"
+#include "server/monitor/monitor_fronts.h"
 #include "server/monitor/overview.h"
 #include "server/monitor/status_sources.h"
 
@@ -346,7 +347,7 @@ void write_health_metrics(MetricWriter& out, std::string_view system, std::strin
   std::vector<HealthReason> reasons = judge_health(broker);
   if (status.overview != nullptr)
     for (const HealthReason& each : status.overview->latest().reasons)
-      if (each.kind > HealthReason::Kind::stream) reasons.push_back(each);
+      if (each.kind > HealthReason::Kind::front_not_ready) reasons.push_back(each);
   const bool trouble = std::ranges::any_of(reasons, &HealthReason::is_trouble);
   out.begin("pipit", "health", "state", "0: healthy, 1: needs attention, 2: in trouble");
   out.sample(labels, uint64_t{trouble ? 2U : reasons.empty() ? 0U : 1U});
@@ -376,6 +377,7 @@ void write_metrics(PageText& page, MonitorInput& in, const MonitorQuery& query) 
   write_account_metrics(out, system, labels, in);
   write_link_metrics(out, system, labels, in);
   if (in.status.outboxes) write_outbox_metrics(out, labels, in.status.outboxes());
+  write_front_metrics(out, labels, in.broker);
   write_memory_metrics(out, labels, in.broker.memory.snapshot());
   write_health_metrics(out, system, labels, in.status);
   if (in.status.overview != nullptr)

@@ -23,8 +23,26 @@ test('history by subscribing', python, args: [files('history_test.py'), pipit], 
   suite: ['process', 'websocket', 'threads'], protocol: 'tap', timeout: 180)
 test('presence', python, args: [files('presence_test.py'), pipit], env: python_env, suite: ['process', 'threads'],
   protocol: 'tap', timeout: 300)
+if tls_found
+  test('rooms, front bans', python, args: [files('front_bans_test.py'), pipit, sanitized ? ['with pages', 'reload'] : []],
+    env: python_env, suite: ['process', 'rooms', 'threads'], protocol: 'tap', timeout: 180)
+endif
 foreach name : ['configured_streams', 'origins'] + (tls_found ? ['bans'] : [])
   test('rooms, ' + name.replace('_', ' '), python,
     args: [files(name + '_test.py'), pipit] + (get_option('mqtt').allowed() ? ['mqtt'] : []),
     env: python_env, suite: ['process', 'rooms'], protocol: 'tap', timeout: 120)
 endforeach
+if not sanitized and tls_found
+  foreach name : ['fronts', 'front_history', 'presence_fronts']
+    test('rooms, ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), short_minutes], env: python_env,
+      suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)
+  endforeach
+endif
+# Sanitizers have no short minutes. These cases need none.
+if sanitized and tls_found
+  test('rooms, front history', python, args: [files('front_history_test.py'), pipit, 'many_deletions_at_a_pipit',
+    'the_choice_of_a_copy'], env: python_env, suite: ['process', 'rooms', 'threads'], protocol: 'tap', timeout: 180)
+  test('rooms, presence fronts', python,
+    args: [files('presence_fronts_test.py'), pipit, 'all_fronts_see_the_union', 'a_short_cut_loses_no_change'],
+    env: python_env, suite: ['process', 'rooms', 'threads'], protocol: 'tap', timeout: 300)
+endif

@@ -9,6 +9,7 @@
 #include "protocol/quote.h"
 #include "protocol/sha256.h"
 #include "server/accounts/tokens/openid/claim_template.h"
+#include "server/accounts/tokens/openid/presence_data.h"
 #include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
 #include "server/auth/authenticators.h"
@@ -31,8 +32,28 @@ const Permissions& permissions_for(const OpenIdProvider& provider, std::string_v
   return found == nullptr ? provider.permissions : found->default_permissions;
 }
 
-// Holds until the provider's settings change.
-class OpenIdProof final : public LoginProof {
+std::vector<std::string> secrets_of(const OpenIdProvider& provider) {
+  std::vector<std::string> all = provider.other_secrets;
+  if (!provider.secret.empty()) all.insert(all.begin(), provider.secret);
+  return all;
+}
+
+OpenIdProvider without_secrets(OpenIdProvider provider) {
+  provider.secret.clear();
+  provider.other_secrets.clear();
+  return provider;
+}
+
+// Empty: none of the provider's secrets has signed the token.
+std::string signing_secret(const openid::OpenIdToken& token, const OpenIdProvider& provider) {
+  for (const std::string& secret : secrets_of(provider))
+    if (openid::verify({token.algorithm, {}, secret, {}}, token.signed_part, token.signature))
+      return secret;
+  return {};
+}
+
+// Holds until the provider's settings change. Of its secrets only the one counts that has signed the token.
+class OpenIdProof : public LoginProof {
  public:
   OpenIdProof(std::shared_ptr<const OpenIdAuthenticator::Terms> terms, int64_t expires_ns)
       : terms_(std::move(terms)), expires_ns_(expires_ns) {}
@@ -40,14 +61,30 @@ class OpenIdProof final : public LoginProof {
     return {true, {}, proto::CloseReason::client_closed, expires_ns_};
   }
   bool holds_with(const Settings& now) const override {
-    const std::vector<OpenIdProvider>& providers = now.options.authorization.openid;
-    return std::ranges::find(providers, terms_->provider) != providers.end() &&
+    const auto accepts = [this](const OpenIdProvider& provider) {
+      const std::vector<std::string> secrets = secrets_of(provider);
+      return (terms_->secret.empty() || std::ranges::count(secrets, terms_->secret) > 0) &&
+             without_secrets(provider) == terms_->provider;
+    };
+    return std::ranges::any_of(now.options.authorization.openid, accepts) &&
            permissions_for(terms_->provider, terms_->account, now) == terms_->permissions;
   }
 
  private:
   const std::shared_ptr<const OpenIdAuthenticator::Terms> terms_;
   const int64_t expires_ns_;
+};
+
+// A class of its own, so that other logins take no memory for the data.
+class OpenIdProofWithData final : public OpenIdProof {
+ public:
+  OpenIdProofWithData(std::shared_ptr<const OpenIdAuthenticator::Terms> terms, int64_t expires_ns,
+                      std::string_view data)
+      : OpenIdProof(std::move(terms), expires_ns), data_(data) {}
+  std::string_view presence_data() const override { return data_; }
+
+ private:
+  const std::string data_;
 };
 
 AuthResult turned_away(std::string reason) {
@@ -202,10 +239,12 @@ std::shared_ptr<const OpenIdAuthenticator::Terms> OpenIdAuthenticator::shared(Te
 AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdToken& token,
                                       const OpenIdProvider& provider, const Settings& now) {
   const openid::TokenClaims& claims = token.claims;
-  if (token.algorithm == openid::Algorithm::hs256 && provider.secret.empty())
+  const bool is_by_secret = token.algorithm == openid::Algorithm::hs256;
+  if (is_by_secret && provider.secret.empty() && provider.other_secrets.empty())
     return turned_away(
         "the token is signed by none of RS256, ES256 and EdDSA, and HS256 needs a secret");
-  if (!is_signed(login.token, token, provider))
+  const std::string secret = is_by_secret ? signing_secret(token, provider) : std::string();
+  if (is_by_secret ? secret.empty() : !is_signed_by_key(login.token, token, provider))
     return turned_away("the signature of the token is not right, or its key is unknown");
   if (std::string fault = openid::fault_of_claims(claims, provider, token_time_s()); !fault.empty())
     return {AuthResult::Kind::denied, {}, std::move(fault), {}, false};
@@ -228,6 +267,7 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   auto permissions = openid::expand_permissions(rules, claims, left_out,
                                                 {user.value(), login.client_id}, provider.user);
   if (!permissions.ok()) return turned_away(permissions.take_error().text);
+  const std::string data = openid::presence_data(claims, provider.presence_claims, left_out);
   for (const std::string& what : left_out)
     warn_once("the token of " + proto::quoted(user.value()) + ": " + what);
   verdict.grant.user = std::move(user).value();
@@ -238,16 +278,16 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   verdict.grant.sender.is_named = provider.sender_header;
   verdict.grant.rights = broker_.permission_sets->get(permissions.value());
   verdict.grant.expires_ns = openid::end_of_login_ns(claims, provider);
-  verdict.grant.proof = std::make_shared<const OpenIdProof>(
-      shared({verdict.grant.account, provider, templates}), verdict.grant.expires_ns);
+  const auto terms = shared({verdict.grant.account, without_secrets(provider), templates, secret});
+  const int64_t expires_ns = verdict.grant.expires_ns;
+  verdict.grant.proof = data.empty()
+                            ? std::make_shared<const OpenIdProof>(terms, expires_ns)
+                            : std::make_shared<const OpenIdProofWithData>(terms, expires_ns, data);
   return verdict;
 }
 
-bool OpenIdAuthenticator::is_signed(std::string_view text, const openid::OpenIdToken& token,
-                                    const OpenIdProvider& provider) {
-  if (token.algorithm == openid::Algorithm::hs256)
-    return !provider.secret.empty() && openid::verify({token.algorithm, {}, provider.secret, {}},
-                                                      token.signed_part, token.signature);
+bool OpenIdAuthenticator::is_signed_by_key(std::string_view text, const openid::OpenIdToken& token,
+                                           const OpenIdProvider& provider) {
   if (provider.keys_url.empty() && provider.keys_file.empty()) return false;
   const std::vector<openid::TokenKey>* keys = nullptr;
   std::string source;  // and which keys of it
