@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "jetstream/config/job_keys.h"
 #include "protocol/go_duration.h"
 #include "protocol/permit.h"
 #include "protocol/quote.h"
@@ -92,6 +93,8 @@ std::optional<ApiError> bound_consumer(std::string_view headers, std::string_vie
   const auto is_too_long = [](int64_t wait_ns) { return wait_ns > kLongestAckWaitNs; };
   if (is_too_long(config.ack_wait_ns) || std::ranges::any_of(config.backoff_ns, is_too_long))
     return not_permitted("ack_wait and backoff of this user are limited to one hour");
+  if (std::ranges::any_of(nak_delays_of(config), is_too_long))
+    return not_permitted("pipit.nak_delays of this user are limited to one hour");
   if (config.is_push())
     if (auto fault = check_destination(headers, config.deliver_subject)) return fault;
   if (auto fault = old != nullptr ? check_owner(headers, *old)
@@ -123,6 +126,8 @@ std::optional<ApiError> check_destinations(std::string_view headers, const Strea
   if ((config.mirror && names_subjects(*config.mirror)) ||
       std::ranges::any_of(config.sources, names_subjects))
     return not_permitted("a mirror or source of this user has neither `external` nor `consumer`");
+  if (config.metadata.contains(kDeadLettersKey))
+    return not_permitted("this user may not set pipit.dead_letters_of");
   if (config.republish) return check_destination(headers, config.republish->destination);
   return std::nullopt;
 }
@@ -130,6 +135,11 @@ std::optional<ApiError> check_destinations(std::string_view headers, const Strea
 std::optional<ApiError> check_restore(std::string_view headers) {
   if (!proto::BoundedUser::of(headers)) return std::nullopt;
   return not_permitted("this user may not restore a stream");
+}
+
+std::optional<ApiError> check_replay(std::string_view headers) {
+  if (!proto::BoundedUser::of(headers)) return std::nullopt;
+  return not_permitted("this user may not replay dead letters");
 }
 
 }  // namespace pipit::js

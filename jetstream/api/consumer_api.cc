@@ -4,10 +4,12 @@
 #include <memory>
 #include <utility>
 
+#include "jetstream/config/job_keys.h"
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/consumer/consumer_log.h"
 #include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/message_search.h"
+#include "jetstream/consumer/replays.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
@@ -74,6 +76,8 @@ std::optional<ApiError> ConsumerApi::change(const SetupRef& stream, const Change
   homes_.run(homes_.of(stream->name()), [result, stream, change](Shard& shard) {
     if (Stream* const there = shard.find(stream->name())) *result = change(there->consumers());
   });
+  if (!*result && result->error().code == Errc::conflict)
+    return api_error(JsErr::consumer_create, result->error().text);
   if (!*result) return api_error(JsErr::consumer_store_failed, result->error().text);
   const AckWhen when = result->value() == 0 ? AckWhen::at_once : stream->ack_when;
   if (auto safe = commits_.wait(result->value(), when); !safe)
@@ -103,6 +107,7 @@ std::optional<ApiError> ConsumerApi::create(const SetupRef& stream, ConsumerConf
   if (old != nullptr) config.pause_until = old->rules().pause_until;
   set_static_metadata(config);
   if (auto fault = check_consumer(context, config)) return fault;
+  if (auto fault = check_job_keys(config)) return fault;
   if (old != nullptr) {
     if (request.action == ConsumerAction::create &&
         !same_consumer(without_permit(old->config()), without_permit(config)))
@@ -231,6 +236,18 @@ std::optional<ApiError> ConsumerApi::reset(const SetupRef& stream, const Consume
   out.report.pinned = before.report.pinned;
   out.report.pinned_ns = before.report.pinned_ns;
   out.pending = start.value().pending.messages;
+  return {};
+}
+
+std::optional<ApiError> ConsumerApi::replay(const SetupRef& stream, const ConsumerRef& consumer,
+                                            ReplayOrder& order) {
+  homes_.catch_up(stream->name());  // with the acknowledgements that were sent before
+  const auto shared = std::make_shared<ReplayOrder>(std::move(order));
+  if (auto failed = change(stream, [consumer, shared](Consumers& consumers) {
+        return consumers.replay(consumer->name(), *shared);
+      }))
+    return failed;
+  order = std::move(*shared);
   return {};
 }
 

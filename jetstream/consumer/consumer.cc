@@ -5,6 +5,7 @@
 
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/consumer/consumer_memory.h"
+#include "jetstream/consumer/jobs.h"
 #include "jetstream/consumer/later.h"
 #include "protocol/permit.h"
 
@@ -44,9 +45,12 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
   waiting_.is_active(world.now_ns());
   if (config().flow_control) extras_.make().window.emplace();
   set_pace();
+  set_keys();
   has_permit_ = !setup_->permit().empty();
   if (!state_.pending().empty()) expire_ns_ = 1;
 }
+
+Consumer::~Consumer() = default;
 
 void Consumer::update(ConsumerRef setup) {
   const bool filters = setup->filter().patterns() != filter().patterns() ||
@@ -61,6 +65,7 @@ void Consumer::update(ConsumerRef setup) {
     proven_from_ = feed_.next_seq();
     forget_search();
   }
+  set_keys();
   if (target) state_.expire_all();
   state_.look_anew();
   if (extras_ && config().priority_policy != PriorityPolicy::pinned_client) extras_->pin.reset();
@@ -111,9 +116,11 @@ std::vector<uint64_t> Consumer::find_gone() {
   if (!state) return gone;
   const store::StreamState& now = state.value();
   if (now.first_seq > 0) state_.forget({0, now.first_seq - 1});
+  if (jobs_) jobs_->invalidate(now.first_seq);
   const bool gaps = now.messages < now.last_seq + 1 - now.first_seq;
   for (const auto& [seq, pending] : state_.pending()) {
     if (seq >= now.first_seq && !gaps) break;
+    if (pending.is_replay) continue;
     const auto there = world_.recent().read(world_.stream(), seq);
     if (!there && there.error().code == Errc::invalid_argument) gone.push_back(seq);
   }
@@ -136,6 +143,7 @@ size_t Consumer::messages_went() {
           deliveries, "Unacknowledged message was deleted", 0});
     state_.removed(seq);
   }
+  if (jobs_ && jobs_->keys() != nullptr && jobs_->keys()->has_invalid()) world_.wake(*this);
   if (gone.empty()) return looked;
   acked_ns_ = world_.now_ns();
   world_.wake(*this);
@@ -146,6 +154,8 @@ size_t Consumer::messages_went() {
 void Consumer::purged(uint64_t below) {
   const size_t before = state_.pending().size();
   state_.purged_below(below);
+  // As a change, the purge would be applied before the pending replays are known.
+  if (jobs_) noted_bytes_ = SIZE_MAX / 2, jobs_->invalidate(UINT64_MAX);
   for (const uint64_t seq : find_gone()) state_.removed(seq);
   if (state_.pending().size() < before) acked_ns_ = world_.now_ns();
   forget_search();  // what it brings was counted before
@@ -178,10 +188,11 @@ void Consumer::set_pace() {
 
 void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
   state_.reset(seq);
+  if (jobs_) jobs_->reset();
   extras_.make().reset_ns = world_.now_ns();
   feed_ = MessageFeed(start);
   proven_from_ = start.first_seq;
-  if (transient_) transient_->again.clear();
+  if (transient_) transient_->again.clear(), transient_->advised.clear();
   forget_search();
   looked_through_ = 0;
   delivered_ns_ = acked_ns_ = 0;
@@ -190,13 +201,47 @@ void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
 
 Interest::Need Consumer::need(uint64_t seq, std::string_view subject) const {
   if (seq < state_.begins_at() || !filter().takes(subject)) return Interest::Need::none;
-  if (state_.needs(seq)) return Interest::Need::waiting;
+  if (state_.needs(seq) || (jobs_ && jobs_->held() > 0 && jobs_->keys()->holds(seq, subject)))
+    return Interest::Need::waiting;
   return seq >= proven_from_ ? Interest::Need::done : Interest::Need::none;
 }
 
 void Consumer::note_exceeded(const DeliveryState::Exceeded& exceeded) {
   note({ConsumerEvent::Kind::exceeded, exceeded.stream_seq, 0, exceeded.deliveries, {}, 0});
-  extras_.make().given_up.add(exceeded.stream_seq, world_.now_ns());
+  if (world_.stores_advisories(*this))
+    transient_->advised.push_back(exceeded.stream_seq);
+  else
+    give_up(exceeded.stream_seq);
+}
+
+void Consumer::give_up(uint64_t seq) {
+  if (jobs_ && jobs_->die(seq, Death::Reason::max_deliver)) return;
+  state_.exceed(seq);
+  extras_.make().given_up_ns = world_.now_ns();
+}
+
+// Call it after tell().
+void Consumer::await_advisories() {
+  constexpr int64_t kAskAgainNs = 10'000'000;
+  if (!transient_ || transient_->advised.empty()) return;
+  if (world_.await_advisories(*this, transient_->advised))
+    transient_->advised.clear();
+  else
+    plan(world_.now_ns() + kAskAgainNs);
+}
+
+void Consumer::advised(const std::vector<uint64_t>& seqs, bool is_safe) {
+  for (const uint64_t seq : seqs) {
+    if (!state_.is_parked(seq) || (jobs_ && jobs_->is_dying(seq))) continue;
+    if (is_safe)
+      give_up(seq);
+    else
+      state_.park(seq, false);
+  }
+  // The store refuses messages for some time after a failure.
+  constexpr int64_t kAdviseAgainNs = 2'000'000'000;
+  if (!is_safe) expire_ns_ = world_.now_ns() + kAdviseAgainNs;
+  world_.wake(*this);
 }
 
 void Consumer::plan(int64_t at_ns) {
@@ -206,14 +251,16 @@ void Consumer::plan(int64_t at_ns) {
 Consumer::Then Consumer::run() {
   next_ns_ = 0;
   count_memory();
+  const size_t bytes_of_each = DeliveryState::kBytesOfPending +
+                               (jobs_ && jobs_->keys() != nullptr ? KeyOrder::kBytesOfKey : 0);
   // One message is always allowed, so a consumer whose client acknowledges keeps delivering.
   if (memory_.owner() != nullptr)
     ack_window_ = static_cast<uint32_t>(std::clamp<uint64_t>(
-        state_.pending().size() + memory_.owner()->room() / DeliveryState::kBytesOfPending, 1,
-        UINT32_MAX));
+        state_.pending().size() + memory_.owner()->room() / bytes_of_each, 1, UINT32_MAX));
   // Without its owner's right it is unused, and so expires.
   const bool lacks_right = has_permit_ && is_revoked(setup_->permit());
   if (lacks_right) end(PullQueue::kRevoked);
+  if (jobs_) jobs_->settle();
   accept_all();
   const int64_t now = world_.now_ns();
   if (expire_ns_ != 0 && expire_ns_ <= now) {
@@ -229,6 +276,7 @@ Consumer::Then Consumer::run() {
       plan(now + std::clamp((now - waiting_.active_ns()) / 8, kFirstLookNs, kLastLookNs));
   }
   if (transient_) tell();
+  if (jobs_) jobs_->prepare();
   const Stop stop = deliver();
   // For those who wait and take none of what there is, or may not, it is as if there were none.
   const bool at_end =
@@ -247,6 +295,8 @@ Consumer::Then Consumer::run() {
   }
   plan(expire_ns_);
   if (transient_) tell();
+  await_advisories();
+  if (jobs_) jobs_->run(stop == Stop::budget);
   count_memory();
   if (is_unused()) return Then::expire;
   if (stop == Stop::budget) return Then::go_on;
@@ -272,6 +322,10 @@ uint64_t Consumer::stream_end() const {
 // True if the stream is known to have no new message for this consumer up to the sequence `through`.
 bool Consumer::has_none(uint64_t through) const { return feed_.looked_through() >= through; }
 
+bool Consumer::is_due_before_feed() const {
+  return state_.to_deliver_again() > 0 || (jobs_ && jobs_->has_due());
+}
+
 // After deliver(), which returned `stop`: there is nothing to deliver now up to the returned sequence. Nothing: there may
 // be.
 std::optional<uint64_t> Consumer::looked_through(Stop stop, int64_t now_ns) const {
@@ -279,7 +333,7 @@ std::optional<uint64_t> Consumer::looked_through(Stop stop, int64_t now_ns) cons
   // with nats-server.
   if (stop == Stop::stalled && waiting_.is_due(now_ns)) return UINT64_MAX;
   // While others write fast, each search ends before the stream does.
-  if (stop != Stop::at_end && (stop != Stop::searching || state_.to_deliver_again() > 0)) return {};
+  if (stop != Stop::at_end && (stop != Stop::searching || is_due_before_feed())) return {};
   const uint64_t through = feed_.looked_through();
   return stop == Stop::at_end && stream_end() <= through ? UINT64_MAX : through;
 }
@@ -306,7 +360,7 @@ bool Consumer::is_unused() {
 void Consumer::free_transient() {
   if (searching_ || has_arrived() || !transient_->events.empty() || !transient_->again.empty())
     return;
-  if (transient_->line_pause != 0) return;
+  if (transient_->line_pause != 0 || !transient_->advised.empty()) return;
   if (transient_->retry_ns == 0 || transient_->retry_ns <= world_.now_ns()) transient_.reset();
 }
 
@@ -316,30 +370,44 @@ Result<store::Ticket> Consumer::save(Save what) {
     answers.swap(transient_->answers);
     free_transient();
   }
-  store::Ticket ticket = 0;
+  auto kept = write_notes(what, !answers.empty() || what == Save::awaited);
+  if (jobs_ && jobs_->wants_sync()) jobs_->saved(kept);
+  // After a failure, who wanted an answer asks again.
+  if (kept)
+    for (const std::string& reply : answers) world_.answer(kept.value(), reply);
+  return kept;
+}
+
+Result<store::Ticket> Consumer::write_notes(Save what, bool is_awaited) {
+  const std::string job_changes = jobs_ ? jobs_->take_changes() : std::string();
   if (setup_->notes() == 0) {
     (void)state_.take_changes();
-  } else if (const bool shrunk = state_.forgotten() > kForgottenMost;
-             state_.has_changed() || shrunk || !answers.empty() || what != Save::changes) {
-    ConsumerLog notes(*world_.stream().store, setup_->notes());
-    const std::string changes = state_.take_changes();
-    noted_bytes_ += changes.size() + kNoteBytes;
-    const bool awaited = !answers.empty() || what == Save::awaited;
-    const bool all =
-        what != Save::changes || shrunk || noted_bytes_ > kNotedMost + state_.encoded_bytes();
-    if (what == Save::all) notes_ = {};  // its place may be another's
-    const bool is_queue = world_.stream().config.retention == Retention::workqueue;
-    auto kept = all ? notes.keep(*setup_, state_, notes_, is_queue ? proven_from_ : 0)
-                    : notes.add(name(), notes_, changes, awaited);
-    if (!kept) {
-      noted_bytes_ = SIZE_MAX / 2;  // all of it next time; who wanted an answer asks again
-      return kept;
-    }
-    if (all) noted_bytes_ = 0, state_.is_written();
-    ticket = kept.value();
+    return store::Ticket{0};
   }
-  for (const std::string& reply : answers) world_.answer(ticket, reply);
-  return ticket;
+  const bool is_synced = jobs_ && jobs_->wants_sync();
+  // Earlier releases drop a consumer with the records of Jobs, so an idle one is written without them.
+  const bool changes_version =
+      notes_.has_jobs ? jobs_->is_empty() && state_.pending().empty() : !job_changes.empty();
+  const bool is_whole =
+      what != Save::changes || state_.forgotten() > kForgottenMost || changes_version;
+  if (!state_.has_changed() && job_changes.empty() && !is_whole && !is_awaited && !is_synced)
+    return store::Ticket{0};
+  ConsumerLog notes(*world_.stream().store, setup_->notes(), is_synced);
+  const std::string changes = state_.take_changes();
+  noted_bytes_ += changes.size() + job_changes.size() + kNoteBytes;
+  // The records of Jobs take a small part of what they take in memory.
+  const bool all = is_whole || noted_bytes_ > kNotedMost + state_.encoded_bytes() +
+                                                  (jobs_ ? jobs_->memory_bytes() / 16 : 0);
+  if (what == Save::all) notes_ = {};  // its place may be another's
+  const bool is_queue = world_.stream().config.retention == Retention::workqueue;
+  auto kept = all ? notes.keep(*setup_, state_, notes_, is_queue ? proven_from_ : 0,
+                               jobs_ ? jobs_->encode() : std::string())
+                  : notes.add(name(), notes_, changes, is_awaited, job_changes);
+  if (!kept)
+    noted_bytes_ = SIZE_MAX / 2;  // all of it next time
+  else if (all)
+    noted_bytes_ = 0, state_.is_written();
+  return kept;
 }
 
 void Consumer::end(std::string_view status) {
@@ -355,9 +423,10 @@ void Consumer::server_stops() {
 ConsumerReport Consumer::report() {
   const auto state = world_.stream().store->state(world_.stream().id);
   if (state) state_.removed_below(state.value().first_seq);
+  if (jobs_) jobs_->settle();
   ConsumerReport report;
   report.delivered = state_.delivered();
-  report.ack_floor = state_.ack_floor();
+  report.ack_floor = state_.exact_floor(jobs_ ? jobs_->first_held() : 0);
   report.delivered_ns = delivered_ns_;
   report.acked_ns = acked_ns_;
   report.ack_pending = state_.pending().size();
@@ -370,7 +439,9 @@ ConsumerReport Consumer::report() {
     report.pinned_ns = pin()->since_ns;
   }
   report.next_seq = feed_.next_seq();
-  report.lasts = feed_.lasts_left();
+  report.lasts = feed_.lasts_left() + (jobs_ ? jobs_->undelivered() : 0);
+  report.given_up = state_.given_up();
+  report.jobs = job_figures();
   report.filter = filter_ref();
   return report;
 }
@@ -378,7 +449,7 @@ ConsumerReport Consumer::report() {
 void Consumer::count_memory() {
   constexpr size_t kRequestBytes = 192;
   const size_t bytes = kMemoryOfConsumer + state_.memory_bytes() + feed_.memory_bytes() +
-                       kRequestBytes * waiting_.size();
+                       kRequestBytes * waiting_.size() + (jobs_ ? jobs_->memory_bytes() : 0);
   const bool has_limit = memory_.owner() != nullptr;
   const uint64_t counted = memory_.bytes();
   if (has_limit || counted == 0 || bytes > counted + kMemoryStepWithoutLimit ||
@@ -393,14 +464,20 @@ ConsumerStats Consumer::stats() const {
   stats.filter = filter_ref();
   stats.delivered = state_.delivered().consumer;
   stats.next_seq = feed_.next_seq();
-  stats.lasts = feed_.lasts_left();
+  stats.lasts = feed_.lasts_left() + (jobs_ ? jobs_->undelivered() : 0);
+  stats.jobs = job_figures();
   stats.ack_pending = state_.pending().size();
   stats.redelivered = config().max_deliver == 1 ? 0 : state_.redelivered();
   stats.requests = waiting_.size();
   stats.delivered_ns = delivered_ns_;
   stats.acked_ns = acked_ns_;
   stats.paused = was_paused_;
-  if (extras_) stats.given_up = extras_->given_up;
+  stats.given_up.count = state_.given_up();
+  if (extras_) stats.given_up.last_ns = extras_->given_up_ns;
+  std::vector<uint64_t>& seqs = stats.given_up.seqs;
+  for (auto run = state_.next_given_up(0); run && seqs.size() < GivenUp::kListed;
+       run = state_.next_given_up(run->first + 1))
+    seqs.push_back(run->first);
   if (!config().is_push())
     stats.readers = waiting_.readers(ConsumerStats::kReaders);
   else if (heard_)

@@ -10,19 +10,32 @@
 
 namespace pipit::js {
 
-// Messages that were delivered max_deliver times without success, since the start of the server.
+// Messages that were delivered max_deliver times without success, and that the stream still has.
 struct GivenUp {
-  static constexpr size_t kRemembered = 5;
+  static constexpr size_t kListed = 5;
 
   uint64_t count = 0;
-  int64_t last_ns = 0;                // Unix time
-  std::vector<uint64_t> last_seqs{};  // of the latest ones in the stream, at most kRemembered
-  void add(uint64_t seq, int64_t now_ns) {
-    ++count;
-    last_ns = now_ns;
-    if (last_seqs.size() == kRemembered) last_seqs.erase(last_seqs.begin());
-    last_seqs.push_back(seq);
-  }
+  int64_t last_ns = 0;           // Unix time of the latest one; 0: none since the start
+  std::vector<uint64_t> seqs{};  // of the first ones, at most kListed
+};
+
+// Of a consumer to which a key of config/job_keys.h applies.
+struct JobFigures {
+  std::string receiver{};  // the stream that gets its dead letters; empty: none
+  std::string refusal{};   // why the receiver does not take them now; empty: it does
+  uint64_t dying = 0;      // jobs whose letters are not stored yet
+  uint64_t replaying = 0;  // letters that were replayed and are not done yet
+  // The letters since the start, and the Unix time of the latest one.
+  uint64_t max_deliver_letters = 0, terminated_letters = 0;
+  int64_t letter_ns = 0;
+  uint64_t held = 0;         // jobs that wait for an earlier one of their key
+  uint64_t active_keys = 0;  // keys with pending or held jobs
+  // The pending job that has held others for the longest time.
+  struct Blocker {
+    std::string key{};
+    uint64_t seq = 0, held = 0;  // `seq` 0: there is none
+    int64_t since_ns = 0;
+  } blocker{};
 };
 
 struct ConsumerStats {
@@ -33,7 +46,7 @@ struct ConsumerStats {
   std::shared_ptr<const ConsumerFilter> filter;
   uint64_t delivered = 0;    // deliveries so far
   uint64_t next_seq = 0;     // the messages that it has still to deliver begin there,
-  uint64_t lasts = 0;        // after this many messages of last_per_subject
+  uint64_t lasts = 0;        // after this many others, as in ConsumerReport
   uint64_t ack_pending = 0;  // delivered and not acknowledged
   uint64_t redelivered = 0;  // of these, delivered more than once
   uint64_t requests = 0;     // pull requests that wait
@@ -41,6 +54,7 @@ struct ConsumerStats {
   int64_t acked_ns = 0;      // and of the latest acknowledgement
   bool paused = false;
   GivenUp given_up{};
+  std::shared_ptr<const JobFigures> jobs{};  // null: no key applies
   // The subjects at which its clients receive messages. Several may belong to one client.
   std::vector<std::string> readers{};
 };

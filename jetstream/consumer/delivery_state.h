@@ -11,10 +11,12 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/consumer/delivery_counts.h"
+#include "jetstream/consumer/given_up.h"
 #include "jetstream/consumer/lazy.h"
 
 namespace pipit::js {
@@ -31,6 +33,8 @@ class DeliveryState {
     uint64_t consumer_seq = 0;  // of its first delivery
     int64_t at_ns = 0;          // of the latest one; its time to acknowledge runs from then
     uint64_t queued = 0;        // its place among those to deliver again; 0: it is none
+    bool is_parked = false;     // see park()
+    bool is_replay = false;     // see deliver_replay()
     bool operator==(const Pending&) const = default;
   };
   using PendingMap = std::map<uint64_t, Pending>;  // by stream sequence
@@ -61,13 +65,21 @@ class DeliveryState {
   DeliveryState(AckPolicy policy, uint64_t first_seq);
 
   const SequencePair& delivered() const { return delivered_; }
+  // After a delivery out of order this one stays behind until nothing is pending.
   const SequencePair& ack_floor() const { return floor_; }
+  // For reports, because it may look at all pending messages. `undelivered`: the floor stays below this message; 0: none.
+  SequencePair exact_floor(uint64_t undelivered = 0) const;
   // Those that wait for an acknowledgement, by their stream sequence.
   PendingView pending() const { return PendingView(open_ ? &open_->pending : nullptr); }
   // Those that were delivered more than once, or as often as they may be.
-  uint64_t redelivered() const { return repeats_ ? repeats_->counts.size() : 0; }
+  uint64_t redelivered() const { return repeats_ ? repeats_->counts.size() + given_up() : 0; }
   // The first of these messages from `seq` on; 0: there is none.
-  uint64_t next_counted(uint64_t seq) const { return repeats_ ? repeats_->counts.next(seq) : 0; }
+  uint64_t next_counted(uint64_t seq) const;
+  // Those that exceed() has dropped, and the first ones of them from `seq` on.
+  uint64_t given_up() const { return repeats_ ? repeats_->given_up.size() : 0; }
+  std::optional<GivenUpMessages::Run> next_given_up(uint64_t seq) const {
+    return repeats_ ? repeats_->given_up.next(seq) : std::nullopt;
+  }
   // How often a message was delivered; 0: its only delivery was returned by give_back().
   uint64_t deliveries(uint64_t seq) const;
   // How long after Pending::at_ns a message is due again: ack_wait, or the backoff of its latest delivery.
@@ -83,6 +95,10 @@ class DeliveryState {
   // A new message was delivered; its consumer sequence. `seq` is past delivered().stream, but for
   // messages that were skipped.
   uint64_t deliver(uint64_t seq, int64_t now_ns);
+  // The same for a job that was read from its dead letter. It moves neither delivered().stream nor the floor, and stays
+  // pending when the stream loses messages. That mark is not encoded: mark_replay() restores it.
+  void deliver_replay(uint64_t seq, int64_t now_ns);
+  void mark_replay(uint64_t seq);
 
   // The next message to be delivered again; nothing: none is due.
   std::optional<uint64_t> next_again() const;
@@ -116,16 +132,27 @@ class DeliveryState {
   // A purge has taken all before this message: it counts as the next one.
   void purged_below(uint64_t seq);
 
-  // Queues those whose time to acknowledge is over, and drops those that were delivered as often as
+  // Queues those whose time to acknowledge is over, and parks those that were delivered as often as
   // they may be. Returns when to ask again; 0: when something else happens. Where very many wait it looks at some
   // thousand of them at a time.
   int64_t expire(const ConsumerRules& config, int64_t now_ns, std::vector<Exceeded>& exceeded);
   // With another configuration all have to be looked at again.
   void look_anew();
-  // A message that is due again was delivered as often as it may be: it is dropped.
+  // A message that is due again was delivered as often as it may be: it is parked.
   std::optional<Exceeded> give_up(const ConsumerRules& config, uint64_t seq);
+  // A parked message stays pending, but it is never due and takes no nak. Not among the changes, and not encoded.
+  void park(uint64_t seq, bool is_parked = true);
+  bool is_parked(uint64_t seq) const;
+  // The message is not pending any more, but is remembered: it is still to be had from the stream.
+  void exceed(uint64_t seq);
   // All that wait are due now: they go to somebody else.
   void expire_all();
+
+  // From now on take_ended() returns the messages that have stopped being pending. Call it before take_changes().
+  void track_ended() { tracks_ended_ = true; }
+  std::vector<uint64_t> take_ended() {
+    return open_ ? std::exchange(open_->ended, {}) : std::vector<uint64_t>();
+  }
 
   // Begins anew at `seq`. Not among the changes.
   void reset(uint64_t seq);
@@ -156,16 +183,22 @@ class DeliveryState {
   Values values() const;
   // Goes on from there. What the values say beyond what they say was delivered is left out.
   void set_values(const Values& values);
+  // A copy as nats-server could have it: without replays, and with `undelivered` not 0 at exact_floor(undelivered).
+  DeliveryState plain(uint64_t undelivered) const;
 
  private:
   // What a consumer needs only while messages wait for an acknowledgement, or changes are not taken.
   struct Open {
     PendingMap pending;
     std::string changes;
+    std::vector<uint64_t> ended;
+    bool is_unordered =
+        false;  // pending messages were not first delivered in the order of the stream
   };
   // What a consumer needs only while it delivers messages again, remembers that it has, or looks for those that are due.
   struct Repeats {
-    DeliveryCounts counts;      // redeliveries
+    DeliveryCounts counts;  // redeliveries of pending messages
+    GivenUpMessages given_up;
     std::set<uint64_t> unseen;  // pending messages whose first delivery was returned unseen
     std::map<uint64_t, uint64_t> queue;  // to deliver again: the message of each place
     uint64_t last_place = 0;
@@ -177,7 +210,11 @@ class DeliveryState {
     bool look_again = false;
 
     bool is_unused() const {
-      return counts.empty() && unseen.empty() && queue.empty() && forgotten == 0 && looked_to == 0;
+      return counts.empty() && given_up.empty() && unseen.empty() && queue.empty() &&
+             forgotten == 0 && looked_to == 0;
+    }
+    uint64_t erase(store::SequenceRange range) {
+      return counts.erase(range) + given_up.erase(range);
     }
   };
 
@@ -192,7 +229,12 @@ class DeliveryState {
   void erase(PendingMap::iterator found);
   void move_floor(uint64_t consumer_seq, uint64_t seq);
   void ack_through(uint64_t seq, uint64_t consumer_seq);
-  void exceed(uint64_t seq);
+  void restore_counts(GivenUpMessages::Run run);
+  // Calls `visit` with the runs of both kinds of counts, in the order of their sequences.
+  template <class Visit>
+  void visit_counts(const Visit& visit) const;
+  // The pending messages before `seq`, without replays.
+  std::vector<uint64_t> pending_below(uint64_t seq) const;
   bool is_last_delivery(const ConsumerRules& config, uint64_t seq) const;
 
   SequencePair delivered_, floor_;
@@ -200,6 +242,7 @@ class DeliveryState {
   Lazy<Open> open_;
   Lazy<Repeats> repeats_;
   AckPolicy policy_;
+  bool tracks_ended_ = false;
   bool has_told_ = false;  // without acknowledgements: how far it is now is all that changed
 };
 

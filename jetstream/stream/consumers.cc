@@ -16,10 +16,8 @@ constexpr std::string_view kNext = "$JS.API.CONSUMER.MSG.NEXT.", kFlow = "$JS.FC
 constexpr std::string_view kDeleted = "409 Consumer Deleted";
 constexpr std::string_view kForeignStatus = "NATS/1.0 403 Consumer Belongs To Another User\r\n\r\n";
 
-constexpr size_t kSearchedAtOnce = 8192;
 // Without a limit, clean_up() of a long stream would queue reads faster than the disk answers them.
 constexpr uint8_t kFarReadsAtOnce = 4;
-constexpr int64_t kSearchRestNs = 10'000'000;
 
 // The result of a search, whose memory counts while it waits for the reactor.
 struct CountedSearch {
@@ -107,6 +105,7 @@ void Consumers::open() {
         *this, stream.consumers->make(each.config, each.created_ns, notes), std::move(each.state),
         MessageFeed(next));
     one->is_kept_at(each.whole, each.proven_from);
+    one->restore_jobs(each.jobs);
     wake(*one);
     insert(std::move(one));
     farthest = std::max(farthest, next - 1);
@@ -244,11 +243,13 @@ Consumer* Consumers::find(std::string_view name) const {
 void Consumers::insert(Shared consumer) {
   Consumer& one = *consumer;
   stream().consumers->put(one.setup_ref());
+  log_ignored_key(one.setup());
   if (Consumer* const former = find(one.name())) remove_filters(*former);
   all_.erase(one.name());
   all_.emplace(one.name(), std::move(consumer));
   listen();
   add_filters(one);
+  find_receiver(one);
 }
 
 Result<store::Ticket> Consumers::save(Consumer& consumer, Consumer::Save what) {
@@ -294,10 +295,13 @@ Result<store::Ticket> Consumers::reset(std::string_view name, uint64_t seq,
 Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
   Consumer* const one = find(consumer->name());
   if (one == nullptr) return Error{Errc::invalid_argument, 0, "consumer", "it has gone"};
+  if (std::string fault = one->check_update(*consumer); !fault.empty())
+    return Error{Errc::conflict, 0, "consumer", std::move(fault)};
   const auto& until = consumer->rules().pause_until;
   if (until != one->setup().rules().pause_until)
     advise(pause_advisory({settings(), stream().name(), one->name()}, now_ns(), until));
   stream().consumers->put(consumer);
+  log_ignored_key(*consumer);
   rouse(*one);
   remove_filters(*one);
   auto entry = all_.extract(one->name());
@@ -305,6 +309,7 @@ Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
   entry.key() = one->name();
   all_.insert(std::move(entry));
   add_filters(*one);
+  find_receiver(*one);
   stream_changed();
   return save(*one, Consumer::Save::awaited);
 }
@@ -357,64 +362,6 @@ void Consumers::look_for_gone() {
   for (Consumer* const each : remembering_) looked += each->messages_went();
   looked_ns_ = now_ns() + static_cast<int64_t>(looked) * kRestForEachNs;
   want_gaps();
-}
-
-// Those before the stream's first message need no search.
-void Consumers::want_gaps() {
-  const auto state = stream().store->state(stream().id);
-  if (!state || state.value().messages == state.value().last_seq + 1 - state.value().first_seq)
-    return;
-  gaps_.wanted = true;
-  if (gaps_.next_ns == 0 && gaps_.began_ns == 0) gaps_.next_ns = now_ns();
-}
-
-void Consumers::look_for_gaps() {
-  gaps_.next_ns = 0;
-  if (gaps_.from == 0) {
-    if (!std::exchange(gaps_.wanted, false)) return;
-    gaps_.from = 1;
-  }
-  uint64_t from = 0;
-  for (Consumer* const each : remembering_)
-    if (const uint64_t next = each->next_counted(gaps_.from); next != 0)
-      from = from == 0 ? next : std::min(from, next);
-  gaps_.from = from;
-  if (from == 0) {
-    if (gaps_.wanted) gaps_.next_ns = now_ns() + kSearchRestNs;
-    return;
-  }
-  gaps_.began_ns = now_ns();
-  shard_.reader().read(shard_.home(), [&shard = shard_, stream = stream_.setup_ref(), from] {
-    std::vector<uint64_t> there;
-    uint64_t through = 0;  // 0: it could not be found out
-    const auto state = stream->store->state(stream->id);
-    if (auto listed = stream->store->list(stream->id, {}, from, kSearchedAtOnce); state && listed) {
-      there = std::move(listed).value();
-      through = there.size() < kSearchedAtOnce ? state.value().committed_seq : there.back();
-    }
-    return [&shard, stream, from, through, there = std::move(there)] {
-      if (Stream* const same = shard.find_same(*stream))
-        same->consumers().found_gaps(from, through, there);
-    };
-  });
-}
-
-void Consumers::found_gaps(uint64_t from, uint64_t through, const std::vector<uint64_t>& there) {
-  constexpr int64_t kRestTimes = 20;  // most of the time is for other work
-  const int64_t now = now_ns();
-  gaps_.next_ns = now + kRestTimes * (now - std::exchange(gaps_.began_ns, 0)) + 1;
-  gaps_.from = through < from ? 0 : through + 1;
-  shard_.deliver_soon(stream_);
-  if (through < from) return;  // it failed, and is repeated when more have left
-  std::vector<store::SequenceRange> gaps;
-  uint64_t next = from;
-  for (const uint64_t seq : there) {
-    if (seq > next) gaps.push_back({next, seq - 1});
-    next = seq + 1;
-  }
-  if (next <= through) gaps.push_back({next, through});
-  for (Consumer* const each : remembering_)
-    if (each->forget(gaps)) wake(*each);
 }
 
 void Consumers::purged(uint64_t below) {
@@ -581,8 +528,13 @@ bool Consumers::run() {
     timers_.set(*each, each->next_ns());
     if (!lost) (void)save(*each, Consumer::Save::changes);
   }
-  if (lost)
-    for (const auto& [name, each] : all_) (void)save(*each, Consumer::Save::all);
+  if (lost) {
+    for (const auto& [name, each] : all_) {
+      (void)save(*each, Consumer::Save::all);
+      // The store may have taken back the deletions of finished messages, too.
+      if (!keeps_all()) done({1, each->stats().next_seq - 1});
+    }
+  }
   for (const std::string& name : unused) (void)remove(name);
   for (Consumer* const each : more) wake(*each);
   if (gaps_.next_ns != 0 && gaps_.next_ns <= now) look_for_gaps();

@@ -48,7 +48,7 @@ embed_stream_files = []
 if get_option('jetstream')
   embed_stream_files = files('accounts_jetstream_test.cc', 'client_at_home_test.cc', 'client_consume_test.cc',
     'client_jetstream_test.cc', 'client_key_value_test.cc', 'client_rights_test.cc', 'key_watch_test.cc', 'start_watch_test.cc')
-  embed_stream_files += files('object_store_test.cc', 'client_updates_test.cc')
+  embed_stream_files += files('object_store_test.cc', 'client_updates_test.cc', 'job_queues_test.cc')
   embed_stream_files += windows ? [] : files('client_outages_test.cc', 'slow_transfer_test.cc')
 endif
 embed_tests = executable('embed_tests', embed_stream_files,
