@@ -51,8 +51,8 @@ int pipit_replay(pipit_client* client, pipit_str receiver, pipit_str stream, pip
     return invalid(err, __func__, fault);
   ReplayOptions wanted;
   if (const char* fault = read_replay(options, wanted)) return invalid(err, __func__, fault);
-  const auto done = JetStream(*client->client, milliseconds(timeout_ms))
-                        .replay(view(receiver), view(stream), view(consumer), wanted);
+  const auto done =
+      streams_of(client, timeout_ms).replay(view(receiver), view(stream), view(consumer), wanted);
   if (done.ok() && out != nullptr) *out = replayed_of(done.value());
   return answer(err, __func__, done);
 }
@@ -72,6 +72,6 @@ int pipit_replay_then(pipit_client* client, pipit_str receiver, pipit_str stream
     on_done(context.get(), 0, &replayed);
   };
   return answer(err, __func__,
-                JetStream(*client->client, milliseconds(timeout_ms))
+                streams_of(client, timeout_ms)
                     .replay(view(receiver), view(stream), view(consumer), wanted, report));
 }

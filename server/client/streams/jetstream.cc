@@ -115,7 +115,7 @@ Result<void> JetStream::replay(std::string_view receiver, std::string_view strea
   js::api::Request request{"PIPIT.REPLAY", write_replay_options(options)};
   for (const std::string_view name : {receiver, stream, consumer})
     request.endpoint.append(".").append(name);
-  return ask<Replayed>(*link_, request, timeout_, read_replayed, std::move(on_replayed), kWhere);
+  return ask<Replayed>(*this, request, timeout_, read_replayed, std::move(on_replayed), kWhere);
 }
 
 // -- Streams
