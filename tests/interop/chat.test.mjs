@@ -113,9 +113,9 @@ async function enter(text) {
 }
 
 // By keyboard, in a window of a desktop.
-async function signIn(site, name) {
+async function signIn(site, name, first) {
   await tokenOf(name);
-  const tab = await chromium.open(site);
+  const tab = await chromium.open(site, { first });
   await chromium.picture(1100, 700);
   await until('document.activeElement.name === "name"');
   await chromium.type(name);
@@ -192,7 +192,9 @@ test("tabs show each message once after they were offline, their tokens have exp
   const back = Date.now() + 1000 * Math.max(process.env.OFFLINE_S ?? 0, kTokenSeconds);
   await says("#banner", /You are offline/);
   for (const text of ["regretted", "written offline"]) await enter(text);
-  await click(".waiting button");
+  await until(`${find(".waiting button")} && !${find(".waiting button")}.focus()`);
+  await chromium.press("Enter");
+  equal(await chromium.evaluate("document.activeElement.id"), "text");
   deepEqual(await chromium.evaluate(textsOf(".waiting .text")), ["written offline"]);
   const texts = Array.from({ length: 120 }, (_, number) => `text ${number}`);
   await as("mia", (nats) => Promise.all(texts.map((text) => store(nats, "chat.lobby", text))));
@@ -266,7 +268,8 @@ test("the command ends all that it has started", async () => {
 
 test("on two fronts and a hub, visitors talk, and a moderator bans one of the other front", async () => {
   run = await ready(spawn("./run", ["fronts"], { ...options, detached: true }), 3);
-  const tabs = { ann: await signIn(kSite, "ann"), ben: await signIn("http://127.0.0.1:8081", "ben"), mia: await signIn(kSite, "mia") };
+  const blocksStorage = 'Object.defineProperty(globalThis, "localStorage", { get() { throw new Error("blocked"); } })';
+  const tabs = { ann: await signIn(kSite, "ann", blocksStorage), ben: await signIn("http://127.0.0.1:8081", "ben"), mia: await signIn(kSite, "mia") };
   const talk = [["ben", "Morning! Is the picnic still on for Saturday?"], ["ann", "It is. The forecast says sun all day ☀️"],
                 ["ann", "I'll bring bread and the big blanket."], ["mia", "Count me in. Shall we meet at the old bridge?"],
                 ["ben", "Perfect, eleven o'clock at the bridge."], ["mia", "See you there 🐦"]];

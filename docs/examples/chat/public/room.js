@@ -1,7 +1,16 @@
 // One room: its entry in the list of rooms, its messages, and who is there and types.
-import { avatar, dayOf, element, isSameDay, nameOf, note, timeOf } from "./elements.js";
+import { $, avatar, dayOf, element, isSameDay, nameOf, note, timeOf } from "./elements.js";
 
 const kTypingMs = 4000, kGroupMs = 5 * 60_000;
+
+// Without a storage, or with a full one, a reload forgets what was read.
+function withStorage(use) {
+  try {
+    return use(localStorage);
+  } catch {
+    return null;
+  }
+}
 
 export class Room {
   people = [];
@@ -32,7 +41,7 @@ export class Room {
   constructor(pipit, name, changed) {
     [this.#pipit, this.#me, this.name, this.subject] = [pipit, pipit.state.user.id, name, `chat.${name}`];
     this.#readKey = `read ${this.#me} ${name}`;
-    this.#readUntil = Number(localStorage.getItem(this.#readKey));
+    this.#readUntil = Number(withStorage((storage) => storage.getItem(this.#readKey)));
     this.#start.append(element("b", {}, `Welcome to ${nameOf(name)}`), "This is where the conversation begins.");
     this.link = element("a", { href: `#${name}` }, element("span", { className: "hash", ariaHidden: "true" }, "#"),
                         element("b", {}, nameOf(name)), this.#time, this.#preview, this.#badge);
@@ -79,7 +88,8 @@ export class Room {
   markRead() {
     if (this.unread === 0) return;
     this.#setUnread(0);
-    localStorage.setItem(this.#readKey, this.#readUntil = this.#last.time.getTime());
+    this.#readUntil = this.#last.time.getTime();
+    withStorage((storage) => storage.setItem(this.#readKey, this.#readUntil));
   }
 
   showWaiting(waiting) {
@@ -94,7 +104,9 @@ export class Room {
   }
 
   #removeWaiting(id) {
-    this.#waitingRows.get(id)?.remove();
+    const row = this.#waitingRows.get(id);
+    if (row?.contains(document.activeElement)) $("text").focus();
+    row?.remove();
     this.#waitingRows.delete(id);
   }
 
