@@ -216,6 +216,13 @@ describe("the module for pages", { concurrency: 4 }, () => {
     await reaches(first, "signed out");
     await first.run(() => visitor.pipit.signIn({ name: "ben" }));
     await second.until(() => visitor.state === "online" && visitor.pipit.state.user.id === "login#ben");
+
+    await cut(line, first, second);
+    await send(second, ["from a closed tab"]);
+    await second.leave();
+    await first.until(() => localStorage.length === 2);
+    line.heal();
+    await shows(first, [...by("ann", ["a", "b", "c"]), "ben: from a closed tab"]);
   });
 
   test("a renewal is repeated while the login service fails, and its refusal signs out", async (t) => {
@@ -230,6 +237,64 @@ describe("the module for pages", { concurrency: 4 }, () => {
     site.status = 401;
     await reaches(ann, "signed out");
     equal(await ann.run(() => sessionStorage.length), 0);
+  });
+
+  test("a token that has been replaced ends without a renewal, and the claims of a new one apply at once", async (t) => {
+    const { site, visit } = await world(t);
+    site.tokenSeconds = 6;
+    const ann = await visit("ann");
+    await isLoaded(ann);
+    site.tokenSeconds = 3600;
+    const { tokens } = site;
+    await ann.until(() => {
+      const [, token] = [...traffic.sent.matchAll(/"auth_token":"([^"]+)"/g)].at(-1);
+      const { iat, exp } = visitor.pipit.state.user.claims;
+      return exp - iat === 3600 && token === JSON.parse(sessionStorage["pipit login"]).token && visitor.state === "online";
+    });
+    equal(site.tokens, tokens + 1);
+
+    site.team = "red";
+    await ann.run(() => { visitor.states = []; visitor.pipit.subscribe("team.red", ({ text }) => { visitor.heard = text; }); });
+    await ann.run(() => visitor.pipit.signIn({ name: "ann" }));
+    await ann.until(() => { visitor.pipit.nats.publish("team.red", "hello"); return visitor.heard; });
+    ok(!(await ann.run(() => visitor.states)).includes("offline"));
+  });
+
+  test("a message that has waited long is sent to a server without history", async (t) => {
+    const { line, visit } = await world(t, {}, "");
+    const tab = await visit(null, { anonymous: true, subject: null, duplicateWindowMs: 2000, nats: { user: "backend", pass: "secret" } });
+    await tab.run(() => visitor.pipit.send("chat.lobby", "first"));
+    await cut(line, tab);
+    await send(tab, ["late"]);
+    await sleep(1000);  // half of the window
+    line.heal();
+    await sendsAll(tab);
+    equal(await tab.run(() => visitor.pipit.send("chat.lobby", "next")), 3);
+  });
+
+  test("a reload passes nothing to another user if the storage is full, or the module does not know the user", async (t) => {
+    const { line, site, visit } = await world(t);
+    const tab = await visit("ann", { subject: null });
+    await tab.run(() => {
+      Storage.prototype.setItem = () => { throw new DOMException("over the quota", "QuotaExceededError"); };
+      return visitor.pipit.signIn({ name: "ben" });
+    });
+    equal(await tab.run(() => visitor.pipit.send("chat.lobby", "sent all the same")), 1);
+    match(await tab.run(() => visitor.errors[0]), /quota/);
+    await tab.reload();
+    await visit(null, {}, tab);
+    equal(await tab.run(() => visitor.state), "signed out");
+
+    const reloadWith = async (name) => {
+      const { token } = await (await fetch(`${site.url}login`, { method: "POST", body: JSON.stringify({ name }) })).json();
+      await tab.reload();
+      await visit(null, { anonymous: true, nats: { token, inboxPrefix: `_INBOX.${name}` } }, tab);
+    };
+    line.cut();
+    await reloadWith("ann");
+    await send(tab, ["ann's"]);
+    await reloadWith("ben");
+    deepEqual(await tab.run(() => visitor.pipit.waiting), []);
   });
 
   test("a refused message is given back, and holds up no other", async (t) => {

@@ -17,11 +17,14 @@ export const kRooms = 'history: [CHAT], presence { subjects: ["chat.*"], grace: 
 export const kAuthorization = `users: [ { user: backend, password: secret, trust_sender_header: true },
   { user: reader, password: reader, permissions { publish { deny: [">"] }, subscribe: ["chat.*"] } } ]
   openid { issuer: login, audience: chat, secret: "${kSecret}", leeway: 0, sender_header: true, presence_claims: [team]
-    permissions { publish: ["chat.*", "nowhere"], subscribe: ["chat.*", "_INBOX.{{claim(sub)}}.>"], reply: ["_INBOX.{{claim(sub)}}.>"] } }`;
+    permissions { publish: ["chat.*", "nowhere", "team.{{claim(team)}}"], subscribe: ["chat.*", "team.{{claim(team)}}", "_INBOX.{{claim(sub)}}.>"]
+                  reply: ["_INBOX.{{claim(sub)}}.>"] } }`;
 
 export class Site {
   tokenSeconds = 3600;
+  team = "blue";
   status = 200;  // of the login service
+  tokens = 0;  // that it has signed
   #server;
 
   static async start() {
@@ -56,8 +59,9 @@ export class Site {
     if (request.url !== "/login") return response.setHeader("Content-Type", "text/html").end('<!doctype html><body><script src="visitor.js"></script>');
     const { name, session = name } = await json(request).catch(() => ({}));
     if (this.status !== 200 || !session) return response.writeHead(session ? this.status : 401).end();
+    ++this.tokens;
     const iat = Math.floor(Date.now() / 1000);
-    const signed = [{ alg: "HS256" }, { iss: "login", aud: "chat", sub: session, team: "blue", iat, exp: iat + this.tokenSeconds }]
+    const signed = [{ alg: "HS256" }, { iss: "login", aud: "chat", sub: session, team: this.team, iat, exp: iat + this.tokenSeconds }]
       .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
     response.end(JSON.stringify({ session, token: `${signed}.${createHmac("sha256", kSecret).update(signed).digest("base64url")}` }));
   }

@@ -8,7 +8,7 @@
 /** @import { Msg, NatsConnection, WsConnectionOptions } from "@nats-io/nats-core" */
 /** @import { Feed, FollowOptions, Login, Message, Options, Person, State } from "./types.js" */
 /** @import { StoredMessage, Subscription, User, Waiting } from "./types.js" */
-import { headers, InvalidArgumentError, PermissionViolationError, tokenAuthenticator, wsconnect } from "@nats-io/nats-core";
+import { headers, InvalidArgumentError, NoRespondersError, PermissionViolationError, tokenAuthenticator, wsconnect } from "@nats-io/nats-core";
 
 const kPingAfterMs = 10_000, kPongWithinMs = 15_000, kRequestMs = 10_000, kSendMs = 5000, kMaxRetryMs = 5000, kBannedRetryMs = 10_000;
 const kMaxWaiting = 1000, kMaxWaitingCharacters = 1_000_000;
@@ -28,7 +28,7 @@ const backoffMs = (/** @type {number} */ failures) => Math.min(250 * 2 ** failur
 const fromBase64 = (/** @type {string} */ text) => Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 const decode = (/** @type {Uint8Array} */ bytes) => new TextDecoder().decode(bytes);
 const textOf = (/** @type {unknown} */ error) => error instanceof Error ? error.message : String(error);
-const isForbidden = (/** @type {unknown} */ error) => error instanceof Error && error.cause instanceof PermissionViolationError;
+const causeOf = (/** @type {any} */ error) => error?.cause;
 const codeOf = (/** @type {any} */ error) => Number(error?.code);
 
 /** @param {string} subject @param {boolean} mayHaveWildcards */
@@ -64,6 +64,9 @@ function userOf(token) {
   throw new TypeError("The login has no JWT with iss, sub and exp.");
 }
 
+/** The claims that can decide what a connection may do, as text. @param {string} token */
+const grantOf = (token) => JSON.stringify({ ...userOf(token).claims, iat: 0, nbf: 0, exp: 0, jti: 0 });
+
 /** What the server makes of `_INBOX.{{claim(sub)}}`. @param {string} sub */
 function inboxOf(sub) {
   const escaped = () => sub.replace(/[/%]|:(?=\.)|=$/g, encodeURIComponent).replaceAll(".", "//");
@@ -77,10 +80,11 @@ class Store {
   #report;
 
   /** @param {Options} options @param {(error: unknown) => void} report */
-  constructor({ storage, storageKey = "pipit" }, report) {
-    this.#prefix = `${storageKey} `;
+  constructor({ storage, storageKey, login, nats }, report) {
+    this.#prefix = `${storageKey ?? "pipit"} `;
     this.#report = report;
-    this.#storage = this.#attempt(() => storage === undefined ? globalThis.sessionStorage : storage);
+    // With a cookie or a token that the module does not know, the next user would send the waiting messages.
+    if (login ?? nats?.user ?? storageKey) this.#storage = this.#attempt(() => storage === undefined ? globalThis.sessionStorage : storage);
   }
 
   /** @param {string} name */
@@ -92,10 +96,11 @@ class Store {
     return keys.filter((key) => key.startsWith(this.#prefix + start)).flatMap((key) => this.get(key.slice(this.#prefix.length)) ?? []);
   }
 
-  /** @param {string} name @param {unknown} value Undefined removes it. */
+  /** A value that does not fit removes the old one, which may be another user's login. @param {string} name @param {unknown} value */
   set(name, value) {
     const key = this.#prefix + name;
-    this.#attempt(() => value === undefined ? this.#storage?.removeItem(key) : this.#storage?.setItem(key, JSON.stringify(value)));
+    const isKept = value !== undefined && this.#attempt(() => { this.#storage?.setItem(key, JSON.stringify(value)); return true; });
+    if (!isKept) this.#attempt(() => this.#storage?.removeItem(key));
   }
 
   /** Whether another tab has changed this value. @param {StorageEvent} event @param {string} name */
@@ -301,6 +306,11 @@ class Connection {
     this.#isClosed = true;
     this.session?.end();
     this.nats?.close();
+  }
+
+  reconnect() {
+    this.#refusal = "The token has other claims.";
+    this.nats?.reconnect().catch(() => {});
   }
 
   /** Repeats the first connect, because the client's own repetition cannot be stopped and hides refusals. @param {WsConnectionOptions} options */
@@ -575,7 +585,11 @@ class Outbox {
   setOwner(owner) {
     this.#owner = owner;
     this.#sending = undefined;
-    /** @type {Entry[]} */ const stored = this.#store.list("waiting ").filter((entry) => entry.owner === owner);
+    this.#load();
+  }
+
+  #load() {
+    /** @type {Entry[]} */ const stored = this.#store.list("waiting ").filter(({ owner }) => owner === this.#owner);
     for (const entry of stored.sort((a, b) => a.time - b.time)) {
       if (!this.#entries.has(entry.id)) this.#entries.set(entry.id, entry);
       this.#lastTime = Math.max(this.#lastTime, entry.time);
@@ -585,6 +599,7 @@ class Outbox {
 
   /** @param {Session} session One of the owner. */
   resume(session) {
+    this.#load();  // another tab may have been closed while offline
     this.#sending = { session, subjects: new Set() };
     for (const { subject } of this.own) this.#send(subject);
   }
@@ -646,7 +661,7 @@ class Outbox {
       } catch (error) {
         if (!session.isOpen) break;
         if (!this.#entries.has(entry.id)) continue;
-        const isFinal = isForbidden(error) || error instanceof InvalidArgumentError ||
+        const isFinal = causeOf(error) instanceof PermissionViolationError || error instanceof InvalidArgumentError ||
           (codeOf(error) === 400 && !textOf(error).startsWith("wrong last sequence"));
         if (isFinal) {
           this.#settle(entry, new SendError(textOf(error), waitingOf(entry)));
@@ -694,7 +709,8 @@ class Outbox {
         before = more && Number(messages[0]?.time) >= since ? messages[0].seq : 0;
         failures = 0;
       } catch (error) {
-        if (isForbidden(error) || codeOf(error) === 404) break;  // there is no history for this user
+        const cause = causeOf(error);
+        if (cause instanceof PermissionViolationError || cause instanceof NoRespondersError || codeOf(error) === 404) break;  // no history
         if (!session.isOpen || failures > 5) throw error;
         await sleep(backoffMs(failures++));
       }
@@ -710,7 +726,7 @@ export class Pipit {
   /** @type {Connection | undefined} */ #connection;
   /** @type {Session | undefined} */ #session;
   /** @type {string | undefined} */ #owner;  // the identity of the connection
-  #token = "";  // of that identity
+  #sentToken = "";  // in the latest attempt to connect
   /** @type {State} */ #state = { name: "signed out" };
   #stateText = "";
   /** @type {Set<Reader>} */ #readers = new Set();
@@ -823,21 +839,20 @@ export class Pipit {
 
   /** Each identity gets a connection of its own, so nothing of one login can be sent under another. @param {string | undefined} owner */
   #setOwner(owner) {
-    const isOther = owner !== this.#owner, { user, login } = this.#account ?? {};
+    const account = this.#account, isOther = owner !== this.#owner;
     if (isOther) {
       this.#connection?.close();
       this.#owner = owner;
       this.#session = this.#connection = undefined;
       this.#outbox.setOwner(owner);
     }
-    this.#token = login?.token ?? "";
     if (isOther && owner !== undefined) {
-      const credentials = user && {
-        inboxPrefix: inboxOf(user.claims.sub), authenticator: tokenAuthenticator(() => this.#owner === owner ? this.#token : ""),
-      };
+      const token = () => this.#owner === owner ? this.#sentToken = account?.login?.token ?? "" : "";
+      const credentials = account?.user && { inboxPrefix: inboxOf(account.user.claims.sub), authenticator: tokenAuthenticator(token) };
       this.#connection = new Connection({ servers: this.#options.servers ?? location.origin, ...credentials, ...this.#options.nats }, {
-        changed: () => this.#update(), tokenRefused: () => this.#account?.renew(), serverTime: () => this.#serverTime(),
-        call: this.#call, report: this.#report,
+        changed: () => this.#update(), serverTime: () => this.#serverTime(), call: this.#call, report: this.#report,
+        // A token that has been replaced ends in all tabs at once, and a session may be good for only one renewal.
+        tokenRefused: () => { if (this.#sentToken === account?.login?.token) account.renew(); },
       });
     }
     this.#update();
@@ -845,6 +860,9 @@ export class Pipit {
   }
 
   #update() {
+    // A connection keeps the permissions of the token that it began with.
+    const token = this.#sentToken && this.#account?.login?.token;
+    if (token && this.#connection?.session && grantOf(token) !== grantOf(this.#sentToken)) this.#connection.reconnect();
     /** @type {State} */ const state = { name: "signed out", ...this.#connection?.state, user: this.#account?.user };
     const text = JSON.stringify(state);
     if (text !== this.#stateText) {

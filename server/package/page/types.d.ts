@@ -6,9 +6,10 @@ import type { ConnectionOptions, MsgHdrs, NatsConnection } from "@nats-io/nats-c
 
 export interface Options {
   /**
-   * The login service; leave it out if the server needs no token. A URL is sent the proof as JSON by POST. It answers with a
-   * `Login`, or refuses with 401 or 403. A function returns null to refuse. The proof is what `signIn` was given, or
-   * `{ session }` to renew the token. A refused renewal signs out; one that fails in another way is repeated.
+   * The login service; leave it out if the server needs no token. A URL is sent the proof as JSON by POST, with the type
+   * `text/plain`. It answers with a `Login`, or refuses with 401 or 403. A function returns null to refuse. The proof is what
+   * `signIn` was given, or `{ session }` to renew the token.
+   * A refused renewal signs out; one that fails in another way is repeated.
    */
   login?: string | ((proof: any) => Promise<Login | null>);
   /** WebSocket URLs, such as those of several fronts. They are tried in random order. Default: the page's origin. */
@@ -18,7 +19,11 @@ export interface Options {
    * own. With `localStorage` all tabs share one, and it outlasts them. Null keeps nothing.
    */
   storage?: Pick<Storage, "getItem" | "setItem" | "removeItem" | "key" | "length"> | null;
-  /** Begins the keys in the storage. Two applications of one origin need different ones. Default: "pipit". */
+  /**
+   * Begins the keys in the storage. Two applications of one origin need different ones. Default: "pipit".
+   * Without `login` and `nats.user` the module cannot tell users apart. It then stores nothing unless this is given, and it
+   * must name the user.
+   */
   storageKey?: string;
   /** The shortest `duplicate_window` of the streams that the page sends to. Default: two minutes, as in the server. */
   duplicateWindowMs?: number;
@@ -26,14 +31,17 @@ export interface Options {
   nats?: ConnectionOptions;
   /** Called with the first state, and with each change. */
   onState?: (state: State) => unknown;
-  /** Called when `waiting` has changed. */
+  /** Called when `waiting` may have changed. */
   onWaiting?: (waiting: Waiting[]) => unknown;
   /** Gets the errors that no promise can report: of handlers, subscriptions and the storage. Default: `reportError`. */
   onError?: (error: unknown) => unknown;
 }
 
 export interface Login {
-  /** A JWT with `iss`, `sub` and `exp`. It is renewed before four fifths of its life are over, and when the server refuses it. */
+  /**
+   * A JWT with `iss`, `sub` and `exp`. It is renewed before four fifths of its life are over, and when the server refuses it.
+   * If a new token has other claims, the module reconnects, so that their permissions apply.
+   */
   token: string;
   /** Any JSON value. Without one, the previous one is kept. */
   session?: unknown;
@@ -48,7 +56,7 @@ export interface User {
 
 export interface State {
   /**
-   * "connecting" follows a login or the end of a token. "offline" follows a lost connection or a failed attempt, and a silent
+   * "connecting" follows a login or a change of token. "offline" follows a lost connection or a failed attempt, and a silent
    * cut after 25 s, or later if the browser slows the timers of a hidden tab. In these states and in "banned" the module
    * keeps trying to connect.
    */
@@ -156,8 +164,8 @@ export class Pipit {
 
   /**
    * Keeps the message until a stream has it, and resolves with its sequence. Messages to one subject are stored in the order
-   * of the calls, and once. After half of the duplicate window, the history is searched before each repetition; a user who
-   * may not read that history repeats without a search.
+   * of the calls, and once. After half of the duplicate window, the history is searched before each repetition; without a
+   * history that the user may read, the message may then be stored twice.
    *
    * Rejects with a `SendError` if nobody is signed in, if 1,000 messages or a million characters are waiting, or if the server
    * refuses this message for good. After a reload that error goes to `onError`. While no stream answers, the message waits.
