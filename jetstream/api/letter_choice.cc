@@ -48,6 +48,8 @@ Result<ReplayOrder> choose_letters(const StreamSetup& receiver, const StreamSetu
                                    std::string_view consumer, const ReplayRequest& request) {
   const auto seqs = list_candidates(receiver, request);
   if (!seqs) return seqs.error();
+  const auto state = origin.store->state(origin.id);
+  if (!state) return state.error();
   const std::string life = std::to_string(origin.created_ns) + '.';
   ReplayOrder order;
   uint64_t examined = 0, bytes = 0, subject_bytes = 0;
@@ -62,7 +64,8 @@ Result<ReplayOrder> choose_letters(const StreamSetup& receiver, const StreamSetu
     if (message) bytes += message.value().headers.size() + message.value().payload.size();
     const auto fields = message ? letter::read(message.value().headers) : std::nullopt;
     const bool is_own = fields && fields->stream == origin.name() && fields->consumer == consumer;
-    if (!is_own || !fields->id.starts_with(life)) {
+    // A stream from an older backup will give the sequences behind its end to other jobs.
+    if (!is_own || !fields->id.starts_with(life) || fields->seq > state.value().committed_seq) {
       if (is_own || request.seqs) ++order.skipped;
       continue;
     }

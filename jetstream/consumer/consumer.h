@@ -93,7 +93,7 @@ class Consumer final : private PullQueue::Wire {
     // Runs the function on a thread that may wait, and what it returns here, if the consumer is still there.
     using FarRead = std::function<std::function<void(Consumer&)>(const StreamSetup& stream)>;
     virtual void read_far(Consumer&, const FarRead&) {}
-    // Has the receiver carry out the order when the ticket is synced. Calls letters_sent() later.
+    // Has the receiver carry out the order when the ticket is synced. Calls letters_sent() later, unless it is abandoned.
     virtual void send_letters(Consumer&, store::Ticket, const std::shared_ptr<LetterOrder>&) {}
 
    private:
@@ -179,6 +179,8 @@ class Consumer final : private PullQueue::Wire {
   // The stream that gets its dead letters; null: none. True: the caller has to wake it.
   bool set_receiver(SetupRef receiver);
   void letters_sent(const LetterOrder& order);
+  // It was deleted. Its dying jobs still get their letters, unless the receiver refuses them.
+  void abandon_letters();
   // False: it has no receiver. The caller has to wake and save it.
   bool replay(ReplayOrder& order);
 

@@ -41,6 +41,10 @@ bool Consumer::set_receiver(SetupRef receiver) {
 
 void Consumer::letters_sent(const LetterOrder& order) { jobs_->finished(order); }
 
+void Consumer::abandon_letters() {
+  if (jobs_) jobs_->abandon();
+}
+
 bool Consumer::replay(ReplayOrder& order) {
   if (!jobs_ || !jobs_->has_receiver()) return false;
   jobs_->replay(order);

@@ -528,13 +528,14 @@ bool DeliveryState::decode(std::string_view text) {
         seq > read.delivered_.stream)
       read.open_->is_unordered = true;
   }
-  seq = 0;
+  // A replayed job may lie behind the delivered ones.
+  const uint64_t highest = std::max(std::exchange(seq, 0), read.delivered_.stream);
   for (uint64_t left = reader.number(); left > 0 && reader.ok(); --left) {
     const uint64_t first = seq + reader.number();
     const uint64_t last = first + (version >= kRunsVersion ? reader.number() : 0);
     const uint64_t times = reader.number();
     if (first < seq || last < first) return false;  // larger than a sequence can be
-    if (version >= kRunsVersion && last > read.delivered_.stream) return false;
+    if (version >= kRunsVersion && last > highest) return false;
     if (reader.ok()) read.restore_counts({first, last, times});
     seq = last;
   }

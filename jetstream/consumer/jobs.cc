@@ -7,7 +7,7 @@
 namespace pipit::js {
 namespace {
 
-constexpr size_t kLettersAtOnce = 512, kTermTextBytes = 256;
+constexpr size_t kTermTextBytes = 256;
 constexpr int64_t kLettersRetryNs = 1'000'000'000;
 
 // The text as the value of a header. It is cut between two characters of UTF-8.
@@ -99,7 +99,20 @@ void Consumer::Jobs::drop_replay(uint64_t seq) {
   settle();
 }
 
+void Consumer::Jobs::abandon() {
+  settle();
+  if (const LetterOrderRef order = std::exchange(sending_, nullptr)) {
+    order->is_abandoned = true;
+    for (const LetterOrder::Item& item : order->items) dying_.erase(item.death.seq);
+  }
+  if (!receiver_ || dying_.empty() || !refusal_.empty()) return;
+  const LetterOrderRef rest = order_of(dying_.first(SIZE_MAX));
+  rest->is_abandoned = true;
+  consumer_.world_.send_letters(consumer_, 0, rest);
+}
+
 void Consumer::Jobs::reset() {
+  abandon();
   dying_ = {};
   replays_ = {};
   loaded_.clear();
@@ -184,7 +197,7 @@ void Consumer::Jobs::release_dying() {
 void Consumer::Jobs::run(bool goes_on) {
   if (!goes_on) loaded_.clear();
   settle();
-  if (step_ != Step::idle) return;
+  if (sending_) return;
   if (receiver_)
     adopt_given_up();
   else if (!dying_.empty())
@@ -192,30 +205,34 @@ void Consumer::Jobs::run(bool goes_on) {
   if (dying_.empty()) return refusal_.clear();
   const int64_t now = consumer_.world_.now_ns();
   if (retry_ns_ <= now) {
-    step_ = Step::noting;
+    wants_sync_ = true;
     retry_ns_ = now + kLettersRetryNs;
   }
   consumer_.plan(retry_ns_);
 }
 
-void Consumer::Jobs::saved(const Result<store::Ticket>& ticket) {
-  if (!ticket) {
-    step_ = Step::idle;
-    refusal_ = ticket.error().text;
-    return;
-  }
-  step_ = Step::sending;
-  const auto order = std::make_shared<LetterOrder>(LetterOrder{receiver_, consumer_.setup_});
-  for (Death& death : dying_.first(kLettersAtOnce)) {
+LetterOrderRef Consumer::Jobs::order_of(std::vector<Death> deaths) const {
+  auto order = std::make_shared<LetterOrder>(LetterOrder{receiver_, consumer_.setup_});
+  for (Death& death : deaths) {
     const uint64_t old_letter = replays_.letter_of(death.seq);
     order->items.push_back({std::move(death), old_letter});
   }
-  consumer_.world_.send_letters(consumer_, ticket.value(), order);
+  return order;
+}
+
+void Consumer::Jobs::saved(const Result<store::Ticket>& ticket) {
+  wants_sync_ = false;
+  if (!ticket) {
+    refusal_ = ticket.error().text;
+    return;
+  }
+  sending_ = order_of(dying_.first(kLettersAtOnce));
+  consumer_.world_.send_letters(consumer_, ticket.value(), sending_);
 }
 
 void Consumer::Jobs::finished(const LetterOrder& order) {
   const int64_t now = consumer_.world_.now_ns();
-  step_ = Step::idle;
+  sending_ = nullptr;
   refusal_ = order.refusal;
   retry_ns_ = refusal_.empty() ? 0 : now + kLettersRetryNs;
   for (const LetterOrder::Item& item : order.items) {

@@ -42,7 +42,9 @@ class Consumer::Jobs {
   // Nothing: it does not order its jobs by keys.
   void set_keys(const std::optional<KeyTokens>& tokens);
   const KeyOrder* keys() const { return keys_ ? &*keys_ : nullptr; }
-  // The consumer begins anew. A LetterOrder that is under way has no effect on it.
+  // The consumer is deleted or reset. The letters of its dying jobs go on without it.
+  void abandon();
+  // The consumer begins anew.
   void reset();
 
   enum class Ack : uint8_t {
@@ -59,7 +61,7 @@ class Consumer::Jobs {
 
   // At the end of Consumer::run(). If wants_sync() afterwards, saved() has to follow with the result of a synced note.
   void run(bool goes_on);
-  bool wants_sync() const { return step_ == Step::noting; }
+  bool wants_sync() const { return wants_sync_; }
   void saved(const Result<store::Ticket>& ticket);
   void finished(const LetterOrder& order);
 
@@ -101,10 +103,10 @@ class Consumer::Jobs {
   size_t held_in_a_row() const { return held_in_a_row_; }
 
  private:
-  enum class Step : uint8_t { idle, noting, sending };
   // Runs on another thread. What it returns runs on the reactor, and returns false after a failure.
   using Read = std::function<std::function<bool(Jobs&)>(const StreamSetup& stream)>;
 
+  LetterOrderRef order_of(std::vector<Death> deaths) const;
   void finish(uint64_t seq);
   void drop_replay(uint64_t seq);
   void adopt_given_up();
@@ -128,9 +130,10 @@ class Consumer::Jobs {
   std::optional<KeyOrder> keys_;
   std::vector<uint64_t> unknown_;  // pending jobs whose keys have still to be read
   size_t held_in_a_row_ = 0;
-  Step step_ = Step::idle;
-  int64_t retry_ns_ = 0;  // no LetterOrder begins before
-  std::string refusal_;   // of the latest one
+  bool wants_sync_ = false;
+  LetterOrderRef sending_;  // under way; of its items only the deaths may be read meanwhile
+  int64_t retry_ns_ = 0;    // no LetterOrder begins before
+  std::string refusal_;     // of the latest one
   uint64_t max_deliver_letters_ = 0, terminated_letters_ = 0;
   int64_t letter_ns_ = 0;
   // What load_far() has read, until the consumer pauses. Null: the job is gone.

@@ -1,6 +1,7 @@
 // LetterOrder: the letters that a receiver is to store or delete for one consumer, and what became of them. It passes from
 // thread to thread, and one uses it at a time.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -13,6 +14,7 @@ namespace pipit::js {
 
 // How long the store keeps the id of a deleted letter, at least.
 inline constexpr int64_t kLetterIdLifeNs = int64_t{24} * 3600 * 1'000'000'000;
+inline constexpr size_t kLettersAtOnce = 512;
 
 struct Death {
   // The values are stored.
@@ -48,6 +50,8 @@ struct LetterOrder {
   std::vector<Item> items = {};
   std::string refusal = {};         // why some are still open
   store::MemoryCharge memory = {};  // of the letters
+  // Its consumer was deleted or reset. Only that consumer's reactor uses this, at any time.
+  bool is_abandoned = false;
 
   // The store has taken back what was under way.
   void fail() {

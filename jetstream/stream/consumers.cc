@@ -330,9 +330,13 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name) {
   remove_filters(*gone);
   listen();
   stream_changed();
-  if (gone->setup().notes() == 0) return Result<store::Ticket>(0);
-  shard_.write_out(*stream().store);
-  return ConsumerLog(*stream().store, gone->setup().notes()).forget(gone->name());
+  Result<store::Ticket> forgotten = store::Ticket{0};
+  if (gone->setup().notes() != 0) {
+    shard_.write_out(*stream().store);
+    forgotten = ConsumerLog(*stream().store, gone->setup().notes()).forget(gone->name());
+  }
+  gone->abandon_letters();
+  return forgotten;
 }
 
 bool Consumers::unpin(std::string_view name, std::string_view group) {

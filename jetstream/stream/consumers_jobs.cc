@@ -11,6 +11,41 @@
 #include "protocol/quote.h"
 
 namespace pipit::js {
+namespace {
+
+// Step 3 of an abandoned order. Keeps the items that have still to be carried out.
+void finish_abandoned(Consumers& consumers, LetterOrder& order) {
+  using Fate = LetterOrder::Fate;
+  for (LetterOrder::Item& item : std::exchange(order.items, {})) {
+    if (item.fate == Fate::open)
+      order.items.push_back({std::move(item.death), item.old_letter});
+    else if (item.fate == Fate::lettered && item.old_letter != 0)
+      order.items.push_back({{.reason = Death::Reason::acknowledged}, item.old_letter});
+    else if (item.fate == Fate::lettered)
+      consumers.consumed(item.death.seq);
+  }
+}
+
+// `shard` is that of the origin. An order that has a refusal already only returns.
+void carry_out(Shard& shard, const SetupRef& origin, const std::weak_ptr<Consumer>& who,
+               const LetterOrderRef& order) {
+  const auto finish = [&shard, origin, who, order] {
+    if (!order->is_abandoned) {
+      if (const auto one = who.lock()) one->letters_sent(*order);
+    } else if (Stream* const same = shard.find_same(*origin)) {
+      finish_abandoned(same->consumers(), *order);
+      if (order->refusal.empty() && !order->items.empty()) carry_out(shard, origin, who, order);
+    }
+  };
+  Homes& homes = shard.job_streams()->homes;
+  const auto done = [&homes, home = shard.home(), finish] { homes.post(home, finish); };
+  if (order->refusal.empty())
+    post_letters(homes, shard.reader(), origin, order, done);
+  else
+    done();
+}
+
+}  // namespace
 
 void Consumers::log_ignored_key(const ConsumerSetup& consumer) const {
   if (const std::string ignored = find_ignored_key(consumer.rules()); !ignored.empty())
@@ -83,25 +118,13 @@ void Consumers::read_far(Consumer& consumer, const FarRead& read) {
 
 void Consumers::send_letters(Consumer& consumer, store::Ticket ticket,
                              const LetterOrderRef& order) {
-  Homes& homes = shard_.job_streams()->homes;
-  const auto finish = [&shard = shard_, origin = stream_.setup_ref(), order,
-                       who = std::weak_ptr(all_.at(consumer.name()))] {
-    if (const Shared one = who.lock()) return one->letters_sent(*order);
-    // The consumer was deleted meanwhile. Its successor must not get the jobs that have letters.
-    Stream* const same = shard.find_same(*origin);
-    for (const LetterOrder::Item& item : order->items)
-      if (same != nullptr && item.fate == LetterOrder::Fate::lettered && item.old_letter == 0)
-        same->consumers().consumed(item.death.seq);
-  };
-  const auto done = [&homes, home = shard_.home(), finish] { homes.post(home, finish); };
+  const std::weak_ptr<Consumer> who = order->is_abandoned ? nullptr : all_.at(consumer.name());
   // A note means nothing if one before it has failed.
   shard_.when_settled(AckWhen::durable, ticket,
-                      [&homes, &shard = shard_, origin = stream_.setup_ref(), order, done, ticket,
+                      [&shard = shard_, origin = stream_.setup_ref(), who, order, ticket,
                        failures = shard_.known_failures()] {
-                        if (ticket == 0 || shard.progress().failures() == failures)
-                          return post_letters(homes, shard.reader(), origin, order, done);
-                        order->fail();
-                        done();
+                        if (ticket != 0 && shard.progress().failures() != failures) order->fail();
+                        carry_out(shard, origin, who, order);
                       });
 }
 

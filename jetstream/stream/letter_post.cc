@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -11,6 +12,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/jetstream/dead_letter.h"
 #include "protocol/rfc3339.h"
+#include "protocol/sender_headers.h"
 
 namespace pipit::js {
 namespace {
@@ -19,22 +21,29 @@ using Fate = LetterOrder::Fate;
 
 constexpr size_t kOrderBytes = size_t{1} << 20, kShortOrderBytes = size_t{16} << 10;
 
-// The headers of a job, without those that instruct JetStream and those of an earlier letter. The block is built anew,
-// because a client may have sent anything.
-std::string own_headers_of(std::string_view block) {
-  const std::string own_prefix = proto::lowered(letter::kPrefix);
+// An abandoned order may have more than are carried out at once.
+std::span<LetterOrder::Item> first_items(LetterOrder& order) {
+  return {order.items.data(), std::min(order.items.size(), kLettersAtOnce)};
+}
+
+bool is_letter_header(std::string_view line) {
+  return proto::lowered(proto::trimmed(line).substr(0, letter::kPrefix.size())) ==
+         proto::lowered(letter::kPrefix);
+}
+
+// The block is built anew, because a client may have sent anything.
+std::string without_lines(std::string_view block, bool (*is_dropped)(std::string_view line)) {
   std::string kept = "NATS/1.0\r\n";
-  for (size_t at = block.find('\n'), end = 0; at != block.npos; at = end) {
-    end = block.find('\n', at + 1);
-    const std::string_view from_line_end = block.substr(at, end - at);
-    std::string_view line = from_line_end.substr(1);
-    if (line.ends_with('\r')) line.remove_suffix(1);
-    if (line.empty()) break;
-    if (!PublishHeaders(from_line_end).any() &&
-        proto::lowered(line.substr(0, own_prefix.size())) != own_prefix)
-      kept.append(line).append("\r\n");
-  }
+  for (proto::LenientHeaders lines(block); lines.next();)
+    if (!is_dropped(lines.line())) kept.append(lines.line()).append("\r\n");
   return kept.append(proto::kHeaderEnd);
+}
+
+// The headers of a job, without those that instruct JetStream and those of an earlier letter.
+std::string own_headers_of(std::string_view block) {
+  return without_lines(block, [](std::string_view line) {
+    return is_letter_header(line) || PublishHeaders('\n' + std::string(line)).any();
+  });
 }
 
 // `job` is the old letter if the job was replayed.
@@ -55,7 +64,9 @@ std::string letter_headers(const StreamSetup& origin, const ConsumerSetup& consu
   add(letter::kReason,
       death.reason == Death::Reason::terminated ? letter::kTerminated : letter::kMaxDeliver);
   add(letter::kText, death.text);
-  add(letter::kMsgId, old ? old->msg_id : PublishHeaders(job.headers)[PublishHeader::msg_id]);
+  const std::string_view msg_id =
+      old ? old->msg_id : PublishHeaders(job.headers)[PublishHeader::msg_id];
+  add(letter::kMsgId, msg_id.substr(0, msg_id.find('\r')));
   add(letter::kId, id);
   return headers;
 }
@@ -99,7 +110,7 @@ void write_letters(const StreamSetup& origin, LetterOrder& order) {
   }
   order.memory = store::MemoryCharge(origin.owner, store::MemoryKind::read_ahead, 0);
   const size_t most = lacks_room_to_read_ahead(origin.memory()) ? kShortOrderBytes : kOrderBytes;
-  for (LetterOrder::Item& item : order.items) {
+  for (LetterOrder::Item& item : first_items(order)) {
     if (item.death.reason == Death::Reason::acknowledged) continue;
     if (const auto written = write_letter(origin, order, item); !written)
       order.refusal = written.error().text;
@@ -109,6 +120,15 @@ void write_letters(const StreamSetup& origin, LetterOrder& order) {
 }
 
 }  // namespace
+
+std::optional<std::string> without_letter_headers(std::string_view block) {
+  for (proto::LenientHeaders lines(block); lines.next();) {
+    if (!is_letter_header(lines.line())) continue;
+    std::string kept = without_lines(block, is_letter_header);
+    return kept == proto::kHeaderBegin ? std::string() : kept;
+  }
+  return {};
+}
 
 void post_letters(Homes& homes, DirectReader& reader, const SetupRef& origin,
                   const LetterOrderRef& order, const std::function<void()>& done) {
@@ -133,7 +153,7 @@ void Stream::store_letters(const LetterOrderRef& order, const std::function<void
   std::deque<Publish> publishes;
   std::vector<Grouped> group;
   std::vector<LetterOrder::Item*> appended;
-  for (LetterOrder::Item& item : order->items) {
+  for (LetterOrder::Item& item : first_items(*order)) {
     if (item.death.reason == Death::Reason::acknowledged) {
       const auto removed =
           config.deny_delete || config.sealed

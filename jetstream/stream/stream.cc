@@ -8,9 +8,9 @@
 #include "jetstream/setup/pattern_set.h"
 #include "jetstream/store/memory_store.h"
 #include "jetstream/store/refusals.h"
+#include "jetstream/stream/letter_post.h"
 #include "jetstream/stream/room.h"
 #include "jetstream/stream/shard.h"
-#include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/dead_letter.h"
 #include "protocol/jetstream/outbox_copy.h"
@@ -138,15 +138,12 @@ bool Stream::receive(const HostMessage& message) {
 
 void Stream::take(const HostMessage& message) {
   if (closed_ || (!message.headers.empty() && must_search(message))) return;
-  // Only the server may say that a message is a dead letter.
-  if (setup_->receives_letters && message.headers.find(letter::kPrefix) != std::string::npos)
-      [[unlikely]] {
-    std::string headers(message.headers);
-    proto::remove_headers_beginning(headers, letter::kPrefix);
-    HostMessage plain = message;
-    plain.headers = headers;
-    if (headers.size() != message.headers.size()) return take(plain);
-  }
+  if (setup_->receives_letters) [[unlikely]]
+    if (const auto headers = without_letter_headers(message.headers)) {
+      HostMessage plain = message;
+      plain.headers = *headers;
+      return take(plain);
+    }
   Publish publish;
   publish.subject = message.subject;
   publish.reply = setup_->config.no_ack ? std::string_view() : message.reply;
@@ -261,7 +258,9 @@ void Stream::follow_up(const Publish& publish, store::Receipt& receipt) {
     if (purged && purged.value().seq > 0)
       receipt.through = std::max(receipt.through, purged.value().ticket);
   }
-  if (publish.beyond_limits) [[unlikely]] {
+  // A dead letter is no marker, whatever headers its job had.
+  if (publish.beyond_limits && !(setup_->receives_letters && letter::read(publish.headers)))
+      [[unlikely]] {
     excess_markers_.stored(*setup_, publish, receipt.seq, shard_.clock().wall_ns(),
                            shard_.progress().failures());
     shard_.tend_at(*this, excess_markers_.next_ns());

@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <deque>
 #include <optional>
+#include <string>
+#include <utility>
 
 #include "jetstream/stream/batch_checks.h"
+#include "jetstream/stream/letter_post.h"
 #include "jetstream/stream/room.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
-#include "protocol/header_edit.h"
-#include "protocol/jetstream/dead_letter.h"
 
 namespace pipit::js {
 namespace {
@@ -109,10 +110,9 @@ CopyOutcome Stream::source(const Copies& copies) {
   for (const store::StoredMessage& message : copies.messages) {
     Publish& publish = publishes.emplace_back(publish_of(message, now));
     publish.batch = &so_far;
-    if (setup_->receives_letters) {
-      proto::remove_headers_beginning(plain_headers.emplace_back(message.headers), letter::kPrefix);
-      publish.headers = plain_headers.back();
-    }
+    if (setup_->receives_letters)
+      if (auto plain = without_letter_headers(message.headers))
+        publish.headers = plain_headers.emplace_back(std::move(*plain));
     const Verdict verdict = ingest_.check_copy(*setup_, publish, Ingest::Copy::of_source, failures);
     const bool twice = !publish.id.empty() && setup_->config.duplicate_window_ns > 0 &&
                        std::ranges::any_of(group, [&](const Grouped& other) {

@@ -8,6 +8,7 @@
 #include "jetstream/formats/message_ttl.h"
 #include "jetstream/stream/room.h"
 #include "protocol/jetstream/api_errors.h"
+#include "protocol/jetstream/dead_letter.h"
 #include "protocol/sender_headers.h"
 #include "protocol/subject.h"
 
@@ -49,8 +50,8 @@ Result<void> NewStream::message(const ArchivedMessage& message) {
   if (!proto::is_valid_literal(message.subject))
     return archive_fault(at() + " has an invalid subject");
   const StreamConfig& config = stream_->config;
-  // A stream that moves keeps what it had stored before its limit was lowered.
-  if (!is_moved_ &&
+  // A stream that moves keeps what it had stored before its limit was lowered. Dead letters have no such limit.
+  if (!is_moved_ && !(stream_->receives_letters && letter::read(message.headers)) &&
       proto::exceeds_limit(message.headers, message.headers.size() + message.payload.size(),
                            config.max_msg_size))
     return archive_fault(at() + " exceeds the stream's maximum message size");

@@ -63,6 +63,7 @@ class Episode {
     bool is_replayed = false;  // that letter may be
   };
 
+  // Compilers evaluate arguments in different orders, so one call takes at most one random number.
   uint64_t below(uint64_t n) { return random_() % n; }
   void check(bool holds, const std::string& job, const std::string& otherwise) {
     if (!holds && fault_.empty()) fault_ = job + ": " + otherwise;
@@ -78,10 +79,12 @@ class Episode {
     const uint64_t count = 30 + below(90), end = below(count);
     for (uint64_t i = 0; i < count && fault_.empty() && !vfs_.is_off(); ++i) {
       constexpr Fault kPassing[] = {Fault::io, Fault::full, Fault::lost_sync};
-      if (i == end && !is_last && below(3) > 0)
+      if (i == end && !is_last && below(3) > 0) {
         vfs_.strike(vfs_.calls() + 1 + below(20), is_kill ? Fault::killed : Fault::off);
-      else if (i < end && below(50) == 0)
-        vfs_.strike(vfs_.calls() + 1 + below(4), kPassing[below(std::size(kPassing))]);
+      } else if (i < end && below(50) == 0) {
+        const uint64_t call = vfs_.calls() + 1 + below(4);
+        vfs_.strike(call, kPassing[below(std::size(kPassing))]);
+      }
       pass(20 * kMillisecondNs);
       act();
       for (uint64_t steps = below(16); steps > 0 && !vfs_.is_off(); --steps) {
@@ -103,7 +106,8 @@ class Episode {
       const std::string key = std::to_string(below(4));
       for (int left = below(200) == 0 ? 70 : 1; left > 0; --left) publish(key);
     } else if (what < 45) {
-      server_->pull(1 + below(5), below(2) == 0 ? R"("no_wait":true)" : R"("expires":200000000)");
+      const uint64_t batch = 1 + below(5);
+      server_->pull(batch, below(2) == 0 ? R"("no_wait":true)" : R"("expires":200000000)");
     } else if (what < 84) {
       constexpr std::string_view kWords[] = {"+ACK", "+ACK", "-NAK", "-NAK", "+TERM no"};
       answer(kWords[below(std::size(kWords))], below(2) == 0);

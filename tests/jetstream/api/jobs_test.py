@@ -208,7 +208,7 @@ def a_letter_has_its_job_and_says_whence_and_why(server, client):
     client.request("d", "", forged)
     equal(client.letter(3), ("d", {"Own": "1"}))
     client.api("STREAM.CREATE.LATER", {"name": "LATER"})
-    client.request("LATER", "", forged)
+    client.request("LATER", "", b"NATS/1.0\r\nOwn: 1\nPipit-Dead-Stream: Q\r\npipit-dead-text: x\r\n\r\n")
     client.await_counts(D=4)
     equal(sorted(client.letter(4)[1]), ["Nats-Stream-Source", "Own"])
 
@@ -266,6 +266,76 @@ def a_receiver_that_refuses_loses_nothing(_, client):
     equal(names(client.fetch()), ["e"])
     client.receiver(name="M", storage="memory")
     wait_until(lambda: "in memory" in client.state()["pipit"].get("refusal", ""))
+
+
+def letters_outlive_the_deletion_or_reset_of_their_consumer(_, client):
+    count = 1500  # several orders
+    client.queue(retention="limits")
+    client.receiver()
+    client.consumer(max_ack_pending=-1)
+    for done, (request, body) in enumerate([("RESET", {"seq": count + 1}), ("DELETE", None)], 1):
+        client.fill(*["a"] * count)
+        client.end(client.fetch(count), "+TERM")
+        client.api(f"CONSUMER.{request}.Q.c", body)
+        client.await_counts(D=done * count)
+
+
+def a_letter_that_looks_like_the_deletion_of_a_key_stays(_, client):
+    client.queue()
+    client.consumer()
+    client.receiver(max_msgs=1, discard="new")
+    client.request("q.a", "", header_block([(b"KV-Operation", b"DEL")]))
+    client.end(client.fetch(), "+TERM")
+    client.await_counts(D=1, Q=0)
+    client.replay()
+    client.end(client.fetch(), "+TERM")
+    wait_until(lambda: client.state()["pipit"]["replaying"] == 0)
+    # A marker beyond the limits would go after a second, before the timer of this request on the same reactor.
+    client.api("CONSUMER.CREATE.D", {"stream_name": "D", "config": {"name": "idle", "filter_subject": "none"}})
+    client.request("$JS.API.CONSUMER.MSG.NEXT.D.idle", json.dumps({"expires": SECOND_NS * 11 // 10}))
+    equal(client.count("D"), 1)
+
+
+def restore(client, backup):
+    client.api(f"STREAM.DELETE.{backup.config['name']}")
+    answer = restore_backup(client, backup.config, backup.data)
+    check("error" not in answer, answer)
+
+
+def letters_and_replays_survive_restores(_, client):
+    client.queue()
+    client.consumer()
+    client.receiver(max_msg_size=50)
+    client.fill("a")
+    earlier = take_backup(client, "Q")
+    client.fill("b")
+    client.end(client.fetch(), "+TERM")
+    client.await_counts(D=2, Q=0)
+    restore(client, take_backup(client, "D"))
+    restore(client, earlier)
+    equal(client.replay(), (0, 2, 0))  # "a" comes anyway, and the sequence of "b" goes to the next job
+    client.fill("c")
+    client.end(client.fetch())
+    equal(client.replay(), (2, 0, 0))
+    equal(names(client.fetch()), ["a", "b"])
+
+
+def a_new_consumer_keeps_its_replays_over_a_restart(server, client):
+    client.queue()
+    client.consumer()
+    client.receiver()
+    client.fill(*"abc")
+    client.end(client.fetch()[1:], "+TERM")
+    client.await_counts(D=2, Q=1)
+    client.api("CONSUMER.DELETE.Q.c")
+    client.consumer()
+    client.replay()
+    first, second = client.fetch(2)  # these lie behind all that it has delivered
+    client.end([first], "-NAK")
+    client.fetch(1)
+    client.end([second], '-NAK {"unseen":true}')
+    client = restart(server)
+    equal((client.state()["pipit"]["replaying"], names(client.fetch(1, wait=True))), (2, ["c"]))
 
 
 def a_consumer_takes_ten_thousand_replays(_, client):
@@ -421,6 +491,8 @@ CASES = [(stored_advisories_survive_kills_and_stops,), (given_up_jobs_stay_visib
          (bad_values_are_refused_by_the_name_of_their_key,), (a_plain_nak_waits_by_its_delivery,),
          (a_letter_has_its_job_and_says_whence_and_why,), (a_replay_reaches_its_consumer_alone,),
          (a_receiver_that_refuses_loses_nothing,), (a_consumer_takes_ten_thousand_replays,), (jobs_of_a_key_come_one_at_a_time,),
+         (letters_outlive_the_deletion_or_reset_of_their_consumer,), (letters_and_replays_survive_restores,),
+         (a_new_consumer_keeps_its_replays_over_a_restart,), (a_letter_that_looks_like_the_deletion_of_a_key_stays,),
          (keys_work_with_push_consumers_updates_and_resets,), (a_backup_skips_no_held_job,),
          (accounts_and_permissions_apply, ACCOUNTS),
          (workers_and_replays_come_over_a_leaf_link, 'leafnodes { listen: "127.0.0.1:-1" }\n'),
