@@ -15,13 +15,12 @@ namespace {
 
 // Step 3 of an abandoned order. Keeps the items that have still to be carried out.
 void finish_abandoned(Consumers& consumers, LetterOrder& order) {
-  using Fate = LetterOrder::Fate;
   for (LetterOrder::Item& item : std::exchange(order.items, {})) {
-    if (item.fate == Fate::open)
+    if (item.fate == LetterOrder::Fate::open)
       order.items.push_back({std::move(item.death), item.old_letter});
-    else if (item.fate == Fate::lettered && item.old_letter != 0)
+    else if (item.fate == LetterOrder::Fate::lettered && item.old_letter != 0)
       order.items.push_back({{.reason = Death::Reason::acknowledged}, item.old_letter});
-    else if (item.fate == Fate::lettered)
+    else if (item.fate == LetterOrder::Fate::lettered)
       consumers.consumed(item.death.seq);
   }
 }
