@@ -29,6 +29,7 @@ struct JobFigures {
   uint64_t max_deliver_letters = 0, terminated_letters = 0;
   int64_t letter_ns = 0;
   uint64_t held = 0;         // jobs that wait for an earlier one of their key
+  uint64_t first_held = 0;   // none of them lies below this sequence; 0: there is none
   uint64_t active_keys = 0;  // keys with pending or held jobs
   // The pending job that has held others for the longest time.
   struct Blocker {

@@ -84,6 +84,11 @@ int64_t estimated_ns(const StreamFigures& stream, uint64_t seq) {
          static_cast<int64_t>(share * static_cast<double>(stream.last_ns - stream.first_ns));
 }
 
+// No message that the consumer has still to deliver lies below this sequence.
+uint64_t first_waiting(const js::ConsumerStats& stats) {
+  return stats.jobs && stats.jobs->first_held != 0 ? stats.jobs->first_held : stats.next_seq;
+}
+
 JobQueueFigures figures_of(const js::JobFigures& jobs, int64_t now_ns, int64_t minute_ns) {
   JobQueueFigures f{jobs.receiver,
                     jobs.refusal,
@@ -180,7 +185,7 @@ void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
   keep(
       kSuspects,
       [](const Candidate& each) {
-        return each.figures.waiting > 0 && each.stats.next_seq <= each.of->first_seq &&
+        return each.figures.waiting > 0 && first_waiting(each.stats) <= each.of->first_seq &&
                (each.of->max_age_ns > 0 || is_nearly_full(*each.of));
       },
       [](const Candidate& a, const Candidate& b) { return a.active_ns > b.active_ns; });
@@ -189,7 +194,7 @@ void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
 
 // The message may lie far behind next_seq where others are filtered out, so it is read only once.
 int64_t StreamWatch::oldest_of(const Candidate& candidate, Note& note) const {
-  const uint64_t from = std::max(candidate.stats.next_seq, candidate.of->first_seq);
+  const uint64_t from = std::max(first_waiting(candidate.stats), candidate.of->first_seq);
   if (note.oldest_ns != 0 && note.next_seq == from) return note.oldest_ns;
   const auto first = candidate.stream->store->next(candidate.stream->id,
                                                    candidate.stats.filter->for_store(), from);
@@ -242,7 +247,7 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
     consumer.trouble = ConsumerTrouble::stopped;
   if (consumer.waiting == 0) return;
 
-  const Sample now{now_ns, consumer.waiting, candidate.stats.next_seq, stream.first_seq,
+  const Sample now{now_ns, consumer.waiting, first_waiting(candidate.stats), stream.first_seq,
                    consumer.oldest_ns};
   if (note.latest.at_ns == 0 || now_ns - note.latest.at_ns >= minute_ns_) {
     note.before = note.latest;
@@ -255,7 +260,8 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
     if (!consumer.is_read && now_ns - candidate.active_ns >= 5 * minute_ns_) {
       // A session is meant to keep messages while its client is away.
       if (consumer.owner != StreamOwner::mqtt) consumer.trouble = ConsumerTrouble::unread;
-    } else if (before.at_ns != 0 && consumer.waiting > before.waiting) {
+    } else if (before.at_ns != 0 && consumer.waiting > before.waiting &&
+               !(consumer.jobs && consumer.jobs->stuck_seq != 0)) {  // then no reader would help
       consumer.trouble = ConsumerTrouble::slower;
     }
   }
@@ -297,7 +303,7 @@ ConsumerFigures StreamWatch::take(const js::ConsumerStats& stats, const StreamFi
       mqtt::is_queue(stream.name, f.name))
     f.owner = stream.owner;
   f.waiting = waiting;
-  f.oldest_ns = waiting > 0 ? estimated_ns(stream, stats.next_seq) : 0;
+  f.oldest_ns = waiting > 0 ? estimated_ns(stream, first_waiting(stats)) : 0;
   f.delivered = stats.delivered;
   f.ack_pending = stats.ack_pending;
   f.max_ack_pending = config.ack_policy == js::AckPolicy::none ? 0 : config.max_ack_pending;

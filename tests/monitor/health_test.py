@@ -192,6 +192,17 @@ def jobs_that_fail_or_hold_others():
             await_end(server, kind)
 
 
+def held_jobs_that_nobody_reads():
+    with start() as server, NatsClient(server.port()) as client:
+        add_stream(client)
+        add_consumer(client, metadata={"pipit.parallel_keys": "subject"})
+        publish(client, count=3)
+        client.publish("$JS.API.CONSUMER.MSG.NEXT.S.c", json.dumps({"batch": 2, "no_wait": True}), reply=client.new_inbox())
+        job, _ = client.next(), client.next()
+        acknowledge(client, [job])
+        check("2 messages wait" in await_reason(server, "unread", "attention")["more"])
+
+
 def consumers_among_many_that_are_further_behind():
     with start() as server, NatsClient(server.port()) as client, NatsClient(server.port()) as reader:
         for stream in "ABCD":
@@ -613,7 +624,7 @@ def a_device_that_sleeps():
 
 tap([(case.__name__.replace("_", " "), case) for case in (
     consumers_that_do_not_read, consumers_that_are_too_slow, messages_that_are_given_up,
-    jobs_that_fail_or_hold_others, full_streams, storage_limits,
+    jobs_that_fail_or_hold_others, held_jobs_that_nobody_reads, full_streams, storage_limits,
     consumers_among_many_that_are_further_behind, the_log_without_a_monitoring_port,
     clients_that_are_cut_off, failed_logins, no_room_for_clients, no_open_files_left, damaged_messages,
     configurations_that_are_not_taken, certificates_that_end, a_stream_that_cannot_be_opened, a_full_disk,
