@@ -18,6 +18,8 @@ using Metadata = decltype(ConsumerRules::metadata);
 constexpr std::string_view kOwnPrefix = "pipit.";
 constexpr std::string_view kConsumerKeys[] = {kNakDelaysKey, kParallelKeysKey};
 constexpr std::string_view kStreamKeys[] = {kDeadLettersKey, kOutboxKey};
+// A front notes these in its copies of the hub's streams.
+constexpr std::string_view kCopyPrefixes[] = {"pipit.origin.", "pipit.copy."};
 constexpr std::string_view kMqttPrefix = "$MQTT_";
 constexpr std::string_view kNeedsExplicitAcks = "it needs ack_policy explicit";
 
@@ -122,7 +124,9 @@ std::string find_unknown_key(const Metadata& metadata, std::span<const std::stri
   for (auto at = metadata.lower_bound(kOwnPrefix);
        at != metadata.end() && at->first.starts_with(kOwnPrefix); ++at) {
     const std::string_view key = at->first;
-    if (std::ranges::find(known, key) != known.end()) continue;
+    if (std::ranges::find(known, key) != known.end() ||
+        std::ranges::any_of(kCopyPrefixes, [key](auto prefix) { return key.starts_with(prefix); }))
+      continue;
     const auto shared_pairs = [key](std::string_view other) {
       size_t count = 0;
       for (size_t i = kOwnPrefix.size(); i + 1 < other.size(); ++i)
