@@ -5,7 +5,8 @@
 
 - With 10,000 keys a job takes at most half more of the server's CPU than without the key. That is for storing, delivering,
   acknowledging and deleting it; the figure without storing is shown, too.
-- Ten times the backlog behind a stuck key takes no more memory, and does not slow the other keys.
+- Ten times the backlog behind a stuck key takes no more memory, and does not slow the other keys, also while a limit of the
+  stream removes its oldest jobs.
 """
 
 import json
@@ -28,10 +29,10 @@ NOISE = 1.2
 
 
 class Queue:
-    def __init__(self, server: ServerProcess, has_keys: bool) -> None:
+    def __init__(self, server: ServerProcess, has_keys: bool, max_msgs: int = 0) -> None:
         self.server = server
         self.client = NatsClient(server.port())
-        self.api("STREAM.CREATE.Q", name="Q", subjects=["q.>"], retention="workqueue")
+        self.api("STREAM.CREATE.Q", name="Q", subjects=["q.>"], retention="limits" if max_msgs else "workqueue", max_msgs=max_msgs)
         self.api("CONSUMER.CREATE.Q.c", stream_name="Q",
                  config={"durable_name": "c", "ack_policy": "explicit", "ack_wait": 3600 * 10**9, "max_ack_pending": 2 * KEYS,
                          "metadata": {"pipit.parallel_keys": "2"} if has_keys else {}})
@@ -86,6 +87,22 @@ def measure(has_keys: bool, backlog: int = 0) -> tuple[float, float, int]:
         return min(each[0] for each in rounds), min(each[1] for each in rounds), memory
 
 
+def measure_at_limit(backlog: int) -> float:
+    """Microseconds of CPU for a job of another key, while new jobs of the stuck key push out its oldest ones."""
+    with ServerProcess(sys.argv[1], config=CONFIG) as server:
+        queue = Queue(server.ready(), True, backlog + JOBS)
+        queue.fill(["stuck"] * backlog)
+        queue.fetch(2)
+        queue.fill([str(number % KEYS) for number in range(JOBS)])
+        began_ns, done = queue.cpu_ns(), 0
+        while done < JOBS:
+            queue.fill(["stuck"] * 3)
+            replies = [reply for reply in queue.fetch(BATCH) if int(reply.split(b".")[5]) > backlog]
+            queue.client.send(b"".join(NatsClient.frame(reply, "+ACK") for reply in replies))
+            done += len(replies)
+        return (queue.cpu_ns() - began_ns) / JOBS / 1e3
+
+
 def main() -> int:
     short, long = JOBS // 2, 5 * JOBS
     rows = {"without the key": measure(False), f"{KEYS:,} keys": measure(True),
@@ -94,8 +111,10 @@ def main() -> int:
     for name, (all_us, work_us, memory) in rows.items():
         print(f"{name:24}{all_us:18.2f}{work_us:18.2f}{memory:20,}")
     plain, keyed, few, many = rows.values()
+    at_limit = measure_at_limit(long) / measure_at_limit(short)
     goals = {f"CPU with keys: {keyed[0] / plain[0]:.2f} times, at most {MOST_CPU}": keyed[0] <= MOST_CPU * plain[0],
              f"CPU behind ten times the backlog: {many[0] / few[0]:.2f} times, at most {NOISE}": many[0] <= NOISE * few[0],
+             f"the same at a limit of the stream: {at_limit:.2f} times, at most {NOISE}": at_limit <= NOISE,
              f"memory of ten times the backlog: {many[2] - few[2]:+,} bytes": many[2] <= few[2] + 1024}
     for text, is_met in goals.items():
         print("met   " if is_met else "MISSED", text)

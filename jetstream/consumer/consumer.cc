@@ -424,6 +424,8 @@ ConsumerReport Consumer::report() {
   const auto state = world_.stream().store->state(world_.stream().id);
   if (state) state_.removed_below(state.value().first_seq);
   if (jobs_) jobs_->settle();
+  // That may have freed a key, of which messages_went() then knows nothing.
+  if (jobs_ && jobs_->has_due()) world_.wake(*this);
   ConsumerReport report;
   report.delivered = state_.delivered();
   report.ack_floor = state_.exact_floor(jobs_ ? jobs_->first_held() : 0);

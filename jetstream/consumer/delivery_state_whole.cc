@@ -163,6 +163,9 @@ void DeliveryState::set_values(const Values& values) {
     if (seq > floor_.stream && seq <= delivered_.stream)
       open_.make().pending[seq] = {std::min(pending.consumer_seq, delivered_.consumer),
                                    pending.at_ns, 0};
+  uint64_t earlier = 0;
+  for (const auto& [seq, each] : pending())
+    if (std::exchange(earlier, each.consumer_seq) > each.consumer_seq) open_->is_unordered = true;
   for (const auto& [seq, times] : values.redelivered)
     if (seq <= delivered_.stream && times > 0) restore_counts({seq, seq, times});
   if (pending().empty()) floor_ = delivered_;

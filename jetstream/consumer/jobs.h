@@ -117,7 +117,7 @@ class Consumer::Jobs {
   bool load_now(KeyOrder::Due job, MessageRef& message);
   void load_far(const std::vector<uint64_t>& seqs, bool are_replays);
   void learn_keys();
-  void list_keys();
+  void list_keys(bool counts);
   void read_far(Read read);
 
   Consumer& consumer_;
@@ -128,6 +128,7 @@ class Consumer::Jobs {
   std::optional<KeyOrder> keys_;
   std::vector<uint64_t> unknown_;  // pending jobs whose keys have still to be read
   size_t held_in_a_row_ = 0;
+  int64_t recount_ns_ = 0;  // invalid keys are not counted before
   Step step_ = Step::idle;
   int64_t retry_ns_ = 0;  // no LetterOrder begins before
   std::string refusal_;   // of the latest one

@@ -42,10 +42,10 @@ void Consumer::Jobs::replay(ReplayOrder& order) {
 
 void Consumer::Jobs::prepare() {
   if (!keys_ || consumer_.searching_) return;
-  if (!unknown_.empty())
-    learn_keys();
-  else if (keys_->has_invalid())
-    list_keys();
+  if (!unknown_.empty()) return learn_keys();
+  if (!keys_->has_invalid()) return;
+  if (consumer_.world_.now_ns() < recount_ns_) return consumer_.plan(recount_ns_);
+  list_keys(true);
 }
 
 Consumer::Stop Consumer::Jobs::next(MessageRef& message) {
@@ -72,7 +72,7 @@ Consumer::Stop Consumer::Jobs::next_replay(MessageRef& message) {
 Consumer::Stop Consumer::Jobs::next_of_keys(MessageRef& message) {
   const KeyOrder::Due due = keys_->next();
   if (due.seq == 0) {
-    list_keys();
+    list_keys(false);
     return Stop::searching;
   }
   const bool is_cancelled = due.is_replay && (!is_replay(due.seq) || is_pending(due.seq));
@@ -177,12 +177,17 @@ void Consumer::Jobs::learn_keys() {
   });
 }
 
-void Consumer::Jobs::list_keys() {
-  read_far([filter = consumer_.filter_ref(), tokens = keys_->tokens(),
-            wanted = keys_->wanted_listings()](const StreamSetup& stream) {
+// A count takes as long as the backlog is, and no job is delivered meanwhile. A limit may ask for one with each new message.
+void Consumer::Jobs::list_keys(bool counts) {
+  constexpr int64_t kRestTimes = 20;
+  read_far([counts, began_ns = consumer_.world_.now_ns(), filter = consumer_.filter_ref(),
+            tokens = keys_->tokens(),
+            wanted = keys_->wanted_listings(counts)](const StreamSetup& stream) {
     std::vector<HeldListing> listings = wanted;
     const bool is_listed = list_held(stream, *filter, tokens, listings).ok();
-    return [is_listed, listings = std::move(listings)](Jobs& jobs) {
+    return [counts, began_ns, is_listed, listings = std::move(listings)](Jobs& jobs) {
+      const int64_t now = jobs.consumer_.world_.now_ns();
+      if (counts) jobs.recount_ns_ = now + kRestTimes * (now - began_ns);
       if (is_listed) jobs.keys_->listed(listings);
       return is_listed;
     };

@@ -92,6 +92,7 @@ bool KeyOrder::holds(uint64_t seq, std::string_view subject) const {
 
 void KeyOrder::describe(JobFigures& figures) const {
   figures.held = held_;
+  figures.first_held = first_held();
   for (const auto& [text, key] : keys_) {
     if (key.is_active()) ++figures.active_keys;
     if (key.held == 0 || key.pending == 0 ||
@@ -215,9 +216,9 @@ void KeyOrder::invalidate(uint64_t below) {
   }
 }
 
-std::vector<HeldListing> KeyOrder::wanted_listings() const {
+std::vector<HeldListing> KeyOrder::wanted_listings(bool counts) const {
   std::vector<HeldListing> listings;
-  const auto add = [&](const Entry& entry, bool counts) {
+  const auto add = [&](const Entry& entry) {
     const Key& key = entry.second;
     listings.push_back({entry.first,
                         key.prefix,
@@ -226,12 +227,14 @@ std::vector<HeldListing> KeyOrder::wanted_listings() const {
                         key.held,
                         counts && key.held > 0});
   };
-  for (size_t left = invalid_.size(); left > 0 && listings.size() < kKeysListedAtOnce; --left)
-    add(*invalid_[left - 1], true);
-  if (!listings.empty()) return listings;
+  if (counts) {
+    for (size_t left = invalid_.size(); left > 0 && listings.size() < kKeysListedAtOnce; --left)
+      add(*invalid_[left - 1]);
+    return listings;
+  }
   size_t looked = 0;
   for (auto at = free_.begin(); at != free_.end() && looked < kKeysListedAtOnce; ++at, ++looked)
-    if (due_of(at->second->second).seq == 0) add(*at->second, false);
+    if (due_of(at->second->second).seq == 0) add(*at->second);
   return listings;
 }
 
@@ -251,6 +254,8 @@ void KeyOrder::listed(const std::vector<HeldListing>& listings) {
 void KeyOrder::roll_back(uint64_t last_seq) {
   if (passed_ <= last_seq) return;
   passed_ = last_seq;
+  // New jobs get the lost sequences, and may be held before their key is counted again.
+  for (auto& [text, key] : keys_) key.from = std::min(key.from, last_seq + 1);
   invalidate(UINT64_MAX);
 }
 

@@ -75,11 +75,12 @@ class KeyOrder {
   std::vector<uint64_t> upcoming(size_t most) const;
   void pop();
 
-  // Jobs below this sequence may have left the stream, so their keys have to be counted again.
+  // Jobs below this sequence may have left the stream, so their keys have to be counted again. That may wait.
   void invalidate(uint64_t below);
   bool has_invalid() const { return !invalid_.empty(); }
-  // For some of the invalid keys, and of the first free ones. Nothing may be held or popped until listed() has the answers.
-  std::vector<HeldListing> wanted_listings() const;
+  // For some of the invalid keys if `counts`, else of the first free ones. Nothing may be held or popped until listed() has
+  // the answers.
+  std::vector<HeldListing> wanted_listings(bool counts) const;
   void listed(const std::vector<HeldListing>& listings);
   // Damage has taken the messages after this one.
   void roll_back(uint64_t last_seq);

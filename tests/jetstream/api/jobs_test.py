@@ -136,7 +136,8 @@ def given_up_jobs_stay_visible_and_die_when_a_receiver_appears(server, client):
 
 
 def bad_values_are_refused_by_the_name_of_their_key(server, client):
-    client.queue(retention="limits")
+    client.queue(retention="limits", metadata={"pipit.copy.complete": "true", "pipit.origin.created": "1", "pipit.to": ""})
+    server.wait_log(r'"Q" ignores metadata "pipit.to"')  # and not those of a front's copy
     for key, values in {DELAYS: ["", "1s,", "soon", "-1s", "25h", ",".join(["1s"] * 33)],
                         KEYS: ["", "0", "2,2", "3,2", "subject,1", "x", "99999999999", ",".join(map(str, range(1, 18)))]}.items():
         for config in [*({"metadata": {key: value}} for value in values), {"metadata": {key: "0s" if key == DELAYS else "1"}, "ack_policy": "all"}]:
@@ -345,6 +346,57 @@ def a_backup_skips_no_held_job(_, client):
     equal(names(client.fetch()), ["a.1", "d.0"])
 
 
+def a_restored_consumer_keeps_its_floor_below_a_pending_job(_, client):
+    client.queue(retention="limits")
+    client.consumer(metadata={KEYS: "2"})
+    client.fill("a.0", "a.1", "b.0")
+    first, other = client.fetch()
+    client.end([first])
+    equal(names(client.fetch()), ["a.1"])
+    backup = take_backup(client, "Q")
+    client.api("STREAM.DELETE.Q")
+    check("error" not in restore_backup(client, backup.config, backup.data))
+    client.end([other])
+    equal(client.api("CONSUMER.RESET.Q.c")["ack_floor"]["stream_seq"], 1)
+
+
+def limits_take_the_front_of_a_backlog(server, client):
+    client.queue(retention="limits", max_msgs=200)
+    client.consumer(metadata={KEYS: "2"})
+    client.fill(*(f"a.{n}" for n in range(200)))
+    equal(names(client.fetch()), ["a.0"])
+    for first in (70, 140):
+        client.fill(*(f"a.{n}" for n in range(first + 130, first + 200)))
+        wait_until(lambda: client.state()["num_ack_pending"] == 0)
+        jobs = client.fetch()
+        equal(names(jobs), [f"a.{first}"])
+        wait_until(lambda: client.state()["pipit"]["held"] == 199)
+    client = restart(server, signal.SIGTERM)
+    for number in range(141, 340):
+        client.end(jobs)
+        jobs = client.fetch()
+        equal(names(jobs), [f"a.{number}"])
+
+
+def keys_work_with_pauses_pins_and_max_bytes(_, client):
+    def pull(**wishes):
+        client.publish("$JS.API.CONSUMER.MSG.NEXT.Q.c", json.dumps({"batch": 1, "group": "g", **wishes}), reply=client.new_inbox())
+    client.queue()
+    client.consumer(metadata={KEYS: "2"}, priority_policy="pinned_client", priority_groups=["g"], priority_timeout=3600 * SECOND_NS)
+    client.fill("a.0", "a.1", "b.0")
+    pull(batch=2)
+    jobs = [client.next(), client.next()]
+    pin = headers_of(jobs[0].headers)["Nats-Pin-Id"]
+    client.end(jobs)
+    pull(id=pin, max_bytes=1)
+    check(client.next().status.startswith(b"409"))
+    client.api("CONSUMER.PAUSE.Q.c", {"pause_until": "2200-01-01T00:00:00Z"})
+    pull(id=pin)
+    equal((client.state()["pipit"]["held"], client.state()["num_waiting"]), (1, 1))
+    client.api("CONSUMER.PAUSE.Q.c", {})
+    equal(names([*jobs, client.next()]), ["a.0", "b.0", "a.1"])
+
+
 ACCOUNTS = """accounts {
   A { jetstream: enabled, users: [{ user: a, password: x }
     { user: narrow, password: x, permissions { publish: ["$JS.API.PIPIT.REPLAY.D.Q.other"] } }
@@ -422,6 +474,8 @@ CASES = [(stored_advisories_survive_kills_and_stops,), (given_up_jobs_stay_visib
          (a_letter_has_its_job_and_says_whence_and_why,), (a_replay_reaches_its_consumer_alone,),
          (a_receiver_that_refuses_loses_nothing,), (a_consumer_takes_ten_thousand_replays,), (jobs_of_a_key_come_one_at_a_time,),
          (keys_work_with_push_consumers_updates_and_resets,), (a_backup_skips_no_held_job,),
+         (a_restored_consumer_keeps_its_floor_below_a_pending_job,), (limits_take_the_front_of_a_backlog,),
+         (keys_work_with_pauses_pins_and_max_bytes,),
          (accounts_and_permissions_apply, ACCOUNTS),
          (workers_and_replays_come_over_a_leaf_link, 'leafnodes { listen: "127.0.0.1:-1" }\n'),
          (memory_limit_bounds_the_keys_and_not_the_backlog, "memory_limit: 32MB\n")]
