@@ -119,7 +119,7 @@ class Consumer::Jobs {
   bool load_now(KeyOrder::Due job, MessageRef& message);
   void load_far(const std::vector<uint64_t>& seqs, bool are_replays);
   void learn_keys();
-  void list_keys();
+  void list_keys(bool counts);
   void read_far(Read read);
 
   Consumer& consumer_;
@@ -130,6 +130,7 @@ class Consumer::Jobs {
   std::optional<KeyOrder> keys_;
   std::vector<uint64_t> unknown_;  // pending jobs whose keys have still to be read
   size_t held_in_a_row_ = 0;
+  int64_t recount_ns_ = 0;  // invalid keys are not counted before
   bool wants_sync_ = false;
   LetterOrderRef sending_;  // under way; of its items only the deaths may be read meanwhile
   int64_t retry_ns_ = 0;    // no LetterOrder begins before
