@@ -282,6 +282,8 @@ void Consumption::refused(std::string_view subject) {
   const auto is = [&](const js::api::Request& request) {
     return subject == order_.api.subject(request);
   };
+  if (consumer_.empty() && !ended_ && is_live() && is(js::api::stream_info(order_.stream)))
+    return create_consumer();  // it may do without
   if (consumer_.empty() ? is(js::api::create_consumer({order_.stream}))
                         : is(js::api::pull(order_.stream, consumer_, {})))
     end({Errc::denied, 0, kConsume, proto::err::publish_violation(subject)});
@@ -490,6 +492,8 @@ void Consumption::stream_found(const MessageView& message) {
   if (!consumer_.empty()) return;
   const auto found = read_answer(message, read_stream_info);
   if (!found.ok()) return not_created(found.error());
+  // Each replica then answers, also one that is behind. look_after() asks again.
+  if (is_leaderless(message.payload)) return;
   const StreamInfo& stream = found.value();
   if (stream_created_ == StoredTime()) {
     stream_created_ = stream.created;

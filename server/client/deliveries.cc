@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -273,6 +274,22 @@ Result<void> JetStream::next(std::string_view stream, std::string_view consumer,
                              OnResult<Message> on_message) noexcept {
   return fetch(stream, consumer, 1, timeout, converting(first_message, std::move(on_message)));
 }
+
+namespace detail {
+
+// pipit/await.h declares it, too. That header needs a compiler with coroutines.
+PIPIT_API Result<void> run_at_home(const JetStream& js, const char* where,
+                                   std::function<void(const Result<void>&)> step) noexcept {
+  return JsApi(js).link().post(
+      [step = std::move(step), call = Cancellation::current()](const Result<void>& posted) {
+        if (call != nullptr && call->is_cancelled()) return;
+        const Cancellation::Scope scope(call.get());
+        step(posted);
+      },
+      where);
+}
+
+}  // namespace detail
 
 Result<Subscription> JetStream::consume(std::string_view stream, std::string_view consumer,
                                         Callback<void(const MessageView&)> on_message,

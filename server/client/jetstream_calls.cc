@@ -1,7 +1,9 @@
 #include "server/client/jetstream_calls.h"
 
 #include <array>
+#include <memory>
 
+#include "pipit/cancellation.h"
 #include "protocol/go_duration.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
@@ -16,6 +18,7 @@ namespace {
 
 // The stream itself answers these, in the order of its publishes.
 constexpr std::string_view kDirectGet = "DIRECT.GET.";
+constexpr std::chrono::milliseconds kPublishPause{250};
 
 Result<Headers> headers_of(const PublishOptions& options, const char* where) {
   Headers headers = options.headers;
@@ -60,6 +63,50 @@ Result<StoredMessage> read_direct(const MessageView& reply, const char* where) {
   return message;
 }
 
+Result<PubAck> read_publish_answer(Result<MessageView> reply, const char* where) {
+  if (reply.ok()) return read_pub_ack(reply.value().payload, where);
+  Error error = reply.take_error();
+  error.where = where;
+  if (error.code == Errc::no_responders) error.text = "no stream takes this subject";
+  return error;
+}
+
+// A publish that is sent again while no stream takes it: see PublishOptions::retries.
+struct RetriedPublish {
+  ClientLink& link;
+  std::string subject, headers, payload;
+  std::chrono::steady_clock::time_point deadline;
+  int retries;
+  JetStream::OnPubAck then;
+  const char* where;
+};
+
+Client::OnReply retrying(std::shared_ptr<RetriedPublish> kept);
+
+Result<void> retry_later(const std::shared_ptr<RetriedPublish>& kept) {
+  return kept->link.start_timer(
+      kept->link.next_number(), kPublishPause,
+      [kept, call = Cancellation::current()](const Error& over) {
+        if (over.code != Errc::timeout) return kept->then(over);
+        const Cancellation::Scope scope(call.get());
+        auto sent = kept->link.request(
+            {.subject = kept->subject, .headers = kept->headers, .bytes = kept->payload},
+            time_until(kept->deadline), retrying(kept), kept->where);
+        if (!sent.ok() && !sent.error().cancelled) kept->then(sent.take_error());
+      },
+      kept->where);
+}
+
+Client::OnReply retrying(std::shared_ptr<RetriedPublish> kept) {
+  return [kept = std::move(kept)](Result<MessageView> reply) {
+    // The answer to the next attempt needs time, too: a timeout would not say that nothing was stored.
+    if (!reply.ok() && reply.error().code == Errc::no_responders && kept->retries-- > 0 &&
+        time_until(kept->deadline) > 2 * kPublishPause && retry_later(kept).ok())
+      return;
+    kept->then(read_publish_answer(std::move(reply), kept->where));
+  };
+}
+
 }  // namespace
 
 Result<void> check_name(std::string_view kind, std::string_view name, const char* where) {
@@ -100,6 +147,10 @@ Result<void> check_right(const JsApi& api, const js::api::Request& request, cons
   return Error{Errc::denied, 0, where, proto::err::publish_violation(subject)};
 }
 
+bool is_withheld(const Error& error) {
+  return error.code == Errc::denied || error.code == Errc::no_responders;
+}
+
 Result<void> send_request(const JsApi& api, const js::api::Request& request, std::string_view reply,
                           const char* where, std::chrono::milliseconds patience) {
   return api.link().publish(
@@ -137,14 +188,17 @@ Result<void> publish_to_stream(const JsApi& api, std::string_view subject, std::
   if (!headers.ok()) return headers.error();
   const Outgoing out{
       .subject = subject, .headers = headers.value().block(), .bytes = payload, .owned = owned};
+  if (api.link().is_remote() && options.retries > 0) {
+    auto kept = std::make_shared<RetriedPublish>(
+        RetriedPublish{api.link(), std::string(subject), std::string(out.headers),
+                       std::string(payload), std::chrono::steady_clock::now() + bounded(timeout),
+                       options.retries, std::move(then), where});
+    return api.link().request(out, timeout, retrying(std::move(kept)), where);
+  }
   return api.link().request(
       out, timeout,
       [then = std::move(then), where](Result<MessageView> reply) {
-        if (reply.ok()) return then(read_pub_ack(reply.value().payload, where));
-        Error error = reply.take_error();
-        error.where = where;
-        if (error.code == Errc::no_responders) error.text = "no stream takes this subject";
-        then(std::move(error));
+        then(read_publish_answer(std::move(reply), where));
       },
       where);
 }
@@ -163,7 +217,7 @@ Result<void> change_stream(const JsApi& api, const StreamConfig& config, StreamC
   return ask<StreamInfo>(
       api, info, timeout, read_stream_info,
       [api, update, config, change = std::move(change), then](Result<StreamInfo> current) {
-        if (!current.ok() && current.error().code != Errc::denied) return then(std::move(current));
+        if (!current.ok() && !is_withheld(current.error())) return then(std::move(current));
         api.link().note_progress();
         auto asked = update(current.ok() ? change(current.value().config) : config);
         if (!asked.ok()) then(asked.take_error());

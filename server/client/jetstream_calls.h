@@ -45,6 +45,9 @@ Result<void> check_name(std::string_view kind, std::string_view name, const char
 // Errc::denied: the user of this client has no right to this request of the API.
 Result<void> check_right(const JsApi& api, const js::api::Request& request, const char* where);
 
+// Whether a request has failed because the user, an import or a leaf link does not allow it. Others may be allowed.
+bool is_withheld(const Error& error);
+
 // Sends a request whose answers go to `reply`.
 Result<void> send_request(const JsApi& api, const js::api::Request& request, std::string_view reply,
                           const char* where,

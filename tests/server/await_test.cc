@@ -286,6 +286,45 @@ TEST_CASE("destroying a coroutine stops its put, and returns its job") {
   CHECK(ends.all() == 0);
 }
 
+TEST_CASE("a cancellation by another thread stops a put, and returns a job") {
+  AnyHost host(in_memory());
+  Tally reads, ends;
+  const auto client = host.client();
+  JetStream js(*client, kLong);
+  const auto start = [](const auto& call) {
+    auto cancellation = std::make_shared<Cancellation>();
+    const Cancellation::Scope scope(cancellation.get());
+    good(call());
+    return cancellation;
+  };
+  ObjectStore files = good(ObjectStore::create_store(js, {.store = "files"}));
+  good(files.put("a", "old"));
+  for (size_t step = 0; step < 5; ++step) {
+    const auto endless = [&](std::span<char> room) { return reads.add(), room.size(); };
+    const size_t goal = reads.count() + step * step;
+    const auto putter = start([&] {
+      return files.put_from("a", endless, {.chunk_size = 9}, [](const Result<ObjectInfo>&) {});
+    });
+    REQUIRE(reads.reaches(goal));
+    putter->cancel();
+    const size_t reads_before = reads.count();
+    CHECK(good(files.get("a")) == "old");
+    const Deadline deadline(kPatience);
+    while (good(js.stream("OBJ_files")).messages != 2) REQUIRE_FALSE(deadline.passed());
+    CHECK(reads.count() == reads_before);
+  }
+
+  good(js.create_stream(stream_of("S", {"s"})));
+  good(js.create_consumer("S", {.name = "C", .ack_wait = 1h}));
+  const auto worker =
+      start([&] { return js.next("S", "C", 1h, [&](const Result<Message>&) { ends.add(); }); });
+  good(client->flush(kLong));
+  worker->cancel();
+  REQUIRE(ends.reaches(1));
+  good(js.publish("s", "job"));
+  CHECK(good(js.next("S", "C", kLong))->payload == "job");
+}
+
 TEST_CASE("a cancelled erase whose description was refused leaves the object") {
   PollHost host(in_memory());
   const auto client = good(host.server->connect());
@@ -340,13 +379,16 @@ TEST_CASE("a feed with a backlog slows publishers down, unless the options forbi
   CHECK(is_slowed != options.no_fast_producer_stall);
 }
 
-TEST_CASE("the feed of consume() takes no more than it may, and returns what was not read") {
-  PollHost host(in_memory());
-  const auto client = good(host.server->connect());
+TEST_CASE_TEMPLATE("the feed of consume() takes no more than it may, and returns what was not read",
+                   Host, AnyHost, PollHost) {
+  Host host(in_memory());
+  const auto client = client_of(host);
   JetStream js(*client, kLong);
   const auto value = [&](auto call) { return good(awaited(host, std::move(call))); };
   value(create_stream(js, stream_of("S", {"s"})));
-  value(create_consumer(js, "S", ConsumerConfig{.name = "C", .ack_wait = 1h, .max_deliver = 1}));
+  // nats-server counts a job that is returned as delivered.
+  value(create_consumer(
+      js, "S", ConsumerConfig{.name = "C", .ack_wait = 1h, .max_deliver = is_genuine() ? 2 : 1}));
   constexpr uint64_t kJobs = 40;
   for (uint64_t n = 0; n < kJobs; ++n) value(pipit::publish(js, "s", std::to_string(n)));
   Feed<Message> jobs = value(consume(js, "S", "C", ConsumeOptions{.max_messages = 8}));
@@ -360,10 +402,10 @@ TEST_CASE("the feed of consume() takes no more than it may, and returns what was
   CHECK(awaited(host, next(jobs)).error().code == Errc::not_found);
 }
 
-TEST_CASE_TEMPLATE("a full feed says where it has dropped messages, and how many", Host,
-                   ThreadsHost, PollHost) {
+TEST_CASE_TEMPLATE("a full feed says where it has dropped messages, and how many", Host, AnyHost,
+                   PollHost) {
   Host host(local_options());
-  const auto client = good(host.server->connect());
+  const auto client = client_of(host);
   FeedLimits limits;
   SUBCASE("by messages") { limits.messages = 3; }
   SUBCASE("by bytes") { limits.bytes = 6; }

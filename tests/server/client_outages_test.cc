@@ -10,6 +10,7 @@
 #include <mutex>
 #include <numeric>
 #include <set>
+#include <span>
 #include <string>
 #include <thread>
 #include <vector>
@@ -17,6 +18,7 @@
 #include "pipit/key_value.h"
 #include "pipit/object_store.h"
 #include "pipit/service.h"
+#include "server/client/js_api/stream_records.h"
 #include "tests/server/streams_world.h"
 #include "tests/support/reserved_port.h"
 
@@ -130,6 +132,49 @@ TEST_CASE("consumers, watches, fetches and services go on after a restart of the
   CHECK(good(job.get())->subject == "$KV.E.key");
 }
 
+TEST_CASE("a publish is repeated while no stream takes it" * doctest::skip(!by_socket())) {
+  StreamsWorld world(1);
+  std::promise<Result<PubAck>> acked;
+  Subscription stream;
+  const auto client = world.client();
+  JetStream js(*client, kLong);
+  PublishOptions options{.id = "id"};
+  SUBCASE("by default") {}
+  SUBCASE("unless the options forbid it") { options.retries = 0; }
+  // At home, so that the subscription follows the first attempt and precedes the second.
+  good(client->flush(kLong, [&](const Result<void>&) {
+    (void)js.publish("late", Payload::copy("text"), options,
+                     [&](Result<PubAck> ack) { acked.set_value(std::move(ack)); });
+    stream = *client->subscribe("late", [&](const MessageView& message) {
+      if (message.payload == "text" && message.header("Nats-Msg-Id") == "id")
+        (void)client->respond(message, R"({"stream":"S","seq":1})");
+    });
+  }));
+  CHECK(acked.get_future().get().ok() == (options.retries > 0));
+  CHECK(js.publish("never", "").error().code == Errc::no_responders);
+}
+
+TEST_CASE("a user who may not read the settings of a bucket watches it") {
+  User joe{"joe", "secret", {}, {}};
+  joe.permissions.publish.deny = {"$JS.API.STREAM.INFO.>"};
+  Options options = local_options();
+  options.authorization.users = {joe};
+  StreamsWorld world(1, options);
+  Reader watcher;
+  const auto client = world.world.client({.user = "joe", .password = "secret"});
+  JetStream js(*client, kLong);
+  KeyValue bucket = good(KeyValue::create_bucket(js, {.bucket = "B"}));
+  good(bucket.put("a", ""));
+  const Subscription watch = watcher.watch(bucket);
+  watcher.expect_each_once(1);
+}
+
+TEST_CASE("the answer of a replica without a leader is recognised") {
+  CHECK(is_leaderless(R"({"cluster":{"name":"c","replicas":[{"name":"b"}]}})"));
+  CHECK_FALSE(is_leaderless(R"({"cluster":{"leader":"a","replicas":[{"name":"b"}]}})"));
+  CHECK_FALSE(is_leaderless(R"({"config":{}})"));
+}
+
 // A pull request has room for 3 of them.
 TEST_CASE("a watch has the last value of each key, however large they are") {
   Options options = local_options();
@@ -200,6 +245,19 @@ TEST_CASE("a handle with a domain reaches the JetStream of the hub, also after i
   good(store.put("a", "new"));
   CHECK(good(store.get("a")) == "new");
   CHECK(good(ObjectStore::stores(own)).empty());
+  const auto await_messages = [&](const auto& holds) {
+    const Deadline deadline(kPatience);
+    while (!holds(good(js.stream("OBJ_O")).messages)) REQUIRE_FALSE(deadline.passed());
+  };
+  const auto putter = good(edge->connect());
+  JetStream puts = JetStream(*putter, kLong).in_domain("hub");
+  good(good(ObjectStore::open(puts, "O"))
+           .put_from(
+               "b", [](std::span<char> room) { return room.size(); }, {.chunk_size = 9},
+               [](const Result<ObjectInfo>&) {}));
+  await_messages([](uint64_t count) { return count > 2; });
+  putter->close();  // purges the chunks in that domain
+  await_messages([](uint64_t count) { return count == 2; });
   good(js.create_consumer("KV_B", {.name = "once"}));
   good(js.ack_and_wait(*good(js.next("KV_B", "once", kLong))));
   CHECK(js.next("KV_B", "none", kLong).error().code == Errc::not_found);

@@ -55,6 +55,19 @@ TEST_CASE_FIXTURE(Updating, "an update of a stream keeps what its structure does
   CHECK_FALSE(has(good(js.update_stream(config)).config.more, "republish"));
 }
 
+TEST_CASE_FIXTURE(Updating,
+                  "an update removes what was taken out of a configuration that was read") {
+  good(js.create_stream({.name = "S", .more = R"("republish":{"src":"S","dest":"copy"})"}));
+  ConsumerConfig consumer =
+      good(js.create_consumer("S", {.name = "c", .more = R"("max_batch":7)"})).config;
+  consumer.more.clear();
+  CHECK_FALSE(has(good(js.update_consumer("S", consumer)).config.more, "max_batch"));
+  if (is_version_2_9()) return;  // it cannot change `republish`
+  StreamConfig stream = good(js.stream("S")).config;
+  stream.more = R"("num_replicas":1)";
+  CHECK_FALSE(has(good(js.update_stream(stream)).config.more, "republish"));
+}
+
 TEST_CASE("an update keeps the members of a later server, and pairs sources of one name") {
   const StreamConfig current{
       .sources = {{.name = "O", .more = R"("external":{"api":"a"},"later":1)"},
@@ -122,11 +135,24 @@ TEST_CASE("a user who may not read the settings of a stream still updates it") {
   StreamsWorld world(1, options);
   const auto client = world.world.client({.user = "joe", .password = "secret"});
   JetStream js(*client, kLong);
-  good(js.create_or_update_stream({.name = "S"}));
+  StreamConfig read = good(js.create_or_update_stream({.name = "S"})).config;
+  read.description = "new";
+  CHECK(good(js.update_stream(read)).config.description == "new");
   CHECK(good(js.update_stream({.name = "S", .max_msgs = 5})).config.max_msgs == 5);
   good(js.create_consumer("S", {.name = "c"}));
   CHECK(good(js.update_consumer("S", {.name = "c", .description = "new"})).config.description ==
         "new");
+}
+
+TEST_CASE("an update goes on if only the request for the settings reaches nobody") {
+  StreamsWorld world(1);
+  const auto client = world.client();
+  const Subscription api =
+      subscribed(*client, "$JS.far.API.STREAM.UPDATE.S", [&](const MessageView& asked) {
+        (void)client->respond(asked, R"({"config":{"name":"S"}})");
+      });
+  CHECK(good(JetStream(*client, kLong).in_domain("far").update_stream({.name = "S"})).config.name ==
+        "S");
 }
 
 }  // namespace client_updates_test

@@ -349,7 +349,7 @@ TEST_CASE("over a socket: tls:// and wss://") {
 
 TEST_CASE("over a socket: a client certificate, and TLS before the INFO") {
   const Certificates files;
-  const bool first = !ConfiguredServer::is_old();
+  const bool first = !is_version_2_9();
   const ConfiguredServer server(
       files.block(first ? "verify: true, handshake_first: true" : "verify: true"));
   Observed client;
@@ -434,7 +434,7 @@ TEST_CASE("over a socket: lame duck mode is reported, and the client moves when 
 }
 
 TEST_CASE("over a socket: a genuine cluster announces its servers, and one of them freezes" *
-          doctest::skip(!ConfiguredServer::is_genuine())) {
+          doctest::skip(!is_genuine())) {
   const std::string cluster = "cluster { name: c, host: 127.0.0.1, port: -1";
   const ConfiguredServer first(cluster + " }");
   const ConfiguredServer second(cluster + ", routes: [\"" +

@@ -6,7 +6,6 @@
 #include <cerrno>
 #include <condition_variable>
 #include <csignal>
-#include <cstdlib>
 #include <future>
 #include <memory>
 #include <mutex>
@@ -18,7 +17,7 @@
 
 #include "pipit/connect.h"
 #include "pipit/pipit.h"
-#include "tests/server/embedded.h"
+#include "tests/server/any_server.h"
 #include "tests/support/server_process.h"
 #include "transport/platform/socket.h"
 
@@ -33,12 +32,6 @@ inline std::string loopback_url(int port, std::string_view start = "nats://") {
 // A server with this configuration: the genuine one if $PIPIT_TEST_SERVER is "genuine", else a Pipit in this process.
 class ConfiguredServer {
  public:
-  static bool is_genuine() {
-    const char* const name = std::getenv("PIPIT_TEST_SERVER");  // NOLINT(concurrency-mt-unsafe)
-    return name != nullptr && std::string_view(name) == "genuine";
-  }
-  static bool is_old() { return is_genuine() && version_of(genuine_server()).starts_with("2.9."); }
-
   explicit ConfiguredServer(const std::string& more = {}) {
     const std::string config = "host: 127.0.0.1, port: -1\n" + more + "\n";
     if (is_genuine()) {

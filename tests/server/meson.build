@@ -63,7 +63,9 @@ test('embedded servers', embed_tests, suite: ['fast', 'quick', 'threads'], timeo
 
 # The client's tests twice more, over a socket: see any_server.h.
 client_cases = ['--source-file=*/server/client_*,*/object_store_test.cc,*/await_test.cc', '--test-suite-exclude=cluster']
-test('client of a Pipit', embed_tests, args: client_cases, env: {'PIPIT_TEST_SERVER': 'pipit'},
+# Under sanitizers only the cases of threads, cancellation and outages.
+test('client of a Pipit', embed_tests, env: {'PIPIT_TEST_SERVER': 'pipit'},
+  args: sanitized ? '--source-file=*/client_threads_test.cc,*/client_outages_test.cc,*/await_test.cc' : client_cases,
   suite: ['process', 'threads'], timeout: 120)
 test('client of the genuine server', embed_tests, args: client_cases, env: {'PIPIT_TEST_SERVER': 'genuine'},
   suite: 'genuine', timeout: 120)

@@ -197,6 +197,7 @@ StreamConfig read_stream_config(const JsonText& text) {
   for (const JsonText& source : sources) config.sources.push_back(read_origin(source));
   members.take("metadata", config.metadata);
   config.more = members.rest();
+  config.is_complete = true;
   return config;
 }
 
@@ -245,6 +246,7 @@ ConsumerConfig read_consumer_config(const JsonText& text) {
   members.take("headers_only", config.headers_only);
   members.take("metadata", config.metadata);
   config.more = members.rest();
+  config.is_complete = true;
   return config;
 }
 
@@ -442,6 +444,12 @@ Result<uint64_t> read_purged(std::string_view body, const char* where) {
 }
 Result<StoredTime> read_answer_time(std::string_view body, const char* where) {
   return read_member<StoredTime>(body, "ts", where);
+}
+bool is_leaderless(std::string_view body) {
+  const auto text = Members(body).text_of("cluster");
+  if (!text) return false;
+  const Members cluster(text->text);
+  return cluster.has("replicas") && !cluster.has("leader");
 }
 Result<std::string> read_deliver_subject(std::string_view body, const char* where) {
   return read_member<std::string>(body, "deliver_subject", where);

@@ -37,6 +37,8 @@ Result<void> read_success(std::string_view body, const char* where);
 Result<uint64_t> read_purged(std::string_view body, const char* where);
 // The server's time of an answer that describes a stream. Servers before 2.10 send none: 1970.
 Result<StoredTime> read_answer_time(std::string_view body, const char* where);
+// Whether an answer describes a stream whose replicas have no leader.
+bool is_leaderless(std::string_view body);
 // Of the answer to STREAM.RESTORE: where the pieces of the backup are sent.
 Result<std::string> read_deliver_subject(std::string_view body, const char* where);
 Result<StoredMessage> read_stored_message(std::string_view body, const char* where);

@@ -148,8 +148,9 @@ class ObjectUpload final : public Transfer {
     proceed();
   }
 
-  Result<void> publish(const std::string& subject, std::string_view payload,
-                       const PublishOptions& options, void (ObjectUpload::*then)(Result<PubAck>)) {
+  Result<void> publish(const std::string& subject, std::string_view payload, PublishOptions options,
+                       void (ObjectUpload::*then)(Result<PubAck>)) {
+    options.retries = 0;  // a repeated chunk would be stored after later ones
     return request(then, [&](auto timeout, auto on_ack) {
       return publish_to_stream(store_->js, subject, payload, nullptr, options, timeout,
                                std::move(on_ack), where_);

@@ -60,6 +60,7 @@ Result<void> start_create_consumer(const JsApi& api, std::string_view stream,
 }
 
 StreamChange keeping_unknown(const StreamConfig& config) {
+  if (config.is_complete) return nullptr;
   return [config](const StreamConfig& current) { return with_unknown_settings(config, current); };
 }
 
@@ -172,7 +173,7 @@ Result<void> JetStream::update_consumer(std::string_view stream, const ConsumerC
     return start_create_consumer(api, stream, wanted, "update", timeout, then, kWhere);
   };
   const js::api::Request info = js::api::consumer_info(stream, config.name);
-  if (!check_right(api, info, kWhere).ok()) return update(config);
+  if (config.is_complete || !check_right(api, info, kWhere).ok()) return update(config);
   return ask<ConsumerInfo>(
       api, info, timeout_, read_consumer_info,
       [api, update, wanted = config, then](Result<ConsumerInfo> current) mutable {
@@ -180,7 +181,7 @@ Result<void> JetStream::update_consumer(std::string_view stream, const ConsumerC
           wanted.more = merge_members(current.value().config.more, wanted.more);
         else if (current.error().api_error == static_cast<uint16_t>(js::JsErr::consumer_not_found))
           return then(to_error(js::api_error(js::JsErr::consumer_does_not_exist), kWhere));
-        else if (current.error().code != Errc::denied)
+        else if (!is_withheld(current.error()))
           return then(std::move(current));
         api.link().note_progress();
         if (auto asked = update(wanted); !asked.ok()) then(asked.take_error());

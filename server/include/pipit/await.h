@@ -210,6 +210,10 @@ concept HasBothForms = requires(Self& self, Completion<ValueOf<Call, Self, A...>
   call_back<Call>(0, self, done, std::declval<A>()...);
 };
 
+// Calls `step` on the home of the client, as a part of the current call, unless that is cancelled.
+PIPIT_API Result<void> run_at_home(const JetStream& js, const char* where,
+                                   std::function<void(const Result<void>&)> step) noexcept;
+
 inline void give_back(JetStream js, const Message& message) { (void)js.give_back(*message); }
 inline void give_back(const JetStream& js, const std::vector<Message>& messages) {
   for (const Message& message : messages) give_back(js, message);
@@ -330,21 +334,28 @@ auto watch(const Store& store, ObjectWatchOptions options = {}) {
 template <std::same_as<JetStream> Streams>
 auto consume(Streams js, std::string_view stream, std::string_view consumer,
              ConsumeOptions options = {}) {
-  return detail::awaitable<Feed<Message>>(
-      [js, stream = std::string(stream), consumer = std::string(consumer),
-       options = std::move(options)](const detail::Completion<Feed<Message>>& done) mutable {
-        const auto queue =
-            std::make_shared<FeedQueue>(FeedLimits(), [js](const FeedQueue::Item& unread) {
-              detail::give_back(js, *static_cast<const Message*>(unread.get()));
-            });
-        options.on_end = detail::ending(queue, std::move(options.on_end));
-        auto begun =
-            js.consume(stream, consumer, std::move(options), [queue](const MessageView& message) {
-              queue->push(std::make_shared<Message>(message.retain()), 0);
-            });
-        done(begun.ok() ? Result<Feed<Message>>(Feed<Message>(queue, *std::move(begun)))
-                        : begun.take_error());
-      });
+  return detail::awaitable<Feed<Message>>([js, stream = std::string(stream),
+                                           consumer = std::string(consumer),
+                                           options = std::move(options)](
+                                              const detail::Completion<Feed<Message>>& done) {
+    // At home no message arrives before the feed can pause its subscription.
+    return detail::run_at_home(
+        js, "JetStream::consume",
+        [js = js, stream, consumer, options = options, done](const Result<void>& posted) mutable {
+          if (!posted.ok()) return done(posted.error());
+          const auto queue =
+              std::make_shared<FeedQueue>(FeedLimits(), [js](const FeedQueue::Item& unread) {
+                detail::give_back(js, *static_cast<const Message*>(unread.get()));
+              });
+          options.on_end = detail::ending(queue, std::move(options.on_end));
+          auto begun =
+              js.consume(stream, consumer, std::move(options), [queue](const MessageView& message) {
+                queue->push(std::make_shared<Message>(message.retain()), 0);
+              });
+          done(begun.ok() ? Result<Feed<Message>>(Feed<Message>(queue, *std::move(begun)))
+                          : begun.take_error());
+        });
+  });
 }
 
 // The calls of Server whose callbacks get no Result.

@@ -87,9 +87,11 @@ struct StreamConfig {
   std::vector<StreamOrigin> sources = {};   // streams that are copied into this one
   std::map<std::string, std::string> metadata = {};
   // Further settings without a field here, as members of a JSON object: "\"sealed\":true".
-  // stream_info() fills it. An update keeps the settings that `more` does not name, and removes those
-  // that it sets to null: "\"republish\":null".
   std::string more = {};
+  // True in a configuration that a call has returned: `more` names all further settings, so an update
+  // removes those that you take out of it. If false, an update keeps the settings that `more` does not
+  // name, and removes those that it sets to null: "\"republish\":null".
+  bool is_complete = false;
 };
 
 struct StreamInfo {
@@ -147,7 +149,8 @@ struct ConsumerConfig {
   std::chrono::nanoseconds inactive_threshold{0};
   bool headers_only = false;  // deliver headers without payloads
   std::map<std::string, std::string> metadata = {};
-  std::string more = {};  // further settings, see StreamConfig::more
+  std::string more = {};     // further settings, see StreamConfig::more
+  bool is_complete = false;  // see StreamConfig::is_complete
 };
 
 struct ConsumerInfo {
@@ -174,6 +177,9 @@ struct PublishOptions {
   std::optional<uint64_t> expect_last_subject_seq = {};  // that of the subject; 0: it has none yet
   std::string expect_last_id = {};                       // the id of the last message
   std::chrono::seconds ttl{0};  // the message is removed after this time; see allow_msg_ttl
+  // Over a socket: how often the message is sent again, after 250 ms, if no stream takes it, as while
+  // a cluster elects a leader. It may then be stored after later messages.
+  uint8_t retries = 2;
 };
 
 struct PubAck {
@@ -316,9 +322,9 @@ class PIPIT_API JetStream {
 
   Result<StreamInfo> create_stream(const StreamConfig& config) noexcept;
   Result<void> create_stream(const StreamConfig& config, OnResult<StreamInfo> on_created) noexcept;
-  // Sets all fields of `config`, also to their defaults, and keeps other settings: see StreamConfig::more.
-  // To do so it first requests them, so later calls may overtake it. A user who may not request them
-  // replaces all settings.
+  // Sets all fields of `config`, also to their defaults. Unless config.is_complete, it keeps other
+  // settings. To do so it first requests them, so later calls may overtake it. A user who may not
+  // request them replaces all settings.
   Result<StreamInfo> update_stream(const StreamConfig& config) noexcept;
   Result<void> update_stream(const StreamConfig& config, OnResult<StreamInfo> on_updated) noexcept;
   // Updates the stream if it exists, otherwise creates it.
