@@ -118,8 +118,8 @@ Result<void> Fetch::start(JetStream::OnMessages then) {
       },
       kFetch, time_left());
   if (asked.ok()) asked = ask();
-  // Such a server does not say that nobody takes the request.
-  if (asked.ok() && api_.is_before_2_10())
+  // Such a server, or one beyond a leaf link, may not say that nobody takes the request.
+  if (asked.ok() && (api_.is_before_2_10() || api_.has_domain()))
     (void)link_.start_timer(link_.next_number(), answer_grace(patience_),
                             [weak = weak_from_this()](const Error&) {
                               if (const auto open = weak.lock(); open != nullptr && !open->over_)
@@ -215,7 +215,8 @@ void Fetch::receive_status(const MessageView& message) {
   if (message.status().empty()) {  // the answer to describe_consumer()
     if (says_missing(message)) return end(pull_error({Kind::no_consumer}, kFetch));
     // The time is over, and the last request was interrupted.
-    if (read_success(message.payload, kFetch).ok() && puller_.is_due()) end();
+    if (read_success(message.payload, kFetch).ok() && puller_.is_due() && time_left().count() == 0)
+      end();
     return;
   }
   const js::PullStatus status = js::parse_pull_status(message.headers);

@@ -29,6 +29,7 @@ class JsApi {
   std::string key_subject(std::string subject) const;
   // Errc::not_built: the server in the process has no streams. invalid_argument: the name of the domain is not valid.
   Result<void> check(const char* where) const;
+  bool has_domain() const { return !domain_.empty(); }
   // Whether it is in another process. Requests and answers can then be lost, and its server can stop and come back.
   bool is_distant() const { return link_->is_remote() || !domain_.empty(); }
   // Whether its server is known to be older than nats-server 2.10.
