@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -117,8 +118,8 @@ Result<void> Fetch::start(JetStream::OnMessages then) {
       },
       kFetch, time_left());
   if (asked.ok()) asked = ask();
-  // Such a server does not say that nobody takes the request.
-  if (asked.ok() && api_.is_before_2_10())
+  // Such a server, or one beyond a leaf link, may not say that nobody takes the request.
+  if (asked.ok() && (api_.is_before_2_10() || api_.has_domain()))
     (void)link_.start_timer(link_.next_number(), answer_grace(patience_),
                             [weak = weak_from_this()](const Error&) {
                               if (const auto open = weak.lock(); open != nullptr && !open->over_)
@@ -214,7 +215,8 @@ void Fetch::receive_status(const MessageView& message) {
   if (message.status().empty()) {  // the answer to describe_consumer()
     if (says_missing(message)) return end(pull_error({Kind::no_consumer}, kFetch));
     // The time is over, and the last request was interrupted.
-    if (read_success(message.payload, kFetch).ok() && puller_.is_due()) end();
+    if (read_success(message.payload, kFetch).ok() && puller_.is_due() && time_left().count() == 0)
+      end();
     return;
   }
   const js::PullStatus status = js::parse_pull_status(message.headers);
@@ -273,6 +275,22 @@ Result<void> JetStream::next(std::string_view stream, std::string_view consumer,
                              OnResult<Message> on_message) noexcept {
   return fetch(stream, consumer, 1, timeout, converting(first_message, std::move(on_message)));
 }
+
+namespace detail {
+
+// pipit/await.h declares it, too. That header needs a compiler with coroutines.
+PIPIT_API Result<void> run_at_home(const JetStream& js, const char* where,
+                                   std::function<void(const Result<void>&)> step) noexcept {
+  return JsApi(js).link().post(
+      [step = std::move(step), call = Cancellation::current()](const Result<void>& posted) {
+        if (call != nullptr && call->is_cancelled()) return;
+        const Cancellation::Scope scope(call.get());
+        step(posted);
+      },
+      where);
+}
+
+}  // namespace detail
 
 Result<Subscription> JetStream::consume(std::string_view stream, std::string_view consumer,
                                         Callback<void(const MessageView&)> on_message,

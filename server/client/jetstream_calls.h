@@ -29,6 +29,7 @@ class JsApi {
   std::string key_subject(std::string subject) const;
   // Errc::not_built: the server in the process has no streams. invalid_argument: the name of the domain is not valid.
   Result<void> check(const char* where) const;
+  bool has_domain() const { return !domain_.empty(); }
   // Whether it is in another process. Requests and answers can then be lost, and its server can stop and come back.
   bool is_distant() const { return link_->is_remote() || !domain_.empty(); }
   // Whether its server is known to be older than nats-server 2.10.
@@ -44,6 +45,9 @@ Result<void> check_name(std::string_view kind, std::string_view name, const char
 
 // Errc::denied: the user of this client has no right to this request of the API.
 Result<void> check_right(const JsApi& api, const js::api::Request& request, const char* where);
+
+// Whether a request has failed because the user, an import or a leaf link does not allow it. Others may be allowed.
+bool is_withheld(const Error& error);
 
 // Sends a request whose answers go to `reply`.
 Result<void> send_request(const JsApi& api, const js::api::Request& request, std::string_view reply,
