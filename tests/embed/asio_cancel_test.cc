@@ -47,7 +47,9 @@ class Sweep {
     cancellation_slot_type get_cancellation_slot() const { return sweep->signal_->slot(); }
     template <class T>
     void operator()(Result<T> result) const {
-      sweep->ended(result.ok() ? Result<void>() : result.error());
+      const Result<void> outcome = result.ok() ? Result<void>() : result.error();
+      result = Result<T>();  // a watch that has begun sends requests as long as its feed lives
+      sweep->ended(outcome);
     }
     Sweep* sweep;
   };
