@@ -553,5 +553,8 @@ CASES = [(stored_advisories_survive_kills_and_stops,), (given_up_jobs_stay_visib
          (memory_limit_bounds_the_keys_and_not_the_backlog, "memory_limit: 32MB\n")]
 
 if __name__ == "__main__":
+    if "--sanitized" in sys.argv:
+        sys.argv.remove("--sanitized")
+        CASES.pop()  # memory_limit counts the whole process, and a sanitizer alone takes more
     tap([(case.__name__, partial(run, case, *more)) for case, *more in CASES if case.__name__ in (sys.argv[2:] or [case.__name__])],
         at_once=3)
