@@ -216,7 +216,8 @@ Result<void> change_stream(const JsApi& api, const StreamConfig& config, StreamC
   PIPIT_TRY(check_right(api, js::api::update_stream(config.name, {}), where));
   return ask<StreamInfo>(
       api, info, timeout, read_stream_info,
-      [api, update, config, change = std::move(change), then](Result<StreamInfo> current) {
+      [api, update, config, change = std::move(change),
+       then = std::move(then)](Result<StreamInfo> current) {
         if (!current.ok() && !is_withheld(current.error())) return then(std::move(current));
         api.link().note_progress();
         auto asked = update(current.ok() ? change(current.value().config) : config);

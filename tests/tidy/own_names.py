@@ -32,6 +32,7 @@ FORWARD = re.compile(r"^(?:class|struct) (\w+);", re.MULTILINE)
 TYPE_ANYWHERE = re.compile(rf"\b{KIND}(\w+)|\busing (\w+) =|\busing [\w:]*::(\w+);|\btypename (\w+)")
 ENUMERATORS = re.compile(r"\benum (?:class )?\w*(?: : [\w:]+)? \{([^}]*)\}")
 VALUE = re.compile(r"[\w>&*\]](?<!\breturn)(?<!\bco_yield)(?<!\bnew)(?<!\belse)\s+[*&]*(\w+)\s*(?:[({=;,)\[:]|$)", re.MULTILINE)
+FUNCTION_POINTER = re.compile(r"\(\*(\w+)\)\(")
 
 
 def names(pattern: re.Pattern[str], text: str) -> Iterator[str]:
@@ -80,7 +81,7 @@ class OwnNames:
     def _values(self, path: str) -> frozenset[str]:
         text = self.text(path)
         listed = " ".join(ENUMERATORS.findall(text))
-        return frozenset(names(VALUE, text)) | frozenset(WORD.findall(listed))
+        return frozenset([*names(VALUE, text), *names(FUNCTION_POINTER, text), *WORD.findall(listed)])
 
     def _defined(self, path: str) -> frozenset[str]:
         """What stands in a namespace in this file."""

@@ -69,7 +69,7 @@ void Wake::set() const { (void)!write(write_end_, "", 1); }
 
 void Wake::clear() const {
   char bytes[64];
-  while (read(read_end_, bytes, sizeof bytes) == sizeof bytes) {
+  while (::read(read_end_, bytes, sizeof bytes) == sizeof bytes) {
   }
 }
 

@@ -87,7 +87,8 @@ int accept_connection(int listener, PeerAddress& peer) {
 int begin_connect(const SocketAddress& address) {
   const SystemAddress to(address);
   const int socket = open_socket(to.family(), SOCK_STREAM, Blocking::no);
-  if (socket < 0 || connect(socket, to.get(), to.size) == 0 || errno == EINPROGRESS) return socket;
+  if (socket < 0 || ::connect(socket, to.get(), to.size) == 0 || errno == EINPROGRESS)
+    return socket;
   return close_after_failure(socket);
 }
 

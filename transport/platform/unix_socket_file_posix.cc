@@ -16,7 +16,7 @@ namespace {
 bool nothing_listens_on(const SystemAddress& address) {
   const int fd = open_socket(AF_UNIX, SOCK_STREAM, Blocking::no);
   if (fd < 0) return false;
-  const bool refused = connect(fd, address.get(), address.size) != 0 && errno == ECONNREFUSED;
+  const bool refused = ::connect(fd, address.get(), address.size) != 0 && errno == ECONNREFUSED;
   close(fd);
   return refused;
 }

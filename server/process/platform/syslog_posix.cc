@@ -39,7 +39,7 @@ Error syslog_error(const std::string& address, const std::string& why, int numbe
 // Returns a blocking socket, or a negative errno.
 int connect_to_syslog(const net::SystemAddress& to, int type) {
   const int fd = net::open_socket(to.family(), type, net::Blocking::yes);
-  return fd < 0 || connect(fd, to.get(), to.size) == 0 ? fd : net::close_after_failure(fd);
+  return fd < 0 || ::connect(fd, to.get(), to.size) == 0 ? fd : net::close_after_failure(fd);
 }
 
 Result<int> open_local(const std::string& path, const std::string& address) {
