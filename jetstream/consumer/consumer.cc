@@ -372,7 +372,7 @@ Result<store::Ticket> Consumer::save(Save what) {
   }
   auto kept = write_notes(what, !answers.empty() || what == Save::awaited);
   if (jobs_ && jobs_->wants_sync()) jobs_->saved(kept);
-  // After a failure, who wanted an answer asks again.
+  // If the write has failed, clients get no confirmation, and repeat their acknowledgements.
   if (kept)
     for (const std::string& reply : answers) world_.answer(kept.value(), reply);
   return kept;

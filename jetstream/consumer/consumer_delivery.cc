@@ -144,7 +144,7 @@ Consumer::Stop Consumer::deliver() {
   return Stop::budget;
 }
 
-// Each message says how many are left, which nobody knows after a start.
+// Each delivery states the number of pending messages, so after a start the consumer counts them first.
 bool Consumer::waits_for_count() {
   if (feed_.is_counted()) return false;
   if (searching_) return true;

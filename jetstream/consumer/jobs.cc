@@ -182,7 +182,7 @@ void Consumer::Jobs::adopt_given_up() {
     die(run->first, Death::Reason::max_deliver);
 }
 
-// The receiver is gone, so they end as they would have without it.
+// The receiver of letters was removed, so the consumer gives up or finishes its dying jobs without letters.
 void Consumer::Jobs::release_dying() {
   for (const Death& death : dying_.first(SIZE_MAX)) {
     dying_.erase(death.seq);

@@ -44,7 +44,7 @@ class Consumer::Jobs {
   const KeyOrder* keys() const { return keys_ ? &*keys_ : nullptr; }
   // The consumer is deleted or reset. The letters of its dying jobs go on without it.
   void abandon();
-  // The consumer begins anew.
+  // Call it when a client resets the consumer.
   void reset();
 
   enum class Ack : uint8_t {
@@ -86,11 +86,11 @@ class Consumer::Jobs {
   void invalidate(uint64_t below) {
     if (keys_) keys_->invalidate(below);
   }
-  // Begins the reads that keep the keys right, also while nobody asks for jobs.
+  // Starts the reads of the store that update the keys, also while no pull request waits.
   void prepare();
   // Stop::budget: `message` is to be delivered, or is null and the caller asks again.
   Stop next(MessageRef& message);
-  // The same for a replayed job that is to be delivered again; null: its letter is gone.
+  // Like next(), for the redelivery of a replayed job. `message` is null if its letter was deleted.
   Stop load_again(uint64_t seq, MessageRef& message);
   // Notes the delivery of what next() has returned.
   void deliver(const store::MessageView& job, int64_t now_ns);
@@ -137,7 +137,7 @@ class Consumer::Jobs {
   std::string refusal_;     // of the latest one
   uint64_t max_deliver_letters_ = 0, terminated_letters_ = 0;
   int64_t letter_ns_ = 0;
-  // What load_far() has read, until the consumer pauses. Null: the job is gone.
+  // The jobs that load_far() has read, kept until the consumer pauses. Null: the stream no longer has the job.
   std::map<uint64_t, MessageRef> loaded_;
   size_t loaded_bytes_ = 0;
 };

@@ -112,7 +112,7 @@ bool Consumer::Jobs::hold(const store::MessageView& job, int64_t now_ns) {
   return is_held;
 }
 
-// False: the disk would have to be waited for. Otherwise `message` is the job, or null if that is gone.
+// False: the job has to be read from the disk. Otherwise `message` is the job, or null if it was deleted.
 bool Consumer::Jobs::load_now(KeyOrder::Due job, MessageRef& message) {
   if (auto loaded = loaded_.extract(job.seq)) {
     message = std::move(loaded.mapped());

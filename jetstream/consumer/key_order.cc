@@ -121,7 +121,7 @@ void KeyOrder::set_prefix(Key& key, std::string_view prefix, bool is_literal) {
   key.is_literal = is_literal;
 }
 
-// Gives the key its place among the free ones, or forgets it. `entry` may be gone afterwards.
+// Sorts a key without pending jobs into free_, or erases it if it is not active, which invalidates `entry`.
 void KeyOrder::update(Entry& entry) {
   Key& key = entry.second;
   if (key.place) free_.erase(*std::exchange(key.place, std::nullopt));

@@ -4,7 +4,7 @@
 // Held jobs are not listed: they are all jobs of their key from its sequence `from` up to passed(). A key knows the next few
 // of them, and the store lists more. So a key takes the same memory however many jobs it holds.
 //
-// Busy keys are not stored, because the pending messages tell them. No I/O but in list_held(). One thread.
+// Busy keys are not stored: a start derives them from the pending messages. Only list_held() does I/O. One thread.
 #pragma once
 #include <cstddef>
 #include <cstdint>

@@ -63,7 +63,7 @@ bool Consumers::stores_advisories(const Consumer& consumer) {
   return advisory_stream(consumer) != nullptr;
 }
 
-// If the server stops first, nobody answers, and the next start publishes the advisories again.
+// If the server stops before the advisories are stored, the next start publishes them again.
 bool Consumers::await_advisories(Consumer& consumer, const std::vector<uint64_t>& seqs) {
   if (shard_.host()->has_unsent()) return false;
   const SetupRef target = advisory_stream(consumer);

@@ -1,4 +1,4 @@
-// One room: its entry in the list of rooms, its messages, and who is there and types.
+// One room: its entry in the list of rooms, its messages, and the people who are present or typing.
 import { $, avatar, dayOf, element, isSameDay, nameOf, note, timeOf } from "./elements.js";
 
 const kTypingMs = 4000, kGroupMs = 5 * 60_000;
