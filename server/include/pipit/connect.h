@@ -63,7 +63,7 @@ struct ConnectOptions {
   // How often each server is tried after a loss, before the client closes. Negative: for ever. It
   // also closes when all servers have refused its login twice in a row.
   int max_reconnects = 60;
-  // All servers are tried at once. The pause before each further round doubles, from a sixteenth of
+  // The first round has no pause. The pause before each further round doubles, from a sixteenth of
   // `reconnect_wait` to all of it, and a random part of `reconnect_jitter` is added.
   std::chrono::milliseconds reconnect_wait{2000};
   std::chrono::milliseconds reconnect_jitter{100}, reconnect_jitter_tls{1000};
