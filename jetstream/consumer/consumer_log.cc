@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "jetstream/config/consumer_config_json.h"
-#include "jetstream/consumer/varint.h"
+#include "jetstream/store/varint.h"
 
 namespace pipit::js {
 namespace {

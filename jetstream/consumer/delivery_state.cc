@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "jetstream/consumer/later.h"
-#include "jetstream/consumer/varint.h"
+#include "jetstream/store/varint.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js {

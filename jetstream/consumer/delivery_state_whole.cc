@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "jetstream/consumer/delivery_state.h"
-#include "jetstream/consumer/varint.h"
+#include "jetstream/store/varint.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "jetstream/consumer/letter_order.h"
-#include "jetstream/consumer/varint.h"
+#include "jetstream/store/varint.h"
 
 namespace pipit::js {
 

@@ -18,8 +18,8 @@
 
 #include "jetstream/config/job_keys.h"
 #include "jetstream/consumer/consumer_stats.h"
-#include "jetstream/consumer/varint.h"
 #include "jetstream/setup/stream_setup.h"
+#include "jetstream/store/varint.h"
 
 namespace pipit::js {
 

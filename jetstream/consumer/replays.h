@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/consumer/varint.h"
+#include "jetstream/store/varint.h"
 
 namespace pipit::js {
 

@@ -74,7 +74,7 @@ class Checker {
       tell(Finding::Kind::loss, name, "the segment that was written to is missing");
       return {};
     }
-    const auto mark = load_mark(vfs_, segment.key);
+    const auto mark = load_mark(vfs_, segment.format.key);
     if (mark && mark->number == 0) return {};
     auto bytes = open(name, segment.capacity);
     if (!bytes) return bytes.take_error();
@@ -84,10 +84,11 @@ class Checker {
     const bool has_header =
         read_segment_header(view.at(0, kSegmentHeader), header) == SegmentVerdict::good;
     std::optional<CutBatch> cut;
-    if (has_header && header.boot != 0 && header.boot == vfs_.boot())
-      cut = cut_batch(view, segment.key);
+    if (has_header && header.format.key == segment.format.key && header.boot != 0 &&
+        header.boot == vfs_.boot())
+      cut = cut_batch(view, header);
     if (cut && mark && mark->number >= cut->number) cut.reset();
-    SegmentScan scan(view, segment.key);
+    SegmentScan scan(view, segment.format);
     for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
       if (cut && scan.offset() >= cut->end) break;
       places += found == SegmentScan::Found::damage;
@@ -129,7 +130,7 @@ class Checker {
     std::map<StreamId, SequenceSet> good;
     scanned_.clear();
     PIPIT_TRY(open_index(*segment));
-    SegmentScan scan(view, segment->key);
+    SegmentScan scan(view, segment->format);
     for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
       if (found != SegmentScan::Found::record) continue;
       const ParsedRecord& parsed = scan.parsed();
@@ -139,7 +140,7 @@ class Checker {
       good[parsed.record.stream].insert({parsed.record.seq, parsed.record.seq});
       count(parsed);
     }
-    auto damaged = damaged_sequences(view, segment->key, segment->end);
+    auto damaged = damaged_sequences(view, segment->format, segment->end);
     PIPIT_TRY(view.status());
     if (!index_) PIPIT_TRY(report_index(*segment));
     for (const auto& [id, stream] : state_.streams)
@@ -157,9 +158,10 @@ class Checker {
     auto file = vfs_.open(name, Vfs::Mode::existing);
     auto bytes = FileWindow::open(file, ~uint64_t{0});
     if (!bytes) return bytes.take_error();
-    if (!index_is_sound(bytes.value(), segment.key, segment.end)) return bytes.value().status();
+    if (!index_is_sound(bytes.value(), segment.format.key, segment.end))
+      return bytes.value().status();
     cache_.forget(segment.id);
-    auto opened = IndexFile::open(file.value(), segment.id, segment.key, segment.end, cache_,
+    auto opened = IndexFile::open(file.value(), segment.id, segment.format.key, segment.end, cache_,
                                   []() -> Result<std::string> {
                                     return Error{Errc::io, 0, "check", kDamagedIndex};
                                   });

@@ -133,11 +133,14 @@ std::string State::encode(int64_t now_ns) const {
     kept.push_back(segment.get());
   }
   writer.numbers(static_cast<uint32_t>(kept.size()));
-  for (const Segment* segment : kept)
-    writer.numbers(
-        segment->id, segment->key, segment->capacity, segment->end, segment->counted,
-        segment->ids_until_ns,
-        static_cast<uint8_t>(segment->sorted | segment->poisoned << 1 | segment->damaged << 2));
+  for (const Segment* segment : kept) {
+    const bool is_format_2 = segment->format.version == 2;
+    writer.numbers(segment->id, segment->format.key, segment->capacity, segment->end,
+                   segment->counted, segment->ids_until_ns,
+                   static_cast<uint8_t>(segment->sorted | segment->poisoned << 1 |
+                                        segment->damaged << 2 | is_format_2 << 3));
+    if (is_format_2) writer.numbers(segment->format.base_ns);
+  }
   writer.numbers(static_cast<uint32_t>(streams.size()));
   for (const auto& [id, stream] : streams) {
     writer.numbers(id);
@@ -179,7 +182,7 @@ Result<void> State::decode(std::string_view bytes) {
   for (uint32_t i = 0; i < segment_count; ++i) {
     auto segment = std::make_shared<Segment>();
     segment->id = reader.number<uint64_t>();
-    segment->key = reader.number<uint64_t>();
+    segment->format.key = reader.number<uint64_t>();
     segment->capacity = reader.number<uint64_t>();
     segment->end = reader.number<uint64_t>();
     segment->counted = reader.number<uint64_t>();
@@ -188,6 +191,8 @@ Result<void> State::decode(std::string_view bytes) {
     segment->sorted = (flags & 1) != 0;
     segment->poisoned = (flags & 2) != 0;
     segment->damaged = (flags & 4) != 0;
+    segment->format.version = (flags & 8) != 0 ? 2 : 1;
+    if (segment->format.version == 2) segment->format.base_ns = reader.number<int64_t>();
     segments.push_back(std::move(segment));
   }
   const uint32_t stream_count = reader.count(40);
@@ -265,7 +270,7 @@ CheckpointVerdict decode_checkpoint(std::string_view bytes, Checkpoint& checkpoi
   if (bytes.size() < kHeader || get<uint32_t>(bytes.data()) != kCheckpointMagic ||
       get<uint64_t>(bytes.data() + 32) != checksum(bytes_of(bytes).first(32)))
     return CheckpointVerdict::damaged;
-  if (get<uint32_t>(bytes.data() + 4) != kFormatVersion) return CheckpointVerdict::newer;
+  if (get<uint32_t>(bytes.data() + 4) > kFormatVersion) return CheckpointVerdict::newer;
   const std::string_view body = bytes.substr(kHeader);
   if (get<uint64_t>(bytes.data() + 16) != body.size() ||
       get<uint64_t>(bytes.data() + 24) != checksum(bytes_of(body)))
@@ -307,6 +312,7 @@ Result<LoadedCheckpoint> load_checkpoint(Vfs& vfs) {
         ++loaded.damaged;
         break;
       case CheckpointVerdict::good:
+        loaded.has_older_version |= get<uint32_t>(bytes.value()->data() + 4) < kFormatVersion;
         if (!loaded.checkpoint || loaded.checkpoint->generation < found.generation)
           loaded.checkpoint = std::move(found);
     }

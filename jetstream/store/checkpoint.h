@@ -27,6 +27,7 @@ struct LoadedCheckpoint {
   std::optional<Checkpoint> checkpoint;  // the newer one that is good
   uint32_t copies = 0;                   // that exist
   uint32_t damaged = 0;                  // of them
+  bool has_older_version = false;        // in a good copy
 };
 // Fails if a copy was written by a later version, or if there are copies and none is good.
 Result<LoadedCheckpoint> load_checkpoint(Vfs& vfs);

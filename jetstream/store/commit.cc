@@ -1,12 +1,9 @@
 // The writing half of FileStore: batches, segments, and what happens when the disk says no.
 #include <algorithm>
-#include <array>
 #include <cerrno>
 
 #include "jetstream/store/checkpoint.h"
 #include "jetstream/store/file_store.h"
-#include "jetstream/store/mark.h"
-#include "protocol/to_size.h"
 
 namespace pipit::js::store {
 namespace {
@@ -19,9 +16,6 @@ constexpr size_t kQuickBytes = 64u << 10;
 // Buffers that are kept while there is something to write: one is filled while one is written.
 constexpr size_t kSpareBytes = 2;
 constexpr int64_t kIdleNs = 1'000'000'000;
-// The zeros that lay_ahead() writes, and the largest batch that they are worth it for.
-constexpr uint64_t kLayBytes = 1u << 20;
-constexpr uint64_t kLayForBytes = 64u << 10;
 
 // The end of a segment is kept for deletions: they are how a full disk gets room again.
 uint64_t kept_for_removals(uint64_t capacity) {
@@ -80,7 +74,7 @@ uint64_t FileStore::capacity_for(size_t size) {
 void FileStore::plan_segment(Batch& batch, size_t size) {
   auto segment = std::make_shared<Segment>();
   segment->id = state_.next_segment;
-  segment->key = vfs_.random();
+  segment->format = {vfs_.random(), clock_.wall_ns()};
   segment->capacity = aligned(std::max(capacity_for(size), next_capacity()));
   const int64_t now = dead_at();
   for (const auto& old : state_.segments)
@@ -155,7 +149,7 @@ bool FileStore::take_turn() {
   Batch& batch = pending_.front();  // a deque: calls may add behind it meanwhile
   batch.in_flight = true;
   lock.unlock();
-  std::optional<Failure> failure = write_batch(batch);
+  std::optional<WriteFailure> failure = write_batch(batch);
   const bool tight = !failure && batch.begins && cuts_segments();
   lock.lock();
   if (failure) {
@@ -183,7 +177,7 @@ bool FileStore::take_turn() {
   if (!done.given_up.empty()) give_up(done.given_up);
   if (done.last_ticket > 0) written_ = done.last_ticket;
   listener_->written(written_);
-  if (!dirty_ && durable_ != written_) {
+  if (!log_.has_unsynced() && durable_ != written_) {
     durable_ = written_;
     listener_->durable(durable_);
   }
@@ -202,104 +196,42 @@ void FileStore::keep_bytes(Batch& batch) {
   idle_at_ns_ = clock_.monotonic_ns() + kIdleNs;
 }
 
-std::optional<FileStore::Failure> FileStore::write_batch(Batch& batch) {
+std::optional<WriteFailure> FileStore::write_batch(Batch& batch) {
   if (batch.begins)
     if (auto failure = begin_segment(batch)) return failure;
-  File& file = batch.file ? *batch.file : *active_file_;
-  write_batch_header(batch.bytes.data(),
-                     {batch.number, batch.count, static_cast<uint32_t>(batch.bytes.size()),
-                      batch.last_stream, batch.last_seq, batch.begins ? 0 : synced_number_},
-                     batch.segment->key, batch.offset);
-  if (auto written = write_all(file, bytes_of(batch.bytes), batch.offset); !written) {
-    // What a full disk did not take can be written again in the same place; on any other fault
-    // nothing is known about the place. A segment that has just begun is left behind (I3).
-    const bool full = written.error().sys_errno == ENOSPC;
-    return Failure{written.take_error(), !full, batch.begins};
-  }
-  const bool sync = batch.wants_sync || !batch.erases.empty();
-  if (sync)
-    if (auto laid = lay_ahead(file, batch); !laid)
-      return Failure{laid.take_error(), true, batch.begins};
-  if (sync)
-    if (auto synced = sync_messages(file); !synced)
-      return Failure{synced.take_error(), true, batch.begins};
+  const BatchHeader header{.number = batch.number,
+                           .count = batch.count,
+                           .stream = batch.last_stream,
+                           .last_seq = batch.last_seq};
+  if (auto failure = log_.write({*batch.segment, batch.file, batch.offset, batch.bytes, header,
+                                 batch.wants_sync || !batch.erases.empty()}))
+    return failure;
   // The deletions are on the disk and stand. What cannot be overwritten now is, before a checkpoint
   // forgets which bodies they were.
-  if (!erase_bodies(batch.erases))
+  if (!files_.erase(batch.erases))
     unfinished_.insert(unfinished_.end(), batch.erases.begin(), batch.erases.end());
-  counts_.commits.fetch_add(1, std::memory_order_relaxed);
-  counts_.bytes.fetch_add(batch.bytes.size(), std::memory_order_relaxed);
-  if (batch.file) active_file_ = batch.file;
-  if (batch.begins) synced_number_ = 0;
-  last_written_ = {batch.segment->key, batch.number, batch.last_stream, batch.last_seq};
-  if (sync) synced_number_ = batch.number;
-  if (sync) mark_synced(last_written_);
-  if (!sync && !dirty_) sync_at_ns_ = clock_.monotonic_ns() + options_.sync_interval_ns;
-  dirty_ = !sync;
   return {};
 }
 
-Result<void> FileStore::sync_messages(File& file) {
-  const int64_t began = clock_.monotonic_ns();
-  auto synced = file.sync();
-  counts_.syncs.fetch_add(1, std::memory_order_relaxed);
-  counts_.sync_ns.fetch_add(clock_.monotonic_ns() - began, std::memory_order_relaxed);
-  return synced;
-}
-
-// A sync of blocks that were never written before also has to note that they are, which takes
-// about as long as the sync itself. So zeros are written for several small batches at once.
-// An fdatasync of 50 KB then takes 135 instead of 210 us. For 200 KB the zeros do not pay.
-Result<void> FileStore::lay_ahead(File& file, const Batch& batch) {
-  const uint64_t end = batch.offset + batch.bytes.size();
-  if (end <= laid_end_ || batch.bytes.size() > kLayForBytes) return {};
-  const uint64_t from = std::min(next_page(end), batch.segment->capacity);
-  const uint64_t to = std::min(from + kLayBytes, batch.segment->capacity);
-  static constexpr std::array<std::byte, 64u << 10> kZeros{};
-  for (uint64_t at = from; at < to; at += kZeros.size()) {
-    const auto zeros = std::span(kZeros).first(std::min(kZeros.size(), to_size(to - at)));
-    auto written = write_all(file, zeros, at);
-    if (!written && written.error().sys_errno != ENOSPC) return written;
-    if (!written) break;  // it can be done without
-  }
-  laid_end_ = to;
-  return {};
-}
-
-// Before anybody is told. Without it a batch that is damaged later can be taken for one that a kill
-// cut, so a disk that does not take it is no reason to fail what is safe.
-void FileStore::mark_synced(const SyncMark& mark) {
-  if (!mark_file_) {
-    auto file = vfs_.open(SyncMark::kName, Vfs::Mode::create);
-    if (!file) return;
-    mark_file_ = std::move(file).value();
-  }
-  (void)write_all(*mark_file_, bytes_of(encode_mark(mark)), 0);
-}
-
-std::optional<FileStore::Failure> FileStore::begin_segment(Batch& batch) {
-  if (dirty_ && active_file_) {
-    if (auto synced = active_file_->sync(); !synced)
-      return Failure{synced.take_error(), true, false};
-    dirty_ = false;
-  }
-  if (auto erased = erase_bodies(unfinished_); !erased)
-    return Failure{erased.take_error(), false, false};
+std::optional<WriteFailure> FileStore::begin_segment(Batch& batch) {
+  if (log_.has_unsynced())
+    if (auto synced = log_.sync(); !synced) return WriteFailure{synced.take_error(), true, false};
+  if (auto erased = files_.erase(unfinished_); !erased)
+    return WriteFailure{erased.take_error(), false, false};
   unfinished_.clear();
   if (auto kept = keep_poisoned_index(*batch.segment); !kept)
-    return Failure{kept.take_error(), false, false};
-  std::shared_ptr<File> file;
-  auto created = create_segment_file(*batch.segment, file);
-  const auto takes_reserve = [&](const Result<void>& result) {
+    return WriteFailure{kept.take_error(), false, false};
+  auto created = log_.create_file(*batch.segment);
+  const auto takes_reserve = [&](const auto& result) {
     if (result || result.error().sys_errno != ENOSPC || !batch.makes_room || !use_reserve())
       return false;
     batch.on_reserve = true;
     return true;
   };
-  if (takes_reserve(created)) created = create_segment_file(*batch.segment, file);
+  if (takes_reserve(created)) created = log_.create_file(*batch.segment);
   if (!created) {
     (void)vfs_.remove(SegmentFiles::data_name(batch.segment->id));
-    return Failure{created.take_error(), false, false};
+    return WriteFailure{created.take_error(), false, false};
   }
   const Checkpoint checkpoint{++state_.generation, std::move(batch.checkpoint)};
   checkpoint_bytes_.store(checkpoint.body.size(), std::memory_order_relaxed);
@@ -308,9 +240,9 @@ std::optional<FileStore::Failure> FileStore::begin_segment(Batch& batch) {
   if (takes_reserve(saved)) saved = save_checkpoint(vfs_, checkpoint, &replaces);
   // A file that stayed would take the little space there is, and so would that of the next attempt.
   if (!saved && !replaces) (void)vfs_.remove(SegmentFiles::data_name(batch.segment->id));
-  if (!saved) return Failure{saved.take_error(), false, replaces};
+  if (!saved) return WriteFailure{saved.take_error(), false, replaces};
   if (batch.on_reserve) restore_reserve();  // with what the segment has left of it
-  batch.file = std::move(file);
+  batch.file = std::move(created).value();
   return {};
 }
 
@@ -333,49 +265,6 @@ Result<void> FileStore::keep_poisoned_index(const Segment& next) {
   if (parts.empty()) return {};
   // Its name is synced with the next segment's.
   return SegmentFiles::write_index(vfs_, *before, parts, true);
-}
-
-Result<void> FileStore::create_segment_file(const Segment& segment, std::shared_ptr<File>& file) {
-  const std::string name = SegmentFiles::data_name(segment.id);
-  // A segment that was given up has its blocks written already, which halves the cost of a sync.
-  laid_end_ = 0;
-  if (vfs_.rename("spare", name).ok()) {
-    laid_end_ = segment.capacity;
-    auto opened = vfs_.open(name, Vfs::Mode::existing);
-    if (!opened) return opened.take_error();
-    file = std::move(opened).value();
-  } else {
-    auto opened = vfs_.open(name, Vfs::Mode::create);
-    if (!opened) return opened.take_error();
-    file = std::move(opened).value();
-  }
-  PIPIT_TRY(file->allocate(segment.capacity));
-  PIPIT_TRY(file->truncate(segment.capacity));
-  std::string header;
-  write_segment_header(header, {segment.id, segment.key, segment.capacity, vfs_.boot()});
-  PIPIT_TRY(write_all(*file, bytes_of(header), 0));
-  PIPIT_TRY(file->sync());
-  return vfs_.sync_names();
-}
-
-Result<void> FileStore::erase_bodies(const std::vector<Erase>& erases) {
-  for (const Erase& erase : erases) {
-    auto opened = files_.data(*erase.segment);
-    if (!opened) return opened.take_error();
-    const std::shared_ptr<File> file = opened.value();
-    // The header stays: it tells where the next record begins.
-    std::byte header[kRecordHeader];
-    auto n = read_all(*file, header, erase.entry.offset);
-    if (!n) return n.take_error();
-    const auto parsed = read_record_header(std::span(header).first(n.value()), erase.segment->key,
-                                           erase.entry.offset, options_.verify);
-    if (!parsed) continue;  // damaged: nobody can read it
-    const size_t body = get<uint32_t>(header + 4) - kRecordHeader;
-    PIPIT_TRY(
-        write_all(*file, bytes_of(std::string(body, '\0')), erase.entry.offset + kRecordHeader));
-    PIPIT_TRY(file->sync());
-  }
-  return {};
 }
 
 void FileStore::commit(Batch& batch) {
@@ -415,7 +304,7 @@ void FileStore::forget(const std::vector<std::shared_ptr<Segment>>& segments) {
   std::erase_if(unindexed_, is_given_up);
 }
 
-void FileStore::fail_all(const Failure& failure) {
+void FileStore::fail_all(const WriteFailure& failure) {
   ++taken_back_;
   if (failure.error.sys_errno != ENOSPC) {
     no_room_ = {};
@@ -441,7 +330,7 @@ void FileStore::fail_all(const Failure& failure) {
   is_written(pending_bytes_);
   if (failure.poisons) {
     state_.active().poisoned = true;
-    dirty_ = false;  // never again on this one
+    log_.forget_unsynced();
   }
   if (failure.half_begun) half_begun_ = true;
   if (failure.error.sys_errno == ENOSPC) full_ = true;
@@ -460,8 +349,11 @@ bool FileStore::cuts_segments() {
   return options_.disk_limit != nullptr || options_.memory->limit != 0 || is_tight();
 }
 
+// A segment of small messages reaches its number of records before it is full.
 bool FileStore::is_roomy(const Segment& segment) {
-  return may_shrink(segment) && segment.end <= segment.capacity / 2;
+  constexpr uint64_t kWorthCutting = 1u << 20;
+  return may_shrink(segment) &&
+         segment.end + std::min(segment.capacity / 2, kWorthCutting) <= segment.capacity;
 }
 
 // Gives back what a sealed segment was allocated and has not used: each start leaves one behind.
@@ -484,8 +376,8 @@ void FileStore::give_up(const std::vector<std::shared_ptr<Segment>>& segments) {
 }
 
 bool FileStore::sync_if_due() {
-  if (!dirty_ || clock_.monotonic_ns() < sync_at_ns_) return false;
-  if (auto synced = sync_messages(*active_file_); !synced) {
+  if (!log_.is_sync_due()) return false;
+  if (auto synced = log_.sync(); !synced) {
     {
       const std::lock_guard lock(mutex_);
       fail_all({synced.error(), true, false});
@@ -493,9 +385,6 @@ bool FileStore::sync_if_due() {
     listener_->failed(durable_ + 1, written_, synced.error());
     return true;
   }
-  dirty_ = false;
-  synced_number_ = last_written_.number;
-  mark_synced(last_written_);
   durable_ = written_;
   listener_->durable(durable_);
   return true;

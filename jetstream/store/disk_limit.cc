@@ -21,9 +21,10 @@ uint64_t limit_of(const FileStoreOptions& options) {
   return static_cast<uint64_t>(options.disk_limit->load(std::memory_order_relaxed));
 }
 
-// About what a copy of the segment would take. A copy also leaves out the records of deletions.
+// About what a copy of the segment would take. A copy also leaves out the records of deletions, and most headers of batches.
 uint64_t needed_bytes(const Segment& segment) {
-  constexpr uint64_t kMostAroundMessage = 80;
+  constexpr uint64_t kMostAroundMessage = 16;  // beyond what it counts for
+  if (segment.sorted && segment.format.version == kFormatVersion) return segment.kept_bytes();
   return std::min(segment.kept_bytes(), segment.live_bytes + segment.live * kMostAroundMessage);
 }
 

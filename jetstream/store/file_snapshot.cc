@@ -262,7 +262,7 @@ Result<StoredMessage> FileSnapshot::read(uint64_t seq) {
   }
   if (found.empty()) return no_such_message();
   if (auto file = store_.files_.data(*part.segment)) {
-    auto message = store_.files_.read(*file.value(), part.segment->key, found.front());
+    auto message = store_.files_.read(*file.value(), part.segment->format, found.front());
     if (message) return message;
   }
   // Erased since, or damaged: the store knows which, and notes what is lost.
@@ -333,7 +333,7 @@ Result<uint64_t> FileSnapshot::count(const SubjectFilter& filter, uint64_t from)
 Result<std::vector<uint64_t>> FileSnapshot::last_each(const SubjectFilter& filter, uint64_t through,
                                                       size_t limit) {
   std::vector<uint64_t> sequences;
-  SeenSubjects seen(parts_.empty() ? 0 : parts_.back().part.segment->key);
+  SeenSubjects seen(parts_.empty() ? 0 : parts_.back().part.segment->format.key);
   const auto add = [&](std::string_view subject, uint64_t seq) -> Result<void> {
     if (!seen.insert(subject)) return {};
     sequences.push_back(seq);

@@ -8,12 +8,6 @@
 #include "protocol/to_size.h"
 
 namespace pipit::js::store {
-namespace {
-
-constexpr size_t kRecordMost = kRecordHeader + front_size(0xff);  // but for the caller's bytes
-
-}  // namespace
-
 FileStore::FileStore(Vfs& vfs, Clock& clock, StoreListener& listener,
                      const FileStoreOptions& options)
     : vfs_(vfs),
@@ -49,7 +43,7 @@ Result<void> FileStore::admit(size_t bytes) {
   if (pending_bytes_ + bytes <= most) return {};
   // A large message is not refused for the few that are usually under way.
   if (pending_bytes_ > std::min<uint64_t>(options_.pending_bytes / 16, most / 4) ||
-      bytes > kMaxRecord + kRecordMost)
+      bytes > kMaxRecord + kMostAroundRecord)
     return Error{Errc::slow_consumer, 0, "store", "too much is waiting for the disk"};
   return {};
 }
@@ -63,8 +57,7 @@ void FileStore::is_written(size_t bytes) {
 
 Result<Receipt> FileStore::put(Record& record, std::span<const Erase> erases, Batch* in,
                                bool again) {
-  const size_t size = to_size(aligned(record.size()));
-  Batch& batch = in ? *in : batch_for(size, record.kind == RecordKind::message);
+  Batch& batch = in ? *in : batch_for(record.most_size(), record.kind == RecordKind::message);
   const uint64_t offset = batch.offset + batch.bytes.size();
   record.batch = batch.number;
   const size_t undo_before = batch.undo.size();
@@ -75,12 +68,12 @@ Result<Receipt> FileStore::put(Record& record, std::span<const Erase> erases, Ba
     state_.take_back(part);
     return applied.take_error();
   }
-  batch.bytes.make_room(size);
-  write_record(batch.bytes, record, batch.segment->key, offset);
-  batch.segment->end = offset + size;
+  batch.bytes.make_room(record.most_size());
+  write_record(batch.bytes, record, batch.segment->format, offset);
+  batch.segment->end = batch.offset + batch.bytes.size();
   ++batch.count;
   ++records_;
-  pending_bytes_ += size;
+  pending_bytes_ += to_size(batch.segment->end - offset);
   if (pending_bytes_ > behind_bytes_) behind_.store(true, std::memory_order_relaxed);
   batch.last_stream = record.stream;
   batch.last_seq = record.seq;
@@ -143,7 +136,7 @@ Result<Receipt> FileStore::create_stream(std::string_view name, const StreamSett
   const std::lock_guard lock(mutex_);
   PIPIT_TRY(check_name(name));
   const std::string encoded = encode_settings(settings);
-  PIPIT_TRY(admit(encoded.size() + kRecordHeader));
+  PIPIT_TRY(admit(encoded.size() + kMostAroundRecord));
   if (names_.empty())
     for (const auto& [other, stream] : state_.streams) names_.insert(stream->name);
   if (names_.contains(std::string(name)))
@@ -281,10 +274,10 @@ Record FileStore::record_of(const Stream& stream, uint64_t seq, const NewMessage
   record.evicts = verdict.evicts;
   record.ts_ns = message.ts_ns != 0 ? message.ts_ns : clock_.wall_ns();
   record.expires_ns = message.expires_ns;
-  if (!message.id.empty()) record.id = hash_id(message.id);
   record.subject = message.subject;
   record.headers = message.headers;
   record.payload = message.payload;
+  if (!message.id.empty()) record.set_id(message.id);
   return record;
 }
 
@@ -327,8 +320,8 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
   PIPIT_TRY(check_sequences(place ? place->seq - 1 : stream.last_seq, messages.size()));
   size_t size = 0;
   for (const NewMessage& message : messages) {
-    const uint64_t one = kRecordMost + aligned(message.subject.size() + message.headers.size() +
-                                               message.payload.size());
+    const uint64_t one = uint64_t{kMostAroundRecord} + message.subject.size() +
+                         message.headers.size() + message.payload.size();
     if (one > kMaxRecord) return refused("message too large");
     size += to_size(one);
   }
@@ -401,7 +394,7 @@ Result<Receipt> FileStore::skip(StreamId id, uint64_t seq, int64_t ts_ns) {
   const std::lock_guard lock(mutex_);
   auto stream = stream_of(id);
   if (!stream) return stream.take_error();
-  PIPIT_TRY(admit(kRecordHeader));
+  PIPIT_TRY(admit(kMostAroundRecord));
   if (seq <= stream.value()->last_seq)
     return Error{Errc::invalid_argument, 0, "store", "the stream is already past that sequence"};
   Record record;

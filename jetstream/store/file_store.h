@@ -51,7 +51,7 @@
 #include "jetstream/store/commit_counts.h"
 #include "jetstream/store/fair_mutex.h"
 #include "jetstream/store/file_snapshot.h"
-#include "jetstream/store/mark.h"
+#include "jetstream/store/log_writer.h"
 #include "jetstream/store/memory_tally.h"
 #include "jetstream/store/memory_use.h"
 #include "jetstream/store/message_cache.h"
@@ -63,7 +63,7 @@
 
 namespace pipit::js::store {
 
-class IndexSink;
+class SegmentCopy;
 
 struct FileStoreOptions {
   uint64_t segment_bytes = 32u << 20;  // smaller ones are made where the disk is small
@@ -201,7 +201,7 @@ class FileStore final : public Store {
   // before the first call.
   std::function<void()> on_sealed;
 
-  const CommitCounts& counts() const { return counts_; }  // [any thread]
+  const CommitCounts& counts() const { return log_.counts(); }  // [any thread]
   // [any thread] Why messages cannot be stored now: the last write failed, or the disk still has no room for a message
   // that it refused lately. Smaller messages may be accepted meanwhile.
   std::optional<Error> fault();
@@ -216,10 +216,6 @@ class FileStore final : public Store {
   int64_t scrub_due_ns(int64_t period_ns);
 
  private:
-  struct Erase {
-    std::shared_ptr<Segment> segment;
-    IndexEntry entry;
-  };
   struct Batch {
     uint64_t offset = 0;
     uint32_t number = 0, count = 0, last_stream = 0;
@@ -251,11 +247,6 @@ class FileStore final : public Store {
     uint32_t count, last_stream, records;
     uint64_t last_seq, touched = 0;
     Ticket first_ticket, last_ticket, next_ticket;
-  };
-  struct Failure {
-    Error error;
-    bool poisons = false;     // the active segment may not be written to again
-    bool half_begun = false;  // a copy of the checkpoint may have ended it (I3)
   };
 
   FileStore(Vfs& vfs, Clock& clock, StoreListener& listener, const FileStoreOptions& options);
@@ -345,18 +336,13 @@ class FileStore final : public Store {
   uint64_t next_capacity();
   // After a segment found no room. False: the next would be no smaller.
   bool tighten(uint64_t capacity);
-  Result<void> sync_messages(File& file);
-  std::optional<Failure> write_batch(Batch& batch);
-  void mark_synced(const SyncMark& mark);
-  std::optional<Failure> begin_segment(Batch& batch);
+  std::optional<WriteFailure> write_batch(Batch& batch);
+  std::optional<WriteFailure> begin_segment(Batch& batch);
   Result<void> keep_poisoned_index(const Segment& next);
-  Result<void> create_segment_file(const Segment& segment, std::shared_ptr<File>& file);
-  Result<void> lay_ahead(File& file, const Batch& batch);
-  Result<void> erase_bodies(const std::vector<Erase>& erases);
   void commit(Batch& batch);
   void forget(const std::vector<std::shared_ptr<Segment>>& segments);
   void keep_bytes(Batch& batch);
-  void fail_all(const Failure& failure);
+  void fail_all(const WriteFailure& failure);
   static bool may_shrink(const Segment& segment);
   bool cuts_segments();
   static bool is_roomy(const Segment& segment);
@@ -377,17 +363,13 @@ class FileStore final : public Store {
 
   // tidy.cc
   bool rewrite_some();
-  struct Rewrite;
-  std::optional<Rewrite> choose_rewrite();
+  std::optional<SegmentCopy> choose_rewrite();
   template <class IsUsable>
   std::vector<std::shared_ptr<Segment>> choose_for_space(uint64_t room,
                                                          const IsUsable& is_usable) const;
-  Result<void> copy_records(Rewrite& rewrite, File* file);
-  Result<void> index_copy(Rewrite& rewrite, const std::shared_ptr<File>& file, IndexSink& sink);
-  Result<void> copy(Rewrite& rewrite);
-  static Result<void> count_copy(Rewrite& rewrite);
-  void adopt(Rewrite& rewrite);
-  void drop_copy(const Rewrite& rewrite);
+  Result<void> copy(SegmentCopy& rewrite);
+  void adopt(SegmentCopy& rewrite);
+  void drop_copy(const SegmentCopy& rewrite);
   bool roll_for_space();
 
   // space.cc
@@ -441,7 +423,6 @@ class FileStore final : public Store {
   std::atomic<bool> waits_for_space_{
       false};  // publishers pause until tidy() has made the folder smaller
   std::atomic<uint64_t> checkpoint_bytes_{0};
-  CommitCounts counts_;
   std::atomic<bool> reserve_used_{false};  // the file `reserve` was used and is not restored yet
   std::atomic<uint64_t> room_wanted_{
       0};                           // the size of the file `room`, by the segments that there are
@@ -500,14 +481,9 @@ class FileStore final : public Store {
   } scrub_;
 
   std::mutex turn_mutex_;  // of the rest; taken before mutex_
-  std::shared_ptr<File> active_file_, mark_file_;
-  bool dirty_ = false;
-  uint64_t laid_end_ = 0;          // of what the active segment has written blocks for
+  LogWriter log_{vfs_, clock_, options_.sync_interval_ns};
   std::vector<Erase> unfinished_;  // bodies still to be overwritten
   Ticket written_ = 0, durable_ = 0;
-  SyncMark last_written_;       // the last batch, as it is marked when it is synced
-  uint32_t synced_number_ = 0;  // of the last batch of the active segment that was
-  int64_t sync_at_ns_ = 0;
 };
 
 }  // namespace pipit::js::store

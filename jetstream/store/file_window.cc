@@ -36,12 +36,14 @@ Bytes FileWindow::at(uint64_t offset, size_t least) {
   return loaded_;
 }
 
-std::optional<ParsedRecord> FileWindow::record_at(uint64_t offset, uint64_t key, bool verify) {
-  const Bytes first = at(offset, kRecordHeader);
-  auto parsed = read_record(first, key, offset, verify);
+std::optional<ParsedRecord> FileWindow::record_at(uint64_t offset, const SegmentFormat& format,
+                                                  bool verify, uint64_t most) {
+  const Bytes first = at(offset, to_size(std::min<uint64_t>(most, kMostChecked)));
+  auto parsed = read_record(first, format, offset, verify);
   // Only the size in a valid header makes the buffer grow.
-  if (!parsed || parsed->body_good || parsed->end <= first.size()) return parsed;
-  return read_record(at(offset, to_size(parsed->end)), key, offset, verify);
+  if (parsed && !parsed->body_good && parsed->end > first.size())
+    parsed = read_record(at(offset, to_size(parsed->end)), format, offset, verify);
+  return parsed;
 }
 
 }  // namespace pipit::js::store

@@ -32,7 +32,9 @@ class FileWindow {
   // The bytes from `offset` on: at least `least`, unless the file ends before. Valid until the next call.
   Bytes at(uint64_t offset, size_t least);
   // read_record() at `offset`. The buffer grows for a large record. The views in the result are valid until the next call.
-  std::optional<ParsedRecord> record_at(uint64_t offset, uint64_t key, bool verify);
+  // The record is known to have at most `most` bytes.
+  std::optional<ParsedRecord> record_at(uint64_t offset, const SegmentFormat& format, bool verify,
+                                        uint64_t most = kMaxRecord);
 
   bool has_failed() const { return !status_.ok(); }
   Result<void> status() const { return status_; }

@@ -38,7 +38,7 @@ static_assert(sizeof(IndexEntry) == 32);
 
 // The record of the entry is not longer than this.
 constexpr uint64_t most_record_bytes(const IndexEntry& entry) {
-  return aligned(uint64_t{entry.bytes} + kRecordHeader + front_size(0xff) - 30);
+  return uint64_t{entry.bytes} + kMostAroundRecord - 30;
 }
 
 // The entry of a message, without its links. A record whose body is damaged has no subject.
@@ -79,6 +79,9 @@ struct ExpiryRow {
 };
 static_assert(sizeof(ExpiryRow) == 16);
 
+// About how many bytes of memory an index takes for each byte of its file.
+constexpr uint64_t kIndexMemoryFactor = 3;
+
 uint64_t hash_subject(std::string_view subject);
 
 class Index {
@@ -93,8 +96,8 @@ class Index {
   // Some rows from `subject` on, at most what fits; 0: there are none.
   virtual Result<size_t> rows(uint32_t subject, std::span<SubjectRow> into) = 0;
   virtual Result<std::string> text(const SubjectRow& row) = 0;
-  // Those of all rows, which say where each stands.
-  virtual Result<std::string> all_texts() = 0;
+  // The subjects of `all` rows. It sets their `text_at` to their place in the result, so text() cannot take them any more.
+  virtual Result<std::string> all_texts(std::span<SubjectRow> all) = 0;
   // The row of that subject, or kNone.
   virtual Result<uint32_t> find(std::string_view subject) = 0;
   // Returns the newest entry with the hash of `subject`, so the caller has to compare the subject of the record. Only
@@ -129,7 +132,7 @@ class LiveIndex final : public Index {
   Result<SubjectRow> row(uint32_t subject) override { return rows_[subject]; }
   Result<size_t> rows(uint32_t subject, std::span<SubjectRow> into) override;
   Result<std::string> text(const SubjectRow& row) override { return std::string(view(row)); }
-  Result<std::string> all_texts() override { return texts(); }
+  Result<std::string> all_texts(std::span<SubjectRow>) override { return texts(); }
   Result<uint32_t> find(std::string_view subject) override { return row_of(subject); }
   Result<std::optional<IndexEntry>> likely_newest(std::string_view subject) override;
   Result<std::vector<uint32_t>> find_all(std::string_view prefix, size_t most) override;
@@ -167,11 +170,11 @@ class LiveIndex final : public Index {
   const std::string& texts() const { return texts_; }
   const LargeVector<IdRow>& id_rows() const { return ids_; }
   const std::set<ExpiryRow>& expiries() const { return expiries_; }
-
- private:
   std::string_view view(const SubjectRow& row) const {
     return std::string_view(texts_).substr(row.text_at, row.text_size);
   }
+
+ private:
   uint32_t row_of(std::string_view subject) const;
   // The slot of `by_hash_` that has the row of this subject, or else the free slot for it. Requires: there are slots.
   size_t slot_of(std::string_view subject, uint64_t hash) const;

@@ -56,13 +56,13 @@ Result<void> IndexBuilder::build_in_file(const IndexSource& source) {
   if (!written) return written;
 
   auto bytes = FileWindow::open(file_, ~uint64_t{0});
-  if (!bytes || !index_is_sound(bytes.value(), segment_.key, segment_.end))
+  if (!bytes || !index_is_sound(bytes.value(), segment_.format.key, segment_.end))
     return unreadable_index();
-  auto opened = IndexFile::open(file_, segment_.id, segment_.key, segment_.end, cache_,
+  auto opened = IndexFile::open(file_, segment_.id, segment_.format.key, segment_.end, cache_,
                                 []() -> Result<std::string> { return unreadable_index(); });
   if (!opened) return opened.take_error();
   sorted_ = std::move(opened).value();
-  bytes_ = bytes.value().size();  // an index takes about as much memory as its file has bytes
+  bytes_ = bytes.value().size() * kIndexMemoryFactor;
   return {};
 }
 

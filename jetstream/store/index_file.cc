@@ -4,6 +4,7 @@
 #include <array>
 #include <cstddef>
 #include <cstring>
+#include <utility>
 
 #include "protocol/to_size.h"
 
@@ -11,13 +12,25 @@ namespace pipit::js::store {
 namespace {
 
 constexpr uint32_t kMaxText = 65535;  // of a subject
-// Version 2 has no fences, and its rows are plain SubjectRows. It is still read, because an index may hold ids that are
-// not in the records. An index of any other version is made again.
+// Versions 2 and 3 are still read, because an index may hold ids that are not in the records. Version 2 has no fences, and
+// its rows are plain SubjectRows. An index of any other version is made again.
 constexpr uint32_t kOldestIndexVersion = 2;
 
 bool is_readable(const IndexHeader& header, uint64_t data_end) {
   return header.magic == kIndexMagic && header.version >= kOldestIndexVersion &&
          header.version <= kIndexVersion && header.data_end == data_end;
+}
+
+IndexLayout raw_layout(uint32_t version, uint32_t parts) {
+  IndexLayout layout{};
+  layout.tables[kEntries].item_bytes = sizeof(IndexEntry);
+  layout.tables[kRows].item_bytes = version == 2 ? sizeof(SubjectRow) : sizeof(StoredRow);
+  layout.tables[kRows].bits[0] = 64;  // the hash
+  layout.tables[kIds].item_bytes = sizeof(IdRow);
+  layout.tables[kExpiries].item_bytes = sizeof(ExpiryRow);
+  layout.tables[kOrder].item_bytes = sizeof(uint32_t);
+  layout.fences_at = sizeof(IndexHeader) + uint64_t{parts} * offsetof(IndexPart, first_seq);
+  return layout;
 }
 
 Error damaged() { return {Errc::io, 0, "index", "the index of a segment is damaged"}; }
@@ -106,37 +119,31 @@ class IndexFile::DiskIndex final : public Index {
 
   // Who follows what these say comes to an end: rows name entries, and entries earlier ones.
   Result<IndexEntry> entry(uint32_t number) override {
-    auto entry = item<IndexEntry>(&Part::entries_at, &Part::entries, number);
+    auto entry = item<IndexEntry>(kEntries, number);
     if (entry && entry.value().prev != kNone && entry.value().prev >= number) return damaged();
     return entry;
   }
   Result<size_t> entries(uint32_t number, std::span<IndexEntry> into) override {
     if (number >= size()) return size_t{0};
     const size_t count = std::min<size_t>(into.size(), size() - number);
-    PIPIT_TRY(read([&] { return part().entries_at + uint64_t{number} * sizeof(IndexEntry); },
-                   into.data(), count * sizeof(IndexEntry)));
+    PIPIT_TRY(visit<IndexEntry>(kEntries, number, count,
+                                [&](size_t i, const IndexEntry& entry) { into[i] = entry; }));
     return count;
   }
   Result<SubjectRow> row(uint32_t subject) override {
-    if (subject >= subjects()) return damaged();
-    SubjectRow row;
-    PIPIT_TRY(read_rows(subject, &row, sizeof row));
-    return row;
+    auto stored = item<StoredRow>(kRows, subject);
+    if (!stored) return stored.take_error();
+    return with_prefix(stored.value());
   }
   Result<size_t> rows(uint32_t subject, std::span<SubjectRow> into) override {
     if (subject >= subjects()) return size_t{0};
     const size_t count = std::min<size_t>(into.size(), subjects() - subject);
-    std::array<std::byte, kIndexPayload> bytes;
-    for (size_t done = 0; done < count;) {
-      const size_t some = std::min(count - done, kIndexPayload / row_size());
-      PIPIT_TRY(read_rows(subject + done, bytes.data(), some * row_size()));
-      for (size_t i = 0; i < some; ++i) into[done++] = get<SubjectRow>(&bytes[i * row_size()]);
-    }
+    PIPIT_TRY(visit<StoredRow>(kRows, subject, count, [&](size_t i, const StoredRow& stored) {
+      into[i] = with_prefix(stored);
+    }));
     return count;
   }
-  Result<IdRow> id(uint32_t number) override {
-    return item<IdRow>(&Part::ids_at, &Part::ids, number);
-  }
+  Result<IdRow> id(uint32_t number) override { return item<IdRow>(kIds, number); }
 
   Result<uint64_t> find_id(MessageId id, int64_t since_ns) override {
     // Behind the last row with that id.
@@ -155,22 +162,23 @@ class IndexFile::DiskIndex final : public Index {
 
   Result<std::optional<ExpiryRow>> expiry_from(ExpiryRow from) override {
     auto at = partition(part().expiries, [&](uint32_t number) -> Result<bool> {
-      auto row = item<ExpiryRow>(&Part::expiries_at, &Part::expiries, number);
+      auto row = item<ExpiryRow>(kExpiries, number);
       if (!row) return row.take_error();
       return row.value() < from;
     });
     if (!at) return at.take_error();
     if (at.value() >= part().expiries) return std::optional<ExpiryRow>();
-    auto row = item<ExpiryRow>(&Part::expiries_at, &Part::expiries, at.value());
+    auto row = item<ExpiryRow>(kExpiries, at.value());
     if (!row) return row.take_error();
     return std::optional(row.value());
   }
 
   Result<std::string> text(const SubjectRow& row) override {
-    if (row.text_size > kMaxText || uint64_t{row.text_at} + row.text_size > part().texts_size)
-      return damaged();
+    const auto size = stored_size(row);
+    if (!size) return damaged();
     std::string text(row.text_size, '\0');
-    PIPIT_TRY(read([&] { return part().texts_at + row.text_at; }, text.data(), text.size()));
+    const size_t prefix = part().prefix().copy(text.data(), text.size());
+    PIPIT_TRY(read(kTexts, row.text_at, text.data() + prefix, *size));
     return text;
   }
 
@@ -194,10 +202,11 @@ class IndexFile::DiskIndex final : public Index {
     auto first = first_row_from(hash);
     if (!first) return first.take_error();
     if (first.value() == subjects()) return std::optional<IndexEntry>();
-    StoredRow stored;
-    PIPIT_TRY(read_rows(first.value(), &stored, row_size()));
+    auto there = item<StoredRow>(kRows, first.value());
+    if (!there) return there.take_error();
+    const StoredRow& stored = there.value();
     if (stored.row.hash != hash) return std::optional<IndexEntry>();
-    if (row_size() == sizeof stored)
+    if (!contents_->fences.empty())  // else it has version 2
       return std::optional(IndexEntry{
           .seq = stored.seq, .offset = stored.offset & 0x7fffffff, .bytes = stored.bytes});
     auto newest = entry(stored.row.last);
@@ -205,9 +214,19 @@ class IndexFile::DiskIndex final : public Index {
     return std::optional(newest.value());
   }
 
-  Result<std::string> all_texts() override {
-    std::string texts(to_size(part().texts_size), '\0');
-    PIPIT_TRY(read([&] { return part().texts_at; }, texts.data(), texts.size()));
+  Result<std::string> all_texts(std::span<SubjectRow> all) override {
+    std::string stored(to_size(part().texts_size), '\0');
+    PIPIT_TRY(read(kTexts, 0, stored.data(), stored.size()));
+    if (part().prefix_size == 0) return stored;
+    std::string texts;
+    const size_t total = stored.size() + all.size() * part().prefix_size;
+    texts.reserve(total);
+    for (SubjectRow& row : all) {
+      const auto size = stored_size(row);
+      if (!size || row.text_size > total - texts.size()) return damaged();
+      const auto at = static_cast<uint32_t>(texts.size());
+      texts.append(part().prefix()).append(stored, std::exchange(row.text_at, at), *size);
+    }
     return texts;
   }
 
@@ -216,9 +235,8 @@ class IndexFile::DiskIndex final : public Index {
     if (!places) return places.take_error();
     const uint32_t first = places.value().first, end = places.value().second;
     std::vector<uint32_t> found(std::min<size_t>(end - first, most));
-    if (found.empty()) return found;
-    PIPIT_TRY(read([&] { return part().order_at + uint64_t{first} * sizeof(uint32_t); },
-                   found.data(), found.size() * sizeof(uint32_t)));
+    PIPIT_TRY(visit<uint32_t>(kOrder, first, found.size(),
+                              [&](size_t i, uint32_t row) { found[i] = row; }));
     return found;
   }
   Result<uint32_t> count_all(std::string_view prefix) override {
@@ -228,10 +246,22 @@ class IndexFile::DiskIndex final : public Index {
   }
 
  private:
+  // Items as they are in the file.
+  using Items = std::array<std::byte, kIndexPayload + TableLayout::kSlack>;
+
   const Part& part() const { return contents_->parts[place_]; }
-  size_t row_size() const { return contents_->row_size; }
-  Result<void> read_rows(uint64_t first, void* into, size_t size) {
-    return read([&] { return part().rows_at + first * row_size(); }, into, size);
+  size_t size_of(IndexTable table) const {
+    return to_size(contents_->layout.tables[table].item_bytes);
+  }
+  SubjectRow with_prefix(StoredRow stored) const {
+    stored.row.text_size += part().prefix_size;
+    return stored.row;
+  }
+  // The size of the row's text in the file; nothing if it is not within the table.
+  std::optional<size_t> stored_size(const SubjectRow& row) const {
+    const uint32_t size = row.text_size - part().prefix_size;
+    if (size > kMaxText || uint64_t{row.text_at} + size > part().texts_size) return {};
+    return size;
   }
   // The first row whose hash is not below `hash`; subjects() if there is none. The fences name its block. Without them,
   // a row is about where its hash says, since hashes spread evenly; subjects that were chosen for their hashes are found
@@ -241,25 +271,30 @@ class IndexFile::DiskIndex final : public Index {
     const double rows_per_hash = high / 0x1p64;
     double guess = static_cast<double>(hash) * rows_per_hash;
     if (!contents_->fences.empty()) {
-      const auto fences =
-          std::span(contents_->fences).subspan(part().first_fence, fences_for(high));
+      const auto fences = std::span(contents_->fences)
+                              .subspan(part().first_fence, fences_for(high, size_of(kRows)));
       const auto blocks =
           std::ranges::lower_bound(fences, static_cast<uint32_t>(hash >> 32)) - fences.begin();
-      low = static_cast<uint32_t>(
-          std::min<uint64_t>(rows_in_blocks(part().rows_at, static_cast<uint64_t>(blocks)), high));
+      low = static_cast<uint32_t>(std::min<uint64_t>(
+          rows_in_blocks(part().tables_at[kRows], size_of(kRows), static_cast<uint64_t>(blocks)),
+          high));
       guess = low;
     }
-    std::array<std::byte, kIndexPayload> bytes;
-    const auto hash_at = [&](uint32_t row) { return get<uint64_t>(&bytes[row * row_size()]); };
+    Items bytes;
+    const TableLayout layout = contents_->layout.tables[kRows];
+    const auto hash_at = [&](uint32_t row) {
+      return layout.first_column(&bytes[row * size_of(kRows)]);
+    };
     for (int guesses = 0; low < high; ++guesses) {
       const uint32_t at = guesses < 4
                               ? static_cast<uint32_t>(std::clamp<double>(guess, low, high - 1))
                               : low + (high - low) / 2;
       const auto [begin, end] = rows_beside(at);
       const uint32_t first = std::max(low, begin), count = std::min(high, end) - first;
-      PIPIT_TRY(read_rows(first, bytes.data(), count * row_size()));
-      uint32_t before = 0;
-      while (before < count && hash_at(before) < hash) ++before;
+      PIPIT_TRY(read_items(kRows, first, count, bytes));
+      const uint32_t before = partition(count, [&](uint32_t row) -> Result<bool> {
+                                return hash_at(row) < hash;
+                              }).value();
       if (before > 0) low = first + before;
       if (before < count) high = first + before;
       const uint32_t nearest = before > 0 ? before - 1 : 0;
@@ -273,7 +308,7 @@ class IndexFile::DiskIndex final : public Index {
     // The first one that does not stand in front of all that begin so, then the first one behind.
     const auto place = [&](bool behind) {
       return partition(subjects(), [&](uint32_t number) -> Result<bool> {
-        auto subject = item<uint32_t>(&Part::order_at, &Part::subjects, number);
+        auto subject = item<uint32_t>(kOrder, number);
         if (!subject) return subject.take_error();
         auto there = row(subject.value());
         if (!there) return there.take_error();
@@ -291,18 +326,46 @@ class IndexFile::DiskIndex final : public Index {
   // The rows, from the first to before the second, that stand in one block with that one and cost no
   // more than it alone.
   std::pair<uint32_t, uint32_t> rows_beside(uint32_t row) const {
-    const uint64_t from = part().rows_at, size = row_size();
+    const uint64_t from = part().tables_at[kRows], size = size_of(kRows);
     const uint64_t block = (from + row * size) / kIndexPayload * kIndexPayload;
     const uint64_t begin = block > from ? (block - from + size - 1) / size : 0;
     const uint64_t end = (block + kIndexPayload - from) / size;
     return {static_cast<uint32_t>(begin), std::max(static_cast<uint32_t>(end), row + 1)};
   }
+  Result<void> read_items(IndexTable table, uint64_t first, size_t count, Items& bytes) {
+    const size_t size = count * size_of(table);
+    std::fill_n(&bytes[size], TableLayout::kSlack, std::byte{0});
+    return read(table, first * size_of(table), bytes.data(), size);
+  }
+  // The item at that place of `bytes`, which has this number in its table.
   template <class T>
-  Result<T> item(uint64_t Part::*table, uint32_t Part::*count, uint32_t number) {
-    if (number >= part().*count) return damaged();
-    T item;
-    PIPIT_TRY(read([&] { return part().*table + uint64_t{number} * sizeof(T); }, &item, sizeof(T)));
+  T decode(IndexTable table, const Items& bytes, size_t place, uint32_t number) const {
+    const std::byte* const at = &bytes[place * size_of(table)];
+    T item{};
+    if (contents_->is_packed)
+      set_item(item, contents_->layout.tables[table].unpack(at), part(), number);
+    else
+      std::memcpy(static_cast<void*>(&item), at, std::min(sizeof item, size_of(table)));
     return item;
+  }
+  // Calls `each` for `count` items from `first` on, with their place among these.
+  template <class T, class Each>
+  Result<void> visit(IndexTable table, uint32_t first, size_t count, const Each& each) {
+    Items bytes;
+    for (size_t done = 0; done < count;) {
+      const size_t some = std::min(count - done, kIndexPayload / TableLayout::kMostBytes);
+      PIPIT_TRY(read_items(table, first + done, some, bytes));
+      for (size_t i = 0; i < some; ++i, ++done)
+        each(done, decode<T>(table, bytes, i, static_cast<uint32_t>(first + done)));
+    }
+    return {};
+  }
+  template <class T>
+  Result<T> item(IndexTable table, uint32_t number) {
+    if (number >= part().count(table)) return damaged();
+    Items bytes;
+    PIPIT_TRY(read_items(table, number, 1, bytes));
+    return decode<T>(table, bytes, 0, number);
   }
   // How many of the first `count` numbers `is_before` holds for; it never does again after one that
   // it does not hold for.
@@ -320,9 +383,8 @@ class IndexFile::DiskIndex final : public Index {
     }
     return low;
   }
-  template <class Where>
-  Result<void> read(Where where, void* into, size_t size) {
-    auto done = file_->read(*contents_, where(), into, size, patience_);
+  Result<void> read(IndexTable table, uint64_t from, void* into, size_t size) {
+    auto done = file_->read(*contents_, part().tables_at[table] + from, into, size, patience_);
     if (done || patience_ == Patience::now) return done;
     auto renewed = file_->renew(contents_);
     if (!renewed) return renewed.take_error();
@@ -330,7 +392,7 @@ class IndexFile::DiskIndex final : public Index {
     // of damage begins anew.
     if (renewed.value()->content != contents_->content) return damaged();
     contents_ = std::move(renewed).value();
-    return file_->read(*contents_, where(), into, size, patience_);
+    return file_->read(*contents_, part().tables_at[table] + from, into, size, patience_);
   }
 
   const std::shared_ptr<IndexFile> file_;
@@ -367,30 +429,35 @@ Result<IndexFile::SharedContents> IndexFile::read_parts(std::string renewed, Pat
   const uint64_t most = contents.renewed.empty() ? there.value() : contents.renewed.size();
   IndexHeader header;
   PIPIT_TRY(read(contents, 0, &header, sizeof header, patience));
-  if (!is_readable(header, data_end_) || header.parts > most / sizeof(Part)) return damaged();
   contents.content = header.content;
-  std::vector<Part> parts(header.parts);
-  PIPIT_TRY(read(contents, sizeof header, parts.data(), header.parts * sizeof(Part), patience));
-  const auto fits = [most](uint64_t at, uint64_t count, size_t size) {
+  contents.is_packed = header.version == kIndexVersion;
+  const size_t part_size = contents.is_packed ? sizeof(Part) : offsetof(Part, first_seq);
+  if (!is_readable(header, data_end_) || header.parts > most / part_size) return damaged();
+  IndexLayout& layout = contents.layout = raw_layout(header.version, header.parts);
+  if (contents.is_packed)
+    PIPIT_TRY(read(contents, sizeof header, &layout, sizeof layout, patience));
+  const uint64_t row_bytes = layout.tables[kRows].item_bytes;
+  if (!std::ranges::all_of(layout.tables, &TableLayout::is_valid) || kIndexPayload % row_bytes != 0)
+    return damaged();
+  const auto fits = [most](uint64_t at, uint64_t count, uint64_t size) {
     return at <= most && count <= (most - at) / size;
   };
-  const bool is_current = header.version == kIndexVersion;
-  contents.row_size = is_current ? sizeof(StoredRow) : sizeof(SubjectRow);
-  uint64_t fences = 0;
-  for (const Part& part : parts) {
-    if ((is_current && part.first_fence != fences) ||
-        !fits(part.entries_at, part.entries, sizeof(IndexEntry)) ||
-        !fits(part.rows_at, part.subjects, contents.row_size) ||
-        !fits(part.ids_at, part.ids, sizeof(IdRow)) ||
-        !fits(part.expiries_at, part.expiries, sizeof(ExpiryRow)) ||
-        !fits(part.order_at, part.subjects, sizeof(uint32_t)) ||
-        !fits(part.texts_at, part.texts_size, 1))
-      return damaged();
-    if (is_current) fences += fences_for(part.subjects);
+  std::vector<Part> parts(header.parts);
+  uint64_t at = sizeof header + (contents.is_packed ? sizeof layout : 0), fences = 0;
+  for (Part& part : parts) {
+    PIPIT_TRY(read(contents, std::exchange(at, at + part_size), &part, part_size, patience));
+    for (const IndexTable table : {kEntries, kRows, kIds, kExpiries, kOrder, kTexts})
+      if (!fits(part.tables_at[table], part.count(table),
+                table == kTexts ? 1 : layout.tables[table].item_bytes))
+        return damaged();
+    if (part.prefix_size > part.prefix_bytes.size()) return damaged();
+    if (header.version == kOldestIndexVersion) continue;
+    if (part.first_fence != fences) return damaged();
+    fences += fences_for(part.subjects, row_bytes);
   }
-  if (!fits(0, fences, sizeof(uint32_t))) return damaged();
+  if (!fits(layout.fences_at, fences, sizeof(uint32_t))) return damaged();
   contents.fences.resize(to_size(fences));
-  PIPIT_TRY(read(contents, sizeof header + parts.size() * sizeof(Part), contents.fences.data(),
+  PIPIT_TRY(read(contents, layout.fences_at, contents.fences.data(),
                  contents.fences.size() * sizeof(uint32_t), patience));
   contents.parts = std::move(parts);
   return std::make_shared<const Contents>(std::move(contents));

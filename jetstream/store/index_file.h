@@ -93,7 +93,8 @@ class IndexFile : public std::enable_shared_from_this<IndexFile> {
   struct Contents {
     uint32_t content = 0;     // of the header: which index of the segment this is
     std::string renewed;      // then: the whole index
-    size_t row_size = 0;      // depends on the version of the file
+    bool is_packed = false;   // else the file has version 2 or 3, and the tables hold raw structs
+    IndexLayout layout{};     // of these versions, only the sizes of items
     std::vector<Part> parts;  // by stream
     // For each block of a part's rows, the upper half of its last hash. Empty in a file of version 2.
     std::vector<uint32_t> fences;

@@ -1,8 +1,10 @@
 // What the readers and the writers of an index file have to agree on. docs/STORE_FORMAT.md describes the format.
 #pragma once
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <span>
+#include <string_view>
 
 #include "jetstream/store/index.h"
 #include "jetstream/store/record.h"
@@ -12,7 +14,7 @@ namespace pipit::js::store {
 inline constexpr size_t kIndexBlock = 4096;
 inline constexpr size_t kIndexPayload = 4080;        // then 8 unused bytes and the checksum
 inline constexpr uint32_t kIndexMagic = 0x58444950;  // "PIDX"
-inline constexpr uint32_t kIndexVersion = 3;
+inline constexpr uint32_t kIndexVersion = 4;
 
 struct IndexHeader {
   uint32_t magic = kIndexMagic;
@@ -23,30 +25,87 @@ struct IndexHeader {
 };
 static_assert(sizeof(IndexHeader) == 24);
 
+// The tables of a part, in their order in the file.
+enum IndexTable : uint8_t { kEntries, kRows, kIds, kExpiries, kOrder, kTexts };
+
 // The sizes and offsets of the tables of one stream.
 struct IndexPart {
   uint32_t stream, entries, subjects, ids, expiries, first_fence;
-  uint64_t entries_at, rows_at, ids_at, expiries_at, order_at, texts_at;
+  std::array<uint64_t, kTexts + 1> tables_at;
   uint64_t texts_size;
+  // Versions 2 and 3 end here.
+  uint64_t first_seq;  // the tables store sequences as distances from it
+  // What all subjects begin with. The table of texts leaves it out.
+  std::array<char, 23> prefix_bytes;
+  uint8_t prefix_size;
+
+  std::string_view prefix() const { return {prefix_bytes.data(), prefix_size}; }
+  // Of items; for the texts, of bytes.
+  uint64_t count(IndexTable table) const {
+    return std::array<uint64_t, kTexts + 1>{
+        entries, subjects, ids, expiries, subjects, texts_size}[table];
+  }
+  // Counts a new subject, and shortens the prefix to what that has of it.
+  void add_subject(std::string_view text);
 };
-static_assert(sizeof(IndexPart) == 80);
+static_assert(sizeof(IndexPart) == 112);
 
 // A row in the file. It repeats where the newest message is, so that a lookup need not read the block of that entry.
+// `text_at` and `text_size` are those of the subject without the prefix.
 struct StoredRow {
   SubjectRow row;
   uint64_t seq = 0;
   uint32_t offset = 0, bytes = 0;
 };
-inline constexpr uint32_t kRowsInBlock = kIndexPayload / sizeof(StoredRow);
-static_assert(sizeof(StoredRow) == 40 && kIndexPayload % sizeof(StoredRow) == 0);
+static_assert(sizeof(StoredRow) == 40);
 
-inline uint32_t fences_for(uint32_t subjects) {
-  return static_cast<uint32_t>((uint64_t{subjects} + kRowsInBlock - 1) / kRowsInBlock);
+// The numbers that the file stores for an item. They are chosen so that they differ little between items.
+using Columns = std::array<uint64_t, 8>;
+// `item` is the raw IndexEntry, StoredRow, IdRow, ExpiryRow or row number that has this number in its table.
+Columns columns_of(IndexTable table, std::string_view item, const IndexPart& part, uint32_t number);
+void set_item(IndexEntry& item, const Columns& columns, const IndexPart& part, uint32_t number);
+void set_item(StoredRow& item, const Columns& columns, const IndexPart& part, uint32_t number);
+void set_item(IdRow& item, const Columns& columns, const IndexPart& part, uint32_t number);
+void set_item(ExpiryRow& item, const Columns& columns, const IndexPart& part, uint32_t number);
+void set_item(uint32_t& item, const Columns& columns, const IndexPart& part, uint32_t number);
+
+// How a file stores the items of a table: of each column, the lowest `bits` of its distance from `bases`, one after another.
+// All items have the same size, so a reader finds one by its number.
+struct TableLayout {
+  static constexpr size_t kMostBytes = 68;  // of an item
+  static constexpr size_t kSlack = 9;  // bytes after an item that pack() and unpack() may touch
+
+  Columns bases;
+  std::array<uint8_t, 8> bits;
+  uint64_t item_bytes;
+
+  // The smallest layout for columns between these, compared as signed numbers.
+  static TableLayout between(const Columns& least, const Columns& most);
+  bool is_valid() const;
+  void pack(const Columns& columns, char* zeros) const;
+  Columns unpack(const std::byte* item) const;
+  uint64_t first_column(const std::byte* item) const {
+    return bits[0] == 0 ? bases[0]
+                        : bases[0] + (get<uint64_t>(item) & ~uint64_t{0} >> (64 - bits[0]));
+  }
+};
+
+// From version 4 on, it follows the header.
+struct IndexLayout {
+  std::array<TableLayout, kTexts> tables;
+  uint64_t fences_at;
+};
+static_assert(sizeof(IndexLayout) == 408);
+
+// The size of a row divides kIndexPayload, and the table begins at a multiple of it. So no row lies in two blocks.
+inline uint32_t fences_for(uint32_t subjects, uint64_t row_bytes) {
+  const uint64_t in_block = kIndexPayload / row_bytes;
+  return static_cast<uint32_t>((subjects + in_block - 1) / in_block);
 }
 
 // How many rows fit into the first `blocks` blocks of a table that begins at the offset `rows_at`.
-inline uint64_t rows_in_blocks(uint64_t rows_at, uint64_t blocks) {
-  return blocks == 0 ? 0 : blocks * kRowsInBlock - rows_at % kIndexPayload / sizeof(StoredRow);
+inline uint64_t rows_in_blocks(uint64_t rows_at, uint64_t row_bytes, uint64_t blocks) {
+  return blocks == 0 ? 0 : (blocks * kIndexPayload - rows_at % kIndexPayload) / row_bytes;
 }
 
 // The order of the ids. The newest row of an id is its last.

@@ -6,7 +6,6 @@
 #include "jetstream/store/index_sort.h"
 
 #include <algorithm>
-#include <array>
 #include <map>
 #include <string>
 #include <string_view>
@@ -83,36 +82,32 @@ class IndexSort final : public IndexSink {
       part.stream = stream;
       counted.push_back(part);
     }
-    IndexHead head(segment.end, std::move(counted));
-    PIPIT_TRY(place_texts(head));
-    return write_index_file(file, segment.key, head, [&](const TableSink& pass) {
-      return tables_.read([&](std::string_view key, std::string_view value) {
-        const IndexPart& part = part_of(head, key);
-        const std::array tables{part.entries_at,  part.rows_at,  part.ids_at,
-                                part.expiries_at, part.order_at, part.texts_at};
-        pass(tables[static_cast<uint8_t>(key[4])], value);
-        return Result<void>();
-      });
-    });
+    PIPIT_TRY(place_texts(counted));
+    return write_index_file(
+        file, segment.format.key, segment.end, std::move(counted), [this](const TableSink& pass) {
+          return tables_.read([&](std::string_view key, std::string_view value) {
+            pass(SortKey::stream_in(key), static_cast<IndexTable>(key[4]), value);
+            return Result<void>();
+          });
+        });
   }
 
  private:
-  enum Table : uint8_t { kEntries, kRows, kIds, kExpiries, kOrder, kTexts };  // as in the file
   struct Message {
     IndexEntry entry;
     uint32_t number = 0, unused = 0;
   };
   struct Row {
-    StoredRow stored;
+    SubjectRow row;
+    IndexEntry newest;
     uint32_t number = 0, first_entry = 0;
   };
   // In a key of `messages_`, the stream, the hash and the size come before the subject.
   static constexpr size_t kSubjectAt = 16;
 
-  static const IndexPart& part_of(const IndexHead& head, std::string_view key) {
-    return *std::ranges::lower_bound(head.parts, SortKey::stream_in(key), {}, &IndexPart::stream);
+  SortKey& key_in(uint32_t stream, IndexTable table) {
+    return key_.begin(stream).add(uint8_t{table});
   }
-  SortKey& key_in(uint32_t stream, Table table) { return key_.begin(stream).add(uint8_t{table}); }
 
   Result<void> add_entry(uint32_t stream, const Message& message) {
     return tables_.add(key_in(stream, kEntries).add(message.number).bytes(),
@@ -129,17 +124,17 @@ class IndexSort final : public IndexSink {
       subject_key_ = key;
       const std::string_view subject = key.substr(kSubjectAt);
       IndexPart& part = parts_[stream];
-      part.texts_size += subject.size();
-      row_ = {.number = part.subjects++, .first_entry = message.number};
-      row_.stored.row.hash = hash_subject(subject);
-      row_.stored.row.text_size = static_cast<uint32_t>(subject.size());
+      row_ = {.number = part.subjects, .first_entry = message.number};
+      part.add_subject(subject);
+      row_.row.hash = hash_subject(subject);
+      row_.row.text_size = static_cast<uint32_t>(subject.size());
     }
     IndexEntry& entry = message.entry;
-    SubjectRow& row = row_.stored.row;
+    SubjectRow& row = row_.row;
     entry.subject = row_.number;
     entry.prev = std::exchange(row.last, message.number);
     ++row.count;
-    row_.stored = {row, entry.seq, entry.offset, entry.bytes};
+    row_.newest = entry;
     return add_entry(stream, message);
   }
 
@@ -153,17 +148,18 @@ class IndexSort final : public IndexSink {
     return rows_.add(key_.begin(stream).add(row_.first_entry).bytes(), raw_bytes(row_));
   }
 
-  Result<void> place_texts(IndexHead& head) {
-    const IndexPart* before = nullptr;
-    uint32_t text_at = 0;
+  Result<void> place_texts(const std::vector<IndexPart>& parts) {
+    const IndexPart* current = nullptr;
+    uint32_t text_at = 0, texts = 0;
     return rows_.read([&](std::string_view key, std::string_view value) {
-      const IndexPart& part = part_of(head, key);
-      if (std::exchange(before, &part) != &part) text_at = 0;
+      const IndexPart& part =
+          *std::ranges::lower_bound(parts, SortKey::stream_in(key), {}, &IndexPart::stream);
+      if (std::exchange(current, &part) != &part) text_at = texts = 0;
       auto row = get<Row>(value.data());
-      row.stored.row.text_at = text_at;
-      text_at += row.stored.row.text_size;
-      head.note_row(part, row.number, row.stored.row.hash);
-      return tables_.add(key_in(part.stream, kRows).add(row.number).bytes(), raw_bytes(row.stored));
+      row.row.text_at = text_at;
+      text_at += row.row.text_size;
+      return tables_.add(key_in(part.stream, kRows).add(row.number).bytes(),
+                         raw_bytes(stored_row(part, row.row, texts++, row.newest)));
     });
   }
 

@@ -6,6 +6,7 @@
 #include <array>
 #include <cstddef>
 #include <numeric>
+#include <optional>
 #include <utility>
 
 #include "jetstream/store/file_window.h"
@@ -17,132 +18,210 @@ namespace {
 
 using ByteSink = std::function<void(std::string_view)>;
 
-// Passes the blocks of an index file to `out`, a few at a time. `contents` passes the header and all that follows to its
-// argument, and is called twice.
-Result<void> make_blocks(uint64_t key, const std::function<Result<void>(const ByteSink&)>& contents,
-                         const ByteSink& out) {
-  XXH3_state_t state;
-  XXH3_INITSTATE(&state);
-  XXH3_64bits_reset(&state);
-  size_t header = sizeof(IndexHeader);  // what is left of it
-  PIPIT_TRY(contents([&](std::string_view bytes) {
-    const size_t skipped = std::min(header, bytes.size());
-    header -= skipped;
-    XXH3_64bits_update(&state, bytes.data() + skipped, bytes.size() - skipped);
-  }));
-  const auto content = static_cast<uint32_t>(XXH3_64bits_digest(&state));
+// Cuts the contents of an index file into blocks, and passes these on, a few at a time.
+class BlockWriter {
+ public:
+  BlockWriter(uint64_t key, uint32_t content, ByteSink out)
+      : key_(key), content_(content), out_(std::move(out)) {}
 
-  std::string blocks;
-  blocks.reserve(FileWindow::kBytes);
-  size_t start = 0;  // of the block that is being filled
-  uint32_t number = 0;
-  const auto end_block = [&] {
-    blocks.resize(start + kIndexBlock);
-    char* const block = blocks.data() + start;
-    if (number == 0) put(block + offsetof(IndexHeader, content), content);
-    put(block + kIndexBlock - 8, block_checksum(block, key, number++, content));
-    if (blocks.size() == FileWindow::kBytes) {
-      out(blocks);
-      blocks.clear();
-    }
-    start = blocks.size();
-  };
-  // After a failure, the incomplete block must not get a valid checksum.
-  PIPIT_TRY(contents([&](std::string_view bytes) {
+  void add(std::string_view bytes) {
+    at_ += bytes.size();
     while (!bytes.empty()) {
-      const size_t count = std::min(bytes.size(), start + kIndexPayload - blocks.size());
-      blocks.append(bytes.substr(0, count));
+      const size_t count = std::min(bytes.size(), start_ + kIndexPayload - blocks_.size());
+      blocks_.append(bytes.substr(0, count));
       bytes.remove_prefix(count);
-      if (blocks.size() == start + kIndexPayload) end_block();
+      if (blocks_.size() == start_ + kIndexPayload) end_block();
     }
-  }));
-  if (blocks.size() > start || number == 0) end_block();
-  out(blocks);
-  return {};
-}
-
-Result<void> make_index(uint64_t key, const IndexHead& head, const IndexTables& tables,
-                        const ByteSink& out) {
-  const auto contents = [&](const ByteSink& sink) -> Result<void> {
-    uint64_t at = 0;
-    const TableSink pass = [&](uint64_t table_at, std::string_view bytes) {
-      constexpr std::array<char, sizeof(StoredRow)> kZeros{};
-      while (at < table_at) {
-        const size_t count = to_size(std::min<uint64_t>(table_at - at, kZeros.size()));
-        sink({kZeros.data(), count});
-        at += count;
-      }
-      sink(bytes);
-      at += bytes.size();
-    };
-    pass(0, raw_bytes(IndexHeader{.data_end = head.data_end,
-                                  .parts = static_cast<uint32_t>(head.parts.size())}));
-    for (const IndexPart& part : head.parts) pass(0, raw_bytes(part));
-    for (const uint32_t fence : head.fences) pass(0, raw_bytes(fence));
-    PIPIT_TRY(tables(pass));
-    pass(head.end, "");
-    return {};
-  };
-  return make_blocks(key, contents, out);
-}
-
-std::vector<IndexPart> count_parts(const IndexedParts& parts) {
-  std::vector<IndexPart> counted;
-  counted.reserve(parts.size());
-  for (const auto& [stream, index] : parts) {
-    IndexPart& part = counted.emplace_back();
-    part.stream = stream;
-    part.entries = index->size();
-    part.subjects = index->subjects();
-    part.ids = index->ids();
-    part.expiries = static_cast<uint32_t>(index->expiries().size());
-    part.texts_size = index->texts().size();
   }
-  return counted;
-}
+  // Adds zeros up to that offset of the contents.
+  void go_to(uint64_t at) {
+    if (at > at_) add(std::string(to_size(at - at_), '\0'));
+  }
+  // Without this call, as after a failure, the incomplete block is not passed on.
+  void finish() {
+    if (blocks_.size() > start_ || number_ == 0) end_block();
+    out_(blocks_);
+  }
+
+ private:
+  void end_block() {
+    blocks_.resize(start_ + kIndexBlock);
+    char* const block = blocks_.data() + start_;
+    if (number_ == 0) put(block + offsetof(IndexHeader, content), content_);
+    put(block + kIndexBlock - 8, block_checksum(block, key_, number_++, content_));
+    if (blocks_.size() == FileWindow::kBytes) {
+      out_(blocks_);
+      blocks_.clear();
+    }
+    start_ = blocks_.size();
+  }
+
+  const uint64_t key_;
+  const uint32_t content_;
+  const ByteSink out_;
+  std::string blocks_;
+  size_t start_ = 0;  // of the block that is being filled
+  uint32_t number_ = 0;
+  uint64_t at_ = 0;
+};
+
+// Makes an index file in two passes over the tables: the first finds their layout, the second packs them.
+class IndexPacker {
+ public:
+  IndexPacker(std::vector<IndexPart> parts, const IndexTables& tables)
+      : parts_(std::move(parts)), tables_(tables) {}
+
+  Result<void> write(uint64_t key, uint64_t data_end, const ByteSink& out) {
+    PIPIT_TRY(measure());
+    place_tables();
+    BlockWriter blocks(key, content_, out);
+    blocks.add(raw_bytes(
+        IndexHeader{.data_end = data_end, .parts = static_cast<uint32_t>(parts_.size())}));
+    blocks.add(raw_bytes(layout_));
+    for (const IndexPart& part : parts_) blocks.add(raw_bytes(part));
+    PIPIT_TRY(visit([&](IndexPart& part, IndexTable table, uint32_t number, std::string_view item) {
+      if (number == 0) blocks.go_to(part.tables_at[table]);
+      if (table == kTexts) return blocks.add(item.substr(part.prefix_size));
+      const Columns columns = columns_of(table, item, part, number);
+      if (table == kRows) set_fence(part, number, columns[0]);
+      std::array<char, TableLayout::kMostBytes + TableLayout::kSlack> bytes{};
+      layout_.tables[table].pack(columns, bytes.data());
+      blocks.add({bytes.data(), to_size(layout_.tables[table].item_bytes)});
+    }));
+    blocks.go_to(layout_.fences_at);
+    for (const uint32_t fence : fences_) blocks.add(raw_bytes(fence));
+    blocks.finish();
+    return {};
+  }
+
+ private:
+  // Calls `each` for all items, with their part and their number in the table.
+  template <class Each>
+  Result<void> visit(const Each& each) {
+    auto part = parts_.begin();
+    IndexTable current = kEntries;
+    uint32_t number = 0;
+    return tables_([&](uint32_t stream, IndexTable table, std::string_view item) {
+      if (part->stream != stream || table != current) number = 0;
+      while (part->stream != stream) ++part;
+      current = table;
+      each(*part, table, number++, item);
+    });
+  }
+
+  Result<void> measure() {
+    struct Range {
+      Columns least, most;
+    };
+    std::array<std::optional<Range>, kTexts> ranges;
+    XXH3_state_t state;
+    XXH3_INITSTATE(&state);
+    XXH3_64bits_reset(&state);
+    for (const IndexPart& part : parts_) XXH3_64bits_update(&state, &part, sizeof part);
+    PIPIT_TRY(visit([&](IndexPart& part, IndexTable table, uint32_t number, std::string_view item) {
+      XXH3_64bits_update(&state, item.data(), item.size());
+      if (table == kTexts) return;
+      if (number == 0 && table == kEntries) part.first_seq = get<IndexEntry>(item.data()).seq;
+      if (number == 0 && part.entries == 0) part.first_seq = get<IdRow>(item.data()).seq;
+      const Columns columns = columns_of(table, item, part, number);
+      if (!ranges[table]) ranges[table] = {columns, columns};
+      auto& [least, most] = *ranges[table];
+      for (size_t i = 0; i < columns.size(); ++i) {
+        const auto value = static_cast<int64_t>(columns[i]);
+        if (value < static_cast<int64_t>(least[i])) least[i] = columns[i];
+        if (value > static_cast<int64_t>(most[i])) most[i] = columns[i];
+      }
+    }));
+    content_ = static_cast<uint32_t>(XXH3_64bits_digest(&state));
+    for (size_t table = 0; table < ranges.size(); ++table) {
+      const Range range = ranges[table].value_or(Range{});
+      layout_.tables[table] = TableLayout::between(range.least, range.most);
+    }
+    while (kIndexPayload % row_bytes() != 0) ++layout_.tables[kRows].item_bytes;
+    return {};
+  }
+
+  void place_tables() {
+    uint64_t end = sizeof(IndexHeader) + sizeof layout_ + parts_.size() * sizeof(IndexPart);
+    uint32_t fences = 0;
+    for (IndexPart& part : parts_) {
+      part.first_fence = fences;
+      fences += fences_for(part.subjects, row_bytes());
+      for (const IndexTable table : {kEntries, kRows, kIds, kExpiries, kOrder, kTexts}) {
+        if (table == kRows) end = (end + row_bytes() - 1) / row_bytes() * row_bytes();
+        part.tables_at[table] = end;
+        end += part.count(table) * (table == kTexts ? 1 : layout_.tables[table].item_bytes);
+      }
+    }
+    layout_.fences_at = end;
+    fences_.resize(fences);
+  }
+
+  // The rows may reach into one block more than there are fences. That block needs none.
+  void set_fence(const IndexPart& part, uint32_t row, uint64_t hash) {
+    const uint64_t block =
+        (part.tables_at[kRows] % kIndexPayload + row * row_bytes()) / kIndexPayload;
+    if (block < fences_for(part.subjects, row_bytes()))
+      fences_[to_size(part.first_fence + block)] = static_cast<uint32_t>(hash >> 32);
+  }
+
+  uint64_t row_bytes() const { return layout_.tables[kRows].item_bytes; }
+
+  std::vector<IndexPart> parts_;
+  const IndexTables& tables_;
+  IndexLayout layout_{};
+  uint32_t content_ = 0;
+  std::vector<uint32_t> fences_;
+};
 
 // The tables of indexes that are in memory. It sorts numbers of rows, and copies nothing.
 class LiveTables {
  public:
-  LiveTables(uint64_t data_end, const IndexedParts& parts) : head(data_end, count_parts(parts)) {
+  explicit LiveTables(const IndexedParts& parts) {
     parts_.reserve(parts.size());
     for (const auto& [stream, index] : parts) {
       Sorted& sorted = parts_.emplace_back();
       sorted.index = index;
-      sorted.part = &head.parts[parts_.size() - 1];
+      sorted.part.stream = stream;
+      sorted.part.entries = index->size();
+      sorted.part.ids = index->ids();
+      sorted.part.expiries = static_cast<uint32_t>(index->expiries().size());
+      for (const SubjectRow& row : index->rows()) sorted.part.add_subject(index->view(row));
       sort(sorted);
-      for (uint32_t row = 0; row < index->subjects(); ++row)
-        head.note_row(*sorted.part, sorted.place[row], index->rows()[row].hash);
     }
+  }
+
+  std::vector<IndexPart> parts() const {
+    std::vector<IndexPart> all;
+    all.reserve(parts_.size());
+    for (const Sorted& sorted : parts_) all.push_back(sorted.part);
+    return all;
   }
 
   Result<void> operator()(const TableSink& pass) const {
     for (const Sorted& sorted : parts_) {
       const LiveIndex& index = *sorted.index;
-      const IndexPart& part = *sorted.part;
+      const auto& rows = index.rows();
+      const uint32_t stream = sorted.part.stream;
       for (IndexEntry entry : index.entries()) {
         if (entry.subject != kNone) entry.subject = sorted.place[entry.subject];
-        pass(part.entries_at, raw_bytes(entry));
+        pass(stream, kEntries, raw_bytes(entry));
       }
-      for (const uint32_t row : sorted.by_hash) {
-        const IndexEntry& newest = index.entries()[index.rows()[row].last];
-        const StoredRow stored{index.rows()[row], newest.seq, newest.offset, newest.bytes};
-        pass(part.rows_at, raw_bytes(stored));
-      }
-      for (const uint32_t row : sorted.ids) pass(part.ids_at, raw_bytes(index.id_rows()[row]));
-      for (const ExpiryRow& expiry : index.expiries()) pass(part.expiries_at, raw_bytes(expiry));
-      for (const uint32_t row : sorted.by_text) pass(part.order_at, raw_bytes(sorted.place[row]));
-      pass(part.texts_at, index.texts());
+      for (const uint32_t row : sorted.by_hash)
+        pass(stream, kRows,
+             raw_bytes(stored_row(sorted.part, rows[row], row, index.entries()[rows[row].last])));
+      for (const uint32_t row : sorted.ids) pass(stream, kIds, raw_bytes(index.id_rows()[row]));
+      for (const ExpiryRow& expiry : index.expiries()) pass(stream, kExpiries, raw_bytes(expiry));
+      for (const uint32_t row : sorted.by_text) pass(stream, kOrder, raw_bytes(sorted.place[row]));
+      for (const SubjectRow& row : rows) pass(stream, kTexts, index.view(row));
     }
     return {};
   }
 
-  IndexHead head;
-
  private:
   struct Sorted {
     const LiveIndex* index = nullptr;
-    const IndexPart* part = nullptr;
+    IndexPart part{};
     std::vector<uint32_t> by_hash, by_text, ids;  // numbers of rows in `index`
     std::vector<uint32_t> place;                  // of each subject row in the file
   };
@@ -162,11 +241,8 @@ class LiveTables {
       return rows[a].hash != rows[b].hash ? rows[a].hash < rows[b].hash : a < b;
     });
     for (uint32_t i = 0; i < index.subjects(); ++i) sorted.place[sorted.by_hash[i]] = i;
-    const auto text = [&](uint32_t row) {
-      return std::string_view(index.texts()).substr(rows[row].text_at, rows[row].text_size);
-    };
     std::sort(sorted.by_text.begin(), sorted.by_text.end(),
-              [&text](uint32_t a, uint32_t b) { return text(a) < text(b); });
+              [&](uint32_t a, uint32_t b) { return index.view(rows[a]) < index.view(rows[b]); });
     sorted.ids = numbers(index.ids());
     std::sort(sorted.ids.begin(), sorted.ids.end(),
               [&ids = index.id_rows()](uint32_t a, uint32_t b) { return by_id(ids[a], ids[b]); });
@@ -177,69 +253,47 @@ class LiveTables {
 
 }  // namespace
 
-IndexHead::IndexHead(uint64_t segment_end, std::vector<IndexPart> counted)
-    : data_end(segment_end), parts(std::move(counted)) {
-  uint32_t fence = 0;
-  for (IndexPart& part : parts) {
-    part.first_fence = fence;
-    fence += fences_for(part.subjects);
-  }
-  fences.resize(fence);
-  end = sizeof(IndexHeader) + parts.size() * sizeof(IndexPart) + uint64_t{fence} * sizeof(uint32_t);
-  for (IndexPart& part : parts) {
-    part.entries_at = aligned(end);
-    // At a multiple of their size, so that no row lies in two blocks.
-    const uint64_t entries_end = part.entries_at + uint64_t{part.entries} * sizeof(IndexEntry);
-    part.rows_at = (entries_end + sizeof(StoredRow) - 1) / sizeof(StoredRow) * sizeof(StoredRow);
-    part.ids_at = part.rows_at + uint64_t{part.subjects} * sizeof(StoredRow);
-    part.expiries_at = part.ids_at + uint64_t{part.ids} * sizeof(IdRow);
-    part.order_at = part.expiries_at + uint64_t{part.expiries} * sizeof(ExpiryRow);
-    part.texts_at = part.order_at + uint64_t{part.subjects} * sizeof(uint32_t);
-    end = part.texts_at + part.texts_size;
-  }
+StoredRow stored_row(const IndexPart& part, SubjectRow row, uint32_t before,
+                     const IndexEntry& newest) {
+  row.text_at -= before * part.prefix_size;
+  row.text_size -= part.prefix_size;
+  return {row, newest.seq, newest.offset, newest.bytes};
 }
 
-// The rows may reach into one block more than there are fences. That block needs none.
-void IndexHead::note_row(const IndexPart& part, uint32_t row, uint64_t hash) {
-  const uint64_t block = (part.rows_at % kIndexPayload / sizeof(StoredRow) + row) / kRowsInBlock;
-  if (block >= fences_for(part.subjects)) return;
-  uint32_t& fence = fences[to_size(part.first_fence + block)];
-  fence = std::max(fence, static_cast<uint32_t>(hash >> 32));
-}
-
-Result<void> write_index_file(File& file, uint64_t key, const IndexHead& head,
-                              const IndexTables& tables) {
+Result<void> write_index_file(File& file, uint64_t key, uint64_t data_end,
+                              std::vector<IndexPart> parts, const IndexTables& tables) {
   PIPIT_TRY(file.truncate(0));
   Result<void> written;
   uint64_t offset = 0;
-  PIPIT_TRY(make_index(key, head, tables, [&](std::string_view blocks) {
-    if (written) written = write_all(file, bytes_of(blocks), offset);
-    offset += blocks.size();
-  }));
+  PIPIT_TRY(
+      IndexPacker(std::move(parts), tables).write(key, data_end, [&](std::string_view blocks) {
+        if (written) written = write_all(file, bytes_of(blocks), offset);
+        offset += blocks.size();
+      }));
   return written;
 }
 
 Result<void> write_index_file(File& file, uint64_t key, uint64_t data_end,
                               const IndexedParts& parts) {
-  const LiveTables tables(data_end, parts);
-  return write_index_file(file, key, tables.head, std::cref(tables));
+  const LiveTables tables(parts);
+  return write_index_file(file, key, data_end, tables.parts(), std::cref(tables));
 }
 
 std::string encode_index(uint64_t key, uint64_t data_end, const IndexedParts& parts) {
-  const LiveTables tables(data_end, parts);
+  const LiveTables tables(parts);
   std::string out;
-  (void)make_index(key, tables.head, std::cref(tables),
-                   [&out](std::string_view blocks) { out += blocks; });
+  (void)IndexPacker(tables.parts(), std::cref(tables))
+      .write(key, data_end, [&out](std::string_view blocks) { out += blocks; });
   return out;
 }
 
 std::string frame_index(uint64_t key, std::string_view plain) {
-  const auto contents = [plain](const ByteSink& sink) {
-    sink(plain);
-    return Result<void>();
-  };
+  const std::string_view tables = plain.substr(std::min(plain.size(), sizeof(IndexHeader)));
   std::string out;
-  (void)make_blocks(key, contents, [&out](std::string_view blocks) { out += blocks; });
+  BlockWriter blocks(key, static_cast<uint32_t>(checksum(bytes_of(tables))),
+                     [&out](std::string_view bytes) { out += bytes; });
+  blocks.add(plain);
+  blocks.finish();
   return out;
 }
 

@@ -5,6 +5,7 @@
 namespace pipit::js::store {
 namespace {
 
+constexpr uint32_t kMarkVersion = 1;
 constexpr uint32_t kMarkMagic = 0x4b524d50;  // "PMRK"
 
 uint64_t sum(std::string_view bytes) {
@@ -16,7 +17,7 @@ uint64_t sum(std::string_view bytes) {
 std::string encode_mark(const SyncMark& mark) {
   std::string out(SyncMark::kSize, '\0');
   put(out.data(), kMarkMagic);
-  put(out.data() + 4, uint32_t{kFormatVersion});
+  put(out.data() + 4, kMarkVersion);
   put(out.data() + 8, mark.key);
   put(out.data() + 16, mark.number);
   put(out.data() + 20, mark.stream);
@@ -27,7 +28,7 @@ std::string encode_mark(const SyncMark& mark) {
 
 std::optional<SyncMark> decode_mark(std::string_view bytes) {
   if (bytes.size() != SyncMark::kSize || get<uint32_t>(bytes.data()) != kMarkMagic ||
-      get<uint32_t>(bytes.data() + 4) != kFormatVersion ||
+      get<uint32_t>(bytes.data() + 4) != kMarkVersion ||
       get<uint64_t>(bytes.data() + 32) != sum(bytes))
     return {};
   return SyncMark{get<uint64_t>(bytes.data() + 8), get<uint32_t>(bytes.data() + 16),

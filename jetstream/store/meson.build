@@ -6,11 +6,11 @@ store_sources = files('bloom_filter.cc', 'commit.cc', 'count.cc', 'due.cc', 'fil
   'packing.cc', 'part_filters.cc', 'part_scan.cc', 'quick_read.cc', 'reads.cc', 'record.cc', 'removal.cc',
   'segment_files.cc', 'segment_scan.cc', 'sequence_set.cc', 'state.cc', 'subject_merge.cc', 'trim.cc', 'vfs.cc',
   'file_window.cc', 'memory_limit.cc', 'memory_room.cc', 'memory_vfs.cc', 'external_sort.cc', 'index_builder.cc', 'index_sort.cc',
-  'index_writer.cc')
+  'index_writer.cc', 'index_format.cc', 'log_writer.cc', 'record_format1.cc', 'record_format2.cc')
 subdir('platform')
 # These run at the start, in the background or on request. store_thread.cc needs exceptions.
 store_cold = files('check.cc', 'checkpoint.cc', 'disk_limit.cc', 'faults.cc', 'file_snapshot.cc', 'memory_snapshot.cc',
-  'recovery.cc', 'scrub.cc', 'space.cc', 'store_thread.cc', 'stream_list.cc', 'tidy.cc')
+  'recovery.cc', 'scrub.cc', 'segment_copy.cc', 'space.cc', 'store_thread.cc', 'stream_list.cc', 'tidy.cc')
 store_lib = static_library('pipit_store', store_sources, kwargs: folder_library,
   cpp_args: ['-Wconversion'], override_options: one_part + no_exceptions + busy,
   dependencies: [xxhash, lz4, threads])

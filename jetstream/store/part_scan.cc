@@ -19,7 +19,7 @@ Result<void> PartScan::open() {
   auto rows = index_.rows(0, rows_);
   if (!rows) return rows.take_error();
   rows_.resize(rows.value());
-  auto texts = index_.all_texts();
+  auto texts = index_.all_texts(rows_);
   if (!texts) return texts.take_error();
   texts_ = std::move(texts).value();
   verdicts_.resize(rows_.size());

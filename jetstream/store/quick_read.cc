@@ -31,9 +31,10 @@ Result<StoredMessage> FileStore::quick_read(StreamId id, const FindPlace& find) 
   if (entry.bytes > kReadAtOnceBytes) return too_slow();
   auto file = files_.data(*place->part->segment);
   if (!file) return too_slow();
-  const uint64_t key = place->part->segment->key, clears = messages_.clears();
+  const SegmentFormat format = place->part->segment->format;
+  const uint64_t clears = messages_.clears();
   lock.unlock();
-  auto message = files_.read(*file.value(), key, entry, Patience::now);
+  auto message = files_.read(*file.value(), format, entry, Patience::now);
   // Moved meanwhile, or damaged: who may wait finds out.
   if (!message) return too_slow();
   if (entry.bytes <= MessageCache::kMessageMax) {
@@ -64,7 +65,7 @@ BlockRef FileStore::read_ahead(StreamId id, uint64_t seq, size_t most) {
   std::array<IndexEntry, 64> near;
   size_t count = 0;
   std::shared_ptr<File> file;
-  uint64_t key = 0;
+  SegmentFormat format;
   {
     const std::lock_guard lock(mutex_);
     const Stream* const stream = state_.find(id);
@@ -88,7 +89,7 @@ BlockRef FileStore::read_ahead(StreamId id, uint64_t seq, size_t most) {
       if (entry.subject == kNone || entry.bytes > kReadAtOnceBytes) break;
       const uint64_t offset = entry.offset;
       if (count == 0) first = end = offset;
-      if (offset < end || offset - end > kGapMost || offset + entry.bytes - first > kBytesMost)
+      if (offset < first || offset > end + kGapMost || offset + entry.bytes - first > kBytesMost)
         break;
       end = offset + entry.bytes;
       near[count++] = entry;
@@ -97,9 +98,9 @@ BlockRef FileStore::read_ahead(StreamId id, uint64_t seq, size_t most) {
     auto opened = files_.data(*part.segment);
     if (!opened) return {};
     file = std::move(opened).value();
-    key = part.segment->key;
+    format = part.segment->format;
   }
-  return files_.read_now(*file, key, std::span(near).first(count), seq);
+  return files_.read_now(*file, format, std::span(near).first(count), seq);
 }
 
 }  // namespace pipit::js::store

@@ -107,11 +107,10 @@ Result<StoredMessage> FileStore::fetch(std::unique_lock<FairMutex> lock, StreamI
   for (State::Place at = place;;) {
     const uint64_t seq = at.index.seq;
     const std::shared_ptr<Segment> segment = at.part->segment;
-    const uint64_t key = segment->key;
     lock.unlock();
     auto file = files_.data(*segment);
-    Result<StoredMessage> message =
-        file ? files_.read(*file.value(), key, at.index) : Result<StoredMessage>(file.take_error());
+    Result<StoredMessage> message = file ? files_.read(*file.value(), segment->format, at.index)
+                                         : Result<StoredMessage>(file.take_error());
     if (message) return message;
     // Deleted or moved meanwhile, or it really cannot be read.
     lock.lock();
@@ -265,7 +264,7 @@ Result<StoredMessage> FileStore::last(StreamId id, std::string_view subject) {
   // A message that was replaced during the search has its successor after `through`.
   if (!entry) return next(id, {subject, {}}, through.value() + 1);
   if (auto file = files_.data(*segment)) {
-    auto message = files_.read(*file.value(), segment->key, *entry);
+    auto message = files_.read(*file.value(), segment->format, *entry);
     if (message && message.value().subject == subject) return message;
   }
   return last_by_sequence(id, subject);

@@ -112,6 +112,12 @@ Result<void> FileStore::recover() {
   }
   PIPIT_TRY(state_.decode(loaded.value().checkpoint->body));
   state_.generation = loaded.value().checkpoint->generation;
+  // From here on, a release that knows only format 1 refuses the store. A body of version 1 is one of version 2, too. On a
+  // full disk the next checkpoint does that, before any record of format 2 counts (I3).
+  if (loaded.value().has_older_version)
+    if (auto saved = save_checkpoint(vfs_, *loaded.value().checkpoint);
+        !saved && saved.error().sys_errno != ENOSPC)
+      return saved;
 
   // What is listed and not there is lost; all else goes on.
   const std::set<std::string> there(names.value().begin(), names.value().end());
@@ -136,11 +142,12 @@ Result<void> FileStore::recover() {
     return segment != active && !there.contains(SegmentFiles::data_name(segment->id));
   });
 
-  // An index takes about as much memory as its file has bytes.
+  // The indexes of format 1 take about as much memory as their files have bytes.
   if (options_.memory->limit != 0)
     for (const auto& segment : state_.segments)
       if (segment != active)
-        segment->index_bytes = file_size(SegmentFiles::index_name(segment->id));
+        segment->index_bytes = file_size(SegmentFiles::index_name(segment->id)) *
+                               (segment->format.version == 1 ? 1 : kIndexMemoryFactor);
 
   std::set<StreamId> changed;  // their settings, since the checkpoint or just before
   for (const auto& [id, stream] : state_.streams)
@@ -216,14 +223,15 @@ Result<void> FileStore::recover() {
 Result<void> FileStore::start_afresh() {
   auto segment = std::make_shared<Segment>();
   segment->id = state_.next_segment;
-  segment->key = vfs_.random();
+  segment->format = {vfs_.random(), clock_.wall_ns()};
   segment->capacity = aligned(next_capacity());
-  auto created = create_segment_file(*segment, active_file_);
+  auto created = log_.create_file(*segment);
   while (!created && created.error().sys_errno == ENOSPC && tighten(segment->capacity)) {
     segment->capacity = aligned(next_capacity());
-    created = create_segment_file(*segment, active_file_);
+    created = log_.create_file(*segment);
   }
-  if (!created) return created;
+  if (!created) return created.take_error();
+  log_.use(std::move(created).value());
   state_.roll(segment, nullptr);
   written_to_ = segment;
   state_.generation = 1;
@@ -233,7 +241,7 @@ Result<void> FileStore::start_afresh() {
 }
 
 Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
-  const auto mark = load_mark(vfs_, segment.key);
+  const auto mark = load_mark(vfs_, segment.format.key);
   if (mark && mark->number == 0) return {};
   auto file = vfs_.open(SegmentFiles::data_name(segment.id), Vfs::Mode::existing);
   if (!file) return file.take_error();
@@ -249,24 +257,25 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
 
   std::map<StreamId, std::vector<SequenceRange>> known_lost;
   for (const auto& [id, stream] : state_.streams) known_lost[id] = stream->lost;
-  const SegmentSurvey seen = survey(view, segment.key, mark ? mark->number : 0, options_.verify);
+  const SegmentSurvey seen = survey(view, segment.format, mark ? mark->number : 0, options_.verify);
   std::vector<Erase> erases;
-  std::set<std::pair<StreamId, uint64_t>>
-      unreadable;  // messages, until a record says that they were erased
+  // Messages and their offsets, until a record says that they were erased.
+  std::map<std::pair<StreamId, uint64_t>, uint64_t> unreadable;
   uint64_t damage_begin = ~uint64_t{0};
   const bool shortened = view.size() < segment.capacity;
-  const bool intact = !shortened && verdict == SegmentVerdict::good && header.key == segment.key;
+  const bool intact =
+      !shortened && verdict == SegmentVerdict::good && header.format.key == segment.format.key;
   // After a power cut the disk may hold any part of what was written, and of much more than one
   // batch.
   std::optional<CutBatch> cut;
   if (intact && header.boot != 0 && header.boot == vfs_.boot())
-    cut = cut_batch(view, segment.key, options_.verify);
+    cut = cut_batch(view, header, options_.verify);
   if (cut && mark && mark->number >= cut->number) cut.reset();  // it was whole once
   report_.cut_batch = cut.has_value();
   // An earlier start may have left an index. A power cut could bring it back if it were only overwritten.
   (void)vfs_.remove(SegmentFiles::index_name(segment.id));
   const auto messages = [&](IndexSink& sink) -> Result<void> {
-    PIPIT_TRY(index_for_replay(segment, {view, segment.key, options_.verify}, seen, cut, sink));
+    PIPIT_TRY(index_for_replay(segment, {view, segment.format, options_.verify}, seen, cut, sink));
     return view.status();
   };
   IndexBuilder builder(vfs_, segment, options_.build_bytes);
@@ -274,7 +283,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
   // After a failure nobody uses the state again.
   state_.active_index = [&builder](StreamId id) { return builder.part(id); };
   std::set<StreamId> dropped;
-  SegmentScan scan(view, segment.key, options_.verify);
+  SegmentScan scan(view, segment.format, options_.verify);
   for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
     if (found == SegmentScan::Found::damage) {
       ++report_.damaged_places;
@@ -291,24 +300,26 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
     if (scan.has_bad_header()) segment.damaged = true;
     ++report_.records;
     report_.damaged_bodies += !good;
-    if (!good && record.kind == RecordKind::message) unreadable.emplace(record.stream, record.seq);
+    if (!good && record.kind == RecordKind::message)
+      unreadable[{record.stream, record.seq}] = scan.offset();
     if (record.kind == RecordKind::stream_put) changed.insert(record.stream);
-    if (good && record.kind == RecordKind::remove && (record.flags & kEraseFlag) != 0) {
+    if (good && record.kind == RecordKind::remove && record.erases) {
       // The power may have gone between the deletion and the overwriting.
       Stream* const stream = state_.find(record.stream);
       for (size_t at = 0; stream && at + 16 <= record.payload.size(); at += 16) {
         const uint64_t last = get<uint64_t>(record.payload.data() + at + 8);
         const uint64_t first = get<uint64_t>(record.payload.data() + at);
         for (auto erased = unreadable.lower_bound({record.stream, first});
-             erased != unreadable.end() && erased->first == record.stream && erased->second <= last;
+             erased != unreadable.end() && erased->first <= std::pair(record.stream, last);
              erased = unreadable.erase(erased)) {
           --report_.damaged_bodies;
           ++report_.erased_bodies;
+          erases.push_back({state_.segments.back(), erased->second});  // it may be half done
         }
         const uint64_t through = std::min(last, stream->last_seq);
         auto place = state_.next_match(*stream, {}, first, through);
         while (place && place.value()) {
-          erases.push_back({place.value()->part->segment, place.value()->index});
+          erases.push_back({place.value()->part->segment, place.value()->index.offset});
           place = state_.next_match(*stream, {}, place.value()->index.seq + 1, through);
         }
         if (!place) return place.take_error();
@@ -343,7 +354,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
       if (std::find(known.begin(), known.end(), range) == known.end())
         lost_.emplace_back(id, range);
     }
-  return erase_bodies(erases);
+  return files_.erase(erases);
 }
 
 void FileStore::jump_sequences(const Segment& segment, uint64_t damage_begin) {

@@ -33,14 +33,14 @@ Result<Receipt> FileStore::put_removals(Stream& stream, const std::vector<Sequen
       auto place = state_.next_match(stream, {}, ranges[i].first, ranges[i].last);
       while (place && place.value()) {
         ++place.value()->part->segment->erased;
-        erases.push_back({place.value()->part->segment, place.value()->index});
+        erases.push_back({place.value()->part->segment, place.value()->index.offset});
         place = state_.next_match(stream, {}, place.value()->index.seq + 1, ranges[i].last);
       }
       if (!place) return place.take_error();
     }
     Record record;
     record.kind = RecordKind::remove;
-    record.flags = erase ? kEraseFlag : 0;
+    record.erases = erase;
     record.stream = stream.id;
     record.seq = record.prev_seq = stream.last_seq;
     record.evicts = in_favour_of;

@@ -14,6 +14,7 @@ namespace {
 constexpr size_t kComparedAtOnce = 4096;  // messages
 constexpr const char* kName = "scrub";
 constexpr uint32_t kMagic = 0x52435350;  // "PSCR"
+constexpr uint32_t kScrubVersion = 1;
 constexpr size_t kSize = 32, kSummed = kSize - 8;
 
 }  // namespace
@@ -22,7 +23,7 @@ constexpr size_t kSize = 32, kSummed = kSize - 8;
 void FileStore::keep_scrub() {
   std::string out(kSize, '\0');
   store::put(out.data(), kMagic);
-  store::put(out.data() + 4, uint32_t{kFormatVersion});
+  store::put(out.data() + 4, kScrubVersion);
   store::put(out.data() + 8, scrub_.after);
   store::put(out.data() + 16, scrub_.ended_ns);
   store::put(out.data() + kSummed, checksum(bytes_of(out).first(kSummed)));
@@ -36,7 +37,7 @@ void FileStore::load_scrub() {
   if (auto file = vfs_.open(kName, Vfs::Mode::existing)) {
     const auto n = read_all(*file.value(), std::as_writable_bytes(std::span(in)), 0);
     if (n && n.value() == kSize && get<uint32_t>(in.data()) == kMagic &&
-        get<uint32_t>(in.data() + 4) == kFormatVersion &&
+        get<uint32_t>(in.data() + 4) == kScrubVersion &&
         get<uint64_t>(in.data() + kSummed) == checksum(bytes_of(in).first(kSummed))) {
       scrub_.after = get<uint64_t>(in.data() + 8);
       scrub_.ended_ns = std::min(scrub_.ended_ns, get<int64_t>(in.data() + 16));
@@ -76,7 +77,7 @@ bool FileStore::scrub() {
   FileWindow bytes(file, end);
   moved_ += end;
   std::map<StreamId, SequenceSet> good;
-  SegmentScan scan(bytes, segment->key, options_.verify);
+  SegmentScan scan(bytes, segment->format, options_.verify);
   for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;)
     if (found == SegmentScan::Found::record && scan.parsed().body_good &&
         scan.parsed().record.kind == RecordKind::message)
@@ -126,7 +127,7 @@ bool FileStore::find_missing() {
   auto bytes = FileWindow::open(files_.data(*segment), segment->end);
   std::map<StreamId, std::vector<SequenceRange>> damaged;
   if (bytes)
-    damaged = damaged_sequences(bytes.value(), segment->key, segment->end, options_.verify);
+    damaged = damaged_sequences(bytes.value(), segment->format, segment->end, options_.verify);
   if (bytes && !bytes.value().has_failed()) {
     const std::lock_guard lock(mutex_);
     for (const auto& [id, stream] : state_.streams) {

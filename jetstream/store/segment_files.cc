@@ -1,6 +1,7 @@
 #include "jetstream/store/segment_files.h"
 
 #include <algorithm>
+#include <array>
 #include <cstdio>
 #include <list>
 #include <memory>
@@ -94,7 +95,7 @@ Result<std::shared_ptr<Index>> SegmentFiles::index(const std::shared_ptr<Segment
       }
       if (!file) return file.take_error();
       auto index = IndexFile::open(
-          file.value(), segment->id, segment->key, segment->end, cache_,
+          file.value(), segment->id, segment->format.key, segment->end, cache_,
           [this, segment, to = file.value()] { return rebuild(*segment, to); }, patience);
       if (!index) return index.take_error();
       open->index = std::move(index).value();
@@ -130,7 +131,7 @@ Result<std::string> SegmentFiles::rebuild(const Segment& segment,
   auto bytes = FileWindow::open(vfs_.open(data_name(segment.id), Vfs::Mode::existing), segment.end);
   if (!bytes) return bytes.take_error();
   const auto messages = [&](IndexSink& sink) -> Result<void> {
-    SegmentScan scan(bytes.value(), segment.key, verify_);
+    SegmentScan scan(bytes.value(), segment.format, verify_);
     for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;)
       if (found == SegmentScan::Found::record && scan.parsed().record.kind == RecordKind::message)
         PIPIT_TRY(sink.add(scan.parsed().record, scan.offset(), scan.parsed().counted));
@@ -140,28 +141,29 @@ Result<std::string> SegmentFiles::rebuild(const Segment& segment,
   PIPIT_TRY(builder.build(messages));
   if (builder.is_in_file()) return std::string();
   const IndexedParts views = to_be_indexed(builder.in_memory());
-  if (write_index_file(*file, segment.key, segment.end, views)) {
+  if (write_index_file(*file, segment.format.key, segment.end, views)) {
     auto written = FileWindow::open(file, ~uint64_t{0});
-    if (written && index_is_sound(written.value(), segment.key, segment.end)) return std::string();
+    if (written && index_is_sound(written.value(), segment.format.key, segment.end))
+      return std::string();
   }
-  return encode_index(segment.key, segment.end, views);  // the disk is full or failing
+  return encode_index(segment.format.key, segment.end, views);  // the disk is full or failing
 }
 
-Result<StoredMessage> SegmentFiles::read(File& file, uint64_t key, const IndexEntry& entry,
-                                         Patience patience) const {
+Result<StoredMessage> SegmentFiles::read(File& file, const SegmentFormat& format,
+                                         const IndexEntry& entry, Patience patience) const {
   std::string bytes(to_size(most_record_bytes(entry)), '\0');
   auto n = read_all(file, std::as_writable_bytes(std::span(bytes)), entry.offset, patience);
   if (!n) return n.take_error();
   std::string unpacked;
-  const auto there = message_in(bytes_of(bytes).first(n.value()), key, entry, unpacked);
+  const auto there = message_in(bytes_of(bytes).first(n.value()), format, entry, unpacked);
   if (!there) return there.error();
   const MessageView& view = there.value();
   return StoredMessage{view.seq, view.ts_ns, std::string(view.subject), std::string(view.headers),
                        std::string(view.payload)};
 }
 
-BlockRef SegmentFiles::read_now(File& file, uint64_t key, std::span<const IndexEntry> entries,
-                                uint64_t first_seq) const {
+BlockRef SegmentFiles::read_now(File& file, const SegmentFormat& format,
+                                std::span<const IndexEntry> entries, uint64_t first_seq) const {
   PIPIT_ASSERT(!entries.empty() && entries.front().offset <= entries.back().offset);
   const uint64_t begin = entries.front().offset;
   const size_t size = to_size(entries.back().offset + most_record_bytes(entries.back()) - begin);
@@ -178,7 +180,7 @@ BlockRef SegmentFiles::read_now(File& file, uint64_t key, std::span<const IndexE
     const size_t at = to_size(entry.offset - begin);
     if (at >= there.size()) break;
     if (unpacked.empty() || !unpacked.back().empty()) unpacked.emplace_back();
-    const auto message = message_in(there.subspan(at), key, entry, unpacked.back());
+    const auto message = message_in(there.subspan(at), format, entry, unpacked.back());
     if (!message) break;
     block->messages.push_back(message.value());
   }
@@ -187,14 +189,43 @@ BlockRef SegmentFiles::read_now(File& file, uint64_t key, std::span<const IndexE
 }
 
 // The message whose record begins there: views into `bytes`, or into `unpacked`.
-Result<MessageView> SegmentFiles::message_in(Bytes bytes, uint64_t key, const IndexEntry& entry,
-                                             std::string& unpacked) const {
-  const auto parsed = read_record(bytes, key, entry.offset, verify_);
+Result<MessageView> SegmentFiles::message_in(Bytes bytes, const SegmentFormat& format,
+                                             const IndexEntry& entry, std::string& unpacked) const {
+  auto parsed = read_record(bytes, format, entry.offset, verify_);
   if (!parsed || !parsed->body_good || (verify_ && parsed->record.seq != entry.seq))
     return damaged("a message is damaged");
-  Record record = parsed->record;
+  Record& record = parsed->record;
   if (record.packed_total != 0) PIPIT_TRY(unpack(record, unpacked));
   return MessageView{record.seq, record.ts_ns, record.subject, record.headers, record.payload};
+}
+
+Result<void> SegmentFiles::erase(std::span<const Erase> erases) {
+  while (!erases.empty()) {
+    const Segment& segment = *erases.front().segment;
+    auto opened = data(segment);
+    if (!opened) return opened.take_error();
+    File& file = *opened.value();
+    std::vector<Erasure> bodies;
+    bool has_new_checksums = false;
+    for (; !erases.empty() && erases.front().segment.get() == &segment;
+         erases = erases.subspan(1)) {
+      std::array<std::byte, kMostChecked> bytes;
+      auto n = read_all(file, bytes, erases.front().offset);
+      if (!n) return n.take_error();
+      const auto erasure =
+          erasure_of(std::span(bytes).first(n.value()), segment.format, erases.front().offset);
+      if (!erasure) continue;
+      bodies.push_back(*erasure);
+      if (erasure->checksum_at == 0) continue;
+      PIPIT_TRY(write_all(file, bytes_of(raw_bytes(erasure->checksum)), erasure->checksum_at));
+      has_new_checksums = true;
+    }
+    if (has_new_checksums) PIPIT_TRY(file.sync());
+    for (const Erasure& body : bodies)
+      PIPIT_TRY(write_all(file, bytes_of(std::string(body.body_size, '\0')), body.body_at));
+    PIPIT_TRY(file.sync());
+  }
+  return {};
 }
 
 void SegmentFiles::add_to_index(LiveParts& parts, const ParsedRecord& parsed, uint64_t offset) {
@@ -207,7 +238,7 @@ Result<void> SegmentFiles::write_index(Vfs& vfs, const Segment& segment, const L
                                        bool sync) {
   auto file = vfs.open(index_name(segment.id), Vfs::Mode::create);
   if (!file) return file.take_error();
-  PIPIT_TRY(write_index_file(*file.value(), segment.key, segment.end, to_be_indexed(parts)));
+  PIPIT_TRY(write_index_file(*file.value(), segment.format.key, segment.end, to_be_indexed(parts)));
   if (sync) return file.value()->sync();
   return {};
 }

@@ -16,6 +16,12 @@
 
 namespace pipit::js::store {
 
+// The record of a message that is to be overwritten.
+struct Erase {
+  std::shared_ptr<Segment> segment;
+  uint64_t offset = 0;
+};
+
 class SegmentFiles {
  public:
   static constexpr size_t kOpenMax = 64;
@@ -39,11 +45,13 @@ class SegmentFiles {
   // Messages that are neighbours in the file, by one read that does not wait. Those before the first
   // that is damaged; null: that is the first, or they are not in memory. Requires: they rise, there is
   // one, and from `first_seq` on none in front of it or in between.
-  BlockRef read_now(File& file, uint64_t key, std::span<const IndexEntry> entries,
+  BlockRef read_now(File& file, const SegmentFormat& format, std::span<const IndexEntry> entries,
                     uint64_t first_seq) const;
   // A message's record, checked to be the one of `seq`.
-  Result<StoredMessage> read(File& file, uint64_t key, const IndexEntry& entry,
+  Result<StoredMessage> read(File& file, const SegmentFormat& format, const IndexEntry& entry,
                              Patience patience = Patience::wait) const;
+  // Overwrites these messages with zeros, and syncs that. It can be repeated after a failure or a crash.
+  Result<void> erase(std::span<const Erase> erases);
   // Adds a message that a scan of its segment has found to the index of its stream.
   static void add_to_index(LiveParts& parts, const ParsedRecord& parsed, uint64_t offset);
   // A sync is needed only for an index that cannot be made again from the records.
@@ -64,7 +72,7 @@ class SegmentFiles {
   };
   std::shared_ptr<Open> open(uint64_t id);
   Result<std::string> rebuild(const Segment& segment, const std::shared_ptr<File>& file);
-  Result<MessageView> message_in(Bytes bytes, uint64_t key, const IndexEntry& entry,
+  Result<MessageView> message_in(Bytes bytes, const SegmentFormat& format, const IndexEntry& entry,
                                  std::string& unpacked) const;
 
   Vfs& vfs_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "jetstream/store/record_formats.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js::store {
@@ -22,35 +23,65 @@ uint64_t end_of_content(FileWindow& bytes, uint64_t begin, uint64_t end) {
   return end;
 }
 
+// The first place from `from` on where a header may begin; the end of the file if there is none.
+uint64_t find_header(FileWindow& bytes, const SegmentFormat& format, uint64_t from) {
+  for (;;) {
+    const Bytes piece = bytes.at(from, 1);
+    if (piece.empty()) return std::max(from, bytes.size());
+    const size_t found = next_header(piece, format);
+    from += found;
+    if (found < piece.size()) return from;
+  }
+}
+
+// True if a header begins in [from, end) that is of the file's earlier life, or of another batch than `number`.
+bool has_other_header(FileWindow& bytes, uint64_t from, uint64_t end, const SegmentHeader& segment,
+                      uint32_t number) {
+  for (const SegmentFormat* const format : {&segment.earlier, &segment.format}) {
+    if (format->version == 0) continue;
+    for (uint64_t at = find_header(bytes, *format, from); at < end && !bytes.has_failed();
+         at = find_header(bytes, *format, at + 1)) {
+      const Bytes there = bytes.at(at, kMostChecked);
+      const auto parsed = read_record(there, *format, at);
+      if (format == &segment.earlier ? parsed || read_batch_header(there, *format, at)
+                                     : parsed && parsed->record.batch != number)
+        return true;
+    }
+  }
+  return false;
+}
+
+// The same for format 1, which does not know the earlier key. `last` is the last whole record.
+bool has_other_format_1_record(FileWindow& bytes, uint64_t from, uint64_t end, uint32_t number,
+                               const Record& last) {
+  for (uint64_t at = aligned(from); at < end; at += 8) {
+    const auto old = format1::read_record(bytes.at(at, format1::kRecordHeader), 0, at, false);
+    if (!old) continue;
+    const bool before = old->record.stream == last.stream && old->record.seq <= last.seq;
+    if (before || old->record.batch != number) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
-SegmentScan::SegmentScan(FileWindow& bytes, uint64_t key, bool verify)
-    : bytes_(bytes), key_(key), verify_(verify) {
+SegmentScan::SegmentScan(FileWindow& bytes, const SegmentFormat& format, bool verify)
+    : bytes_(bytes), format_(format), verify_(verify) {
   if (bytes_.size() < kSegmentHeader) {
     position_ = batch_end_ = bytes_.size();
     whole_tail_ = false;
   }
 }
 
-uint64_t SegmentScan::find_header(uint64_t from) {
-  for (;;) {
-    const Bytes piece = bytes_.at(from, kAlignment);
-    if (piece.size() < kAlignment) return bytes_.size();
-    const uint64_t found = next_header(piece, 0);
-    if (found < piece.size()) return from + found;
-    from += piece.size() / kAlignment * kAlignment;
-  }
-}
-
 bool SegmentScan::batch_at(uint64_t position) {
-  const auto header = read_batch_header(bytes_.at(position, kBatchHeader), key_, position);
+  const auto header = read_batch_header(bytes_.at(position, kBatchHeader), format_, position);
   if (!header || header->number <= number_) return false;
   batch_ = *header;
   return true;
 }
 
 bool SegmentScan::record_at(uint64_t position) {
-  const auto parsed = bytes_.record_at(position, key_, verify_);
+  const auto parsed = bytes_.record_at(position, format_, verify_);
   if (!parsed || parsed->record.batch < number_) return false;
   parsed_ = *parsed;
   return true;
@@ -58,11 +89,11 @@ bool SegmentScan::record_at(uint64_t position) {
 
 // A batch header in its place ends the batch early: that is for next() to find.
 bool SegmentScan::damaged_record_at(uint64_t position) {
-  const Bytes rest = bytes_.at(position, kRecordHeader);
-  if (read_batch_header(rest, key_, position)) return false;
-  auto parsed = read_record_but_for_a_bit(rest, key_, position, mended_);
+  const Bytes rest = bytes_.at(position, kMostChecked);
+  if (read_batch_header(rest, format_, position)) return false;
+  auto parsed = read_record_but_for_a_bit(rest, format_, position, mended_);
   if (parsed && parsed->record.kind != RecordKind::message && parsed->end > rest.size())
-    parsed = read_record_but_for_a_bit(bytes_.at(position, to_size(parsed->end)), key_, position,
+    parsed = read_record_but_for_a_bit(bytes_.at(position, to_size(parsed->end)), format_, position,
                                        mended_);
   if (!parsed || parsed->record.batch != number_) return false;
   parsed_ = *parsed;
@@ -81,8 +112,8 @@ SegmentScan::Found SegmentScan::find_next() {
   const bool expected = remaining_ > 0 || batch_end_ == 0;  // a record
   if (expected && (record_at(position_) || damaged_record_at(position_))) return take_record();
   // Where a batch should begin there may be a record of it, if its own header is damaged.
-  for (uint64_t at = find_header(position_); at + kBatchHeader <= bytes_.size();
-       at = find_header(at + kAlignment)) {
+  for (uint64_t at = find_header(bytes_, format_, position_); at < bytes_.size();
+       at = find_header(bytes_, format_, at + 1)) {
     const bool batch = batch_at(at);
     if (!batch && !record_at(at)) continue;
     if (at != position_) {
@@ -124,7 +155,7 @@ bool SegmentSurvey::is_erased(uint32_t stream, uint64_t seq) const {
          });
 }
 
-SegmentSurvey survey(FileWindow& bytes, uint64_t key, uint32_t synced, bool verify) {
+SegmentSurvey survey(FileWindow& bytes, const SegmentFormat& format, uint32_t synced, bool verify) {
   struct Group {
     uint64_t last = 0;
     std::set<uint64_t> found;
@@ -133,13 +164,13 @@ SegmentSurvey survey(FileWindow& bytes, uint64_t key, uint32_t synced, bool veri
   std::map<GroupName, Group> groups;  // that are not complete
   SegmentSurvey seen;
   seen.synced = synced;
-  SegmentScan scan(bytes, key, verify);
+  SegmentScan scan(bytes, format, verify);
   for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
     if (found == SegmentScan::Found::batch)
       seen.synced = std::max(seen.synced, scan.batch().synced);
     if (found != SegmentScan::Found::record || !scan.parsed().body_good) continue;
     const Record& record = scan.parsed().record;
-    if (record.kind == RecordKind::remove && (record.flags & kEraseFlag) != 0)
+    if (record.kind == RecordKind::remove && record.erases)
       for (size_t at = 0; at + 16 <= record.payload.size(); at += 16)
         seen.erased[record.stream].push_back({get<uint64_t>(record.payload.data() + at),
                                               get<uint64_t>(record.payload.data() + at + 8)});
@@ -153,7 +184,7 @@ SegmentSurvey survey(FileWindow& bytes, uint64_t key, uint32_t synced, bool veri
   for (const auto& [name, group] : groups) {
     if (group.batch <= seen.synced) continue;
     uint64_t seq = name.second;
-    if (group.last - seq > bytes.size() / kRecordHeader) continue;  // nobody wrote that
+    if (group.last - seq > bytes.size() / kSmallestRecord) continue;  // nobody wrote that
     while (seq <= group.last && (group.found.contains(seq) || seen.is_erased(name.first, seq)))
       ++seq;
     if (seq <= group.last) seen.torn.insert(name);
@@ -161,7 +192,8 @@ SegmentSurvey survey(FileWindow& bytes, uint64_t key, uint32_t synced, bool veri
   return seen;
 }
 
-std::map<uint32_t, std::vector<SequenceRange>> damaged_sequences(FileWindow& bytes, uint64_t key,
+std::map<uint32_t, std::vector<SequenceRange>> damaged_sequences(FileWindow& bytes,
+                                                                 const SegmentFormat& format,
                                                                  uint64_t end, bool verify) {
   struct Seen {
     uint64_t last_seq = 0;
@@ -170,7 +202,7 @@ std::map<uint32_t, std::vector<SequenceRange>> damaged_sequences(FileWindow& byt
   std::map<uint32_t, Seen> streams;
   std::map<uint32_t, std::vector<SequenceRange>> gaps;
   uint64_t damages = 0;
-  SegmentScan scan(bytes, key, verify);
+  SegmentScan scan(bytes, format, verify);
   for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
     damages += found == SegmentScan::Found::damage;
     if (found != SegmentScan::Found::record) continue;
@@ -186,13 +218,13 @@ std::map<uint32_t, std::vector<SequenceRange>> damaged_sequences(FileWindow& byt
   return gaps;
 }
 
-std::optional<CutBatch> cut_batch(FileWindow& bytes, uint64_t key, bool verify) {
+std::optional<CutBatch> cut_batch(FileWindow& bytes, const SegmentHeader& header, bool verify) {
   uint64_t begin = 0, end = 0;  // of the last batch, and of its whole records
   uint64_t broken_end = 0;      // of the record behind them, if its header is whole; 0: it is not
   bool more = false;            // behind the one that is broken
   uint64_t last_begin = 0;      // of the last thing that is whole
   Record last;                  // which record that is, or was before the batch
-  SegmentScan scan(bytes, key, verify);
+  SegmentScan scan(bytes, header.format, verify);
   for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
     if (found == SegmentScan::Found::damage) return {};
     if (found == SegmentScan::Found::batch) {
@@ -220,22 +252,21 @@ std::optional<CutBatch> cut_batch(FileWindow& bytes, uint64_t key, bool verify) 
 
   // The cut is in the record that is broken, or in the end of the one in front of it, if what stood
   // there before is the same.
-  const uint64_t most = std::min(broken_end != 0 ? broken_end : end + kRecordHeader, batch_end);
+  const uint64_t checked = header.format.version == 1 ? format1::kRecordHeader : kMostChecked;
+  const uint64_t most = std::min(broken_end != 0 ? broken_end : end + checked, batch_end);
   if (next_page(last_begin + 1) >= most) return {};
   const uint64_t content = end_of_content(bytes, begin, batch_end);
   const uint64_t cut = next_page(content);
-  const bool in_header = broken_end == 0 && next_page(end) < most;
+  const bool in_header =
+      broken_end == 0 && next_page(end) < std::min(most, end + kZerosInFront + 8);
   if (content <= most &&
       (in_header ? next_page(end) >= content : cut < most && cut - content <= kZerosInFront))
     return CutBatch{batch.number, end};
-  // Not zeros: then records of the file's earlier life, or of a batch that failed.
-  for (uint64_t at = broken_end != 0 ? end + kRecordHeader : end; at < batch_end;
-       at += kAlignment) {
-    const auto old = read_record_header(bytes.at(at, kRecordHeader), key, at, false);
-    if (!old) continue;
-    const bool before = old->record.stream == last.stream && old->record.seq <= last.seq;
-    if (before || old->record.batch != batch.number) return CutBatch{batch.number, end};
-  }
+  const uint64_t from = broken_end != 0 ? end + 1 : end;
+  if (header.format.version == 1
+          ? has_other_format_1_record(bytes, from, batch_end, batch.number, last)
+          : has_other_header(bytes, from, batch_end, header, batch.number))
+    return CutBatch{batch.number, end};
   return {};
 }
 

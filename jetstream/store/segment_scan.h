@@ -6,7 +6,7 @@
 // such a leftover and is passed over as if it were not there.
 //
 // If a record header fails its check, the scan tries it with each bit flipped, to learn which message is damaged.
-// Otherwise it searches every multiple of 8 for the next valid header, and the bytes in between count as damage.
+// Otherwise it searches for the next valid header, and the bytes in between count as damage.
 #pragma once
 #include <map>
 #include <optional>
@@ -26,7 +26,7 @@ class SegmentScan {
   enum class Found : uint8_t { batch, record, damage, end };
 
   // `bytes` outlives the scan. A failed read ends the scan: check `bytes.status()` then, also after the functions below.
-  SegmentScan(FileWindow& bytes, uint64_t key, bool verify = true);
+  SegmentScan(FileWindow& bytes, const SegmentFormat& format, bool verify = true);
 
   Found next();
   const BatchHeader& batch() const { return batch_; }  // the last one found
@@ -44,14 +44,13 @@ class SegmentScan {
 
  private:
   Found find_next();
-  uint64_t find_header(uint64_t from);
   bool batch_at(uint64_t position);
   bool record_at(uint64_t position);
   bool damaged_record_at(uint64_t position);
   Found take_record();
 
   FileWindow& bytes_;
-  const uint64_t key_;
+  const SegmentFormat format_;
   const bool verify_;
   BatchHeader batch_;
   ParsedRecord parsed_;
@@ -79,13 +78,15 @@ struct SegmentSurvey {
   bool is_erased(uint32_t stream, uint64_t seq) const;
 };
 // `synced`: what is known of it otherwise.
-SegmentSurvey survey(FileWindow& bytes, uint64_t key, uint32_t synced, bool verify = true);
+SegmentSurvey survey(FileWindow& bytes, const SegmentFormat& format, uint32_t synced,
+                     bool verify = true);
 inline GroupName group_of(const Record& record) { return {record.stream, record.group_first}; }
 
 // Where messages of a segment may have been whose records cannot be found any more: of each stream
 // the sequences between what stands in front of damage and what stands behind it. The records ended
 // at `end`. A stream that is not told has all of its records there, or none.
-std::map<uint32_t, std::vector<SequenceRange>> damaged_sequences(FileWindow& bytes, uint64_t key,
+std::map<uint32_t, std::vector<SequenceRange>> damaged_sequences(FileWindow& bytes,
+                                                                 const SegmentFormat& format,
                                                                  uint64_t end, bool verify = true);
 
 // A last batch that a kill has cut: the kernel had written so many pages of it and no more.
@@ -102,14 +103,15 @@ std::map<uint32_t, std::vector<SequenceRange>> damaged_sequences(FileWindow& byt
 // - The cut can be at the beginning of a page of 4,096 bytes: in the first incomplete record, or in the record before it
 //   if the file had the same bytes there earlier.
 // - From there to where the batch would end, the file has its earlier content: zeros, of which at most 64 are before
-//   the page unless the page begins in the header of the incomplete record; or data with the header of a record that is not
-//   of this batch, or that was before it in its stream.
-// Everything else counts as damage. So does a cut by a kill where the earlier content has no record header in that place;
+//   the page, or 72 at the beginning of a record; or data with a header of the file's earlier life or
+//   of a batch that failed.
+// Everything else counts as damage. So does a cut by a kill where the earlier content has no such header in that place;
 // sequences then skip, which is always safe.
 struct CutBatch {
   uint32_t number = 0;
   uint64_t end = 0;  // of its last whole record
 };
-std::optional<CutBatch> cut_batch(FileWindow& bytes, uint64_t key, bool verify = true);
+std::optional<CutBatch> cut_batch(FileWindow& bytes, const SegmentHeader& header,
+                                  bool verify = true);
 
 }  // namespace pipit::js::store

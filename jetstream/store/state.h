@@ -27,7 +27,7 @@ using LiveParts = std::map<StreamId, std::shared_ptr<LiveIndex>>;
 
 struct Segment {
   uint64_t id = 0;
-  uint64_t key = 0;
+  SegmentFormat format;
   uint64_t capacity = 0;
   uint64_t end = kSegmentHeader;  // of its records
   uint64_t live_bytes = 0;        // what the messages that are not deleted count for
@@ -287,7 +287,7 @@ class State {
   void find_again(Stream& stream, SequenceRange range);
 
   // At most this many sequences of a stream fit into a segment, so a mark so far ahead covers it.
-  static uint64_t reserve_for(uint64_t capacity) { return capacity / kRecordHeader + 1; }
+  static uint64_t reserve_for(uint64_t capacity) { return capacity / kSmallestRecord + 1; }
 
   // Of a directory whose active segment is empty: all that recovery needs.
   // Without what is dead at `now_ns`.

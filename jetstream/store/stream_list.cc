@@ -46,7 +46,7 @@ Result<StreamList> read_stream_list(Vfs& vfs) {
   auto bytes = FileWindow::open(vfs.open(SegmentFiles::data_name(active.id), Vfs::Mode::existing),
                                 active.capacity);
   if (!bytes) return bytes.take_error();
-  SegmentScan scan(bytes.value(), active.key);
+  SegmentScan scan(bytes.value(), active.format);
   for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
     if (found != SegmentScan::Found::record || !scan.parsed().body_good) continue;
     const Record& record = scan.parsed().record;

@@ -2,13 +2,9 @@
 // for damage. Sealed segments do not change but by erasure, so all reading and writing is done
 // without the lock; what happened meanwhile is looked at again before the result is taken.
 #include <algorithm>
-#include <span>
 
 #include "jetstream/store/file_store.h"
-#include "jetstream/store/file_window.h"
-#include "jetstream/store/index_builder.h"
-#include "jetstream/store/segment_scan.h"
-#include "protocol/to_size.h"
+#include "jetstream/store/segment_copy.h"
 
 namespace pipit::js::store {
 namespace {
@@ -16,92 +12,8 @@ namespace {
 // Small segments that become one. Where a process dies again and again, each life leaves one, and
 // the next has to come to an end with some of them.
 constexpr size_t kTogetherMost = 64;
-constexpr uint32_t kCopiedAtOnce = 1024;  // entries of an index
-
-// Writes the records of a new segment, one small batch at a time. Without a file it only measures them.
-class SegmentWriter {
- public:
-  SegmentWriter(File* file, uint64_t key) : file_(file), key_(key) {}
-
-  Result<void> add(Record record) {
-    if (bytes_.size() + record.size() > FileWindow::kBytes) PIPIT_TRY(end_batch());
-    if (batch_.count++ == 0) {
-      bytes_.reserve(kBatchHeader + to_size(aligned(record.size())));
-      bytes_.resize(kBatchHeader);
-      ++batch_.number;
-    }
-    batch_.stream = record.stream;
-    batch_.last_seq = record.seq;
-    record.batch = batch_.number;
-    // What was in between is not in this segment; that it is not lost is known already.
-    record.evicts = 0;
-    record.group_first = record.group_last = 0;
-    write_record(bytes_, record, key_, end());
-    return {};
-  }
-
-  Result<void> end_batch() {
-    if (batch_.count == 0) return {};
-    batch_.length = static_cast<uint32_t>(bytes_.size());
-    write_batch_header(bytes_.data(), batch_, key_, offset_);
-    if (file_ != nullptr) PIPIT_TRY(write_all(*file_, bytes_of(bytes_), offset_));
-    offset_ = end();
-    bytes_.clear();
-    batch_.count = 0;
-    return {};
-  }
-
-  uint64_t end() const { return offset_ + bytes_.size(); }
-
- private:
-  File* const file_;
-  const uint64_t key_;
-  BatchHeader batch_;
-  std::string bytes_;                 // of that batch
-  uint64_t offset_ = kSegmentHeader;  // where it begins
-};
-
-// How many bytes to read for the first of these entries: also those of the next ones, as long as they are close together.
-size_t bytes_worth_reading(std::span<const IndexEntry> entries) {
-  constexpr uint64_t kGapMost = 4096;
-  const uint64_t first = entries.front().offset;
-  uint64_t end = first;
-  for (const IndexEntry& entry : entries) {
-    if (entry.offset > end + kGapMost || end - first >= FileWindow::kBytes) break;
-    end = std::max(end, entry.offset + most_record_bytes(entry));
-  }
-  return to_size(std::min<uint64_t>(end - first, FileWindow::kBytes));
-}
 
 }  // namespace
-
-struct FileStore::Rewrite {
-  struct Source {
-    std::shared_ptr<Segment> segment;
-    uint32_t erased = 0;
-  };
-  struct Target {
-    int64_t ids_after_ns = 0;  // younger ids go along, also those of what is deleted
-    std::shared_ptr<Part> part;
-    std::vector<std::shared_ptr<Part>> sources;
-    uint32_t copied = 0;   // messages
-    uint64_t counted = 0;  // what they count for
-    SequenceSet with_ids;  // those of them that have an id
-  };
-  // A stream's parts, with what was deleted when they were chosen.
-  struct Wanted {
-    std::shared_ptr<Part> part;
-    SequenceSet gone;
-  };
-  std::vector<Source> sources;
-  std::map<StreamId, std::vector<Wanted>> wanted;
-  std::shared_ptr<Segment> segment;
-  std::map<StreamId, Target> targets;
-  std::vector<std::pair<StreamId, uint64_t>> damaged;
-  std::unique_ptr<IndexBuilder> index;  // of `segment`
-  bool makes_room = false;              // on a disk that is full, or nearly
-  bool ids_outlive = false;  // their messages, so the index cannot be made again from the records
-};
 
 bool FileStore::tidy() {
   {
@@ -187,7 +99,7 @@ bool FileStore::rewrite_some() {
   return true;
 }
 
-void FileStore::drop_copy(const Rewrite& rewrite) {
+void FileStore::drop_copy(const SegmentCopy& rewrite) {
   const std::string name = SegmentFiles::data_name(rewrite.segment->id);
   if (rewrite.makes_room)
     recycle({name});
@@ -232,7 +144,7 @@ std::vector<std::shared_ptr<Segment>> FileStore::choose_for_space(uint64_t room,
   return best;
 }
 
-std::optional<FileStore::Rewrite> FileStore::choose_rewrite() {
+std::optional<SegmentCopy> FileStore::choose_rewrite() {
   const bool tight = is_tight();
   const auto free = vfs_.free_bytes();
   const uint64_t kept_room = tight ? file_size("room") : 0;
@@ -318,11 +230,12 @@ std::optional<FileStore::Rewrite> FileStore::choose_rewrite() {
   }
   if (run.empty() || (!chosen && run.size() == 1 && !is_worth_a_copy(run.front()))) return {};
 
-  Rewrite rewrite;
+  SegmentCopy rewrite(files_, options_.verify);
   rewrite.makes_room = chosen;
   for (const auto& segment : run) {
     rewrite.sources.push_back({segment, segment->erased});
   }
+  int64_t base_ns = 0;
   for (const auto& [id, stream] : state_.streams) {
     for (const auto& part : stream->parts) {
       if (std::find(run.begin(), run.end(), part->segment) == run.end()) continue;
@@ -336,108 +249,27 @@ std::optional<FileStore::Rewrite> FileStore::choose_rewrite() {
           gone.erase(step->seq);
         }
       }
-      rewrite.wanted[id].push_back({part, std::move(gone)});
-      rewrite.targets[id].sources.push_back(part);
+      rewrite.targets[id].sources.push_back({part, std::move(gone)});
+      base_ns = std::max(base_ns, part->newest_ns);
       rewrite.targets[id].ids_after_ns = now - stream->settings.duplicate_window_ns;
     }
   }
   rewrite.segment = std::make_shared<Segment>();
   rewrite.segment->id = state_.next_segment++;
-  rewrite.segment->key = vfs_.random();
+  rewrite.segment->format = {vfs_.random(), base_ns};
   rewrite.segment->sorted = true;
   return rewrite;
 }
 
-// Sets the end of the new segment. Without a file it writes nothing.
-Result<void> FileStore::copy_records(Rewrite& rewrite, File* file) {
-  Segment& segment = *rewrite.segment;
-  SegmentWriter writer(file, segment.key);
-  rewrite.damaged.clear();
-  std::vector<IndexEntry> entries;
-  for (const auto& [id, wanted] : rewrite.wanted) {
-    Rewrite::Target& target = rewrite.targets[id];
-    target.copied = 0;
-    target.with_ids = {};
-    for (const Rewrite::Wanted& from : wanted) {
-      const std::shared_ptr<Segment>& source = from.part->segment;
-      auto opened = files_.index(source, from.part->count, id);
-      if (!opened) return opened.take_error();
-      Index& index = *opened.value();
-      if (index.size() < from.part->count)  // find_missing() comes first
-        return Error{Errc::io, 0, "store", "messages of a segment are missing"};
-      auto data = files_.data(*source);
-      if (!data) return data.take_error();
-      FileWindow bytes(std::move(data).value(), source->end);
-      for (uint32_t next = 0; next < index.size(); next += kCopiedAtOnce) {
-        entries.resize(std::min(kCopiedAtOnce, index.size() - next));
-        PIPIT_TRY(index.entries(next, entries));
-        std::erase_if(entries,
-                      [&from](const IndexEntry& entry) { return from.gone.contains(entry.seq); });
-        uint64_t read_end = 0;
-        for (size_t i = 0; i < entries.size(); ++i) {
-          const IndexEntry& entry = entries[i];
-          if (entry.offset + most_record_bytes(entry) > read_end) {
-            const size_t ahead = bytes_worth_reading(std::span(entries).subspan(i));
-            bytes.set_ahead(ahead);
-            read_end = entry.offset + ahead;
-          }
-          const auto parsed = bytes.record_at(entry.offset, source->key, options_.verify);
-          if (bytes.has_failed()) return bytes.status();
-          if (!parsed || !parsed->body_good) {
-            rewrite.damaged.emplace_back(id, entry.seq);
-            continue;
-          }
-          PIPIT_TRY(writer.add(parsed->record));
-          ++target.copied;
-          if (parsed->record.id) target.with_ids.insert({entry.seq, entry.seq});
-        }
-      }
-    }
-  }
-  PIPIT_TRY(writer.end_batch());
-  segment.end = segment.capacity = writer.end();
-  return {};
-}
-
-// Passes the messages of the new segment to `sink`, and the young ids of the messages that were not copied.
-Result<void> FileStore::index_copy(Rewrite& rewrite, const std::shared_ptr<File>& file,
-                                   IndexSink& sink) {
-  FileWindow bytes(file, rewrite.segment->end);
-  SegmentScan scan(bytes, rewrite.segment->key, options_.verify);
-  for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;)
-    if (found == SegmentScan::Found::record && scan.parsed().body_good)
-      PIPIT_TRY(sink.add(scan.parsed().record, scan.offset(), scan.parsed().counted));
-  PIPIT_TRY(bytes.status());
-  for (const auto& [id, wanted] : rewrite.wanted) {
-    const Rewrite::Target& target = rewrite.targets[id];
-    for (const Rewrite::Wanted& from : wanted) {
-      auto index = files_.index(from.part->segment, from.part->count, id);
-      if (!index) return index.take_error();
-      for (uint32_t i = 0; i < index.value()->ids(); ++i) {
-        auto row = index.value()->id(i);
-        if (!row) return row.take_error();
-        if (row.value().ts_ns <= target.ids_after_ns || target.with_ids.contains(row.value().seq))
-          continue;
-        PIPIT_TRY(sink.add_id(id, row.value()));
-        rewrite.ids_outlive = true;
-      }
-    }
-  }
-  return {};
-}
-
-Result<void> FileStore::copy(Rewrite& rewrite) {
+Result<void> FileStore::copy(SegmentCopy& rewrite) {
   Segment& segment = *rewrite.segment;
   const std::string name = SegmentFiles::data_name(segment.id);
   // On a full disk the copy needs all of its space at once, so its size has to be known first.
-  if (rewrite.makes_room) PIPIT_TRY(copy_records(rewrite, nullptr));
+  if (rewrite.makes_room) PIPIT_TRY(rewrite.write_records(nullptr));
   auto file =
       rewrite.makes_room ? open_copy(name, segment.end) : vfs_.open(name, Vfs::Mode::create);
   if (!file) return file.take_error();
-  PIPIT_TRY(copy_records(rewrite, file.value().get()));
-  std::string header;
-  write_segment_header(header, {segment.id, segment.key, segment.capacity});
-  PIPIT_TRY(write_all(*file.value(), bytes_of(header), 0));
+  PIPIT_TRY(rewrite.write_records(file.value().get()));
   moved_ += segment.end;
   if (rewrite.makes_room) {
     const std::lock_guard turn(turn_mutex_);  // a publisher would take what the copy leaves
@@ -451,62 +283,26 @@ Result<void> FileStore::copy(Rewrite& rewrite) {
   PIPIT_TRY(vfs_.sync_names());
   MemoryTally tally(options_.memory->gauge(MemoryKind::store_indexes));
   tally.set(std::min<uint64_t>(options_.build_bytes, segment.end), 0);
-  rewrite.index = std::make_unique<IndexBuilder>(vfs_, segment, options_.build_bytes);
-  PIPIT_TRY(rewrite.index->build(
-      [&](IndexSink& sink) { return index_copy(rewrite, file.value(), sink); }));
-  segment.index_bytes = rewrite.index->index_bytes();
-  const auto indexed = rewrite.index->save(rewrite.ids_outlive);
-  return rewrite.ids_outlive || !rewrite.makes_room ? indexed : Result<void>();
+  PIPIT_TRY(rewrite.make_index(vfs_, file.value(), options_.build_bytes));
+  return rewrite.save_index();
 }
 
-// Makes the parts of the new segment, without what was deleted during the copy. With the lock.
-Result<void> FileStore::count_copy(Rewrite& rewrite) {
-  std::vector<IndexEntry> entries;
-  for (auto& [id, target] : rewrite.targets) {
-    const std::shared_ptr<Index> index = rewrite.index->part(id);
-    if (index->size() != target.copied)
-      return Error{Errc::io, 0, "store", "the copy of a segment is damaged"};
-    target.part = std::make_shared<Part>();
-    Part& part = *target.part;
-    part.segment = rewrite.segment;
-    part.count = index->size();
-    part.ids = index->ids();
-    auto copied_from = target.sources.begin();
-    for (uint32_t next = 0; next < part.count; next += kCopiedAtOnce) {
-      entries.resize(std::min(kCopiedAtOnce, part.count - next));
-      PIPIT_TRY(index->entries(next, entries));
-      for (const IndexEntry& entry : entries) {
-        target.counted += entry.bytes;
-        while ((*copied_from)->last_seq < entry.seq && copied_from + 1 != target.sources.end())
-          ++copied_from;
-        if ((*copied_from)->gone.contains(entry.seq)) {
-          part.gone.insert({entry.seq, entry.seq});
-          continue;
-        }
-        ++part.live;
-        part.live_bytes += entry.bytes;
-      }
-    }
-  }
-  return {};
-}
-
-void FileStore::adopt(Rewrite& rewrite) {
+void FileStore::adopt(SegmentCopy& rewrite) {
   const std::lock_guard lock(mutex_);
   bool good = state_.dropping.empty();
-  for (const Rewrite::Source& source : rewrite.sources)
+  for (const SegmentCopy::Source& source : rewrite.sources)
     good = good && source.segment->erased == source.erased;
   // A deletion of a whole part that may yet be taken back names the part itself.
   for (const Batch& batch : pending_)
     for (const UndoStep& step : batch.undo)
       for (const auto& [id, target] : rewrite.targets)
-        for (const auto& part : target.sources)
-          good = good && !(step.whole && step.whole->part == part);
+        for (const auto& source : target.sources)
+          good = good && !(step.whole && step.whole->part == source.part);
   // All of a source may have been deleted, and the source given up.
-  for (const Rewrite::Source& source : rewrite.sources)
+  for (const SegmentCopy::Source& source : rewrite.sources)
     good = good && std::find(state_.segments.begin(), state_.segments.end(), source.segment) !=
                        state_.segments.end();
-  if (!good || !count_copy(rewrite)) return drop_copy(rewrite);
+  if (!good || !rewrite.make_parts()) return drop_copy(rewrite);
   bool ids = false;
   for (auto& [id, target] : rewrite.targets) {
     Stream* const stream = state_.find(id);
@@ -517,11 +313,6 @@ void FileStore::adopt(Rewrite& rewrite) {
     rewrite.segment->counted += target.counted;
     rewrite.segment->live += part.live;
     rewrite.segment->live_bytes += part.live_bytes;
-    part.first_seq = target.sources.front()->first_seq;
-    part.last_seq = target.sources.back()->last_seq;
-    for (const auto& source : target.sources)
-      part.newest_ns = std::max(part.newest_ns, source->newest_ns);
-    part.forget_cursors();
     if (part.ids > 0) ids = true;
     const auto first =
         stream->parts.begin() + static_cast<ptrdiff_t>(stream->part_at(part.first_seq));
@@ -536,7 +327,7 @@ void FileStore::adopt(Rewrite& rewrite) {
     stream->messages += part.live;
     stream->bytes += part.live_bytes;
   }
-  for (const Rewrite::Source& source : rewrite.sources) {
+  for (const SegmentCopy::Source& source : rewrite.sources) {
     if (ids)
       rewrite.segment->ids_until_ns =
           std::max(rewrite.segment->ids_until_ns, source.segment->ids_until_ns);
@@ -547,7 +338,7 @@ void FileStore::adopt(Rewrite& rewrite) {
     if (!stream) continue;
     state_.lose(*stream, {seq, seq});
     lost_.emplace_back(id, SequenceRange{seq, seq});
-    for (const Rewrite::Source& source : rewrite.sources) source.segment->damaged = true;
+    for (const SegmentCopy::Source& source : rewrite.sources) source.segment->damaged = true;
     if (on_pending) on_pending();
   }
   const auto place =
@@ -571,7 +362,7 @@ Result<void> FileStore::close() {
   while (write_an_index()) {
   }
   // The next open() need not look for records in the segment that has begun.
-  mark_synced({written_to_->key});
+  log_.mark_closed(*written_to_);
   must_roll_ = half_begun_ = true;
   return {};
 }

@@ -190,7 +190,7 @@ Result<Receipt> FileStore::update_stream(StreamId id, const StreamSettings& sett
     if (!found) return found.take_error();
     Stream& stream = *found.value();
     const std::string encoded = encode_settings(settings), name = stream.name;
-    PIPIT_TRY(admit(encoded.size() + kRecordHeader));
+    PIPIT_TRY(admit(encoded.size() + kMostAroundRecord));
     Record record;
     record.kind = RecordKind::stream_put;
     record.stream = id;

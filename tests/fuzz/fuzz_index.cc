@@ -34,6 +34,7 @@ void ask(Index& index) {
       std::abort();
   SubjectRow rows[8];
   if (auto count = index.rows(1, rows); count && count.value() > 8) std::abort();
+  if (auto count = index.rows(0, rows)) (void)index.all_texts(std::span(rows).first(count.value()));
   std::string name = "a.b";
   for (uint32_t i = 0; i < std::min(index.subjects(), kAsked); ++i) {
     auto row = index.row(i);

@@ -1,4 +1,4 @@
-// Scans bytes as a segment, with and without checksums: the scan ends, moves forward only, and
+// Scans bytes as a segment of each format, with and without checksums: the scan ends, moves forward only, and
 // stays within them.
 #include <cstdint>
 #include <cstdlib>
@@ -9,9 +9,10 @@ using namespace pipit::js::store;
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const Bytes bytes = std::as_bytes(std::span(data, size));
-  for (const bool verify : {true, false}) {
+  for (const auto& [version, verify] :
+       {std::pair<uint16_t, bool>{1, true}, {1, false}, {2, true}, {2, false}}) {
     FileWindow window(bytes);
-    SegmentScan scan(window, 0x0123456789abcdef, verify);
+    SegmentScan scan(window, {0x0123456789abcdef, 0, version}, verify);
     uint64_t before = 0;
     for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
       if (scan.offset() < before || scan.data_end() > size) std::abort();

@@ -7,7 +7,7 @@
 #include <random>
 #include <set>
 
-#include "jetstream/consumer/varint.h"
+#include "jetstream/store/varint.h"
 
 namespace delivery_state_test {
 

@@ -1,4 +1,5 @@
 sim_disk_lib = static_library('pipit_sim_disk', meson.project_source_root() / 'tests/sim/sim_vfs.cc',
+  meson.project_source_root() / 'tests/sim/format1.cc',
   include_directories: build_root, dependencies: [store], override_options: brisk)
 sim_disk = declare_dependency(link_with: sim_disk_lib, dependencies: [store])
 subdir('store')

@@ -1,10 +1,11 @@
-// bit_flips: a store of some 64 KiB with three streams, left by a kill and closed, with one bit of
+// bit_flips: a store of some 64 KiB with three streams, left by a kill and closed, in both formats, with one bit of
 // one of its files flipped, one after another. It proves for each: the store opens; every message
 // that is read is the one that was sent; at most one is gone, and that one is reported, by the
 // listener and in lost() of its stream; nothing else is; and no sequence comes twice. The reserve,
 // which is empty space, is left out.
 //
-//   bit_flips [STEP]    every STEP-th bit (1); a failure names the file and the bit
+//   bit_flips [STEP]    every STEP-th bit (1), of format 1 about a quarter of those; a failure names the file and the bit
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <cstdlib>
@@ -12,6 +13,7 @@
 #include <map>
 
 #include "jetstream/store/file_store.h"
+#include "tests/sim/format1.h"
 #include "tests/sim/sim_vfs.h"
 
 namespace pipit::sim {
@@ -21,10 +23,10 @@ using namespace js::store;
 
 class Flips final : public StoreListener {
  public:
-  explicit Flips(bool closed) {
+  Flips(bool closed, int format) {
     options_.segment_bytes = 64u << 10;
     store_ = open();
-    if (store_) fill(closed);
+    if (store_) fill(closed, format);
   }
 
   // Empty: all held.
@@ -49,7 +51,7 @@ class Flips final : public StoreListener {
   void lost(StreamId, SequenceRange) override { ++told_; }
 
  private:
-  void fill(bool closed) {
+  void fill(bool closed, int format) {
     for (StreamId& id : ids_)
       if (!store_->create_stream("S" + std::to_string(&id - ids_.data()), {.compress = true}, 1,
                                  id))
@@ -61,13 +63,13 @@ class Flips final : public StoreListener {
     for (uint64_t n = 1; n <= kMessages; ++n) {
       const bool grouped = n % 20 > 0 && n % 20 <= 4;
       const size_t stream = (grouped ? n / 20 : n) % kStreams;
-      std::string payload(n % 190, 'x');
+      std::string payload(n % 50 == 0 ? 2 * kShortBody : n % 190, 'x');
       for (size_t i = 0; i < payload.size(); ++i)
         if (n % 2 == 0) payload[i] = static_cast<char>('a' + (n * 31 + i * i * 7) % 26);
       Sent& sent = sent_[stream].emplace_back();
       sent = {"s." + std::to_string(n % 7), payload + std::to_string(n)};
       message_ids.push_back(n % 5 == 0 ? "id." + std::to_string(n) : "");
-      const std::string_view headers = n % 3 == 0 ? "NATS/1.0\r\nA: b\r\n\r\n" : "";
+      const std::string_view headers = n % 3 == 0 ? "NATS/1.0\r\nA: id.15 id.30\r\n\r\n" : "";
       group.push_back({sent.subject, headers, sent.payload, 1, 0, message_ids.back()});
       if (grouped && n % 20 < 4) continue;
       if (!store_->append_all(ids_[stream], group)) return fail("no append");
@@ -78,6 +80,8 @@ class Flips final : public StoreListener {
     if (closed && !store_->close()) return fail("no close");
     store_.reset();
     vfs_.kill();
+    if (format == 1 && convert_to_format1(vfs_, [] { return true; }).value_or(0) == 0)
+      return fail("no conversion to format 1");
     for (const std::string& name : vfs_.names())
       if (name != "reserve") files_[name] = vfs_.bytes(name);
   }
@@ -166,17 +170,17 @@ class Flips final : public StoreListener {
 }  // namespace pipit::sim
 
 int main(int argc, char** argv) {
-  const uint64_t step = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 1;
-  for (const bool closed : {false, true}) {
-    pipit::sim::Flips flips(closed);
-    const std::string fault = flips.run(step == 0 ? 1 : step);
+  const uint64_t step = std::max(argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 1, 1ULL);
+  for (const auto& [closed, format] : {std::pair{false, 2}, {true, 2}, {false, 1}, {true, 1}}) {
+    pipit::sim::Flips flips(closed, format);
+    const std::string fault = flips.run(format == 1 ? 4 * step - 3 : step);
     const char* const how = closed ? "closed" : "killed";
     if (!fault.empty()) {
-      std::printf("%s: %s\n", how, fault.c_str());
+      std::printf("%s, format %d: %s\n", how, format, fault.c_str());
       return 1;
     }
-    std::printf("%s: %llu bits flipped, %llu messages lost, each reported\n", how,
-                static_cast<unsigned long long>(flips.flips()),
+    std::printf("%s, format %d: %llu bits flipped, %llu messages lost, each reported\n", how,
+                format, static_cast<unsigned long long>(flips.flips()),
                 static_cast<unsigned long long>(flips.losses()));
   }
   return 0;

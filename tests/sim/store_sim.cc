@@ -2,7 +2,7 @@
 // and fills up; lives one after another, each ended by a power cut, a kill or a close at some call.
 // RecoveryCheck says what has to hold afterwards; it is also asked, all along, of lives that might
 // follow if the power went just then, or the process died, or a bit was flipped as well. While the
-// store runs its answers are those of a model.
+// store runs its answers are those of a model. For a quarter of the seeds, segments get format 1 between two lives.
 //
 //   store_sim [first seed] [power cuts] [no_sync|late_sync]
 //
@@ -15,6 +15,7 @@
 #include <cstring>
 
 #include "jetstream/store/file_store.h"
+#include "tests/sim/format1.h"
 #include "tests/sim/recovery_check.h"
 #include "tests/sim/sim_vfs.h"
 #include "tests/sim/store_model.h"
@@ -38,6 +39,7 @@ class Simulation final : public StoreListener {
     vfs_.spares = below(2) == 0;
     if (seed % 3 == 0) options_.index_bytes = 2000 + below(10'000);
     if (seed % 7 < 2) options_.build_bytes = 1000 + below(6000);  // indexes are sorted on the disk
+    is_mixed_ = seed % 4 == 1 && vfs_.capacity == ~uint64_t{0} && lie == SimVfs::Lie::none;
     if (seed % 5 == 0) options_.filter_bytes = below(2000);
   }
 
@@ -78,6 +80,8 @@ class Simulation final : public StoreListener {
     vfs_.before_change = {};
     // Tickets begin anew with each life.
     written_ = durable_ = last_ticket_ = 0;
+    if (is_mixed_ && !convert_to_format1(vfs_, [this] { return below(4) != 0; }))
+      return fail("no conversion to format 1");
     auto opened = FileStore::open(vfs_, clock_, *this, options_);
     if (!opened) return fail("open: " + opened.error().text);
     store_ = std::move(opened).value();
@@ -211,7 +215,7 @@ class Simulation final : public StoreListener {
     ModelStream& stream = model_.streams.at(id);
     if (what < 79) {
       const std::string subject = "s." + std::to_string(below(1 + below(40)));
-      const std::string payload(below(20) == 0 ? below(9000) : below(200),
+      const std::string payload(below(20) == 0 ? below(9000) : below(200) * (1 + below(3)),
                                 static_cast<char>('a' + below(26)));
       NewMessage message{subject, {}, payload};
       const std::string message_id = below(3) == 0 ? "id." + std::to_string(++ids_) : "";
@@ -560,7 +564,7 @@ class Simulation final : public StoreListener {
   Ticket last_ticket_ = 0;  // or an earlier one of this life
   uint64_t cut_at_ = 0;
   bool dies_inside_ = false;  // a kill in the middle of a write
-  bool halves_writes_ = false;
+  bool halves_writes_ = false, is_mixed_ = false;
   bool power_will_go_ = false, ids_may_go_ = false, has_failed_ = false;
   uint64_t faults_ = 0, names_ = 0, ids_ = 0, power_cuts_ = 0;
 };

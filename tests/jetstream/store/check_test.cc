@@ -7,6 +7,7 @@
 #include <doctest/doctest.h>
 
 #include "jetstream/store/file_store.h"
+#include "tests/jetstream/store/segment_places.h"
 #include "tests/jetstream/store/store_fixture.h"
 #include "tests/sim/sim_vfs.h"
 
@@ -120,7 +121,8 @@ TEST_CASE_FIXTURE(Fixture, "what is repaired is sound, and tells what was lost")
 TEST_CASE_FIXTURE(Fixture, "a message without record and index is told, and repaired is lost") {
   for (const auto& [name, bytes] : files) {
     const size_t at = bytes.find("payload 7");
-    if (at != std::string::npos) vfs.bytes(name).replace(bytes.rfind("PREC", at), 80, 80, '\xff');
+    if (at != std::string::npos)
+      vfs.bytes(name).replace(places_in(bytes).record_around(at), 20, 20, '\xff');
     if (name.ends_with(".idx")) REQUIRE(vfs.remove(name).ok());
   }
   CHECK_FALSE(check(vfs, false).value().sound());

@@ -68,7 +68,8 @@ Result<std::shared_ptr<Index>> no_index(const Part&, StreamId, Patience) {
 
 TEST_CASE("a state is read back as it was written, and no prefix of it is accepted") {
   State state(no_index);
-  state.roll(std::make_shared<Segment>(Segment{.id = 5, .key = 77, .capacity = 4096}), nullptr);
+  state.roll(std::make_shared<Segment>(Segment{.id = 5, .format = {77, 123}, .capacity = 4096}),
+             nullptr);
   Record record;
   record.kind = RecordKind::stream_put;
   record.stream = 2;
@@ -91,7 +92,8 @@ TEST_CASE("a state is read back as it was written, and no prefix of it is accept
   }
   state.lose(*state.find(2), {101, 104});
   state.find(2)->last_seq = 104;
-  state.roll(std::make_shared<Segment>(Segment{.id = 6, .key = 78, .capacity = 8192}), nullptr);
+  state.roll(std::make_shared<Segment>(Segment{.id = 6, .format = {78, 0, 1}, .capacity = 8192}),
+             nullptr);
 
   const std::string bytes = state.encode(0);
   State read(no_index);
@@ -103,7 +105,7 @@ TEST_CASE("a state is read back as it was written, and no prefix of it is accept
   CHECK(stream.settings.async);
   CHECK(stream.messages == state.find(2)->messages);
   CHECK(stream.lost == std::vector<SequenceRange>{{101, 104}});
-  CHECK(stream.reserved_seq >= 104 + 8192 / kRecordHeader);
+  CHECK(stream.reserved_seq >= 104 + 8192 / kSmallestRecord);
   CHECK(read.segments.size() == 2);
   CHECK(read.next_segment == 7);
   for (size_t size = 0; size < bytes.size(); ++size) {

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "tests/jetstream/store/store_fixture.h"
+#include "tests/sim/format1.h"
 
 namespace pipit::js::store::damage_test {
 namespace {
@@ -109,18 +110,22 @@ TEST_CASE("a tail cut at any byte keeps what is in front, and no sequence comes 
 
 // A store whose last batch is long and as it is right before it is acknowledged, as files.
 struct LongBatch : StoreFixture {
-  static constexpr uint64_t kBefore = 10, kPage = 4096;
+  static constexpr uint64_t kBefore = 10, kPage = 4096, kEarlierKey = 99;
+  const uint16_t version;  // of the segment
   std::map<std::string, std::string> files;
   std::string segment;       // its name
   std::string acknowledged;  // the mark as it is from then on
   uint64_t batch = 0, end = 0, last_record = 0, last_seq = 0;
 
   // The batch has to fit into a segment, all of which is read at each start.
-  explicit LongBatch(const std::function<void(LongBatch&)>& fill,
-                     const StreamSettings& settings = {}, uint64_t segment_bytes = 64u << 10) {
+  explicit LongBatch(const std::function<void(LongBatch&)>& fill, uint16_t format = kFormatVersion,
+                     const StreamSettings& settings = {}, uint64_t segment_bytes = 64u << 10)
+      : version(format) {
     options.segment_bytes = segment_bytes;
     store.reset();
     for (const std::string& name : vfs.names()) REQUIRE(vfs.remove(name).ok());
+    REQUIRE(vfs.open("spare", Vfs::Mode::create).ok());
+    write_segment_header(vfs.bytes("spare"), {1, {kEarlierKey}, segment_bytes});
     open();
     make(settings);
     for (uint64_t seq = 1; seq <= kBefore; ++seq) {
@@ -134,14 +139,15 @@ struct LongBatch : StoreFixture {
     last_seq = store->state(id).value().last_seq;
     store.reset();
     vfs.kill();
+    if (version == 1) REQUIRE(sim::convert_to_format1(vfs, [] { return true; }).value() == 1);
     for (const std::string& name : vfs.names()) {
       files[name] = vfs.bytes(name);
       if (name.ends_with(".seg")) segment = std::max(segment, name);
     }
     files[SyncMark::kName] = mark;
     const std::string& bytes = files.at(segment);
-    batch = bytes.rfind("PBAT");
-    last_record = bytes.rfind("PREC");
+    batch = places_in(bytes).batches.back();
+    last_record = places_in(bytes).records.back();
     end = bytes.find_last_not_of('\0') + 1;
     REQUIRE(end > batch + 2 * kPage);
   }
@@ -164,9 +170,22 @@ struct LongBatch : StoreFixture {
       record.seq = 1000 + bytes.size();
       record.subject = "old";
       record.payload = "what nobody wants any more";
-      write_record(bytes, record, 99, bytes.size());
+      write_old(bytes, record);
     }
     return bytes;
+  }
+  // Appends a record of the file's earlier life.
+  void write_old(std::string& bytes, const Record& record) const {
+    if (version == 1)
+      sim::write_format1_record(bytes, {record, 0, static_cast<uint32_t>(record.counted()), true},
+                                kEarlierKey, bytes.size());
+    else
+      write_record(bytes, record, {kEarlierKey}, bytes.size());
+  }
+  SegmentHeader header() const {
+    SegmentHeader found;
+    REQUIRE(read_segment_header(bytes_of(files.at(segment)), found) == SegmentVerdict::good);
+    return found;
   }
 };
 
@@ -175,9 +194,12 @@ void append_many(LongBatch& store) {
 }
 void append_large(LongBatch& store) { REQUIRE(store.append("s", std::string(20'000, 'x')).ok()); }
 
+constexpr std::pair<void (*)(LongBatch&), uint16_t> kFills[] = {
+    {append_many, 1}, {append_many, 2}, {append_large, 1}, {append_large, 2}};
+
 TEST_CASE("what a kill cuts is not lost, and the next sequence is the next") {
-  for (const auto& fill : {append_many, append_large}) {
-    LongBatch cut(fill);
+  for (const auto& [fill, version] : kFills) {
+    LongBatch cut(fill, version);
     for (const std::string& behind : {cut.zeros(), cut.older_life()}) {
       uint64_t whole = LongBatch::kBefore;
       for (uint64_t page = (cut.batch / cut.kPage + 1) * cut.kPage; page < cut.end;
@@ -211,24 +233,27 @@ TEST_CASE("what a kill cuts is not lost, and the next sequence is the next") {
 
 TEST_CASE("a kill's cut is found where its place holds the same as before") {
   // Records whose padding, or the end of whose payload, begins a page.
-  for (const size_t size : {300, 303, 311, 356}) {
+  for (const auto& [bytes, version] :
+       {std::pair<size_t, uint16_t>{303, 1}, {356, 1}, {311, 2}, {400, 2}}) {
+    const size_t size = bytes;  // clang's lambdas cannot take a structured binding
     const auto fill = [size](LongBatch& store) {
       for (int i = 0; i < 600; ++i) REQUIRE(store.append("s", std::string(size, 'x')).ok());
     };
-    LongBatch cut(fill, {}, 320u << 10);
+    LongBatch cut(fill, version, {}, 320u << 10);
     // The same messages, some numbers ago, in a batch of the same number.
     const std::string& now = cut.files.at(cut.segment);
     std::string before = now.substr(0, cut.batch + kBatchHeader);
+    const Record first =
+        read_record(bytes_of(now).subspan(before.size()), cut.header().format, before.size())
+            ->record;
     for (uint64_t seq = 1; before.size() < cut.end; ++seq) {
-      const auto parsed =
-          read_record_header(std::as_bytes(std::span(now)).subspan(before.size()), 0, 0, false);
-      Record record = parsed->record;
+      Record record = first;
       const std::string payload(size, 'x');
       record.seq = seq;
       record.prev_seq = seq - 1;
       record.subject = "s";
       record.payload = payload;
-      write_record(before, record, 99, before.size());
+      cut.write_old(before, record);
     }
     before.resize(now.size());
     for (const std::string& behind : {cut.zeros(), before}) {
@@ -249,8 +274,8 @@ TEST_CASE("a kill's cut is found where its place holds the same as before") {
 }
 
 TEST_CASE("what looks as if a kill cut it, but was acknowledged, is told") {
-  for (const auto& fill : {append_many, append_large}) {
-    LongBatch cut(fill);
+  for (const auto& [fill, version] : kFills) {
+    LongBatch cut(fill, version);
     cut.files[SyncMark::kName] = cut.acknowledged;
     for (uint64_t page = (cut.batch / cut.kPage + 1) * cut.kPage; page < cut.end;
          page += cut.kPage) {
@@ -287,11 +312,11 @@ TEST_CASE("of a group that a kill cuts nothing is there, and nothing is lost") {
 }
 
 TEST_CASE("a whole last batch that is damaged is told, and no sequence comes twice") {
-  for (const auto& fill : {append_many, append_large}) {
-    LongBatch whole(fill);
+  for (const auto& [fill, version] : kFills) {
+    LongBatch whole(fill, version);
     for (const std::string& behind : {whole.zeros(), whole.older_life()}) {
       for (uint64_t at = whole.last_record; at < whole.end; at += 83) {
-        std::string& there = whole.restore(aligned(whole.end), behind);
+        std::string& there = whole.restore(version == 1 ? aligned(whole.end) : whole.end, behind);
         there[at] = static_cast<char>(there[at] ^ 4);
         whole.open();
         whole.settle();
@@ -300,16 +325,16 @@ TEST_CASE("a whole last batch that is damaged is told, and no sequence comes twi
         CHECK(whole.listener.lost_ == std::vector<SequenceRange>{{whole.last_seq, whole.last_seq}});
         CHECK(whole.append("s").value().seq > whole.last_seq);
       }
-      // Zeros where no page begins are no kill's either.
-      for (uint64_t at = whole.batch + kBatchHeader + 100; at < whole.last_record; at += 999) {
-        if (at % whole.kPage <= 64) continue;
-        whole.restore(at, whole.zeros());
-        whole.open();
-        whole.settle();
-        CHECK(whole.store->recovery().damaged_tail);
-        CHECK_FALSE(whole.listener.lost_.empty());
-        CHECK(whole.append("s").value().seq > whole.last_seq);
-      }
+    }
+    // Zeros where no page begins are no kill's either.
+    for (uint64_t at = whole.batch + kBatchHeader + 100; at < whole.last_record; at += 999) {
+      if (at % whole.kPage <= 64) continue;
+      whole.restore(at, whole.zeros());
+      whole.open();
+      whole.settle();
+      CHECK(whole.store->recovery().damaged_tail);
+      CHECK_FALSE(whole.listener.lost_.empty());
+      CHECK(whole.append("s").value().seq > whole.last_seq);
     }
   }
 }
@@ -317,7 +342,7 @@ TEST_CASE("a whole last batch that is damaged is told, and no sequence comes twi
 TEST_CASE("a copy leaves out no sequence, as what damage took behind the last comes again") {
   StreamSettings settings;
   settings.copy = true;
-  LongBatch cut(append_many, settings);
+  LongBatch cut(append_many, kFormatVersion, settings);
   cut.restore(cut.last_record, cut.zeros());
   cut.open();
   cut.settle();
@@ -357,6 +382,35 @@ TEST_CASE_FIXTURE(StoreFixture,
   CHECK(listener.lost_.empty());
   CHECK(store->lost(id).value().empty());
   CHECK(store->read(id, 8).ok());
+}
+
+TEST_CASE("a power cut at any call of an erasure leaves no damage, and the start completes it") {
+  for (const size_t size : {20U, 2 * kShortBody}) {
+    const std::string secret(size, '!');
+    StoreFixture before;
+    before.make({});
+    for (const std::string& payload : {std::string("p"), secret, std::string("p")})
+      REQUIRE(before.append("a", payload).ok());
+    before.settle();
+    uint64_t seed = 0, erased = 0;
+    before.vfs.before_change = [&] {
+      if (before.listener.durable_ > 4 || before.store->counts().syncs < 2) return;
+      for (int i = 0; i < 40; ++i, ++erased) {  // the deletion is on the disk
+        SimVfs disk(before.vfs, ++seed);
+        disk.power_cut();
+        ListenerThatKeeps listener;
+        const auto store = FileStore::open(disk, before.clock, listener, before.options).value();
+        CHECK(store->recovery().damaged_places + store->recovery().damaged_bodies == 0);
+        CHECK(store->state(before.id).value().messages == 2);
+        CHECK(store->state(before.id).value().last_seq == 3);
+        for (const std::string& name : disk.names())
+          CHECK(disk.bytes(name).find("!!!!") == std::string::npos);
+      }
+    };
+    REQUIRE(before.store->remove(before.id, {2, 2}, true).ok());
+    before.settle();
+    CHECK(erased >= 80);
+  }
 }
 
 TEST_CASE("a file emptied, removed, swapped or stale never makes a wrong read") {

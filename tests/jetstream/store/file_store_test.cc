@@ -132,7 +132,7 @@ TEST_CASE_FIXTURE(StoreFixture, "a message that failed takes no older ones with 
 
 TEST_CASE_FIXTURE(StoreFixture, "a purge in pieces whose first piece comes back is no success") {
   make({});
-  for (int i = 0; i < 4000; ++i) REQUIRE(append(i < 2000 ? "a" : "b").ok());
+  for (int i = 0; i < 4000; ++i) REQUIRE(append(i < 2000 ? "a" : "b", std::string(60, 'p')).ok());
   settle();
   // Sealed segments are searched without the lock: a batch may fail just then.
   const SubjectFilter all{{}, [&](std::string_view subject) {
@@ -282,7 +282,7 @@ TEST_CASE_FIXTURE(StoreFixture,
                   "however fast segments are sealed, the indexes of few are in memory") {
   make({});
   for (int i = 0; i < 6000; ++i) {
-    REQUIRE(append("s." + std::to_string(i)).ok());
+    REQUIRE(append("s." + std::to_string(i), std::string(50, 'p')).ok());
     settle();  // and never tidy()
   }
   size_t segments = 0, indexes = 0;
@@ -452,11 +452,12 @@ TEST_CASE("lower limits hold after the power went at any call of the change") {
     for (int i = 0; i < 40; ++i)
       REQUIRE(f.append("s." + std::to_string(i % 20), std::string(1200, 'x')).ok());
     f.settle();
-    const uint64_t used = 40 * aligned(kRecordHeader + 1204) + kSegmentHeader + 3 * kBatchHeader;
-    const uint64_t fit = (f.options.segment_bytes - used) / kRecordHeader;
-    for (uint64_t i = left; i < fit; ++i)
+    const auto used = [&f] { return kSegmentHeader + f.store->counts().bytes; };
+    constexpr uint64_t kSkip = kBatchHeader + 24;  // about
+    while (used() + kMostAroundRecord + (left + 1) * kSkip < f.options.segment_bytes) {
       REQUIRE(f.store->skip(f.id, f.store->state(f.id).value().last_seq + 1, 0).ok());
-    f.settle();
+      f.settle();
+    }
   };
   uint64_t changed = 0;
   for (uint64_t left = 0; left < 12; ++left) {

@@ -155,7 +155,7 @@ Result<void> mixed_messages(uint32_t count, IndexSink& sink) {
 
 TEST_CASE_FIXTURE(Fixture,
                   "an index that is sorted on the disk has the bytes of one made in memory") {
-  const Segment segment{.id = 1, .key = 99, .end = 1000};
+  const Segment segment{.id = 1, .format = {99}, .end = 1000};
   const std::string name = "0000000000000001.idx";
   for (const uint32_t count : {0u, 1u, 20u, 1500u}) {
     const auto source = [count](IndexSink& sink) { return mixed_messages(count, sink); };
@@ -175,7 +175,7 @@ TEST_CASE_FIXTURE(Fixture,
 
 TEST_CASE_FIXTURE(Fixture,
                   "a large index is made in memory if its scratch file is full or damaged") {
-  const Segment segment{.id = 1, .key = 99, .end = 1000};
+  const Segment segment{.id = 1, .format = {99}, .end = 1000};
   bool is_full = false;
   SUBCASE("full") { is_full = true; }
   SUBCASE("damaged") {}

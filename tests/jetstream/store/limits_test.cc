@@ -211,7 +211,10 @@ TEST_CASE_FIXTURE(
   }
   settle();
   tidy();
-  for (uint64_t seq = 1; seq <= 20'000; seq += 20) REQUIRE(store->read_now(id, seq).ok());
+  for (uint64_t i = 0; i < 20'000; i += 20) {
+    REQUIRE(store->read_now(id, i + 1).ok());
+    REQUIRE(store->find_last(id, key(i) + padding).value() == i + 1);
+  }
   store->watch_memory();
   const int64_t caches = cached;
   CHECK(most_writes > kLimit / 64);

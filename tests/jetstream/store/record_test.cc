@@ -5,18 +5,21 @@
 
 #include <fstream>
 #include <map>
+#include <random>
 #include <sstream>
+#include <tuple>
 #include <vector>
 
 #include <doctest/doctest.h>
 
 #include "jetstream/store/segment_scan.h"
+#include "tests/sim/format1.h"
 #include "tests/sim/sim_vfs.h"
 
 namespace pipit::js::store::record_test {
 namespace {
 
-constexpr uint64_t kKey = 0x0123456789abcdef;
+constexpr SegmentFormat kFormat{0x0123456789abcdef, 1'699'999'999'000'000'000};
 
 Bytes bytes_of(std::string_view text) { return std::as_bytes(std::span(text)); }
 
@@ -24,7 +27,7 @@ Bytes bytes_of(std::string_view text) { return std::as_bytes(std::span(text)); }
 std::string segment_of(const std::vector<uint32_t>& counts,
                        std::vector<uint64_t>* offsets = nullptr) {
   std::string out;
-  write_segment_header(out, {1, kKey, 4096});
+  write_segment_header(out, {1, kFormat, 4096});
   uint64_t seq = 0;
   uint32_t number = 0;
   for (const uint32_t count : counts) {
@@ -41,11 +44,11 @@ std::string segment_of(const std::vector<uint32_t>& counts,
       record.prev_seq = seq - 1;
       record.subject = subject;
       record.payload = payload;
-      write_record(out, record, kKey, out.size());
+      write_record(out, record, kFormat, out.size());
     }
     write_batch_header(out.data() + start,
-                       {++number, count, static_cast<uint32_t>(out.size() - start), 7, seq}, kKey,
-                       start);
+                       {++number, count, static_cast<uint32_t>(out.size() - start), 7, seq},
+                       kFormat, start);
   }
   return out;
 }
@@ -63,7 +66,7 @@ Seen scan(std::string_view bytes, bool verify = true) {
   auto file = vfs.open("segment", Vfs::Mode::create);
   vfs.bytes("segment") = bytes;
   FileWindow window(file.value(), bytes.size(), bytes.size() % 3 * 100);
-  SegmentScan scan(window, kKey, verify);
+  SegmentScan scan(window, kFormat, verify);
   for (;;) {
     const SegmentScan::Found found = scan.next();
     if (found == SegmentScan::Found::end) break;
@@ -97,7 +100,7 @@ TEST_CASE("the worked example of the format document is what is written") {
     for (std::string byte; bytes >> byte;) drawn += static_cast<char>(std::stoi(byte, nullptr, 16));
   }
   std::string written;
-  write_segment_header(written, {1, kKey, 65536});
+  write_segment_header(written, {1, kFormat, 65536});
   written.resize(kSegmentHeader + kBatchHeader);
   Record record;
   record.stream = 3;
@@ -107,13 +110,13 @@ TEST_CASE("the worked example of the format document is what is written") {
   record.evicts = 40;
   record.ts_ns = 1'700'000'000'000'000'000;
   record.expires_ns = 1'700'000'060'000'000'000;
-  record.id = hash_id("order-42");
   record.subject = "orders.new";
-  record.headers = "NATS/1.0\r\nA: b\r\n\r\n";
+  record.headers = "NATS/1.0\r\nNats-Msg-Id: 7\r\n\r\n";
+  record.set_id("7");
   record.payload = "hello";
-  write_record(written, record, kKey, written.size());
+  write_record(written, record, kFormat, written.size());
   write_batch_header(written.data() + kSegmentHeader,
-                     {1, 1, static_cast<uint32_t>(written.size() - kSegmentHeader), 3, 42}, kKey,
+                     {1, 1, static_cast<uint32_t>(written.size() - kSegmentHeader), 3, 42}, kFormat,
                      kSegmentHeader);
   std::string hex;
   for (size_t i = 0; i < written.size(); ++i) {
@@ -128,11 +131,75 @@ TEST_CASE("a record is read back at its own place, and nowhere else") {
   const std::string bytes = segment_of({1, 2});
   const auto record = Bytes(bytes_of(bytes)).subspan(kSegmentHeader + kBatchHeader);
   const uint64_t offset = kSegmentHeader + kBatchHeader;
-  REQUIRE(read_record(record, kKey, offset));
-  CHECK(read_record(record, kKey, offset)->record.subject == "m.1");
-  CHECK_FALSE(read_record(record, kKey + 1, offset));
-  CHECK_FALSE(read_record(record, kKey, offset + 8));
-  CHECK_FALSE(read_batch_header(bytes_of(bytes).subspan(kSegmentHeader), kKey, kSegmentHeader + 8));
+  REQUIRE(read_record(record, kFormat, offset));
+  CHECK(read_record(record, kFormat, offset)->record.subject == "m.1");
+  CHECK_FALSE(read_record(record, {kFormat.key + 126, kFormat.base_ns}, offset));
+  CHECK_FALSE(read_record(record, kFormat, offset + 8));
+  CHECK_FALSE(
+      read_batch_header(bytes_of(bytes).subspan(kSegmentHeader), kFormat, kSegmentHeader + 8));
+}
+
+TEST_CASE("every field is read back in both formats, whatever its value") {
+  std::mt19937_64 random(1);
+  const auto number = [&] { return random() % 4 == 0 ? ~uint64_t{0} : random() >> random() % 64; };
+  const auto maybe = [&] { return random() % 2 == 0 ? number() : 0; };
+  const std::string text(3 * kShortBody, 't');
+  for (int i = 0; i < 5000; ++i) {
+    Record record;
+    record.kind = static_cast<RecordKind>(1 + random() % 5);
+    record.erases = random() % 2 == 0;
+    record.stream = static_cast<uint32_t>(number());
+    record.batch = static_cast<uint32_t>(number());
+    record.seq = number();
+    record.prev_seq = random() % 2 == 0 ? record.seq - 1 : number();
+    record.evicts = maybe();
+    record.ts_ns = static_cast<int64_t>(number());
+    record.expires_ns = static_cast<int64_t>(maybe());
+    record.group_last = maybe();
+    record.group_first = record.group_last == 0 ? 0 : number();
+    record.subject = std::string_view(text).substr(0, random() % 200);
+    record.payload = std::string_view(text).substr(0, random() % text.size());
+    if (random() % 2 == 0) record.headers = "NATS/1.0\r\nNats-Msg-Id: in\r\n\r\n";
+    if (random() % 2 == 0) record.set_id(random() % 2 == 0 ? "in" : "elsewhere");
+    if (random() % 4 == 0) {
+      record.packed_headers = static_cast<uint32_t>(record.headers.size());
+      record.packed_total = kMaxRecord;
+      record.packed = record.payload;
+      record.headers = record.payload = {};
+    }
+    const auto fields = [](const Record& of) {
+      return std::tie(of.kind, of.erases, of.stream, of.batch, of.seq, of.prev_seq, of.evicts,
+                      of.ts_ns, of.expires_ns, of.id, of.group_first, of.group_last, of.subject,
+                      of.headers, of.payload, of.packed, of.packed_headers, of.packed_total);
+    };
+    for (const SegmentFormat& format : {kFormat, SegmentFormat{kFormat.key, 0, 1}}) {
+      std::string bytes;
+      if (format.version == 1)
+        sim::write_format1_record(bytes, {record, 0, static_cast<uint32_t>(record.counted()), true},
+                                  format.key, 72);
+      else
+        write_record(bytes, record, format, 72);
+      const auto parsed = read_record(bytes_of(bytes), format, 72);
+      REQUIRE((parsed && parsed->body_good && fields(parsed->record) == fields(record)));
+      REQUIRE((parsed->end == bytes.size() && parsed->counted == record.counted()));
+      REQUIRE((bytes.size() >= kSmallestRecord && bytes.size() <= record.most_size()));
+    }
+  }
+}
+
+TEST_CASE("a destroyed block costs only the records that it touches") {
+  std::vector<uint64_t> offsets;
+  const std::string good = segment_of({100, 100}, &offsets);
+  const size_t second_batch = offsets[100] - kBatchHeader;
+  for (size_t from = kSegmentHeader; from + 512 < good.size(); from += 97) {
+    std::string bytes = good;
+    const Seen seen = scan(bytes.replace(from, 512, 512, from % 2 == 0 ? '\0' : good[offsets[0]]));
+    for (size_t i = 0; i < offsets.size(); ++i) {
+      const size_t end = i == 99 ? second_batch : i == 199 ? good.size() : offsets[i + 1];
+      if (end <= from || offsets[i] >= from + 512) REQUIRE(seen.records.at(i + 1));
+    }
+    CHECK((seen.damages == 1 || !seen.whole_tail));
+  }
 }
 
 TEST_CASE("a scan finds every record of every batch, and a whole tail") {
@@ -150,7 +217,7 @@ TEST_CASE("a cut at any byte keeps what is in front of it, and is noticed but be
     const Seen seen = scan(bytes.substr(0, cut));
     size_t whole = 0;
     for (size_t i = 0; i < offsets.size(); ++i)
-      whole += (i + 1 < offsets.size() ? offsets[i + 1] : bytes.size()) <= cut + 7;
+      whole += (i + 1 < offsets.size() ? offsets[i + 1] : bytes.size()) <= cut;
     size_t good = 0;
     for (const auto& [seq, body] : seen.records) good += body;
     CHECK(good >= std::min<size_t>(whole, offsets.size()) - (whole > 0 ? 1 : 0));
@@ -189,7 +256,7 @@ TEST_CASE("without checksums flipped bits go unnoticed, so the flips above prove
     std::string bytes = good;
     bytes[bit / 8] = static_cast<char>(bytes[bit / 8] ^ (1 << bit % 8));
     FileWindow window(bytes_of(bytes));
-    SegmentScan scan(window, kKey, false);
+    SegmentScan scan(window, kFormat, false);
     while (scan.next() != SegmentScan::Found::end)
       wrong += scan.parsed().body_good &&
                scan.parsed().record.subject != "m." + std::to_string(scan.parsed().record.seq);
@@ -211,9 +278,9 @@ TEST_CASE("leftovers of a batch that failed are not taken for records behind its
   record.subject = "m.2";
   const std::string payload(2, 'p');
   record.payload = payload;
-  write_record(again, record, kKey, again.size());
+  write_record(again, record, kFormat, again.size());
   write_batch_header(again.data() + start,
-                     {3, 1, static_cast<uint32_t>(again.size() - start), 7, 2}, kKey, start);
+                     {3, 1, static_cast<uint32_t>(again.size() - start), 7, 2}, kFormat, start);
   failed.replace(0, again.size(), again);
   const Seen seen = scan(failed);
   CHECK(seen.records.size() == 2);
@@ -222,11 +289,11 @@ TEST_CASE("leftovers of a batch that failed are not taken for records behind its
 
 TEST_CASE("a segment of a later version says so") {
   std::string bytes;
-  write_segment_header(bytes, {1, kKey, 4096});
+  write_segment_header(bytes, {1, kFormat, 4096});
   SegmentHeader header;
   CHECK(read_segment_header(bytes_of(bytes), header) == SegmentVerdict::good);
   CHECK(header.capacity == 4096);
-  bytes[4] = 2;
+  bytes[4] = kFormatVersion + 1;
   CHECK(read_segment_header(bytes_of(bytes), header) == SegmentVerdict::damaged);
   put(bytes.data() + 56, checksum(bytes_of(bytes).first(56)));
   CHECK(read_segment_header(bytes_of(bytes), header) == SegmentVerdict::newer);

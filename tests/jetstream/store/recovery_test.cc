@@ -44,8 +44,7 @@ struct Killed : StoreFixture {
     for (const std::string& name : vfs.names())
       if (name.ends_with(".seg")) segment = std::max(segment, name);
     const std::string& bytes = vfs.bytes(segment);
-    for (size_t at = 0; (at = bytes.find("PBAT", at)) != std::string::npos; ++at)
-      batches.push_back(at);
+    batches = places_in(bytes).batches;
     end = bytes.find_last_not_of('\0') + 1;
   }
   bool is_sound() { return check(vfs, false).value().sound(); }
@@ -80,7 +79,7 @@ TEST_CASE_FIXTURE(Killed, "a message behind the deletion of its stream does not 
   SegmentHeader header;
   REQUIRE(read_segment_header(bytes_of(bytes), header) == SegmentVerdict::good);
   const size_t at = batches.back();
-  const auto last = read_batch_header(bytes_of(bytes).subspan(at), header.key, at);
+  const auto last = read_batch_header(bytes_of(bytes).subspan(at), header.format, at);
   REQUIRE(last.has_value());
   Record record;
   record.stream = id;
@@ -88,21 +87,21 @@ TEST_CASE_FIXTURE(Killed, "a message behind the deletion of its stream does not 
   record.seq = record.prev_seq = 9;
   record.kind = RecordKind::stream_drop;
   std::string batch(kBatchHeader, '\0');
-  write_record(batch, record, header.key, at + batch.size());
+  write_record(batch, record, header.format, at + batch.size());
   record.kind = RecordKind::message;
   record.seq = 10;
   record.subject = "s";
-  write_record(batch, record, header.key, at + batch.size());
+  write_record(batch, record, header.format, at + batch.size());
   write_batch_header(batch.data(),
-                     {last->number, 2, static_cast<uint32_t>(batch.size()), id, 10, 0}, header.key,
-                     at);
+                     {last->number, 2, static_cast<uint32_t>(batch.size()), id, 10, 0},
+                     header.format, at);
   bytes.replace(at, batch.size(), batch);
   open();
   CHECK(store->streams().empty());
 }
 
 TEST_CASE("a segment that was cut short is told, wherever that is") {
-  for (const size_t into : {0, 20, 60}) {
+  for (const size_t into : {0, 20, 50}) {
     Killed killed;
     killed.vfs.bytes(killed.segment).resize(killed.batches.back() + into);
     killed.expect_lost(1);

@@ -6,6 +6,7 @@
 #include <doctest/doctest.h>
 
 #include "jetstream/store/file_store.h"
+#include "tests/jetstream/store/segment_places.h"
 #include "tests/sim/sim_vfs.h"
 
 namespace pipit::js::store::scrub_test {
@@ -32,7 +33,7 @@ struct Fixture {
     open();
     REQUIRE(store->create_stream("S", {}, 1, id).ok());
     for (uint64_t seq = 1; seq <= 2000; ++seq) {
-      const std::string payload = "payload " + std::to_string(seq) + '.';
+      const std::string payload = "payload " + std::to_string(seq) + '.' + std::string(50, ' ');
       REQUIRE(store->append(id, {"a", {}, payload}).ok());
       settle();
     }
@@ -93,7 +94,7 @@ TEST_CASE_FIXTURE(Fixture,
     const size_t at = name.ends_with(".seg") ? bytes.find("payload 700.") : std::string::npos;
     if (name.ends_with(".idx")) REQUIRE(vfs.remove(name).ok());
     if (at == std::string::npos) continue;
-    const size_t from = bytes.rfind("PREC", at), to = bytes.find("payload 702.") + 12;
+    const size_t from = places_in(bytes).record_around(at), to = bytes.find("payload 702.") + 12;
     bytes.replace(from, to - from, to - from, '\xff');
   }
   open();

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "jetstream/store/file_store.h"
+#include "tests/jetstream/store/segment_places.h"
 #include "tests/sim/counting_vfs.h"
 #include "tests/sim/sim_vfs.h"
 
@@ -124,10 +125,7 @@ TEST_CASE_FIXTURE(Fixture, "small messages are not put together to more than a s
   while (store->tidy()) settle();
   for (const std::string& name : disk.names()) {
     if (!name.ends_with(".seg")) continue;
-    const std::string& bytes = disk.bytes(name);
-    size_t records = 0;
-    for (size_t at = 0; (at = bytes.find("PREC", at)) != std::string::npos; ++at) ++records;
-    CHECK(records <= options.segment_records);
+    CHECK(places_in(disk.bytes(name)).records.size() <= options.segment_records);
   }
 }
 

@@ -10,6 +10,7 @@
 #include <doctest/doctest.h>
 
 #include "jetstream/store/file_store.h"
+#include "tests/jetstream/store/segment_places.h"
 #include "tests/sim/sim_vfs.h"
 
 namespace pipit::js::store {

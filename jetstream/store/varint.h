@@ -1,4 +1,4 @@
-// Numbers in few bytes, as consumers' states are stored: seven bits a byte, the lowest first. Signed
+// Numbers in few bytes, as in records and in consumers' states: seven bits a byte, the lowest first. Signed
 // ones are folded, so that those near 0 are short. Pure; any thread.
 #pragma once
 #include <cstdint>
@@ -9,11 +9,14 @@
 
 namespace pipit::js {
 
-inline void put_varint(std::string& out, uint64_t value) {
+// `out` has a push_back() for characters.
+template <class Text>
+void put_varint(Text& out, uint64_t value) {
   for (; value >= 0x80; value >>= 7) out.push_back(static_cast<char>(value | 0x80));
   out.push_back(static_cast<char>(value));
 }
-inline void put_signed(std::string& out, int64_t value) {
+template <class Text>
+void put_signed(Text& out, int64_t value) {
   put_varint(out, (static_cast<uint64_t>(value) << 1) ^ static_cast<uint64_t>(value >> 63));
 }
 

@@ -1,0 +1,130 @@
+#include "jetstream/store/log_writer.h"
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <cerrno>
+#include <cstddef>
+#include <string>
+#include <utility>
+
+#include "jetstream/store/segment_files.h"
+#include "protocol/to_size.h"
+
+namespace pipit::js::store {
+namespace {
+
+// The zeros that lay_ahead() writes, and the largest batch that they are worth it for.
+constexpr uint64_t kLayBytes = 1U << 20;
+constexpr uint64_t kLayForBytes = 64U << 10;
+
+}  // namespace
+
+Result<std::shared_ptr<File>> LogWriter::create_file(const Segment& segment) {
+  const std::string name = SegmentFiles::data_name(segment.id);
+  // A segment that was given up has its blocks written already, which halves the cost of a sync.
+  const bool is_reused = vfs_.rename("spare", name).ok();
+  laid_end_ = is_reused ? segment.capacity : 0;
+  auto opened = vfs_.open(name, is_reused ? Vfs::Mode::existing : Vfs::Mode::create);
+  if (!opened) return opened;
+  File& file = *opened.value();
+  SegmentHeader header{segment.id, segment.format, segment.capacity, vfs_.boot()};
+  if (is_reused) {
+    std::array<std::byte, kSegmentHeader> bytes{};
+    PIPIT_TRY(read_all(file, bytes, 0));
+    if (SegmentHeader old; read_segment_header(bytes, old) == SegmentVerdict::good)
+      header.earlier = old.format;
+  }
+  PIPIT_TRY(file.allocate(segment.capacity));
+  PIPIT_TRY(file.truncate(segment.capacity));
+  std::string bytes;
+  write_segment_header(bytes, header);
+  PIPIT_TRY(write_all(file, bytes_of(bytes), 0));
+  PIPIT_TRY(file.sync());
+  PIPIT_TRY(vfs_.sync_names());
+  return opened;
+}
+
+std::optional<WriteFailure> LogWriter::write(const Write& batch) {
+  const bool begins = batch.new_file != nullptr;
+  File& file = begins ? *batch.new_file : *file_;
+  BatchHeader header = batch.header;
+  header.length = static_cast<uint32_t>(batch.bytes.size());
+  header.synced = begins ? 0 : synced_number_;
+  write_batch_header(batch.bytes.data(), header, batch.segment.format, batch.offset);
+  if (auto written = write_all(file, std::as_bytes(batch.bytes), batch.offset); !written) {
+    // What a full disk did not take can be written again in the same place; on any other fault
+    // nothing is known about the place. A segment that has just begun is left behind (I3).
+    const bool full = written.error().sys_errno == ENOSPC;
+    return WriteFailure{written.take_error(), !full, begins};
+  }
+  if (batch.sync) {
+    auto synced = lay_ahead(file, batch);
+    if (synced) synced = timed_sync(file);
+    if (!synced) return WriteFailure{synced.take_error(), true, begins};
+  }
+  counts_.commits.fetch_add(1, std::memory_order_relaxed);
+  counts_.bytes.fetch_add(batch.bytes.size(), std::memory_order_relaxed);
+  if (begins) {
+    file_ = batch.new_file;
+    synced_number_ = 0;
+  }
+  last_written_ = {batch.segment.format.key, header.number, header.stream, header.last_seq};
+  if (batch.sync)
+    note_synced();
+  else if (!std::exchange(has_unsynced_, true))
+    sync_at_ns_ = clock_.monotonic_ns() + sync_interval_ns_;
+  return {};
+}
+
+Result<void> LogWriter::sync() {
+  PIPIT_TRY(timed_sync(*file_));
+  note_synced();
+  return {};
+}
+
+Result<void> LogWriter::timed_sync(File& file) {
+  const int64_t began = clock_.monotonic_ns();
+  auto synced = file.sync();
+  counts_.syncs.fetch_add(1, std::memory_order_relaxed);
+  counts_.sync_ns.fetch_add(clock_.monotonic_ns() - began, std::memory_order_relaxed);
+  return synced;
+}
+
+// A sync of blocks that were never written before also has to note that they are, which takes
+// about as long as the sync itself. So zeros are written for several small batches at once.
+// An fdatasync of 50 KB then takes 135 instead of 210 us. For 200 KB the zeros do not pay.
+Result<void> LogWriter::lay_ahead(File& file, const Write& batch) {
+  const uint64_t end = batch.offset + batch.bytes.size();
+  if (end <= laid_end_ || batch.bytes.size() > kLayForBytes) return {};
+  const uint64_t from = std::min(next_page(end), batch.segment.capacity);
+  const uint64_t to = std::min(from + kLayBytes, batch.segment.capacity);
+  static constexpr std::array<std::byte, 64U << 10> kZeros{};
+  for (uint64_t at = from; at < to; at += kZeros.size()) {
+    const auto zeros = std::span(kZeros).first(std::min(kZeros.size(), to_size(to - at)));
+    auto written = write_all(file, zeros, at);
+    if (!written && written.error().sys_errno != ENOSPC) return written;
+    if (!written) break;  // it can be done without
+  }
+  laid_end_ = to;
+  return {};
+}
+
+void LogWriter::note_synced() {
+  has_unsynced_ = false;
+  synced_number_ = last_written_.number;
+  write_mark(last_written_);
+}
+
+// It is written before any acknowledgement. Without it, a batch that is damaged later can be taken for one that a kill
+// cut. That is no reason to fail a batch that is safe, so errors are ignored.
+void LogWriter::write_mark(const SyncMark& mark) {
+  if (!mark_file_) {
+    auto file = vfs_.open(SyncMark::kName, Vfs::Mode::create);
+    if (!file) return;
+    mark_file_ = std::move(file).value();
+  }
+  (void)write_all(*mark_file_, bytes_of(encode_mark(mark)), 0);
+}
+
+}  // namespace pipit::js::store

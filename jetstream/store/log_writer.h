@@ -1,0 +1,73 @@
+// LogWriter: the file of the active segment. It creates segment files, writes and syncs batches, and keeps the file `mark`.
+// It knows nothing of streams or checkpoints. One thread at a time: FileStore calls it under its turn lock.
+#pragma once
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+
+#include "jetstream/store/commit_counts.h"
+#include "jetstream/store/mark.h"
+#include "jetstream/store/record.h"
+#include "jetstream/store/state.h"
+#include "jetstream/store/vfs.h"
+#include "pipit/result.h"
+
+namespace pipit::js::store {
+
+struct WriteFailure {
+  Error error;
+  bool poisons = false;     // the active segment may not be written to again
+  bool half_begun = false;  // a copy of the checkpoint may have ended it (I3 in file_store.h)
+};
+
+class LogWriter {
+ public:
+  // `vfs` and `clock` outlive this. A batch that needs no sync gets one after `sync_interval_ns`.
+  LogWriter(Vfs& vfs, Clock& clock, int64_t sync_interval_ns)
+      : vfs_(vfs), clock_(clock), sync_interval_ns_(sync_interval_ns) {}
+
+  // Allocates the segment's file, in `spare` if there is one, and syncs its header and its name.
+  Result<std::shared_ptr<File>> create_file(const Segment& segment);
+  // For the first segment of a store, which begins without a batch.
+  void use(std::shared_ptr<File> file) { file_ = std::move(file); }
+
+  struct Write {
+    const Segment& segment;
+    std::shared_ptr<File> new_file;  // from create_file(), if the batch begins its segment
+    uint64_t offset;
+    std::span<char> bytes;  // with room for the header
+    BatchHeader header;     // without `length` and `synced`
+    bool sync;
+  };
+  std::optional<WriteFailure> write(const Write& batch);
+
+  bool has_unsynced() const { return has_unsynced_; }
+  bool is_sync_due() const { return has_unsynced_ && clock_.monotonic_ns() >= sync_at_ns_; }
+  Result<void> sync();
+  // After a failure that poisons the segment: it is never synced again.
+  void forget_unsynced() { has_unsynced_ = false; }
+  // Tells the next start that it need not look for records in this segment.
+  void mark_closed(const Segment& active) { write_mark({active.format.key}); }
+
+  const CommitCounts& counts() const { return counts_; }  // [any thread]
+
+ private:
+  Result<void> timed_sync(File& file);
+  Result<void> lay_ahead(File& file, const Write& batch);
+  void note_synced();
+  void write_mark(const SyncMark& mark);
+
+  Vfs& vfs_;
+  Clock& clock_;
+  const int64_t sync_interval_ns_;
+  CommitCounts counts_;
+  std::shared_ptr<File> file_, mark_file_;
+  bool has_unsynced_ = false;
+  int64_t sync_at_ns_ = 0;
+  uint64_t laid_end_ = 0;       // of what the file has written blocks for
+  SyncMark last_written_;       // the last batch, as it is marked when it is synced
+  uint32_t synced_number_ = 0;  // of the last batch of the segment that was synced
+};
+
+}  // namespace pipit::js::store

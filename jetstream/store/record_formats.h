@@ -1,0 +1,38 @@
+// The two layouts of a record. record.cc chooses between them by the version of the segment; record.h has the contracts.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+
+#include "jetstream/store/record.h"
+
+namespace pipit::js::store {
+
+// A checksum that also covers the place of the bytes.
+uint64_t bound_checksum(Bytes bytes, uint64_t key, uint64_t offset);
+
+namespace format1 {
+
+constexpr uint32_t kRecordHeader = 72;
+constexpr char kFirstByte = 'P';  // of batches and records
+
+std::optional<ParsedRecord> read_record(Bytes bytes, uint64_t key, uint64_t offset, bool verify);
+// Requires: `bytes` begins with a valid header.
+Erasure erasure_of(Bytes bytes, uint64_t offset);
+
+}  // namespace format1
+
+namespace format2 {
+
+// Of batches and records. It depends on the key, so that a search for headers seldom stops in text, in the records of the
+// file's earlier life, or in a payload that was made to slow it down.
+constexpr char first_byte(uint64_t key) { return static_cast<char>(0x81 + key % 126); }
+
+std::optional<ParsedRecord> read_record(Bytes bytes, const SegmentFormat& format, uint64_t offset,
+                                        bool verify);
+// Requires: `bytes` begins with a valid header.
+Erasure erasure_of(Bytes bytes, const SegmentFormat& format, uint64_t offset);
+
+}  // namespace format2
+
+}  // namespace pipit::js::store

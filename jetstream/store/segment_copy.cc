@@ -1,0 +1,204 @@
+#include "jetstream/store/segment_copy.h"
+
+#include <algorithm>
+#include <span>
+#include <string>
+
+#include "jetstream/store/file_window.h"
+#include "jetstream/store/record.h"
+#include "jetstream/store/segment_scan.h"
+#include "protocol/to_size.h"
+
+namespace pipit::js::store {
+namespace {
+
+constexpr uint32_t kCopiedAtOnce = 1024;  // entries of an index
+
+// How many bytes to read for the first of these entries: also those of the next ones, as long as they are close together.
+size_t bytes_worth_reading(std::span<const IndexEntry> entries) {
+  constexpr uint64_t kGapMost = 4096;
+  const uint64_t first = entries.front().offset;
+  uint64_t end = first;
+  for (const IndexEntry& entry : entries) {
+    if (entry.offset > end + kGapMost || end - first >= FileWindow::kBytes) break;
+    end = std::max(end, entry.offset + most_record_bytes(entry));
+  }
+  return to_size(std::min<uint64_t>(end - first, FileWindow::kBytes));
+}
+
+}  // namespace
+
+// Writes the records of a new segment, one small batch at a time. Without a file it only measures them.
+class SegmentCopy::BatchWriter {
+ public:
+  BatchWriter(File* file, const SegmentFormat& format) : file_(file), format_(format) {}
+
+  Result<void> add(Record record) {
+    if (bytes_.size() + record.most_size() > FileWindow::kBytes) PIPIT_TRY(end_batch());
+    if (batch_.count++ == 0) {
+      bytes_.reserve(kBatchHeader + record.most_size());
+      bytes_.resize(kBatchHeader);
+      ++batch_.number;
+    }
+    batch_.stream = record.stream;
+    batch_.last_seq = record.seq;
+    record.batch = batch_.number;
+    // What was in between is not in this segment; that it is not lost is known already.
+    record.evicts = 0;
+    record.group_first = record.group_last = 0;
+    write_record(bytes_, record, format_, end());
+    return {};
+  }
+
+  Result<void> end_batch() {
+    if (batch_.count == 0) return {};
+    batch_.length = static_cast<uint32_t>(bytes_.size());
+    write_batch_header(bytes_.data(), batch_, format_, offset_);
+    if (file_ != nullptr) PIPIT_TRY(write_all(*file_, bytes_of(bytes_), offset_));
+    offset_ = end();
+    bytes_.clear();
+    batch_.count = 0;
+    return {};
+  }
+
+  uint64_t end() const { return offset_ + bytes_.size(); }
+
+ private:
+  File* const file_;
+  const SegmentFormat format_;
+  BatchHeader batch_;
+  std::string bytes_;                 // of that batch
+  uint64_t offset_ = kSegmentHeader;  // where it begins
+};
+
+Result<void> SegmentCopy::write_records(File* file) {
+  BatchWriter writer(file, segment->format);
+  damaged.clear();
+  for (auto& [id, target] : targets) {
+    target.copied = 0;
+    target.with_ids = {};
+    for (const SourcePart& from : target.sources) PIPIT_TRY(copy_part(id, from, writer));
+  }
+  PIPIT_TRY(writer.end_batch());
+  segment->end = segment->capacity = writer.end();
+  if (file == nullptr) return {};
+  std::string header;
+  write_segment_header(header, {segment->id, segment->format, segment->capacity});
+  return write_all(*file, bytes_of(header), 0);
+}
+
+Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, BatchWriter& writer) {
+  Target& target = targets[id];
+  const std::shared_ptr<Segment>& source = from.part->segment;
+  auto opened = files_.index(source, from.part->count, id);
+  if (!opened) return opened.take_error();
+  Index& index = *opened.value();
+  if (index.size() < from.part->count)  // find_missing() comes first
+    return Error{Errc::io, 0, "store", "messages of a segment are missing"};
+  auto data = files_.data(*source);
+  if (!data) return data.take_error();
+  FileWindow bytes(std::move(data).value(), source->end);
+  std::vector<IndexEntry> entries;
+  for (uint32_t next = 0; next < index.size(); next += kCopiedAtOnce) {
+    entries.resize(std::min(kCopiedAtOnce, index.size() - next));
+    PIPIT_TRY(index.entries(next, entries));
+    std::erase_if(entries,
+                  [&from](const IndexEntry& entry) { return from.gone.contains(entry.seq); });
+    uint64_t read_end = 0;
+    for (size_t i = 0; i < entries.size(); ++i) {
+      const IndexEntry& entry = entries[i];
+      if (entry.offset + most_record_bytes(entry) > read_end) {
+        const size_t ahead = bytes_worth_reading(std::span(entries).subspan(i));
+        bytes.set_ahead(ahead);
+        read_end = entry.offset + ahead;
+      }
+      const auto parsed =
+          bytes.record_at(entry.offset, source->format, verify_, most_record_bytes(entry));
+      if (bytes.has_failed()) return bytes.status();
+      if (!parsed || !parsed->body_good) {
+        damaged.emplace_back(id, entry.seq);
+        continue;
+      }
+      PIPIT_TRY(writer.add(parsed->record));
+      ++target.copied;
+      if (parsed->record.id) target.with_ids.insert({entry.seq, entry.seq});
+    }
+  }
+  return {};
+}
+
+Result<void> SegmentCopy::make_index(Vfs& vfs, const std::shared_ptr<File>& file,
+                                     size_t memory_bytes) {
+  index_ = std::make_unique<IndexBuilder>(vfs, *segment, memory_bytes);
+  PIPIT_TRY(index_->build([&](IndexSink& sink) { return pass_index(file, sink); }));
+  segment->index_bytes = index_->index_bytes();
+  return {};
+}
+
+Result<void> SegmentCopy::save_index() {
+  auto saved = index_->save(ids_outlive_);
+  if (makes_room && !ids_outlive_) return {};
+  return saved;
+}
+
+// Passes the messages of the new segment to `sink`, and the young ids of the messages that were not copied.
+Result<void> SegmentCopy::pass_index(const std::shared_ptr<File>& file, IndexSink& sink) {
+  FileWindow bytes(file, segment->end);
+  SegmentScan scan(bytes, segment->format, verify_);
+  for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;)
+    if (found == SegmentScan::Found::record && scan.parsed().body_good)
+      PIPIT_TRY(sink.add(scan.parsed().record, scan.offset(), scan.parsed().counted));
+  PIPIT_TRY(bytes.status());
+  for (const auto& [id, target] : targets) {
+    for (const SourcePart& from : target.sources) {
+      auto index = files_.index(from.part->segment, from.part->count, id);
+      if (!index) return index.take_error();
+      for (uint32_t i = 0; i < index.value()->ids(); ++i) {
+        auto row = index.value()->id(i);
+        if (!row) return row.take_error();
+        if (row.value().ts_ns <= target.ids_after_ns || target.with_ids.contains(row.value().seq))
+          continue;
+        PIPIT_TRY(sink.add_id(id, row.value()));
+        ids_outlive_ = true;
+      }
+    }
+  }
+  return {};
+}
+
+Result<void> SegmentCopy::make_parts() {
+  std::vector<IndexEntry> entries;
+  for (auto& [id, target] : targets) {
+    const std::shared_ptr<Index> index = index_->part(id);
+    if (index->size() != target.copied)
+      return Error{Errc::io, 0, "store", "the copy of a segment is damaged"};
+    target.part = std::make_shared<Part>();
+    Part& part = *target.part;
+    part.segment = segment;
+    part.count = index->size();
+    part.ids = index->ids();
+    part.first_seq = target.sources.front().part->first_seq;
+    part.last_seq = target.sources.back().part->last_seq;
+    for (const SourcePart& source : target.sources)
+      part.newest_ns = std::max(part.newest_ns, source.part->newest_ns);
+    part.forget_cursors();
+    auto from = target.sources.begin();
+    for (uint32_t next = 0; next < part.count; next += kCopiedAtOnce) {
+      entries.resize(std::min(kCopiedAtOnce, part.count - next));
+      PIPIT_TRY(index->entries(next, entries));
+      for (const IndexEntry& entry : entries) {
+        target.counted += entry.bytes;
+        while (from->part->last_seq < entry.seq && from + 1 != target.sources.end()) ++from;
+        if (from->part->gone.contains(entry.seq)) {
+          part.gone.insert({entry.seq, entry.seq});
+          continue;
+        }
+        ++part.live;
+        part.live_bytes += entry.bytes;
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace pipit::js::store

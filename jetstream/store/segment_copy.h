@@ -1,0 +1,73 @@
+// SegmentCopy: writes the remaining messages of some sealed segments into a new one, stream by stream, and makes its
+// index. The copy has format 2 whatever its sources have. tidy.cc chooses the sources and puts the copy in their place.
+//
+// One thread, without the store's lock unless a method says otherwise: sealed segments change only by erasure.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "jetstream/store/index_builder.h"
+#include "jetstream/store/segment_files.h"
+#include "jetstream/store/sequence_set.h"
+#include "jetstream/store/state.h"
+#include "jetstream/store/vfs.h"
+#include "pipit/result.h"
+
+namespace pipit::js::store {
+
+class SegmentCopy {
+ public:
+  struct Source {
+    std::shared_ptr<Segment> segment;
+    uint32_t erased = 0;  // as it was when the segment was chosen
+  };
+  // A stream's part of a source, with what was deleted when it was chosen.
+  struct SourcePart {
+    std::shared_ptr<Part> part;
+    SequenceSet gone;
+  };
+  // What is copied of one stream.
+  struct Target {
+    std::vector<SourcePart> sources;
+    int64_t ids_after_ns = 0;  // younger ids go along, also those of what is deleted
+    uint32_t copied = 0;       // messages
+    SequenceSet with_ids;      // those of them that have an id
+    // make_parts() sets these.
+    std::shared_ptr<Part> part;
+    uint64_t counted = 0;  // what the copied messages count for
+  };
+
+  // `files` outlives this. `verify` is that of FileStoreOptions.
+  SegmentCopy(SegmentFiles& files, bool verify) : files_(files), verify_(verify) {}
+
+  // Writes the segment without a sync, and sets its end. Without a file it only finds the end.
+  Result<void> write_records(File* file);
+  // Makes the index of the written `file`. It is sorted on the disk if it needs more than `memory_bytes`.
+  Result<void> make_index(Vfs& vfs, const std::shared_ptr<File>& file, size_t memory_bytes);
+  // Fails only if the index could not be written and is needed. It is synced if the records cannot replace it.
+  Result<void> save_index();
+  // [with the lock] Makes the parts of the new segment, without what was deleted during the copy.
+  Result<void> make_parts();
+
+  std::vector<Source> sources;
+  std::map<StreamId, Target> targets;
+  std::shared_ptr<Segment> segment;
+  bool makes_room = false;                             // on a disk that is full, or nearly
+  std::vector<std::pair<StreamId, uint64_t>> damaged;  // messages that could not be copied
+
+ private:
+  class BatchWriter;
+  Result<void> copy_part(StreamId id, const SourcePart& from, BatchWriter& writer);
+  Result<void> pass_index(const std::shared_ptr<File>& file, IndexSink& sink);
+
+  SegmentFiles& files_;
+  const bool verify_;
+  std::unique_ptr<IndexBuilder> index_;
+  bool ids_outlive_ = false;  // their messages, so the index cannot be made again from the records
+};
+
+}  // namespace pipit::js::store
