@@ -162,7 +162,7 @@ bool FileStore::take_turn() {
   }
   Batch done = std::move(batch);
   pending_.pop_front();
-  is_written(done.bytes.size() - kBatchHeader);
+  is_written(pending_size(done.bytes.size() - kBatchHeader, done.count));
   // Where space is short, segments are small, and what each has kept for deletions adds up to an eighth of them.
   const std::shared_ptr<Segment> roomy =
       done.begins && (tight ? may_shrink(*written_to_) : is_roomy(*written_to_)) ? written_to_

@@ -23,9 +23,11 @@ uint64_t limit_of(const FileStoreOptions& options) {
 
 // About what a copy of the segment would take. A copy also leaves out the records of deletions, and most headers of batches.
 uint64_t needed_bytes(const Segment& segment) {
-  constexpr uint64_t kMostAroundMessage = 16;  // beyond what it counts for
-  if (segment.sorted && segment.format.version == kFormatVersion) return segment.kept_bytes();
-  return std::min(segment.kept_bytes(), segment.live_bytes + segment.live * kMostAroundMessage);
+  const bool is_old = segment.format.version < kFormatVersion;
+  if (segment.sorted && !is_old) return segment.kept_bytes();
+  // Beyond what a message counts for. An old format is no waste: publishers would wait for its conversion.
+  const uint64_t around = is_old ? 80 : 16;
+  return std::min(segment.kept_bytes(), segment.live_bytes + segment.live * around);
 }
 
 }  // namespace

@@ -73,7 +73,7 @@ Result<Receipt> FileStore::put(Record& record, std::span<const Erase> erases, Ba
   batch.segment->end = batch.offset + batch.bytes.size();
   ++batch.count;
   ++records_;
-  pending_bytes_ += to_size(batch.segment->end - offset);
+  pending_bytes_ += pending_size(to_size(batch.segment->end - offset), 1);
   if (pending_bytes_ > behind_bytes_) behind_.store(true, std::memory_order_relaxed);
   batch.last_stream = record.stream;
   batch.last_seq = record.seq;
@@ -98,7 +98,7 @@ void FileStore::return_to(const Mark& mark, Batch& batch, Stream& stream) {
             std::make_move_iterator(batch.undo.end()));
   batch.undo.resize(mark.undo);
   state_.take_back(undo);
-  is_written(batch.bytes.size() - mark.bytes);
+  is_written(pending_size(batch.bytes.size() - mark.bytes, batch.count - mark.count));
   batch.bytes.resize(mark.bytes);
   batch.segment->end = batch.offset + mark.bytes;
   batch.count = mark.count;

@@ -239,6 +239,8 @@ class FileStore final : public Store {
     uint32_t number_before = 0, records_before = 0;
     std::shared_ptr<File> file;
   };
+  // What records count for among the pending bytes: each also holds a step of the undo, and its acknowledgement.
+  static size_t pending_size(size_t bytes, size_t records) { return bytes + 48 * records; }
   // What a batch was before a group came into it.
   struct Mark {
     Mark(const Batch& batch, const std::shared_ptr<Stream>& stream, Ticket next,

@@ -24,12 +24,13 @@ Result<std::shared_ptr<File>> LogWriter::create_file(const Segment& segment) {
   const std::string name = SegmentFiles::data_name(segment.id);
   // A segment that was given up has its blocks written already, which halves the cost of a sync.
   const bool is_reused = vfs_.rename("spare", name).ok();
-  laid_end_ = is_reused ? segment.capacity : 0;
+  laid_end_ = 0;
   auto opened = vfs_.open(name, is_reused ? Vfs::Mode::existing : Vfs::Mode::create);
   if (!opened) return opened;
   File& file = *opened.value();
   SegmentHeader header{segment.id, segment.format, segment.capacity, vfs_.boot()};
   if (is_reused) {
+    laid_end_ = file.size().value_or(0);
     std::array<std::byte, kSegmentHeader> bytes{};
     PIPIT_TRY(read_all(file, bytes, 0));
     if (SegmentHeader old; read_segment_header(bytes, old) == SegmentVerdict::good)

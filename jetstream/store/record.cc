@@ -43,6 +43,17 @@ bool mend_header(Bytes bytes, const SegmentFormat& format, uint64_t offset, std:
   return false;
 }
 
+// A bad short body also fails the header's checksum. The header is intact if it agrees with the index and with the place of
+// the next header.
+bool has_only_a_bad_body(Bytes bytes, const SegmentFormat& format, uint64_t offset,
+                         uint32_t counted) {
+  const auto claimed = read_record(bytes, format, offset, false);
+  if (format.version == 1 || !claimed || claimed->counted != counted || claimed->end > bytes.size())
+    return false;
+  return claimed->end == bytes.size() ||
+         get<char>(&bytes[to_size(claimed->end)]) == first_byte(format);
+}
+
 }  // namespace
 
 MessageId hash_id(std::string_view id) {
@@ -128,7 +139,11 @@ std::optional<BatchHeader> read_batch_header(Bytes bytes, const SegmentFormat& f
 
 size_t next_header(Bytes bytes, const SegmentFormat& format) {
   const std::string_view text(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-  return std::min(text.find(first_byte(format)), text.size());
+  const size_t found = std::min(text.find(first_byte(format)), text.size());
+  // A payload may consist of that byte. No header begins with so many of it.
+  const size_t run =
+      std::min(text.find_first_not_of(first_byte(format), found), text.size()) - found;
+  return found + run - std::min<size_t>(run, kSmallestRecord);
 }
 
 std::optional<ParsedRecord> read_record(Bytes bytes, const SegmentFormat& format, uint64_t offset,
@@ -153,11 +168,14 @@ std::optional<ParsedRecord> read_record_but_for_a_bit(Bytes bytes, const Segment
   return read_record(bytes_of(mended), format, offset);
 }
 
-std::optional<Erasure> erasure_of(Bytes bytes, const SegmentFormat& format, uint64_t offset) {
+std::optional<Erasure> erasure_of(Bytes bytes, const SegmentFormat& format, uint64_t offset,
+                                  uint32_t counted) {
   std::string mended;
   if (!read_record(bytes, format, offset)) {
-    if (!mend_header(bytes, format, offset, mended)) return {};
-    bytes = bytes_of(mended);
+    if (mend_header(bytes, format, offset, mended))
+      bytes = bytes_of(mended);
+    else if (!has_only_a_bad_body(bytes, format, offset, counted))
+      return {};
   }
   return format.version == 1 ? format1::erasure_of(bytes, offset)
                              : format2::erasure_of(bytes, format, offset);

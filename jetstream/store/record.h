@@ -172,8 +172,10 @@ struct Erasure {
   uint64_t body_at = 0;  // in the segment; zeros go there
   uint32_t body_size = 0;
 };
-// `bytes` has kMostChecked bytes, or ends with the segment. Nothing: the header is damaged, so nobody can read the message.
-std::optional<Erasure> erasure_of(Bytes bytes, const SegmentFormat& format, uint64_t offset);
+// `bytes` has kMostChecked bytes, or ends with the segment. `counted` is what the index says of the message, and confirms
+// the size of a damaged record. Nothing: the record's place is not certain, and a write could hit its neighbour.
+std::optional<Erasure> erasure_of(Bytes bytes, const SegmentFormat& format, uint64_t offset,
+                                  uint32_t counted);
 
 // Little endian at any address.
 template <class T>

@@ -260,7 +260,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
   const SegmentSurvey seen = survey(view, segment.format, mark ? mark->number : 0, options_.verify);
   std::vector<Erase> erases;
   // Messages and their offsets, until a record says that they were erased.
-  std::map<std::pair<StreamId, uint64_t>, uint64_t> unreadable;
+  std::map<std::pair<StreamId, uint64_t>, uint32_t> unreadable;
   uint64_t damage_begin = ~uint64_t{0};
   const bool shortened = view.size() < segment.capacity;
   const bool intact =
@@ -301,7 +301,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
     ++report_.records;
     report_.damaged_bodies += !good;
     if (!good && record.kind == RecordKind::message)
-      unreadable[{record.stream, record.seq}] = scan.offset();
+      unreadable[{record.stream, record.seq}] = static_cast<uint32_t>(scan.offset());
     if (record.kind == RecordKind::stream_put) changed.insert(record.stream);
     if (good && record.kind == RecordKind::remove && record.erases) {
       // The power may have gone between the deletion and the overwriting.
@@ -319,7 +319,8 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
         const uint64_t through = std::min(last, stream->last_seq);
         auto place = state_.next_match(*stream, {}, first, through);
         while (place && place.value()) {
-          erases.push_back({place.value()->part->segment, place.value()->index.offset});
+          erases.push_back({place.value()->part->segment, place.value()->index.offset,
+                            place.value()->index.bytes});
           place = state_.next_match(*stream, {}, place.value()->index.seq + 1, through);
         }
         if (!place) return place.take_error();

@@ -33,7 +33,8 @@ Result<Receipt> FileStore::put_removals(Stream& stream, const std::vector<Sequen
       auto place = state_.next_match(stream, {}, ranges[i].first, ranges[i].last);
       while (place && place.value()) {
         ++place.value()->part->segment->erased;
-        erases.push_back({place.value()->part->segment, place.value()->index.offset});
+        erases.push_back({place.value()->part->segment, place.value()->index.offset,
+                          place.value()->index.bytes});
         place = state_.next_match(stream, {}, place.value()->index.seq + 1, ranges[i].last);
       }
       if (!place) return place.take_error();

@@ -199,7 +199,9 @@ Result<MessageView> SegmentFiles::message_in(Bytes bytes, const SegmentFormat& f
   return MessageView{record.seq, record.ts_ns, record.subject, record.headers, record.payload};
 }
 
-Result<void> SegmentFiles::erase(std::span<const Erase> erases) {
+Result<void> SegmentFiles::erase(std::vector<Erase> all) {
+  std::ranges::stable_sort(all, {}, [](const Erase& each) { return each.segment->id; });
+  std::span erases(all);
   while (!erases.empty()) {
     const Segment& segment = *erases.front().segment;
     auto opened = data(segment);
@@ -212,8 +214,8 @@ Result<void> SegmentFiles::erase(std::span<const Erase> erases) {
       std::array<std::byte, kMostChecked> bytes;
       auto n = read_all(file, bytes, erases.front().offset);
       if (!n) return n.take_error();
-      const auto erasure =
-          erasure_of(std::span(bytes).first(n.value()), segment.format, erases.front().offset);
+      const auto erasure = erasure_of(std::span(bytes).first(n.value()), segment.format,
+                                      erases.front().offset, erases.front().counted);
       if (!erasure) continue;
       bodies.push_back(*erasure);
       if (erasure->checksum_at == 0) continue;

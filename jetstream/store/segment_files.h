@@ -19,7 +19,7 @@ namespace pipit::js::store {
 // The record of a message that is to be overwritten.
 struct Erase {
   std::shared_ptr<Segment> segment;
-  uint64_t offset = 0;
+  uint32_t offset = 0, counted = 0;  // as in its IndexEntry
 };
 
 class SegmentFiles {
@@ -51,7 +51,7 @@ class SegmentFiles {
   Result<StoredMessage> read(File& file, const SegmentFormat& format, const IndexEntry& entry,
                              Patience patience = Patience::wait) const;
   // Overwrites these messages with zeros, and syncs that. It can be repeated after a failure or a crash.
-  Result<void> erase(std::span<const Erase> erases);
+  Result<void> erase(std::vector<Erase> all);
   // Adds a message that a scan of its segment has found to the index of its stream.
   static void add_to_index(LiveParts& parts, const ParsedRecord& parsed, uint64_t offset);
   // A sync is needed only for an index that cannot be made again from the records.

@@ -157,13 +157,14 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   // A stream whose deletion is taken back wants its parts where they were, with their ids.
   if (!state_.dropping.empty()) return {};
   struct Contents {
-    uint64_t streams = 0, entries = 0, ids = 0;
+    uint64_t entries = 0, ids = 0;
+    uint32_t of_one_stream = 0;  // the most messages
   };
   std::map<const Segment*, Contents> contents;
   for (const auto& [id, stream] : state_.streams) {
     for (const auto& part : stream->parts) {
       Contents& sum = contents[part->segment.get()];
-      sum.streams += part->live > 0;
+      sum.of_one_stream = std::max(sum.of_one_stream, part->live);
       sum.entries += part->count;
       sum.ids += part->ids;
     }
@@ -179,7 +180,9 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   const auto small = [&](const Segment& segment) { return segment.live_bytes < usual_bytes / 4; };
   const auto wanting = [&](const Segment& segment) {
     // Faster reads are not worth a sort on the disk for a segment that was written under a higher limit.
-    const bool interleaved = !segment.sorted && contents[&segment].streams > 1 &&
+    // Nor is a sort worth it for a few messages among those of one stream, such as the notes of its sources.
+    const bool interleaved = !segment.sorted &&
+                             segment.live - contents[&segment].of_one_stream > segment.live / 64 &&
                              segment.live_bytes / std::max(1u, segment.live) < (32u << 10) &&
                              index_bytes(segment) <= 2 * options_.index_bytes;
     return segment.poisoned || segment.live_bytes < segment.counted / 2 || interleaved;

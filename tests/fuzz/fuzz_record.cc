@@ -36,7 +36,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   for (uint16_t version = 1; version <= kFormatVersion; ++version) {
     const SegmentFormat format{0x0123456789abcdef, 0, version};
     for (const bool verify : {true, false}) read_as_record(bytes, format, verify);
-    (void)erasure_of(bytes, format, 0x68);
+    (void)erasure_of(bytes, format, 0x68, 50);
     (void)read_batch_header(bytes, format, 0x40);
   }
   SegmentHeader header;

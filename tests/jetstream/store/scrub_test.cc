@@ -33,8 +33,8 @@ struct Fixture {
     open();
     REQUIRE(store->create_stream("S", {}, 1, id).ok());
     for (uint64_t seq = 1; seq <= 2000; ++seq) {
-      const std::string payload = "payload " + std::to_string(seq) + '.' + std::string(50, ' ');
-      REQUIRE(store->append(id, {"a", {}, payload}).ok());
+      const std::string payload = "payload " + std::to_string(seq) + '.';
+      REQUIRE(store->append(id, {std::string(50, 'a'), {}, payload}).ok());
       settle();
     }
     while (store->tidy()) settle();
