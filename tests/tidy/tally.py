@@ -17,6 +17,7 @@ TAP_POINT = re.compile(r"^(not )?ok\b[^#\n]*(#\s*(?:skip|todo)\b)?", re.IGNORECA
 TAP_PLAN = re.compile(r"^1\.\.\d+", re.MULTILINE)
 # A failed point and what it says below it: comments, or lines that are indented.
 TAP_FAILURE = re.compile(r"^not ok\b.*(?:\n(?:#|[ \t]).*)*", re.IGNORECASE | re.MULTILINE)
+TAP_PLAN_OR_PASS = re.compile(r"^(?:1\.\.\d|ok\b).*", re.IGNORECASE | re.MULTILINE)
 TAIL_LINES = 40
 
 
@@ -47,12 +48,17 @@ def count(test):
 
 
 def last_words(test):
-    """What a test that failed said of it: its failed points, else the end of its output."""
+    """What a test that failed said of it: its failed points, each after what it printed since the point before;
+    else the end of its output.
+    """
     output = test.get("stdout", "")
     said = []
     if TAP_PLAN.search(output):
-        for failure in TAP_FAILURE.findall(output):
-            said += failure.splitlines()[:TAIL_LINES]
+        start = 0
+        for failure in TAP_FAILURE.finditer(output):
+            before = TAP_PLAN_OR_PASS.split(output[start:failure.start()])[-1]
+            said += before.strip("\n").splitlines()[-TAIL_LINES:] + failure[0].splitlines()[:TAIL_LINES]
+            start = failure.end()
     else:
         said += output.splitlines()[-TAIL_LINES:]
     return said + test.get("stderr", "").splitlines()[-TAIL_LINES:]

@@ -45,6 +45,12 @@ class Tally(unittest.TestCase):
         self.assertEqual(last_words(ran("FAIL", "a\nb\n") | {"stderr": "c\n"}), ["a", "b", "c"])
         self.assertEqual(len(last_words(ran("FAIL", "line\n" * 1000))), 40)
 
+    def test_what_a_failure_said_before_its_point_is_repeated(self):
+        self.assertEqual(last_words(ran("FAIL", "1..1\n# wanted 1\ngot 2\nnot ok 1 - one\n")),
+                         ["# wanted 1", "got 2", "not ok 1 - one"])
+        points = "1..3\n# well\nok 1 - one\n# before\nnot ok 2 - two\n# between\nnot ok 3 - three\n"
+        self.assertEqual(last_words(ran("FAIL", points)), ["# before", "not ok 2 - two", "# between", "not ok 3 - three"])
+
     def test_a_log_without_tests_is_a_failure(self):
         with tempfile.TemporaryDirectory() as folder:
             missing = Path(folder, "debug", "meson-logs", "testlog.json")
