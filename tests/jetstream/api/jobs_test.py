@@ -11,7 +11,6 @@ import signal
 import socket
 import sys
 import threading
-import time
 from functools import partial
 
 from tests.jetstream.api.backup_test import restore_backup, take_backup
@@ -168,8 +167,9 @@ def a_plain_nak_waits_by_its_delivery(server, client):
     for _ in range(2):  # the last delay repeats
         client.end(jobs, "-NAK")
         client = restart(server)
-        time.sleep(0.02)  # a job that is due would be found meanwhile
-        equal(client.fetch(), [])
+        # Before a consumer lets a request expire, it looks for jobs that are due.
+        client.publish("$JS.API.CONSUMER.MSG.NEXT.Q.c", json.dumps({"expires": SECOND_NS // 1000}), reply=client.new_inbox())
+        equal(client.next().status, b"408 Request Timeout")
         client.end(jobs, '-NAK {"delay":1}')
         jobs = client.fetch(1, wait=True)
     client.end(jobs, '-NAK {"unseen":true}')
