@@ -26,7 +26,7 @@ PAGES = pages(ROOT)
 CONFIGURATION = PAGES["docs/CONFIGURATION.md"]
 KEYS_OF_NATS_SERVER = set((ROOT / "tests/docs/nats_server_keys.txt").read_text().split())
 # Flags that the manual names and --help does not: of other programs, and refused ones.
-OTHER_FLAGS = {"--repair", "--max-bytes", "--max-age", "--routes", "--operations", "--list"}
+OTHER_FLAGS = {"--repair", "--max-bytes", "--max-age", "--routes", "--list"}
 
 
 def links_lead_somewhere():

@@ -2,6 +2,7 @@
 docs/DIFFERENCES.md or tests/differences.md, which accepted_test.py checks.
 """
 import re
+from collections import Counter
 from dataclasses import dataclass
 from typing import Callable
 
@@ -50,6 +51,20 @@ def _same_but(pattern, genuine, pipit):
     found = [re.findall(pattern, text) for text in texts]
     return bare[0] == bare[1] and found[0] != found[1]
 
+
+def _lacks_deletion(genuine, pipit):
+    """Pipit has said one advisory of a deletion, nats-server none, and all else is the same."""
+    deletions = [line for line in pipit.elements() if line.startswith("$JS.EVENT.ADVISORY.STREAM.DELETED.")]
+    return len(deletions) == 1 and genuine + Counter(deletions) == pipit
+
+
+# Applies not to answers but to the counted lines of besides.py. nats-server queues this advisory for the goroutine of
+# the stream and then ends that goroutine, which may see its end first.
+LOST_ADVISORY = Accepted("the advisory that a stream was deleted",
+                         "is sometimes lost",
+                         "is always sent",
+                         lambda operation, genuine, pipit: _call(operation, b"STREAM.DELETE")
+                         and _lacks_deletion(genuine, pipit))
 
 ACCEPTED = (
     Accepted("a request that no endpoint of the API handles",

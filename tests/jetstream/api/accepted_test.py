@@ -6,7 +6,7 @@
 import sys
 from pathlib import Path
 
-from tests.jetstream.api.accepted import ACCEPTED
+from tests.jetstream.api.accepted import ACCEPTED, LOST_ADVISORY
 from tests.support.server_process import tap
 
 LISTS = "docs/DIFFERENCES.md", "tests/differences.md"
@@ -18,4 +18,4 @@ def stands(entry):
     assert row in TEXT, f"in none of {LISTS}: {row}"
 
 
-tap([(entry.what, lambda entry=entry: stands(entry)) for entry in ACCEPTED])
+tap([(entry.what, lambda entry=entry: stands(entry)) for entry in (*ACCEPTED, LOST_ADVISORY)])

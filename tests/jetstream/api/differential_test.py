@@ -24,7 +24,7 @@ from collections import Counter
 from pathlib import Path
 
 from tests.jetstream.api import besides
-from tests.jetstream.api.accepted import ACCEPTED
+from tests.jetstream.api.accepted import ACCEPTED, LOST_ADVISORY
 from tests.jetstream.api.backup_test import restore_backup, take_backup
 from tests.jetstream.api.conversation import NEWER, config, shown, without
 from tests.jetstream.api.generator import Generator, Operation
@@ -35,8 +35,9 @@ from tests.support.server_process import ServerProcess, genuine_server, genuine_
 
 OPERATIONS = 150  # an episode
 SILENCE_S = 0.4   # without an answer for so long: none will come
-SLOW_S = 2        # of the genuine server, when Pipit has answered
+SLOW_S = 5        # the same, where a server may have to wait for the disk
 PATIENCE_S = 30
+NO_RESPONDERS = "NATS/1.0 503"
 LIMITS = "max_memory_store: 1GB, max_file_store: 10GB"
 DOMAIN = "domain: hub, strict: false"  # of every fourth episode
 
@@ -59,6 +60,7 @@ class Side:
         self.more = ""  # lines of the configuration
         self.told_again = False  # of the creation of streams, as nats-server does after a start
         self.emptied = Counter()  # advisories of deletions that are still to come
+        self.late = []  # lines about answers that should not have come
         self._start()
 
     def _start(self):
@@ -88,6 +90,7 @@ class Side:
         for sid, subject in enumerate(besides.SUBJECTS, 3):
             self.client.subscribe(subject, sid)
         self.besides = Counter()  # that was not compared yet
+        self.unanswered = {}  # inbox -> a request that must stay without an answer
 
     def old(self):
         return self.version.startswith("2.9.")
@@ -155,15 +158,28 @@ class Side:
                 self._start()
             return got
 
+    def no_responders(self, operation):
+        """The answers to a request that nobody should handle. "No responders" comes before the next PONG. Instead of
+        waiting for anything else, this has it noted in `late` whenever it comes.
+        """
+        self.client.socket.settimeout(PATIENCE_S)
+        self.client.flush()
+        if any(message.subject == self.inbox for message in self.client.kept):
+            return self.answers(operation, SILENCE_S)
+        self.unanswered[self.inbox] = operation
+        return []
+
     def listen(self):
         """Takes what came besides answers."""
+        self.client.socket.settimeout(PATIENCE_S)
         self.client.flush()
         while self.client.kept:
             self._hear(self.client.kept.popleft())
         return self.besides
 
     def _hear(self, message):
-        """An answer that comes late is none."""
+        if operation := self.unanswered.get(message.subject):
+            self.late += [str(operation), differ([shown(message)], [NO_RESPONDERS])]
         if self.told_again and message.subject.startswith(b"$JS.EVENT.ADVISORY.STREAM.CREATED."):
             return
         if self.emptied[message.subject] > 0:
@@ -204,7 +220,7 @@ def outcome(answers):
     """What has to agree with nats-server 2.9, which checks in another order and words errors otherwise:
     that it is one, of a publish its number; what is there, without newer fields.
     """
-    if not answers or answers[0].startswith("NATS/1.0 503"):
+    if not answers or answers[0].startswith(NO_RESPONDERS):
         return "nobody"  # 2.9 stays silent where a stream does not allow direct gets
     # An unused stream begins at 0 or 1.
     text = re.sub(r'"first_seq":1,("first_ts":"[^"]*","last_seq":0,)', r'"first_seq":0,\1',
@@ -248,7 +264,13 @@ class Differential:
         domain, origins = seed % 4 == 0 and not self.old, seed % 4 == 2 and not self.old
         for side in (self.genuine, self.pipit):
             side.configure(DOMAIN if domain else "")
+        story = self._play(seed, domain, origins)
+        for side in (self.genuine, self.pipit):
             side.empty()
+        late, self.genuine.late = self.genuine.late, []
+        return f"a request of seed {seed}: " + "\n".join(late) if late else story
+
+    def _play(self, seed, domain, origins):
         generator = Generator(seed, self.old, domain, origins)
         lives = origin_lives(seed, self.old) if seed % 8 == 2 else iter(())
         for number in range(OPERATIONS):
@@ -260,18 +282,13 @@ class Differential:
                 self.pipit.restart()
                 if origins:
                     self._follow()  # mirrors and sources begin again
-            self.genuine.send(operation)
-            self.pipit.send(operation)
-            genuine = self.genuine.answers(operation, SILENCE_S)
-            pipit = self.pipit.answers(operation, PATIENCE_S if genuine else SILENCE_S)
-            if pipit and not genuine:
-                genuine = self._late_answers(operation, pipit)
+            genuine, pipit = self._ask(operation)
             if origins and re.search(rb"STREAM\.(CREATE|UPDATE)\.", operation.subject):
                 # How much was copied by then follows from who was quicker; _follow() waits for the end.
                 genuine, pipit = ([re.sub('"state":.*', "", expanded(answer)) for answer in answers]
                                   for answers in (genuine, pipit))
             if self.same(genuine, pipit):
-                story = None if self.old else self._besides() or (
+                story = None if self.old else self._besides(operation, pipit) or (
                     origins and operation.is_followed and self._follow())
                 if story:
                     return f"request {number} of seed {seed}: {operation}\n{story}"
@@ -283,17 +300,31 @@ class Differential:
             self._level(operation, genuine, pipit, generator)
         return None
 
-    def _late_answers(self, operation, pipit):
-        """The genuine server may only wait for the disk. It gets all the time, unless its silence would be accepted."""
-        if not self.same([], pipit) and not any(entry.applies(operation, [], pipit) for entry in ACCEPTED):
-            return self.genuine.answers(operation, PATIENCE_S)
-        return [] if self.old else self.genuine.answers(operation, SLOW_S)
+    def _ask(self, operation):
+        """The answers of nats-server and those of Pipit."""
+        self.genuine.send(operation)
+        self.pipit.send(operation)
+        pipit = self.pipit.answers(operation, SLOW_S if operation.subject.startswith(b"$JS.") else SILENCE_S)
+        if pipit and pipit[0].startswith(NO_RESPONDERS):
+            return self.genuine.no_responders(operation), pipit
+        genuine = self.genuine.answers(operation, SILENCE_S)
+        # A server that has said only the beginning of what the other said may be slow. It gets all the time.
+        while len(genuine) != len(pipit):
+            side, said, other = ((self.genuine, genuine, pipit) if len(genuine) < len(pipit) else
+                                 (self.pipit, pipit, genuine))
+            if said != other[:len(said)] or not (more := side.answers(operation, PATIENCE_S)):
+                break
+            said += more
+        return genuine, pipit
 
-    def _besides(self):
+    def _besides(self, operation, answers):
         """None when both said the same without being asked, be it a moment later."""
         deadline = time.monotonic() + SLOW_S
         while (genuine := self.genuine.listen()) != (pipit := self.pipit.listen()):
             if time.monotonic() > deadline:
+                if succeeded(answers) and LOST_ADVISORY.applies(operation, genuine, pipit):
+                    self.accepted[LOST_ADVISORY.what] += 1
+                    break
                 return "\n".join([*(f"nats-server besides: {line}" for line in genuine - pipit),
                                   *(f"pipit besides:       {line}" for line in pipit - genuine)])
         self.genuine.besides, self.pipit.besides = Counter(), Counter()
@@ -360,8 +391,9 @@ def main():
         test.close()
     print(f"# {test.operations} requests, seeds {options.seed} to {seed - 1}, "
           f"nats-server {test.genuine.version}")
-    for what, count in test.accepted.most_common():
-        print(f"# accepted {count} times: {what}")
+    if not differences:
+        for what, count in test.accepted.most_common():
+            print(f"# accepted {count} times: {what}")
     print("not ok" if differences else "ok", "1 - answers are those of the genuine server")
     return 1 if differences else 0
 

@@ -23,7 +23,7 @@ test('JetStream tells of damage', python, args: [files('damage_test.py'), pipit]
 test('The folder of the store, as people treat it', python, args: [files('store_folder_test.py'), pipit],
   env: api_test_env, suite: 'jetstream', protocol: 'tap')
 test('JetStream beside the genuine server', python,
-  args: [files('differential_test.py'), pipit, '--operations', '4000', '--seconds', '28'],
+  args: [files('differential_test.py'), pipit, '--episodes', '10'],
   env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 180)
 test('JetStream consumers beside the genuine server', python,
   args: [files('consumers_test.py'), pipit, '--episodes', '11'],
