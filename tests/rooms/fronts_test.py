@@ -93,11 +93,13 @@ def ids_count_for_their_senders(hub):
         watcher = first.page("eve")
         watcher.subscribe("chat.a")
         meet(watcher, ben)
-        equal([send(client, "7")["seq"] for client in (ann, ben, backend)], [1, 2, 3])
-        equal([send(client, "7").get("duplicate") for client in (ann_elsewhere, ben, site.backend)], [True] * 3)
-        for name in ("ann", "ben"):
+        # The watcher reads each before the next is sent: one from its own front may overtake one from another.
+        for seq, (name, page) in enumerate([("ann", ann), ("ben", ben)], 1):
+            equal(send(page, "7")["seq"], seq)
             headers = watcher.next().headers.decode()
             check("\nNats-Msg-Id: 7\r" in headers and f"\nPipit-User: {identity(name)}\r" in headers, headers)
+        equal(send(backend, "7")["seq"], 3)
+        equal([send(client, "7").get("duplicate") for client in (ann_elsewhere, ben, site.backend)], [True] * 3)
         # A client without a name cannot take the id that Ann uses next.
         scope = f"{len(identity('ann'))}:{identity('ann')}:"
         equal([send(backend, scope + "8")["seq"], send(ann_elsewhere, "8")["seq"]], [4, 5])
