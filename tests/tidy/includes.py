@@ -7,6 +7,7 @@ precompiled: that is five times as fast.
 
     includes.py SOURCE_ROOT BUILD_ROOT COMPILER FOLDER...
 """
+import json
 import os
 import re
 import subprocess
@@ -88,9 +89,9 @@ def missing(root, path):
 
 def parts_of_libraries(root, build):
     """The files that each unity file of the build folder compiles as one."""
-    for unity in build.rglob("lib*.a.p/*-unity*.cpp"):
-        named = INCLUDE.findall(unity.read_text(encoding="utf-8"))
-        yield {os.path.relpath(path, root) for path in named}
+    for unit in json.loads((build / "compile_commands.json").read_text(encoding="utf-8")):
+        if (unity := build / unit["file"]).match("lib*.a.p/*-unity*.cpp"):
+            yield {os.path.relpath(path, root) for path in INCLUDE.findall(unity.read_text(encoding="utf-8"))}
 
 
 def words_in(command, headers):
