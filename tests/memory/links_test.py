@@ -65,7 +65,8 @@ def test_smaller_messages_pass_uploads_that_wait_for_the_line():
         Peak(edge.pid) as peak,
     ):
         uploads = [pool.submit(upload, edge, "up.video", 1, 1_000_000) for _ in range(cameras)]
-        wait_until(lambda: edge.json("/varz")["memory"]["held_by"]["buffers"] > 22 * MB)
+        # The buffers stop growing between a little less than 22 MB and one upload more.
+        wait_until(lambda: edge.json("/varz")["memory"]["held_by"]["buffers"] > 21.5 * MB)
         for number, size in enumerate((5000, 60_000, 300_000) * 5):
             shop.publish("down.picture", numbered(number, size))
             equal(numbers_of(shop, "down.picture", 1), [number])
