@@ -90,6 +90,12 @@ def gets_nothing(backend, visitor, kind):
         equal((message.data, message.status[:3]), (b"", b"403"))
 
 
+def gets_it_when_the_right_returns(server, visitor):
+    """The login is enough, so the message may be sent before the new connection has subscribed."""
+    with enter(server, room="garden"):
+        equal(visitor.next().data, b"secret")
+
+
 def reload(server, old, new):
     server.config.write_text(server.config.read_text().replace(old, new))
     server.send(signal.SIGHUP)
@@ -116,7 +122,7 @@ def it_follows_the_tokens_of_its_user():
         other_tab.next()
         leave(first)
         gets_nothing(backend, other_tab, "push")
-        equal(enter(server, room="garden").next().data, b"secret")
+        gets_it_when_the_right_returns(server, other_tab)
 
 
 @case()
@@ -126,8 +132,9 @@ def it_is_checked_after_a_restart():
         start("push", backend, ann)
         server.stop()
         server.launch()
-        gets_nothing(enter(server.ready(), "backend"), enter(server, room="lobby"), "push")
-        equal(enter(server, room="garden").next().data, b"secret")
+        backend, other_tab = enter(server.ready(), "backend"), enter(server, room="lobby")
+        gets_nothing(backend, other_tab, "push")
+        gets_it_when_the_right_returns(server, other_tab)
 
 
 @case()
