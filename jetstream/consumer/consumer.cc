@@ -311,7 +311,7 @@ Consumer::Then Consumer::run() {
 void Consumer::skip(uint64_t through) {
   PIPIT_ASSERT(!searching_);
   feed_.skip(through);
-  looked_through_ = std::max(looked_through_, through);
+  looked_through_ = std::max(looked_through_, std::min(through, feed_.looked_through()));
 }
 
 uint64_t Consumer::stream_end() const {

@@ -129,8 +129,13 @@ class Consumer final : private PullQueue::Wire {
   bool takes(std::string_view subject) const { return filter().takes(subject); }
   // After run() has said Then::match: there is no message for it up to this sequence.
   uint64_t looked_through() const { return looked_through_; }
-  // Requires: run() has said Then::match, and it takes none of the messages that have come since, up to `through`.
+  // Requires: run() has said Then::match, and offer() has got all messages since then that it takes, up to `through`.
   void skip(uint64_t through);
+  // After run() has said Then::match: the next message that it takes, as for MessageFeed::offer(). The caller has to wake
+  // it in this turn.
+  bool offer(const MessageRef& message) { return feed_.offer(message); }
+  // After it was woken: it reads the offered messages itself.
+  void drop_offers() { feed_.rest(); }
 
   // Writes down what has changed, and has those answered who wait for that. The store's ticket.
   enum class Save : uint8_t {

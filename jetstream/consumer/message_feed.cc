@@ -37,6 +37,17 @@ MessageFeed::Step MessageFeed::step(const StreamSetup& stream, const ConsumerFil
   return read_near(stream, filter, most, recent, committed);
 }
 
+bool MessageFeed::offer(const MessageRef& message) {
+  if (message->seq < next_) return true;
+  if (ahead_.size() >= kNearSequences || ahead_bytes_ >= kNearBytes) return false;
+  if (message->seq > counted_) ++pending_;
+  skip(message->seq);
+  ahead_lasts_ = false;
+  ahead_.push_back(message);
+  ahead_bytes_ += static_cast<uint32_t>(message->payload.size());
+  return true;
+}
+
 // Those of last_per_subject are counted as they are read.
 void MessageFeed::recount(const StreamSetup& stream, const ConsumerFilter& filter,
                           RecentMessages& recent) {

@@ -61,9 +61,12 @@ class MessageFeed {
   // pending() may be 0 too early.
   bool has_missed() const { return missed_; }
 
-  // Requires: step() has said `at_end`, and no message from there up to the sequence `through` matches the filter.
+  // After step() has said `at_end`: the next message that matches the filter, which it then need not read. False: it has
+  // enough messages ahead, and step() will find this one.
+  bool offer(const MessageRef& message);
+  // Requires: step() has said `at_end`, and offer() has taken all matching messages from there up to the sequence `through`.
   void skip(uint64_t through) {
-    PIPIT_ASSERT(is_empty() && lasts_left() == 0);
+    PIPIT_ASSERT(lasts_left() == 0);
     next_ = std::max(next_, through + 1);
     counted_ = std::max(counted_, through);
   }

@@ -46,7 +46,7 @@ std::vector<std::string> ConsumerFilter::patterns() const {
 
 bool ConsumerFilter::takes(std::string_view subject) const {
   if (all_) return true;
-  if (several_ == nullptr) return proto::matches(only_, subject);
+  if (several_ == nullptr) return only_ == subject || proto::matches(only_, subject);
   if (several_->narrowing) return several_->narrowing(subject);
   return several_->literals.contains(subject) ||
          (several_->wildcards && several_->wildcards->takes(subject));

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "jetstream/consumer/consumer_log.h"
+#include "jetstream/consumer/narrowed_patterns.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
@@ -146,7 +147,9 @@ void Consumers::add_filters(Consumer& consumer) {
 }
 
 void Consumers::remove_filters(Consumer& consumer) {
-  for (const std::string& filter : filters_of(consumer)) filters_.remove(filter, &consumer);
+  const auto narrowed = narrowed_.extract(&consumer);
+  for (const std::string& filter : narrowed ? narrowed.mapped()->all() : filters_of(consumer))
+    filters_.remove(filter, &consumer);
   count_consumers();
 }
 
@@ -229,6 +232,7 @@ void Consumers::close() {
   hungry_.clear();
   selective_.clear();
   filters_ = {};
+  narrowed_.clear();
   remembering_.clear();
   timers_ = {};
   all_.clear();
@@ -300,18 +304,48 @@ Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
   const auto& until = consumer->rules().pause_until;
   if (until != one->setup().rules().pause_until)
     advise(pause_advisory({settings(), stream().name(), one->name()}, now_ns(), until));
-  stream().consumers->put(consumer);
   log_ignored_key(*consumer);
-  rouse(*one);
   remove_filters(*one);
-  auto entry = all_.extract(one->name());
-  one->update(std::move(consumer));
-  entry.key() = one->name();
-  all_.insert(std::move(entry));
+  replace_setup(*one, std::move(consumer));
   add_filters(*one);
   find_receiver(*one);
   stream_changed();
   return save(*one, Consumer::Save::awaited);
+}
+
+void Consumers::replace_setup(Consumer& consumer, ConsumerRef setup) {
+  stream().consumers->put(setup);
+  rouse(consumer);
+  auto entry = all_.extract(consumer.name());
+  consumer.update(std::move(setup));
+  entry.key() = consumer.name();
+  all_.insert(std::move(entry));
+}
+
+void Consumers::narrow(std::string_view name,
+                       const std::optional<std::vector<std::string>>& removed,
+                       const std::vector<std::string>& added) {
+  Consumer* const one = find(name);
+  if (one == nullptr) return;
+  const bool begins = !narrowed_.contains(one);
+  if (begins && removed) return;
+  if (begins) {
+    remove_filters(*one);
+    narrowed_.emplace(one, std::make_shared<NarrowedPatterns>());
+  }
+  const std::shared_ptr<NarrowedPatterns> patterns = narrowed_[one];
+  const NarrowedPatterns::Difference difference = patterns->change(removed, added);
+  for (const std::string& pattern : difference.added) filters_.add(pattern, one);
+  for (const std::string& pattern : difference.removed) filters_.remove(pattern, one);
+  const bool takes_less = begins || !difference.removed.empty();
+  if (!takes_less && difference.added.empty()) return;
+  // A new setup, because a filter remembers its latest count.
+  const ConsumerSetup& old = one->setup();
+  replace_setup(*one,
+                std::make_shared<const ConsumerSetup>(
+                    old.config(), old.created_ns(), old.notes(), old.rules_ref(),
+                    [patterns](std::string_view subject) { return patterns->takes(subject); }));
+  if (takes_less) stream_changed();
 }
 
 std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name) {
@@ -441,8 +475,8 @@ void Consumers::rouse(Consumer& consumer) {
   if (remove_selective(consumer)) consumer.skip(examined_);
 }
 
+// It stays in `selective_` until run(), so that it need not look at the messages that arrive before.
 void Consumers::wake(Consumer& consumer) {
-  rouse(consumer);
   if (!std::exchange(consumer.is_awake(), true)) awake_.push_back(&consumer);
   shard_.deliver_soon(stream_);
 }
@@ -454,29 +488,41 @@ void Consumers::arrived() {
   shard_.deliver_soon(stream_);
 }
 
-// Reads the subjects of new messages, and wakes only the consumers that take one. It wakes all if that is cheaper, or if a
-// read would wait for the disk.
+// Reads the new messages, hands each to the consumers that take it, and wakes only those. So none of them has to look at
+// the messages of the others. It wakes all if that is cheaper, or if a read would wait for the disk.
 void Consumers::wake_matching() {
   // Costs, in looks at a consumer: of reading a message, and of running a consumer.
   constexpr uint64_t kReadCost = 4, kRunCost = 64;
+  // Limits the memory of the messages that are handed over. Consumers read further ones themselves.
+  constexpr size_t kHandedBytesMost = 1u << 20;
   const auto state = stream().store->state(stream().id);
   if (!state) return;
   const uint64_t committed = state.value().committed_seq;
   if (committed <= examined_) return;
   const uint64_t cost_of_all = kRunCost * selective_.size();
   uint64_t cost = kReadCost * (committed - examined_);
+  // A delivery states how many messages follow, so a consumer that has not got all of its messages has to count first.
+  const auto read_itself = [this](Consumer& consumer) {
+    rouse(consumer);
+    consumer.drop_offers();
+    wake(consumer);
+  };
+  size_t bytes = 0;
   for (; examined_ < committed && cost <= cost_of_all && !selective_.empty(); ++examined_) {
     const auto message = recent_.read(stream(), examined_ + 1, committed - examined_);
     if (!message && message.error().code != Errc::invalid_argument) break;
     if (!message) continue;
     const std::string_view subject = message.value()->subject;
+    bytes += message.value()->headers.size() + message.value()->payload.size();
     filters_.find(subject, [&](Consumer& each) {
       ++cost;
-      if (!each.is_awake() && each.selective_at() != 0 && each.takes(subject)) wake(each);
+      if (each.selective_at() == 0 || !each.takes(subject)) return false;
+      wake(each);
+      if (bytes > kHandedBytesMost || !each.offer(message.value())) read_itself(each);
       return selective_.empty();
     });
   }
-  while (examined_ < committed && !selective_.empty()) wake(*selective_.front());
+  while (examined_ < committed && !selective_.empty()) read_itself(*selective_.front());
 }
 
 void Consumers::answer(store::Ticket ticket, std::string_view reply) {
@@ -499,13 +545,12 @@ bool Consumers::run() {
   if (shard_.host() == nullptr) return false;
   const int64_t now = now_ns();
   if (look_ns_ != 0 && look_ns_ <= now) look_for_gone();
-  while (Consumer* const consumer = timers_.pop_due(now)) {
-    rouse(*consumer);
+  while (Consumer* const consumer = timers_.pop_due(now))
     if (!std::exchange(consumer->is_awake(), true)) awake_.push_back(consumer);
-  }
   const bool lost = std::exchange(lost_, false);
   const store::Ticket readable = stream_.readable();
   if (std::exchange(has_arrived_, false) && !selective_.empty()) wake_matching();
+  for (Consumer* const each : awake_) rouse(*each);
   std::vector<Consumer*> more;
   std::vector<std::string> unused;
   for (Consumer* const each : std::exchange(awake_, {})) {

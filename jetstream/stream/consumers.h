@@ -12,6 +12,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -27,6 +28,7 @@
 
 namespace pipit::js {
 
+class NarrowedPatterns;
 class Shard;
 class Stream;
 
@@ -51,6 +53,10 @@ class Consumers final : public Receiver, public Consumer::World {
   void begin(std::string_view name);
   // Errc::conflict: the consumer refuses this change now.
   Result<store::Ticket> update(ConsumerRef consumer);
+  // Gives a consumer a Narrowing, or changes it as NarrowedPatterns::change() does. Writes nothing. With `removed`, it has no
+  // effect on a consumer that is not narrowed.
+  void narrow(std::string_view name, const std::optional<std::vector<std::string>>& removed,
+              const std::vector<std::string>& added);
   Result<store::Ticket> reset(std::string_view name, uint64_t seq, const ConsumerStart& start);
   // Nothing: there is none of that name.
   std::optional<Result<store::Ticket>> remove(std::string_view name);
@@ -136,6 +142,7 @@ class Consumers final : public Receiver, public Consumer::World {
   void count_consumers();
   void add_filters(Consumer& consumer);
   void remove_filters(Consumer& consumer);
+  void replace_setup(Consumer& consumer, ConsumerRef setup);
   void wake_matching();
   bool remove_selective(Consumer& consumer);
   void rouse(Consumer& consumer);
@@ -153,14 +160,16 @@ class Consumers final : public Receiver, public Consumer::World {
 
   Shard& shard_;
   Stream& stream_;
-  std::map<std::string_view, Shared>
-      all_;  // each key is a view of the name in the consumer's setup
+  // Each key is a view of the name in the consumer's setup.
+  std::unordered_map<std::string_view, Shared> all_;
   std::vector<Consumer*> awake_;
   std::set<Consumer*> hungry_;        // they wait for new messages
   std::vector<Consumer*> selective_;  // they wait for new messages that their filters take
   uint64_t examined_ = 0;             // up to this sequence there is none for any of these
   bool has_arrived_ = false;          // messages have come that were not examined
   FilterIndex<Consumer> filters_;
+  // For these consumers, `filters_` has these patterns in place of their stored filters.
+  std::map<const Consumer*, std::shared_ptr<NarrowedPatterns>> narrowed_;
   std::set<Consumer*> remembering_;  // they remember single messages
   TimerQueue<Consumer> timers_;
   int64_t look_ns_ = 0;    // when to look which of their messages have gone; 0: none has

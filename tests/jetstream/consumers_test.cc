@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <atomic>
 #include <functional>
+#include <map>
 #include <set>
 #include <thread>
 #include <utility>
@@ -101,10 +102,10 @@ struct Process : store::StoreListener {
     return std::exchange(host.heard, {});
   }
   Consumers& consumers() { return shard.find("S")->consumers(); }
-  void add_consumer(std::string filter = {}) {
+  void add_consumer(std::string filter = {}, const std::string& name = "c") {
     ConsumerConfig config;
     config.filter_subject = std::move(filter);
-    config.name = config.durable_name = "c";
+    config.name = config.durable_name = name;
     config.ack_policy = AckPolicy::explicitly;
     config.ack_wait_ns = int64_t{1} << 50;
     config.max_deliver = -1;
@@ -123,8 +124,8 @@ struct Process : store::StoreListener {
   void publish(std::string_view subject, std::string_view payload) {
     shard.find("S")->receive({subject, {}, {}, payload});
   }
-  void pull(int batch) {
-    consumers().receive({"$JS.API.CONSUMER.MSG.NEXT.S.c",
+  void pull(int batch, const std::string& name = "c") {
+    consumers().receive({"$JS.API.CONSUMER.MSG.NEXT.S." + name,
                          "inbox",
                          {},
                          R"({"batch":)" + std::to_string(batch) + '}'});
@@ -258,6 +259,83 @@ TEST_CASE("a filter that changes during a search misses no message") {
   const auto delivered = process.turns();
   REQUIRE(delivered.size() == 1);
   CHECK(delivered.front().payload == "0");
+}
+
+TEST_CASE("waiting consumers get their messages of a batch in order, and know how many follow") {
+  constexpr size_t kConsumers = 40;
+  struct Batch {
+    size_t messages, takers, bytes;
+    bool needs_search;
+  };
+  // After the first two, a limit of Consumers::wake_matching() or of MessageFeed::offer() is reached.
+  for (const Batch batch :
+       {Batch{20, 20, 1, false}, Batch{200, kConsumers, 1, false}, Batch{300, 2, 1, true},
+        Batch{200, kConsumers, 10'000, true}, Batch{2000, kConsumers, 1, true}}) {
+    CAPTURE(batch.messages);
+    sim::SimVfs vfs{1};
+    sim::SimClock clock;
+    Process process(vfs, clock);
+    for (size_t i = 0; i < kConsumers; ++i) {
+      process.add_consumer("to." + std::to_string(i), std::to_string(i));
+      process.pull(1000, std::to_string(i));
+    }
+    process.turns();
+    for (size_t i = 0; i < batch.messages; ++i)
+      process.publish("to." + std::to_string(i % batch.takers), std::string(batch.bytes, 'x'));
+    process.shard.turn();
+    while (process.files->turn()) {
+    }
+    for (size_t i = 0; i < kConsumers; i += 3)
+      process.pull(1, std::to_string(i));  // these are awake already
+    for (int turn = 0; turn < 5; ++turn) process.shard.turn();
+    if (!batch.needs_search) CHECK(process.host.heard.size() == batch.messages);
+    std::map<std::string, std::vector<AckPlace>> got;
+    for (int round = 0; round < 3; ++round)
+      for (const Listeners::Heard& each : process.turns())
+        if (const auto place = parse_ack_subject(each.reply))
+          got[std::string(consumer_of_ack(each.reply))].push_back(*place);
+    REQUIRE(got.size() == batch.takers);
+    for (const auto& [name, places] : got) {
+      REQUIRE(places.size() == batch.messages / batch.takers);
+      for (size_t i = 0; i < places.size(); ++i) {
+        CHECK(places[i].stream_seq == std::stoul(name) + 1 + i * batch.takers);
+        CHECK(places[i].pending == places.size() - 1 - i);
+      }
+    }
+  }
+}
+
+TEST_CASE("a narrowed consumer wants only its patterns, until it is updated") {
+  using Patterns = std::vector<std::string>;
+  sim::SimVfs vfs{1};
+  sim::SimClock clock;
+  Process process(vfs, clock, Retention::interest);
+  process.add_consumer("a.>");
+  process.pull(100);
+  const auto delivered = [&] {
+    process.turns();
+    for (const char* const subject : {"a.1", "a.2", "a.3.x", "a.4"})
+      process.publish(subject, subject);
+    Patterns subjects;
+    for (const Listeners::Heard& each : process.turns())
+      if (each.to == "inbox") subjects.push_back(each.payload);
+    return subjects;
+  };
+  process.consumers().narrow("c", Patterns{}, {"a.1"});  // no effect
+  CHECK(delivered().size() == 4);
+  process.consumers().narrow("c", std::nullopt, {"a.1", "a.1", "a.*.x"});
+  CHECK(delivered() == Patterns{"a.1", "a.3.x"});
+  process.consumers().narrow("c", Patterns{"a.1", "a.*.x", "a.never"}, {"a.2"});
+  CHECK(delivered() == Patterns{"a.1", "a.2"});
+  process.consumers().narrow("c", Patterns{"a.1"}, {});
+  CHECK(delivered() == Patterns{"a.2"});
+  process.consumers().narrow("c", std::nullopt, {"a.4"});
+  CHECK(delivered() == Patterns{"a.4"});
+  process.change_consumer([](ConsumerConfig& config) { config.filter_subject = "a.1"; });
+  CHECK(delivered() == Patterns{"a.1"});
+  process.consumers().narrow("c", std::nullopt, {"a.1"});
+  REQUIRE(process.consumers().remove("c"));
+  CHECK(!process.consumers().wants("a.1"));
 }
 
 TEST_CASE("a consumer that has caught up counts nothing again when a key is overwritten") {

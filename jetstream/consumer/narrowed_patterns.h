@@ -1,0 +1,36 @@
+// NarrowedPatterns: the patterns to which the host has narrowed a consumer (see Narrowing). A change costs the same however
+// many there are. Any thread.
+#pragma once
+#include <cstddef>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "jetstream/consumer/filter_index.h"
+
+namespace pipit::js {
+
+class NarrowedPatterns {
+ public:
+  using Patterns = std::vector<std::string>;
+  // The patterns that have ceased or begun to be among them.
+  struct Difference {
+    Patterns removed, added;
+  };
+
+  // A pattern that was added twice has to be removed twice. Without `removed`, `added` replaces all.
+  Difference change(const std::optional<Patterns>& removed, const Patterns& added);
+  // Each pattern once.
+  Patterns all() const;
+  bool takes(std::string_view subject) const;
+
+ private:
+  mutable std::mutex mutex_;  // of what follows
+  std::map<std::string, size_t> counts_;
+  FilterIndex<const std::string> index_;  // of the keys of `counts_`
+};
+
+}  // namespace pipit::js
