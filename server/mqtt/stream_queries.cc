@@ -36,8 +36,15 @@ js::Manager* manager_of(const Broker& broker, const Account& account) {
   return broker.jetstream == nullptr ? nullptr : broker.jetstream->find(account.name);
 }
 
-QueueState state_of(const js::ConsumerConfig& config, const js::DeliveryState& delivery) {
+bool takes_all(const js::ConsumerRef& consumer) {
+  return consumer != nullptr &&
+         consumer->filter().patterns() == std::vector{std::string(kQueueSubjects) + ">"};
+}
+
+QueueState state_of(const js::ConsumerSetup& consumer, const js::DeliveryState& delivery) {
+  const js::ConsumerConfig config = consumer.config();
   QueueState state;
+  state.is_narrowed = consumer.filter().is_narrowed();
   state.name = config.name;
   for (const std::string& filter : config.filters())
     state.patterns.push_back(filter.substr(std::min(kQueueSubjects.size(), filter.size())));
@@ -54,27 +61,27 @@ QueueState state_of(const js::ConsumerConfig& config, const js::DeliveryState& d
 
 // False: the stream does not live on this reactor.
 bool look_here(Reactor& here, const Account& account, const std::vector<std::string>& names,
-               const js::Narrowing& narrowing, QueueStats& look) {
+               const std::optional<PatternChange>& change, QueueStats& look) {
   js::Manager* const manager = manager_of(here.broker(), account);
   if (manager == nullptr) return false;
   auto& shard = static_cast<js::Shard&>(manager->guest(here.index()));
   js::Stream* const stream = shard.find(std::string(kQueueStream));
   if (stream == nullptr) return false;
-  // The consumer needs a turn to follow its new filter.
-  if (narrowing && shard.host() != nullptr) static_cast<JsHost*>(shard.host())->wake();
   const js::StreamSetup& setup = stream->setup();
+  if (change) {
+    if (takes_all(setup.consumers->find(names.front())))
+      stream->consumers().narrow(names.front(), change->removed, change->added);
+    // The consumer needs a turn to follow its new filter.
+    if (shard.host() != nullptr) static_cast<JsHost*>(shard.host())->wake();
+    return true;
+  }
   if (const auto state = setup.store->state(setup.id)) look.last_seq = state.value().last_seq;
   for (const std::string& name : names) {
     const js::ConsumerRef consumer = setup.consumers->find(name);
     const auto encoded = stream->consumers().state_of(name);
     if (consumer == nullptr || !encoded) continue;
-    // The filter is in effect even if the consumer's state cannot be written now.
-    if (narrowing)
-      (void)stream->consumers().update(std::make_shared<const js::ConsumerSetup>(
-          consumer->config(), consumer->created_ns(), consumer->notes(), consumer->rules_ref(),
-          narrowing));
     js::DeliveryState delivery(consumer->rules().ack_policy, 1);
-    if (delivery.decode(*encoded)) look.queues.push_back(state_of(consumer->config(), delivery));
+    if (delivery.decode(*encoded)) look.queues.push_back(state_of(*consumer, delivery));
   }
   return true;
 }
@@ -92,9 +99,7 @@ std::vector<std::string> queue_names(const Broker& broker, const Account& accoun
 bool takes_all_messages(const Broker& broker, const Account& account, std::string_view queue) {
   const js::Manager* const manager = manager_of(broker, account);
   const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr;
-  const js::ConsumerRef consumer = stream ? stream->consumers->find(queue) : nullptr;
-  return consumer != nullptr &&
-         consumer->filter().patterns() == std::vector{std::string(kQueueSubjects) + ">"};
+  return stream != nullptr && takes_all(stream->consumers->find(queue));
 }
 
 void look_at_queued_ids(const Broker& broker, const Account& account,
@@ -171,7 +176,7 @@ bool StreamSubjects::take(const Broker& broker, const Account& account,
 #else
 namespace {
 bool look_here(Reactor&, const Account&, const std::vector<std::string>&,
-               const std::function<bool(std::string_view)>&, QueueStats&) {
+               const std::optional<PatternChange>&, QueueStats&) {
   return false;
 }
 }  // namespace
@@ -194,7 +199,7 @@ struct Looking {
   const Account& account;
   std::vector<std::string> names;
   std::function<void(const QueueStats&)> then;
-  std::function<bool(std::string_view)> narrowing = nullptr;
+  std::optional<PatternChange> change = {};  // it is applied in place of a look
   QueueStats look = {};
 };
 
@@ -207,8 +212,9 @@ void look_from(const std::shared_ptr<Looking>& looking, size_t index) {
   }
   reactors[index]->mailbox().post([looking, index, here = reactors[index], end = reactors.size()] {
     const bool found =
-        look_here(*here, looking->account, looking->names, looking->narrowing, looking->look);
+        look_here(*here, looking->account, looking->names, looking->change, looking->look);
     here->mailbox().publish();
+    if (found && here == &looking->asker) return std::exchange(looking->then, {})(looking->look);
     look_from(looking, found ? end : index + 1);
   });
 }
@@ -223,12 +229,18 @@ void look_at_consumers(Reactor& reactor, const Account& account, std::vector<std
 }
 
 void narrow_consumer(Reactor& reactor, const Account& account, const std::string& name,
-                     std::function<bool(std::string_view subject)> takes,
-                     std::function<void(const QueueStats&)> then) {
+                     PatternChange change, std::function<void()> then) {
+  for (std::string& pattern : change.added) pattern.insert(0, kQueueSubjects);
+  if (change.removed)
+    for (std::string& pattern : *change.removed) pattern.insert(0, kQueueSubjects);
   reactor.mailbox().publish();
-  look_from(std::make_shared<Looking>(
-                Looking{reactor, account, {name}, std::move(then), std::move(takes)}),
-            0);
+  look_from(
+      std::make_shared<Looking>(Looking{reactor,
+                                        account,
+                                        {name},
+                                        [done = std::move(then)](const QueueStats&) { done(); },
+                                        std::move(change)}),
+      0);
 }
 
 }  // namespace pipit::mqtt

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -69,6 +70,7 @@ struct QueueState {
   };
   std::string name;
   std::vector<std::string> patterns;  // sorted, without kQueueSubjects
+  bool is_narrowed = false;           // see narrow_consumer()
   uint64_t delivered_seq = 0;         // it has sent no later message
   std::vector<Sent> unacknowledged;   // the oldest first
   // Settings of its consumer.
@@ -85,9 +87,14 @@ struct QueueStats {
 // `reactor` has published or received before.
 void look_at_consumers(Reactor& reactor, const Account& account, std::vector<std::string> names,
                        std::function<void(const QueueStats&)> then);
-// The same for one consumer, which first gets `takes` as its js::Narrowing. Call it again when the answers of `takes` change.
+// Patterns without kQueueSubjects. One that was added twice has to be removed twice.
+struct PatternChange {
+  std::optional<std::vector<std::string>> removed;  // nothing: `added` replaces all
+  std::vector<std::string> added;
+};
+// A consumer that is stored with the filter for all messages takes only its changed patterns from now on, until the server
+// ends or the API updates it. Other consumers stay as they are. `then` is called as by look_at_consumers().
 void narrow_consumer(Reactor& reactor, const Account& account, const std::string& name,
-                     std::function<bool(std::string_view subject)> takes,
-                     std::function<void(const QueueStats&)> then);
+                     PatternChange change, std::function<void()> then);
 
 }  // namespace pipit::mqtt

@@ -274,11 +274,12 @@ def case_streams_that_cannot_be_made_are_tried_again():
 def case_a_queue_without_a_session_is_deleted():
     with Home() as home:
         home.keeper("lamp").subscribe("x", qos=1)
-        home.api("CONSUMER.CREATE.$MQTT_msgs.own", {"stream_name": "$MQTT_msgs", "config": {"durable_name": "own"}})
+        for name in ("observer_backup", "AbCd1234_" + "x" * 22):  # of a user, and of an earlier release
+            home.api("CONSUMER.CREATE.$MQTT_msgs." + name, {"stream_name": "$MQTT_msgs", "config": {"durable_name": name}})
         home.api("STREAM.PURGE.$MQTT_sess")
         home.restart()
         home.device()
-        wait_until(lambda: home.queues() == ["own"])
+        wait_until(lambda: home.queues() == ["observer_backup"])
 
 
 def stored_subjects(home):
@@ -311,14 +312,51 @@ def case_a_subscribe_writes_no_more_for_a_session_with_more_filters():
     if not Path("/proc/self/io").exists():
         raise Skipped("the system does not count written bytes")
     for qos in (0, 1):
-        few, many = bytes_for_a_subscribe(300, qos), bytes_for_a_subscribe(3000, qos)
-        check(many <= 1.5 * few, (qos, few, many))
+        few, *more = (bytes_for_a_subscribe(filters, qos) for filters in (50, 200, 3000))
+        check(max(more) <= 1.5 * few, (qos, few, more))
 
 
-def change_many_filters(home):
+def filters_of_queue(home):
+    return home.api("CONSUMER.INFO.$MQTT_msgs." + home.queues()[0])["config"].get("filter_subjects", [])
+
+
+def case_only_the_first_of_many_subscribes_updates_the_consumer():
+    with Home() as home:
+        hub, lamp = home.keeper("hub"), home.device()
+        hub.subscribe(*(f"device/{number}" for number in range(200)), qos=1)
+        before = home.api("INFO")["api"]["total"]
+        for number in range(200, 220):
+            hub.subscribe(f"device/{number}", qos=1)
+        hub.unsubscribe("device/0")
+        equal(home.api("INFO")["api"]["total"] - before, 2)  # one is INFO
+        for topic in ("device/0", "other", "device/1", "device/219"):
+            lamp.publish(topic, "x", qos=1)
+        equal(home.api("STREAM.INFO.$MQTT_msgs")["state"]["num_subjects"], 2)
+        equal([message.topic for message in hub.take(2)], ["device/1", "device/219"])
+        hub.goodbye()
+        wait_until(lambda: len(filters_of_queue(home)) == 219)
+
+
+def case_a_session_with_changes_may_subscribe_to_everything():
+    with Home() as home:
+        hub, lamp = home.keeper("hub"), home.device()
+        hub.subscribe(*(f"device/{number}" for number in range(20)), qos=1)
+        hub.subscribe("one more", qos=1)
+        hub.subscribe("#", *(f"more/{number}" for number in range(30)), qos=1)
+        hub.unsubscribe(*(f"more/{number}" for number in range(30)))
+        equal(changes(home), [])
+        lamp.publish("other", "x", qos=1)
+        while hub.next().topic != "other":  # it also gets the answers of the API
+            pass
+        hub.unsubscribe("#")
+        lamp.publish("other", "x", qos=1)
+        wait_until(lambda: home.stored("$MQTT_msgs") == 0)
+
+
+def change_many_filters(home, count):
     """Returns the client, which is still connected."""
     hub = home.keeper("hub", 5)
-    hub.subscribe(*(f"old/{number}" for number in range(300)), "lowered", qos=1)
+    hub.subscribe(*(f"old/{number}" for number in range(count - 1)), "old/299", "lowered", qos=1)
     hub.subscribe("new/#", "gone", "$share/all/jobs", "old/+/x", qos=2)
     hub.subscribe("old/1", "old/1/x", qos=1, properties=[(0x0B, 7)])
     hub.subscribe("lowered")
@@ -340,19 +378,20 @@ def check_many_filters(home):
 
 
 def case_changes_of_a_session_with_many_filters_survive_a_kill():
-    with Home() as home:
-        hub = change_many_filters(home)
-        equal(len(changes(home)), 4)
-        home.restart()
-        hub.close()
-        check_many_filters(home)
-        equal(changes(home), [])
+    for count in (30, 300):
+        with Home() as home:
+            hub = change_many_filters(home, count)
+            equal(len(changes(home)), 4)
+            home.restart()
+            hub.close()
+            check_many_filters(home)
+            equal(changes(home), [])
 
 
 def case_changes_of_a_session_with_many_filters_end_in_its_record():
-    for store in (STORE, MEMORY):
+    for store, count in ((STORE, 30), (STORE, 300), (MEMORY, 300)):
         with Home(store=store) as home:
-            change_many_filters(home).goodbye()
+            change_many_filters(home, count).goodbye()
             wait_until(lambda home=home: home.json("/varz")["mqtt"]["clients"] == 0)
             if store:
                 wait_until(lambda home=home: not changes(home))

@@ -48,19 +48,6 @@ bool QueuePatterns::change(const std::string& queue, const Patterns& removed,
   return true;
 }
 
-bool QueuePatterns::knows(const std::string& queue) const {
-  const std::shared_lock lock(mutex_);
-  return queues_.contains(queue);
-}
-
-bool QueuePatterns::takes(const std::string& queue, std::string_view subject) const {
-  const std::shared_lock lock(mutex_);
-  const auto entry = queues_.find(queue);
-  return entry != queues_.end() && index_.find(subject, [&](const Takers& takers) {
-    return takers.queues.contains(&entry->first) && proto::matches(takers.pattern, subject);
-  });
-}
-
 void QueuePatterns::find(std::string_view subject,
                          const std::function<void(const std::string& queue)>& visit) const {
   const std::shared_lock lock(mutex_);

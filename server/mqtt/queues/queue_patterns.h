@@ -1,4 +1,5 @@
-// QueuePatterns: which queues take a subject. A change costs the same however many patterns and queues there are. Any thread.
+// QueuePatterns: which of the MemoryQueues take a subject. A change costs the same however many patterns and queues there
+// are. Any thread.
 #pragma once
 #include <functional>
 #include <map>
@@ -21,8 +22,6 @@ class QueuePatterns {
   void set(const std::string& queue, const Patterns& patterns);
   // False: the queue is not known, and nothing was changed.
   bool change(const std::string& queue, const Patterns& removed, const Patterns& added);
-  bool knows(const std::string& queue) const;
-  bool takes(const std::string& queue, std::string_view subject) const;
   // Calls `visit` with a lock held, once for each matching pattern of each queue.
   void find(std::string_view subject,
             const std::function<void(const std::string& queue)>& visit) const;

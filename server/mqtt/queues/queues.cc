@@ -16,14 +16,20 @@ namespace pipit::mqtt {
 namespace {
 
 constexpr size_t kHashLetters = 8, kUniqueLetters = 22;
-// JetStream asks each narrowed consumer about each message, so only large sessions get one.
-constexpr size_t kManyFilters = 256;
 
 // JetStream needs only the two sequences to find the delivery.
 std::string ack_subject(std::string_view queue, uint64_t stream_seq, uint64_t consumer_seq) {
   std::string subject;
   js::write_ack_subject(subject, kQueueStream, queue, {1, stream_seq, consumer_seq});
   return subject;
+}
+
+void narrow_queue(JsApiClient& api, const std::string& name, PatternChange change,
+                  std::function<void()> then) {
+  narrow_consumer(api.reactor(), api.account(), name, std::move(change),
+                  [home = &api.reactor(), self = api.origin(), then = std::move(then)] {
+                    if (home->find(self) != nullptr) then();
+                  });
 }
 
 }  // namespace
@@ -47,24 +53,27 @@ void Queues::look(JsApiClient& api, std::vector<std::string> names,
 }
 
 void Queues::set(JsApiClient& api, const std::string& name, const QueueState* old,
-                 uint64_t start_seq, std::vector<std::string> patterns, size_t filters, Done done) {
+                 uint64_t start_seq, std::vector<std::string> patterns, bool narrows, Done done) {
   // A device asks for no more than it may have unacknowledged, so its consumer needs no limit.
   constexpr int64_t kNoLimit = -1;
   const MqttOptions& options = api.reactor().settings().options.mqtt;
   if (!is_kept()) {
     memory_.create(name);
-    patterns_->set(name, patterns);
-  } else if (filters > kManyFilters || patterns_->knows(name)) {
-    patterns_->set(name, std::exchange(patterns, {">"}));
-    done = [this, &api, name, then = std::move(done)](const std::string& error) {
-      if (!error.empty()) return then(error);
-      narrow(api, name, then);
-    };
-  } else {
-    patterns = widest_patterns(std::move(patterns));
+    patterns_.set(name, patterns);
+    return api.later([done = std::move(done)] { done({}); });
   }
-  if (!is_kept() || (old != nullptr && old->patterns == patterns &&
-                     old->ack_wait_ns == options.ack_wait_ns && old->max_ack_pending == kNoLimit))
+  const std::vector<std::string> all{">"};
+  const std::vector<std::string> stored = narrows ? all : widest_patterns(patterns);
+  const bool was_wide =
+      old != nullptr && (old->is_narrowed || (old->patterns == all && stored != all));
+  // Also after an error, so that no queue is left with the messages of all sessions.
+  if (narrows || was_wide)
+    done = [&api, name, wanted = std::move(patterns),
+            then = std::move(done)](const std::string& error) {
+      narrow_queue(api, name, {std::nullopt, wanted}, [then, error] { then(error); });
+    };
+  if (old != nullptr && old->patterns == stored && old->ack_wait_ns == options.ack_wait_ns &&
+      old->max_ack_pending == kNoLimit)
     return api.later([done = std::move(done)] { done({}); });
   if (old != nullptr) start_seq = old->start_seq;
   std::string config;
@@ -78,37 +87,27 @@ void Queues::set(JsApiClient& api, const std::string& name, const QueueState* ol
   json.field("ack_wait", options.ack_wait_ns).field("max_ack_pending", kNoLimit);
   json.field("mem_storage", old != nullptr ? old->in_memory : options.consumer_memory_storage);
   json.key("filter_subjects").begin_array();
-  for (const std::string& pattern : patterns) json.value(std::string(kQueueSubjects) + pattern);
+  for (const std::string& pattern : stored) json.value(std::string(kQueueSubjects) + pattern);
   json.end_array().end_object();
   api.call(js::api::create_consumer({.stream = kQueueStream, .name = name, .config = config}),
            std::move(done));
 }
 
-bool Queues::change(JsApiClient& api, const std::string& name,
-                    const std::vector<std::string>& removed, const std::vector<std::string>& added,
-                    Done done) {
-  if (removed != added && !patterns_->change(name, removed, added)) return false;
-  if (removed != added && is_kept())
-    narrow(api, name, std::move(done));
+bool Queues::change(JsApiClient& api, const QueueState& queue, std::vector<std::string> removed,
+                    std::vector<std::string> added, Done done) {
+  const bool differs = removed != added;
+  if (differs && !(is_kept() ? queue.is_narrowed : patterns_.change(queue.name, removed, added)))
+    return false;
+  const auto then = [done = std::move(done)] { done({}); };
+  if (differs && is_kept())
+    narrow_queue(api, queue.name, {std::move(removed), std::move(added)}, then);
   else
-    api.later([done = std::move(done)] { done({}); });
+    api.later(then);
   return true;
 }
 
-void Queues::narrow(JsApiClient& api, const std::string& name, Done done) {
-  const auto takes = [patterns = patterns_, name](std::string_view subject) {
-    return subject.starts_with(kQueueSubjects) &&
-           patterns->takes(name, subject.substr(kQueueSubjects.size()));
-  };
-  narrow_consumer(
-      api.reactor(), api.account(), name, takes,
-      [home = &api.reactor(), self = api.origin(), done = std::move(done)](const QueueStats&) {
-        if (home->find(self) != nullptr) done({});
-      });
-}
-
 void Queues::drop(JsApiClient& api, const std::string& name, Done done) {
-  patterns_->set(name, {});
+  patterns_.set(name, {});
   if (is_kept()) return api.call(js::api::delete_consumer(kQueueStream, name), std::move(done));
   memory_.drop(name);
   if (done) api.later([done = std::move(done)] { done({}); });

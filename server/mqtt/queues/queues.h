@@ -1,8 +1,8 @@
 // Queues: the messages with QoS 1 and 2 that wait for the sessions of one account. Each session has one queue, which is a
 // consumer of the stream $MQTT_msgs; in an account without JetStream it is one of MemoryQueues.
 //
-// The consumer of a session with many filters is stored with the one filter ">", because JetStream writes all filters for
-// each change. QueuePatterns narrows it while the server runs.
+// JetStream writes all filters of a consumer for each change. So while a session is stored as a record with changes, and
+// whenever it has very many filters, its consumer is stored with the one filter ">", and narrowed while the server runs.
 //
 // A queue sends each message once, in the order of their sequences, and keeps it until it is acknowledged.
 //
@@ -33,7 +33,7 @@ class Queues {
 
   // The owners of the queues in memory.
   Queues(std::shared_ptr<MemoryOwner> connected, std::shared_ptr<MemoryOwner> absent)
-      : memory_(*patterns_, std::move(connected), std::move(absent)) {}
+      : memory_(patterns_, std::move(connected), std::move(absent)) {}
 
   // [any thread] Whether the account's sessions are in JetStream.
   bool is_kept() const { return kept_.load(std::memory_order_acquire); }
@@ -54,12 +54,13 @@ class Queues {
   void look(JsApiClient& api, std::vector<std::string> names,
             const std::function<void(const QueueStats&)>& then);
   // The queue takes these patterns from now on, and has the settings of today. Nothing is written if that is so already.
-  // `old`: null creates it; then it begins at `start_seq`, or for 0 with the next message. `filters`: how many the session has.
+  // `old`: null creates it; then it begins at `start_seq`, or for 0 with the next message.
+  // `narrows`: later changes have to be cheap.
   void set(JsApiClient& api, const std::string& name, const QueueState* old, uint64_t start_seq,
-           std::vector<std::string> patterns, size_t filters, Done done);
+           std::vector<std::string> patterns, bool narrows, Done done);
   // The same for the patterns that have changed. False: this queue needs set(), and `done` is not called.
-  bool change(JsApiClient& api, const std::string& name, const std::vector<std::string>& removed,
-              const std::vector<std::string>& added, Done done);
+  bool change(JsApiClient& api, const QueueState& queue, std::vector<std::string> removed,
+              std::vector<std::string> added, Done done);
   void drop(JsApiClient& api, const std::string& name, Done done);
 
   // Its unacknowledged messages are sent again before all others, the oldest first.
@@ -76,12 +77,9 @@ class Queues {
   void acknowledge(JsApiClient& api, const std::string& name, uint64_t seq, Done done = nullptr);
 
  private:
-  void narrow(JsApiClient& api, const std::string& name, Done done);
-
   std::atomic<bool> kept_{false}, paused_{false};
   std::atomic<uint8_t> remakes_{0};
-  // Of the queues in memory, and of the narrowed ones. JetStream shares it.
-  const std::shared_ptr<QueuePatterns> patterns_ = std::make_shared<QueuePatterns>();
+  QueuePatterns patterns_;
   MemoryQueues memory_;
 };
 

@@ -133,11 +133,13 @@ void OpenSession::set_queue(const QueueStats& look) {
   Queues& queues = realm_.queues();
   if (!has_queue) return old == nullptr ? then({}) : queues.drop(api(), old->name, then);
   const std::string& id = session.client_id;
-  if (change && queues.change(api(), name, queue_patterns(id, change->removed),
+  if (change && queues.change(api(), *old, queue_patterns(id, change->removed),
                               queue_patterns(id, change->added), then))
     return;
+  // The store finds the messages of listed filters faster, so a session of a usual size gets its list back with its record.
+  constexpr size_t kListedFiltersMost = 256;
   queues.set(api(), name, old, start_seq, queue_patterns(id, change ? wishes_of(session) : *wishes),
-             session.subscriptions.size(), then);
+             change != nullptr || session.subscriptions.size() > kListedFiltersMost, then);
 }
 
 // One queue takes the place of the consumers that nats-server has made. Each subscription goes on where its own ones are.

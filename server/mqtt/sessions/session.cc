@@ -21,7 +21,7 @@ void ReceivedPublish::count_for(std::shared_ptr<MemoryOwner> owner) {
 }
 
 int64_t weight_of(const SessionSubscription& sub) {
-  // Session::collected, the SessionCopier, the account's trie and QueuePatterns each have a copy of the pattern.
+  // Session::collected, the SessionCopier, the account's trie and the queue each have a copy of the pattern.
   constexpr size_t kCopies = 4, kOfACopy = 120;
   const size_t copies = sub.by_queue ? kCopies * (kOfACopy + sub.filter.size()) : 0;
   return static_cast<int64_t>(sizeof(sub) + kNodeBytes + sub.filter.size() + copies);
