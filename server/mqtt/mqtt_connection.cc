@@ -9,6 +9,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/service.h"
+#include "server/mqtt/sessions/filters.h"
 
 namespace pipit::mqtt {
 
@@ -322,7 +323,10 @@ void MqttConnection::apply_rights(std::shared_ptr<const PermissionSet> rights) {
 bool MqttConnection::note_readable() {
   std::vector<std::string> now;
   if (const PermissionSet* const rights = rights_.get()) now = rights->readable();
-  return std::exchange(queue_->session().readable, now) != now;
+  if (now == queue_->session().readable) return false;
+  keep_collected(queue_->session());
+  queue_->session().readable = std::move(now);
+  return true;
 }
 
 }  // namespace pipit::mqtt

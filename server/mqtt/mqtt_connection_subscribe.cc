@@ -115,6 +115,7 @@ Way MqttConnection::way_of(const RequestedFilter& requested) {
 
 void MqttConnection::remember_filter(std::string_view filter, Way before) {
   const Granted& granted = filters_.of(*subscriptions_.find(filter));
+  keep_collected(queue_->session());
   const auto [entry, is_new] = queue_->session().subscriptions.insert({std::string(filter)});
   const SessionSubscription& sub = *entry;
   const int64_t weight = is_new ? 0 : weight_of(sub);
@@ -262,6 +263,7 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
 
 // A member of a group that may not subscribe any more would else take its share of the messages, and drop it.
 bool MqttConnection::leave_denied_groups() {
+  keep_collected(queue_->session());
   bool is_changed = false;
   for (const SessionSubscription& sub : queue_->session().subscriptions) {
     const bool lacks = lacks_shared_parent(subscriptions_, sub.filter);
@@ -280,6 +282,7 @@ bool MqttConnection::leave_denied_groups() {
 bool MqttConnection::remove_filter(std::string_view filter) {
   const bool was_kept = queue_ != nullptr && queue_->session().subscriptions.contains(filter);
   if (was_kept) {
+    keep_collected(queue_->session());
     const auto kept =
         queue_->session().subscriptions.extract(queue_->session().subscriptions.find(filter));
     mqtt_account_->sessions().add_weight(details().name, -weight_of(kept.value()));

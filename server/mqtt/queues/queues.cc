@@ -15,7 +15,10 @@
 namespace pipit::mqtt {
 namespace {
 
-constexpr size_t kHashLetters = 8, kUniqueLetters = 22;
+// A name of 15 bytes fits into a std::string, and each delivery and acknowledgement stores it. nats-server and earlier releases
+// have longer ones, without the mark.
+constexpr size_t kHashLetters = 8, kUniqueLetters = 5, kEarlierUniqueLetters = 22;
+constexpr std::string_view kNameMark = "_~";
 
 // JetStream needs only the two sequences to find the delivery.
 std::string ack_subject(std::string_view queue, uint64_t stream_seq, uint64_t consumer_seq) {
@@ -35,11 +38,14 @@ void narrow_queue(JsApiClient& api, const std::string& name, PatternChange chang
 }  // namespace
 
 std::string Queues::new_name(std::string_view client_id) {
-  return proto::short_hash(client_id) + "_" + make_unique_id().substr(0, kUniqueLetters);
+  return proto::short_hash(client_id).append(kNameMark).append(make_unique_id(), 0, kUniqueLetters);
 }
 
 bool Queues::is_name(std::string_view consumer) {
-  return consumer.size() == kHashLetters + 1 + kUniqueLetters && consumer.find('_') == kHashLetters;
+  if (consumer.find('_') != kHashLetters) return false;
+  consumer.remove_prefix(kHashLetters);
+  return consumer.size() == (consumer.starts_with(kNameMark) ? kNameMark.size() + kUniqueLetters
+                                                             : 1 + kEarlierUniqueLetters);
 }
 
 void Queues::look(JsApiClient& api, std::vector<std::string> names,

@@ -9,7 +9,7 @@
 // [the reactor of `api`, not inside a delivery] All functions that take a JsApiClient. Callbacks are called there, later and
 // outside of deliveries, unless the server stops.
 //
-// A session with its consumer and one subscription costs 2.3 KB.
+// A session with its consumer and one subscription costs 2.2 KB.
 #pragma once
 #include <atomic>
 #include <cstdint>

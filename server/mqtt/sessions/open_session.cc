@@ -98,7 +98,7 @@ void OpenSession::set_queue(const QueueStats& look) {
   const bool was_named = !session.consumer.empty();
   std::unique_ptr<Change>& change = steps_.front().change;
   const bool wants_queue =
-      change && session.collected.size() + change->added.size() > change->removed.size();
+      change && keep_collected(session).size() + change->added.size() > change->removed.size();
   // The record names the queue, so it is written whenever a queue begins or ends.
   if (wants_queue ? old == nullptr : was_named) change = nullptr;
   bool begins = false;
@@ -124,8 +124,8 @@ void OpenSession::set_queue(const QueueStats& look) {
     self->session_->consumer = name;
     if (const Change* const part = self->steps_.front().change.get())
       self->collect(part->removed, part->added);
-    else if (*wishes != self->session_->collected)
-      self->collect(QueueFilters(self->session_->collected), *wishes);
+    else if (const QueueFilters before = collected_of(*self->session_); *wishes != before)
+      self->collect(before, *wishes);
     if (!begins) return self->write_record();
     // A message that just missed the queue has to reach the device live, before the device relies on the queue.
     self->api().after_publishes([self] { self->write_record(); });
@@ -161,7 +161,7 @@ void OpenSession::inherit(const QueueStats& look, uint64_t& start_seq) {
 void OpenSession::collect(const QueueFilters& removed, const QueueFilters& added) {
   realm_.upkeep().collect(session_->client_id, removed, added,
                           has_ended_ || holder_.cid == 0 ? nullptr : &holder_);
-  QueueFilters& collected = session_->collected;
+  QueueFilters& collected = keep_collected(*session_);
   for (const QueueFilter& wish : removed)
     if (const auto found = collected.find(wish); found != collected.end()) collected.erase(found);
   collected.insert(added.begin(), added.end());
@@ -210,8 +210,11 @@ void OpenSession::finish_step() {
   const std::unique_ptr<Saved> saved = std::move(saved_);
   session_->is_unsaved = !saved->queue_error.empty() || !saved->record_error.empty();
   realm_.sessions().confirm(session_->client_id, session_->remakes);
-  if (steps_.front().change == nullptr)
+  if (steps_.front().change == nullptr) {
     realm_.sessions().set_weight(session_->client_id, weight_of(*session_));
+    if (session_->collected && *session_->collected == wishes_of(*session_))
+      session_->collected.reset();
+  }
   const auto done = std::move(steps_.front().done);
   steps_.erase(steps_.begin());
   if (steps_.empty())
@@ -226,7 +229,7 @@ void OpenSession::finish_step() {
 void OpenSession::run_drop() {
   drop_waits_ = writes_ > 0;
   if (drop_waits_) return;
-  collect(QueueFilters(session_->collected), {});
+  collect(collected_of(*session_), {});
   realm_.records().drop_session(api(), *session_, [self = shared_from_this()](const std::string&) {
     Session over = std::exchange(*self->session_, {});
     self->session_->client_id = std::move(over.client_id);
@@ -248,11 +251,15 @@ void OpenSession::end_write() {
 void OpenSession::end() {
   has_ended_ = true;
   Session& session = *session_;
-  realm_.upkeep().seats().be_present(session.client_id, session.collected, nullptr);
+  realm_.upkeep().seats().be_present(session.client_id, collected_of(session), nullptr);
   if (session.expiry_s == 0) return drop(nullptr);
   bool is_lowered = false;
-  for (const SessionSubscription& sub : session.subscriptions)
-    if (sub.by_queue && sub.qos == 0) sub.by_queue = false, is_lowered = true;
+  for (const SessionSubscription& sub : session.subscriptions) {
+    if (!sub.by_queue || sub.qos > 0) continue;
+    keep_collected(session);
+    sub.by_queue = false;
+    is_lowered = true;
+  }
   if (holder_.cid != 0 && realm_.queues().is_kept()) write_last_state();
   if (is_lowered || session.stored_changes > 0 ||
       (realm_.queues().is_kept() && hash_of_record(session) != session.record_hash))
