@@ -251,16 +251,20 @@ class MultiRead final : public SeriesRead {
     return true;
   }
 
-  // Few subjects are asked for one by one; for patterns, every subject is looked at once.
+  // Few subjects are asked for one by one; patterns are searched for together.
   Result<std::vector<uint64_t>> find_all() const {
     std::vector<std::string> subjects = request_.multi_last;
     std::sort(subjects.begin(), subjects.end());
     subjects.erase(std::unique(subjects.begin(), subjects.end()), subjects.end());
     if (std::any_of(subjects.begin(), subjects.end(), proto::has_wildcard)) {
+      if (subjects.size() == 1)
+        return snapshot().last_each(filter_of(subjects.front()), up_to_, kSubjectsMax);
+      const std::string lines = pattern_lines(subjects);
       PatternSet patterns;
       for (const std::string& subject : subjects) patterns.add(subject);
       store::SubjectFilter filter;
       filter.matches = [&patterns](std::string_view subject) { return patterns.takes(subject); };
+      filter.patterns = lines;
       return snapshot().last_each(filter, up_to_, kSubjectsMax);
     }
     std::vector<uint64_t> sequences;

@@ -36,6 +36,7 @@ ConsumerFilter::ConsumerFilter(const ConsumerConfig& config, Narrowing narrowing
     several_->wildcards->add(pattern);
   }
   std::sort(several_->subjects.begin(), several_->subjects.end());
+  if (several_->wildcards) several_->lines = pattern_lines(patterns);
 }
 
 std::vector<std::string> ConsumerFilter::patterns() const {
@@ -58,6 +59,7 @@ store::SubjectFilter ConsumerFilter::for_store() const {
   store::SubjectFilter filter;
   filter.matches = [this](std::string_view subject) { return takes(subject); };
   filter.prefix = several_->prefix;
+  filter.patterns = several_->lines;
   if (!several_->wildcards) filter.subjects = several_->subjects;
   return filter;
 }

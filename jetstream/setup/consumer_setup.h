@@ -48,6 +48,7 @@ class ConsumerFilter {
     std::unordered_set<std::string_view> literals;
     std::unique_ptr<PatternSet> wildcards;  // the patterns with wildcards; null: there are none
     std::string_view prefix;                // the common beginning of all patterns
+    std::string lines;                      // pattern_lines(), if there are wildcards
     Narrowing narrowing;                    // decides in place of the patterns; may be null
   };
 

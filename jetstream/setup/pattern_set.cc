@@ -52,6 +52,15 @@ bool PatternSet::takes(std::string_view subject) const {
   }
 }
 
+std::string pattern_lines(const std::vector<std::string>& patterns) {
+  constexpr size_t kMostLines = 32;  // the store takes a pass over its token index for each
+  std::string lines;
+  if (patterns.size() > kMostLines) return lines;
+  for (const std::string& pattern : patterns)
+    lines.append(lines.empty() ? "" : "\n").append(pattern);
+  return lines;
+}
+
 store::SubjectFilter filter_of(std::string_view pattern) {
   store::SubjectFilter filter;
   if (pattern.empty() || pattern == ">") return filter;
@@ -63,6 +72,7 @@ store::SubjectFilter filter_of(std::string_view pattern) {
   filter.prefix = proto::literal_prefix(pattern);
   filter.prefix_is_all = pattern.ends_with('>') && filter.prefix.size() + 1 == pattern.size();
   filter.name = pattern;
+  if (!filter.prefix_is_all) filter.patterns = pattern;
   return filter;
 }
 

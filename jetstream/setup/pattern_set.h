@@ -15,6 +15,9 @@ namespace pipit::js {
 // Subjects that `pattern` takes; empty: all. The pattern has to outlive the filter.
 store::SubjectFilter filter_of(std::string_view pattern);
 
+// The text for SubjectFilter::patterns. Empty if they are too many to shorten a search.
+std::string pattern_lines(const std::vector<std::string>& patterns);
+
 class PatternSet {
  public:
   PatternSet() : nodes_(1) {}

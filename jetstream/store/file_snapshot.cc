@@ -13,6 +13,7 @@ namespace {
 
 constexpr uint32_t kStepsAtOnce = 1024;     // rows and entries, looked at under the lock
 constexpr uint32_t kSealedLookAlong = 128;  // messages, before the subjects of a segment are asked
+constexpr uint32_t kFewRows = 1024;         // of a part
 
 }  // namespace
 
@@ -88,21 +89,14 @@ class FileSnapshot::Survey {
       rows_there_ = static_cast<uint32_t>(rows_.size());
       return true;
     }
-    if (filter_.prefix.empty()) return true;
-    if (part_->live_index) {
-      for (uint32_t next = 0;
-           part_->live_index->find_more(filter_.prefix, ~size_t{0}, next, rows_);)
-        snapshot_.store_.mutex_.give_way();
-      has_rows_ = true;
-      rows_there_ = static_cast<uint32_t>(rows_.size());
-      return true;
-    }
-    auto there = index_->count_all(filter_.prefix);
-    if (!there) return there.take_error();
-    rows_there_ = there.value();
+    PIPIT_TRY(narrow_by_tokens(TokenIndexes::Make::no));
+    if (!has_rows_ && !filter_.prefix.empty()) PIPIT_TRY(narrow_by_prefix());
+    if (rows_there_ > kFewRows) PIPIT_TRY(narrow_by_tokens(TokenIndexes::Make::yes));
     return true;
   }
 
+  // The filter takes few subjects of the part at most.
+  bool takes_few() const { return rows_there_ <= kFewRows; }
   // The filter takes every message of the part.
   bool takes_all() const {
     if (!filter_.literal.empty()) return false;
@@ -113,7 +107,9 @@ class FileSnapshot::Survey {
   bool takes_many() const {
     if (!filter_.subjects.empty()) return false;
     if (part_->live_index && filter_.matches && !filter_.prefix_is_all) return false;
-    return filter_.literal.empty() && rows_there_ >= index_->subjects() / 16;
+    // A row of a whole part has the count and the newest message of its subject.
+    return filter_.literal.empty() &&
+           rows_there_ >= (is_whole() ? index_->size() : index_->subjects()) / 16;
   }
   // Every message of the part within the range that the filter takes, the newest first. Gives the lock back.
   template <class Visit>
@@ -140,6 +136,11 @@ class FileSnapshot::Survey {
       return uint64_t{part_->live};
     auto number = index_->lower_bound(here_.first);
     if (!number) return number.take_error();
+    if (part_->gone.next_present(here_.first) > here_.last) {
+      auto end = index_->lower_bound(here_.last + 1);
+      if (!end) return end.take_error();
+      return uint64_t{std::max(end.value(), number.value()) - number.value()};
+    }
     for (uint64_t count = 0;; ++count) {
       IndexEntry entry;
       number = part_->next_live(*index_, number.value(), entry, View::committed);
@@ -160,7 +161,7 @@ class FileSnapshot::Survey {
       text_ = filter_.literal;
       return load(number.value());
     }
-    const bool some = !filter_.prefix.empty() || !filter_.subjects.empty();
+    const bool some = has_rows_ || !filter_.prefix.empty();
     if (some && !std::exchange(has_rows_, true)) {
       auto rows = index_->find_all(filter_.prefix, ~size_t{0});
       if (!rows) return rows.take_error();
@@ -189,8 +190,10 @@ class FileSnapshot::Survey {
 
   // How many messages of the row are within the range.
   Result<uint64_t> count_row() {
-    const bool whole = here_.first == part_->first_seq && here_.last == part_->last_seq;
-    if (whole && !part_->live_index && part_->gone.empty()) return uint64_t{row_.count};
+    if (is_whole()) {
+      breathe();
+      return uint64_t{row_.count};
+    }
     for (uint64_t messages = 0;; ++messages) {
       if (messages == snapshot_.subject_most_) return messages;  // those before were replaced
       auto entry = next_entry();
@@ -216,6 +219,41 @@ class FileSnapshot::Survey {
   }
 
  private:
+  // Every entry of the index is a message within the range.
+  bool is_whole() const {
+    return here_.first == part_->first_seq && here_.last == part_->last_seq &&
+           part_->gone.empty() && index_->size() <= part_->count;
+  }
+  Result<void> narrow_by_prefix() {
+    if (!part_->live_index) {
+      auto there = index_->count_all(filter_.prefix);
+      if (!there) return there.take_error();
+      rows_there_ = there.value();
+      return {};
+    }
+    for (uint32_t next = 0; part_->live_index->find_more(filter_.prefix, ~size_t{0}, next, rows_);)
+      snapshot_.store_.mutex_.give_way();
+    has_rows_ = true;
+    rows_there_ = static_cast<uint32_t>(rows_.size());
+    return {};
+  }
+  Result<void> narrow_by_tokens(TokenIndexes::Make make) {
+    if (filter_.patterns.empty()) return {};
+    TokenIndexes& tokens = snapshot_.store_.tokens_;
+    auto candidates = tokens.find(*part_, snapshot_.id_, *index_, filter_.patterns, make);
+    while (candidates && !candidates.value() && tokens.is_growing(*part_, snapshot_.id_)) {
+      snapshot_.store_.mutex_.give_way();
+      candidates = tokens.find(*part_, snapshot_.id_, *index_, filter_.patterns, make);
+    }
+    if (!candidates) return candidates.take_error();
+    if (!candidates.value()) return {};
+    if (auto rows = candidates.value()->list(std::max(kFewRows, index_->subjects() / 16))) {
+      rows_ = std::move(*rows);
+      has_rows_ = true;
+      rows_there_ = static_cast<uint32_t>(rows_.size());
+    }
+    return {};
+  }
   Result<bool> load(uint32_t number) {
     auto row = index_->row(number);
     if (!row) return row.take_error();
@@ -236,7 +274,7 @@ class FileSnapshot::Survey {
   std::unique_lock<FairMutex> lock_;
   const Part* part_ = nullptr;
   std::shared_ptr<Index> index_;
-  std::vector<uint32_t> rows_;           // that the filter may take, if it has a prefix
+  std::vector<uint32_t> rows_;           // that the filter may take
   std::vector<std::string_view> names_;  // of rows_, if the filter names subjects
   bool has_rows_ = false;                // they were looked up
   uint32_t rows_there_ = 0;              // how many rows it may take
@@ -286,9 +324,10 @@ Result<std::vector<uint64_t>> FileSnapshot::list_range(const SubjectFilter& filt
       std::unique_lock lock(store_.mutex_, std::defer_lock);
       if (part.live_index) lock.lock();
       const uint32_t look_most = part.live_index ? kStepsAtOnce : kNone;
-      auto resume =
-          State::search(part, *index.value(),
-                        {filter, from, last, most, look_most, View::committed, along}, found);
+      auto resume = State::search(part, *index.value(),
+                                  {filter, from, last, most, look_most, View::committed, along,
+                                   nullptr, &store_.tokens_, id_},
+                                  found);
       if (!resume) return resume.take_error();
       from = resume.value();
       if (part.live_index) store_.mutex_.give_way();
@@ -390,8 +429,12 @@ Result<uint64_t> FileSnapshot::newest_match(const SubjectFilter& filter, uint64_
 }
 
 Result<StoredMessage> FileSnapshot::last_match(const SubjectFilter& filter) {
+  constexpr uint64_t kNearEnd = 64;  // messages, among which a wide filter has one
   for (uint64_t through = through_;;) {
-    auto newest = newest_match(filter, through, View::committed);
+    auto near = list_range(filter, {through - std::min(through, kNearEnd - 1), through}, kNearEnd);
+    if (!near) return near.take_error();
+    auto newest = near.value().empty() ? newest_match(filter, through, View::committed)
+                                       : Result<uint64_t>(near.value().back());
     if (!newest) return newest.take_error();
     if (newest.value() == 0) return no_such_message();
     auto message = read(newest.value());
@@ -400,8 +443,35 @@ Result<StoredMessage> FileSnapshot::last_match(const SubjectFilter& filter) {
   }
 }
 
+Result<std::optional<FileSnapshot::SubjectCounts>> FileSnapshot::count_few_subjects(
+    const SubjectFilter& filter) const {
+  if (filter.literal.empty() && filter.prefix.empty() && filter.patterns.empty())
+    return std::optional<SubjectCounts>();
+  SubjectCounts counts;
+  for (Survey survey(*this, filter, {0, through_});;) {
+    auto more = survey.next_part();
+    if (!more) return more.take_error();
+    if (!more.value()) return std::optional(std::move(counts));
+    if (!survey.takes_few()) return std::optional<SubjectCounts>();
+    for (;;) {
+      auto row = survey.next_row();
+      if (!row) return row.take_error();
+      if (!row.value()) break;
+      auto some = survey.count_row();
+      if (!some) return some.take_error();
+      if (some.value() > 0) counts[survey.text()] += some.value();
+    }
+  }
+}
+
 Result<void> FileSnapshot::subjects(const SubjectFilter& filter,
                                     const std::function<void(std::string_view, uint64_t)>& visit) {
+  auto few = count_few_subjects(filter);
+  if (!few) return few.take_error();
+  if (few.value()) {
+    for (const auto& [subject, count] : *few.value()) visit(subject, count);
+    return {};
+  }
   SubjectMerge merge(&store_.mutex_, store_.files_, id_, filter, through_, View::committed);
   {
     const std::lock_guard lock(store_.mutex_);

@@ -4,9 +4,11 @@
 // lock is taken, and given back now and then.
 #pragma once
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -48,10 +50,13 @@ class FileSnapshot final : public Snapshot {
     std::shared_ptr<const bool> hold;  // of its segment
   };
   class Survey;
+  using SubjectCounts = std::map<std::string, uint64_t>;
 
   // The first part that reaches up to `seq` or beyond it.
   std::vector<Held>::const_iterator part_at(uint64_t seq) const;
   Result<std::shared_ptr<Index>> index(const Part& part) const;
+  // Nothing: the filter may take many subjects of some part.
+  Result<std::optional<SubjectCounts>> count_few_subjects(const SubjectFilter& filter) const;
 
   FileStore& store_;
   const StreamId id_;

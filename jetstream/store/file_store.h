@@ -59,6 +59,7 @@
 #include "jetstream/store/state.h"
 #include "jetstream/store/store.h"
 #include "jetstream/store/subject_merge.h"
+#include "jetstream/store/token_index.h"
 #include "jetstream/store/vfs.h"
 
 namespace pipit::js::store {
@@ -321,7 +322,7 @@ class FileStore final : public Store {
   Result<Receipt> purge_since(StreamId id, const SubjectFilter& filter, SequenceRange range,
                               uint64_t keep, uint64_t reached);
   Result<uint64_t> keep_from(StreamId id, const SubjectFilter& filter, uint64_t through,
-                             uint64_t keep);
+                             uint64_t keep, std::optional<uint64_t> matching);
   Result<StoredMessage> fetch(std::unique_lock<FairMutex> lock, StreamId id,
                               const State::Place& place);
 
@@ -433,7 +434,8 @@ class FileStore final : public Store {
   const FileStoreOptions options_;
   RecoveryReport report_;
 
-  BloomFilter::Budget filters_;  // outlives the filters
+  BloomFilter::Budget filters_;                 // outlives the filters
+  TokenIndexes tokens_{options_.filter_bytes};  // they get the room that the filters leave
 
   std::atomic<uint64_t> counted_bytes_{0};  // of streams in `state_`, which it outlives
   std::atomic<bool> behind_{false};

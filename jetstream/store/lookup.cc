@@ -2,6 +2,8 @@
 #include <algorithm>
 
 #include "jetstream/store/state.h"
+#include "jetstream/store/token_index.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js::store {
 namespace {
@@ -85,29 +87,111 @@ bool is_gathered(uint64_t messages, uint64_t entries, const State::Search& searc
   return messages * kDearer <= along || messages == 0;
 }
 
-// Of each subject with the filter's prefix that it takes, the row. Nothing: too many have it.
-Result<std::optional<std::vector<SubjectRow>>> rows_of(Index& index, const SubjectFilter& filter) {
-  constexpr size_t kMost = 1024;
-  auto numbers = index.find_all(filter.prefix, kMost + 1);
-  if (!numbers) return numbers.take_error();
-  if (numbers.value().size() > kMost) return std::optional<std::vector<SubjectRow>>();
-  std::vector<SubjectRow> rows;
-  for (const uint32_t number : numbers.value()) {
-    auto row = index.row(number);
-    if (!row) return row.take_error();
-    auto text = index.text(row.value());
-    if (!text) return text.take_error();
-    if (takes(filter, text.value())) rows.push_back(row.value());
-  }
-  return std::optional(std::move(rows));
-}
-
 // Looking along all messages from an entry on is dearer.
-bool are_few(std::span<const SubjectRow> rows, uint32_t entries) {
+bool are_few(std::span<const SubjectRow> rows, uint64_t entries) {
   uint64_t messages = 0;
   for (const SubjectRow& row : rows) messages += row.count;
   return messages < entries / 16 || messages == 0;
 }
+
+// Shortcuts of a search for a pattern: if few subjects can match, by its prefix or by the token index, only their messages
+// are read. Otherwise the token index still spares the search most texts.
+class PatternSearch {
+ public:
+  // The sequence to go on with. Nothing: the search has to look along the messages.
+  using Resume = Result<std::optional<uint64_t>>;
+
+  PatternSearch(const Part& part, Index& index, const State::Search& search,
+                std::vector<IndexEntry>& found)
+      : part_(part), index_(index), search_(search), found_(found) {}
+
+  // To be called before each message, with its entry and sequence. `looked`: how many messages the search has passed.
+  Resume before(uint32_t looked, uint32_t number, uint64_t seq) {
+    constexpr uint64_t kShortSearch = 64;  // messages
+    // A token index is made when the search has cost a good share of what that costs.
+    const uint32_t make_at =
+        part_.live_index ? search_.along : std::clamp(index_.size() / 16, 128U, 4096U);
+    Resume resume = std::optional<uint64_t>();
+    if (looked != 0 && looked != search_.along && looked != make_at) return resume;
+    from_ = seq;
+    left_ = std::min<uint64_t>(index_.size() - number - 1, search_.through - seq) + 1;
+    is_long_ = looked >= make_at || looked >= search_.along;
+    const auto needs_more = [&] { return resume && !resume.value() && !candidates_; };
+    if (left_ > kShortSearch) resume = by_tokens(TokenIndexes::Make::no);
+    if (looked == search_.along && needs_more()) resume = by_prefix();
+    if (looked == make_at && needs_more()) resume = by_tokens(TokenIndexes::Make::yes);
+    return resume;
+  }
+
+  Result<bool> takes_row(uint32_t number) {
+    if (candidates_ && !candidates_->has(number)) return false;
+    auto row = index_.row(number);
+    if (!row) return row.take_error();
+    return takes_text(row.value());
+  }
+
+ private:
+  static constexpr size_t kMostRows = 1024;
+
+  Result<bool> takes_text(const SubjectRow& row) {
+    auto text = index_.text(row);
+    if (!text) return text.take_error();
+    return takes(search_.filter, text.value());
+  }
+
+  Resume by_prefix() {
+    const SubjectFilter& filter = search_.filter;
+    if (filter.prefix.empty() || !filter.subjects.empty()) return std::optional<uint64_t>();
+    auto numbers = index_.find_all(filter.prefix, kMostRows + 1);
+    if (!numbers) return numbers.take_error();
+    if (numbers.value().size() > kMostRows) return std::optional<uint64_t>();
+    return gather_rows(numbers.value());
+  }
+
+  Resume by_tokens(TokenIndexes::Make make) {
+    if (search_.tokens == nullptr) return std::optional<uint64_t>();
+    auto candidates =
+        search_.tokens->find(part_, search_.stream, index_, search_.filter.patterns, make);
+    if (!candidates) return candidates.take_error();
+    candidates_ = std::move(candidates).value();
+    if (!candidates_) return std::optional<uint64_t>();
+    // At the beginning a match may be near, so a search for few messages reads few rows.
+    const size_t most =
+        is_long_ ? kMostRows : 4 * std::clamp<size_t>(search_.most, 8, kMostRows / 4);
+    const auto numbers = candidates_->list(to_size(std::min<uint64_t>(most, left_ / 16)));
+    return numbers ? gather_rows(*numbers) : std::optional<uint64_t>();
+  }
+
+  Resume gather_rows(std::span<const uint32_t> numbers) {
+    std::vector<SubjectRow> rows;
+    uint64_t messages = 0;
+    for (const uint32_t number : numbers) {
+      auto row = index_.row(number);
+      if (!row) return row.take_error();
+      auto taken = takes_text(row.value());
+      if (!taken) return taken.take_error();
+      if (!taken.value()) continue;
+      rows.push_back(row.value());
+      messages += row.value().count;
+    }
+    if (!(is_long_ ? are_few(rows, left_) : is_gathered(messages, left_, search_)))
+      return std::optional<uint64_t>();
+    State::Search rest = search_;
+    rest.from = from_;
+    auto resume = gather(part_, index_, rest, rows, found_);
+    if (!resume) return resume.take_error();
+    return std::optional(resume.value());
+  }
+
+  const Part& part_;
+  Index& index_;
+  const State::Search& search_;
+  std::vector<IndexEntry>& found_;
+  std::optional<Candidates> candidates_;
+  bool is_long_ = false;  // it has looked at many messages already
+  uint64_t from_ = 0;     // the first sequence of the rest of the search
+  uint64_t left_ = 0;     // its messages, at most
+};
 
 }  // namespace
 
@@ -248,7 +332,8 @@ Result<uint64_t> State::search(const Part& part, Index& index, const Search& sea
       are_few({&wanted_row, 1}, index.size() - start.value()))
     return gather(part, index, search, {&wanted_row, 1}, found);
   // What the filter says of a row, once it was asked: 0 not yet, 1 no, 2 yes.
-  std::vector<uint8_t> verdicts(all || wanted != kNone ? 0 : index.subjects());
+  std::vector<uint8_t> verdicts;
+  const bool asks = !all && wanted == kNone;
   if (looks_up_names(filter, index.size() - start.value())) {
     auto named = search.rows == nullptr ? named_rows(index, filter)
                                         : Result<std::vector<uint32_t>>(std::vector<uint32_t>());
@@ -265,9 +350,10 @@ Result<uint64_t> State::search(const Part& part, Index& index, const Search& sea
     }
     if (is_gathered(messages, index.size() - start.value(), search))
       return gather(part, index, search, rows, found);
-    std::ranges::fill(verdicts, uint8_t{1});
+    verdicts.assign(index.subjects(), 1);
     for (const uint32_t number : numbers) verdicts[number] = 2;
   }
+  PatternSearch pattern(part, index, search, found);
   IndexEntry entry;
   uint32_t looked = 0;
   for (uint32_t number = start.value();; ++number) {
@@ -275,25 +361,20 @@ Result<uint64_t> State::search(const Part& part, Index& index, const Search& sea
     if (!live) return live.take_error();
     number = live.value();
     if (number >= index.size() || entry.seq > search.through) return part.last_seq + 1;
-    if (looked == search.along && !filter.prefix.empty() && filter.subjects.empty()) {
-      auto rows = rows_of(index, filter);
-      if (!rows) return rows.take_error();
-      if (rows.value() && are_few(*rows.value(), index.size() - number)) {
-        Search rest = search;
-        rest.from = entry.seq;
-        return gather(part, index, rest, *rows.value(), found);
-      }
+    if (asks) {
+      auto resume = pattern.before(looked, number, entry.seq);
+      if (!resume) return resume.take_error();
+      if (resume.value()) return *resume.value();
+      if (verdicts.empty()) verdicts.resize(index.subjects());
     }
     if (looked++ == search.look_most) return entry.seq;
     const uint32_t subject = entry.subject;
     bool taken = all || (subject == wanted && subject != kNone);
     if (subject < verdicts.size()) {
       if (verdicts[subject] == 0) {
-        auto row = index.row(subject);
-        if (!row) return row.take_error();
-        auto text = index.text(row.value());
-        if (!text) return text.take_error();
-        verdicts[subject] = takes(filter, text.value()) ? 2 : 1;
+        auto verdict = pattern.takes_row(subject);
+        if (!verdict) return verdict.take_error();
+        verdicts[subject] = verdict.value() ? 2 : 1;
       }
       taken = verdicts[subject] == 2;
     }

@@ -7,6 +7,7 @@
 
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/limit_sizes.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js::store {
 namespace {
@@ -45,7 +46,9 @@ void FileStore::watch_memory() {
   messages_.set_paused(is_short);
   if (is_short) spares_.clear();
   drop_filters_without_room();
-  caches_tally_.set(blocks + messages_.bytes() + filters_.bytes, kGaugeStep);
+  const uint64_t room = std::min<uint64_t>(filters_.most, room_for_filters());
+  const size_t tokens = tokens_.fit_into(to_size(room - std::min<uint64_t>(room, filters_.bytes)));
+  caches_tally_.set(blocks + messages_.bytes() + filters_.bytes + tokens, kGaugeStep);
   report_writes();
 }
 

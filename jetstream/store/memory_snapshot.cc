@@ -89,13 +89,16 @@ Result<std::vector<uint64_t>> MemorySnapshot::list_range(const SubjectFilter& fi
   std::vector<uint64_t> found;
   uint64_t seq = range.first;
   const uint64_t end = std::min(range.last, through_);
+  size_t empty_pieces = 0;
   for (bool more = most > 0 && seq <= end; more;) {
     MemoryStream::Listing piece{seq, end, most - found.size()};
+    piece.empty_pieces = empty_pieces;
     {
       const std::lock_guard lock(guarded_->mutex);
       more = guarded_->stream.list_more(filter, piece);
       if (more) guarded_->mutex.give_way();
     }
+    empty_pieces = piece.empty_pieces;
     const bool is_full = piece.found.size() == piece.most;
     const uint64_t last = more || is_full ? piece.from - 1 : end;
     for (const Gone each : removed(filter, {seq, last})) piece.found.push_back(each->message.seq);
@@ -113,14 +116,14 @@ Result<std::vector<uint64_t>> MemorySnapshot::list_range(const SubjectFilter& fi
 
 Result<uint64_t> MemorySnapshot::count(const SubjectFilter& filter, uint64_t from) {
   if (from > through_) return uint64_t{0};
-  bool all = false;
+  bool by_subjects = false;
   {
     const std::lock_guard lock(guarded_->mutex);
     const auto& messages = guarded_->stream.messages;
-    all = messages.empty() || from <= messages.begin()->first;
+    by_subjects = (messages.empty() || from <= messages.begin()->first) &&
+                  !guarded_->stream.is_all_taken_by(filter);
   }
-  const bool is_plain = filter.literal.empty() && !filter.matches;
-  return all && !is_plain ? count_subjects(filter, from) : count_messages(filter, from);
+  return by_subjects ? count_subjects(filter, from) : count_messages(filter, from);
 }
 
 uint64_t MemorySnapshot::count_subjects(const SubjectFilter& filter, uint64_t from) {
@@ -151,7 +154,7 @@ uint64_t MemorySnapshot::count_messages(const SubjectFilter& filter, uint64_t fr
   {
     const std::lock_guard lock(guarded_->mutex);
     const MemoryStream& stream = guarded_->stream;
-    const bool is_plain = filter.literal.empty() && !filter.matches;
+    const bool is_plain = stream.is_all_taken_by(filter);
     MemoryStream::Listing listing{from, through_, ~size_t{0}};
     const uint64_t first = stream.messages.empty() ? 0 : stream.messages.begin()->first;
     const bool has_gaps = first == 0 || stream.messages.size() <= stream.last_seq - first;

@@ -223,7 +223,15 @@ Result<Receipt> MemoryStore::purge(StreamId id, const SubjectFilter& filter, Seq
   std::deque<uint64_t> matching;  // not removed yet
   uint64_t removed = 0;
   bool more = true;
+  // Then the messages that are kept need not be listed.
+  const bool keeps_newest = keep > 0 && filter.literal.empty() && !filter.matches &&
+                            range == SequenceRange{0, ~uint64_t{0}};
   PIPIT_TRY(ask(id, [&](MemoryStream& stream) {
+    if (keeps_newest) {
+      for (size_t i = 0; i < kRemovedAtOnce && stream.messages.size() > keep; ++i, ++removed)
+        stream.remove(stream.messages.begin());
+      return stream.messages.size() > keep;
+    }
     listing.through = std::min(listing.through, stream.last_seq);
     if (more) more = stream.list_more(filter, listing);
     matching.insert(matching.end(), listing.found.begin(), listing.found.end());

@@ -19,6 +19,27 @@ bool is_wanted(const SubjectFilter& filter, std::string_view subject) {
   return !filter.matches || filter.matches(subject);
 }
 
+// No subject between `subject` and the result matches `pattern`: after `chat.a.7`, `chat.*.pinned` can match `chat.a.pinned`,
+// and after that `chat.a/`, which follows all of `chat.a.`. Empty if the next subject may match, or if there are several patterns.
+std::string next_possible(std::string_view pattern, std::string_view subject) {
+  if (pattern.find('\n') != std::string_view::npos) return {};
+  for (size_t begin = 0; !pattern.empty();) {
+    const std::string_view token = pattern.substr(0, pattern.find('.'));
+    const std::string_view rest = subject.substr(begin);
+    if (token == ">") break;
+    if (token != "*" && !rest.starts_with(token)) {
+      std::string bound(subject.substr(0, begin));
+      if (rest < token) return bound.append(token);
+      if (begin > 0) bound.back() = '.' + 1;
+      return bound;
+    }
+    begin = subject.find('.', begin) + 1;
+    if (begin == 0) break;
+    pattern.remove_prefix(std::min(token.size() + 1, pattern.size()));
+  }
+  return {};
+}
+
 }  // namespace
 
 MemoryStream::Message::Extras MemoryStream::Message::extras() const {
@@ -239,7 +260,7 @@ bool MemoryStream::list_more(const SubjectFilter& filter, Listing& listing) cons
     return true;
   }
   if (!filter.subjects.empty() && !std::exchange(listing.knows_subjects, true) &&
-      list_named(filter, listing))
+      list_by_subjects(filter, {}, listing))
     return false;
   std::unordered_map<const void*, bool> verdicts;  // of subjects, none of which goes meanwhile
   const size_t before = listing.found.size();
@@ -254,25 +275,36 @@ bool MemoryStream::list_more(const SubjectFilter& filter, Listing& listing) cons
     }
     if (!add(at->first)) return false;
   }
-  if (listing.found.size() > before || filter.prefix.empty() || listing.knows_subjects) return true;
-  listing.knows_subjects = true;
-  const auto next = next_by_subject(filter, listing.from);
-  if (!next) return true;
-  if (*next == 0 || *next > listing.through) return false;
-  return add(*next);
+  if (listing.found.size() > before || !filter.subjects.empty()) return true;
+  // Skipping through the subjects by a pattern may cost as much as so many pieces.
+  constexpr size_t kPiecesBeforePattern = 32;
+  if (++listing.empty_pieces == 1 && !filter.prefix.empty())
+    return !list_by_subjects(filter, {}, listing);
+  if (listing.empty_pieces == kPiecesBeforePattern && !filter.patterns.empty())
+    return !list_by_subjects(filter, filter.patterns, listing);
+  return true;
 }
 
-bool MemoryStream::list_named(const SubjectFilter& filter, Listing& listing) const {
+bool MemoryStream::list_by_subjects(const SubjectFilter& filter, std::string_view patterns,
+                                    Listing& listing) const {
   std::vector<uint64_t> found;
   int looked = 0;
-  for (const std::string_view each : filter.subjects) {
-    const Subject* const subject = find(each);
-    for (uint64_t seq = subject == nullptr ? 0 : subject->last; seq != 0 && seq >= listing.from;
+  const auto add = [&](const Subject& subject) {
+    for (uint64_t seq = subject.last; seq != 0 && seq >= listing.from;
          seq = messages.at(seq).prev) {
       if (++looked > kSubjectsLookedAt) return false;
       if (seq <= listing.through) found.push_back(seq);
     }
-  }
+    return true;
+  };
+  for (const std::string_view each : filter.subjects)
+    if (const Subject* const subject = find(each); subject != nullptr && !add(*subject))
+      return false;
+  for (auto at = filter.subjects.empty() ? subjects.lower_bound(filter.prefix) : subjects.end();
+       at != subjects.end() && at->first.starts_with(filter.prefix);
+       at = next_subject(patterns, at))
+    if (++looked > kSubjectsLookedAt || (is_wanted(filter, at->first) && !add(at->second)))
+      return false;
   std::sort(found.begin(), found.end());
   found.resize(std::min(found.size(), listing.most - listing.found.size()));
   if (!found.empty()) listing.from = found.back() + 1;
@@ -280,28 +312,26 @@ bool MemoryStream::list_named(const SubjectFilter& filter, Listing& listing) con
   return true;
 }
 
-std::optional<uint64_t> MemoryStream::next_by_subject(const SubjectFilter& filter,
-                                                      uint64_t seq) const {
-  uint64_t found = 0;
-  int looked = 0;
-  for (auto at = subjects.lower_bound(filter.prefix);
-       at != subjects.end() && at->first.starts_with(filter.prefix); ++at) {
-    if (++looked > kSubjectsLookedAt) return {};
-    if (at->second.last < seq || !is_wanted(filter, at->first)) continue;
-    uint64_t first = at->second.last;
-    for (uint64_t before = messages.at(first).prev; before >= seq && before != 0;
-         before = messages.at(first).prev) {
-      if (++looked > kSubjectsLookedAt) return {};
-      first = before;
-    }
-    if (found == 0 || first < found) found = first;
-  }
-  return found;
+MemoryStream::Subjects::const_iterator MemoryStream::next_subject(
+    std::string_view patterns, Subjects::const_iterator at) const {
+  constexpr int kStepsBeforeSearch = 8;
+  const std::string bound = next_possible(patterns, at->first);
+  for (int step = 0; step < kStepsBeforeSearch; ++step)
+    if (++at == subjects.end() || at->first >= bound) return at;
+  return subjects.lower_bound(bound);
 }
 
 const MemoryStream::Subject* MemoryStream::find(std::string_view subject) const {
   const auto found = subjects.find(subject);
   return found == subjects.end() ? nullptr : &found->second;
+}
+
+bool MemoryStream::is_all_taken_by(const SubjectFilter& filter) const {
+  if (!filter.literal.empty()) return false;
+  if (!filter.matches) return true;
+  return filter.prefix_is_all && !subjects.empty() &&
+         subjects.begin()->first.starts_with(filter.prefix) &&
+         subjects.rbegin()->first.starts_with(filter.prefix);
 }
 
 std::optional<std::string> MemoryStream::visit_some(
@@ -321,7 +351,8 @@ std::optional<std::string> MemoryStream::visit_some(
     return {};
   }
   auto at = subjects.lower_bound(std::max(from, filter.prefix));
-  for (size_t looked = 0; at != subjects.end() && at->first.starts_with(filter.prefix); ++at) {
+  for (size_t looked = 0; at != subjects.end() && at->first.starts_with(filter.prefix);
+       at = next_subject(filter.patterns, at)) {
     if (looked++ == kLookedAtOnce) return std::string(at->first);
     if (is_wanted(filter, at->first)) visit(at->first, at->second);
   }

@@ -98,6 +98,8 @@ class MemoryStream {
   uint64_t remove(SequenceRange range, bool erase = false);
 
   const Subject* find(std::string_view subject) const;
+  // True if the filter is known to take every message that the stream has now.
+  bool is_all_taken_by(const SubjectFilter& filter) const;
   // Long questions are asked piece by piece, so that others have the stream in between.
   //
   // A search along the messages of a range, and what it has found.
@@ -106,6 +108,7 @@ class MemoryStream {
     size_t most = 0;                 // so many are wanted
     std::vector<uint64_t> found = {};
     bool knows_subjects = false;  // they are too many to look through them instead
+    size_t empty_pieces = 0;      // in which nothing was found
   };
   // False: that was all.
   bool list_more(const SubjectFilter& filter, Listing& listing) const;
@@ -153,10 +156,12 @@ class MemoryStream {
   char* copy_of(std::initializer_list<std::string_view> parts);
   Messages::const_iterator first_aging();
   Messages::const_iterator next_of(const Subjects::value_type& subject, uint64_t seq) const;
-  // Lists the messages of the subjects that the filter names. False: they are too many, and `listing` is unchanged.
-  bool list_named(const SubjectFilter& filter, Listing& listing) const;
-  // The next message that the filter takes, found by the subjects; 0: none. Nothing: they are many.
-  std::optional<uint64_t> next_by_subject(const SubjectFilter& filter, uint64_t seq) const;
+  // Lists the messages of the subjects that the filter takes. False: they are too many, and `listing` is unchanged.
+  bool list_by_subjects(const SubjectFilter& filter, std::string_view patterns,
+                        Listing& listing) const;
+  // The next subject after `at` that may match `patterns`, which are those of a filter, or empty.
+  Subjects::const_iterator next_subject(std::string_view patterns,
+                                        Subjects::const_iterator at) const;
   void forget_oldest_id();
 
   using Id = std::pair<const MessageId, Remembered>;

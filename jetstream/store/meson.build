@@ -7,6 +7,7 @@ store_sources = files('bloom_filter.cc', 'commit.cc', 'count.cc', 'due.cc', 'fil
   'segment_files.cc', 'segment_scan.cc', 'sequence_set.cc', 'state.cc', 'subject_merge.cc', 'trim.cc', 'vfs.cc',
   'file_window.cc', 'memory_limit.cc', 'memory_room.cc', 'memory_vfs.cc', 'external_sort.cc', 'index_builder.cc', 'index_sort.cc',
   'index_writer.cc')
+store_sources += files('token_index.cc')
 subdir('platform')
 # These run at the start, in the background or on request. store_thread.cc needs exceptions.
 store_cold = files('check.cc', 'checkpoint.cc', 'disk_limit.cc', 'faults.cc', 'file_snapshot.cc', 'memory_snapshot.cc',

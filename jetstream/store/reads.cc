@@ -81,9 +81,9 @@ Result<uint64_t> FileStore::search(StreamId id, const SubjectFilter& filter, Seq
       again = part.get();
       const std::vector<uint32_t>* const rows = named.find(mutex_, *part, filter, from);
       if (!part->live_index) continue;  // it was sealed meanwhile
-      resume =
-          State::search(*part, *part->live_index,
-                        {filter, from, range.last, most, kLookUnderLock, view, along, rows}, found);
+      resume = State::search(
+          *part, *part->live_index,
+          {filter, from, range.last, most, kLookUnderLock, view, along, rows, &tokens_, id}, found);
     } else {
       const Part copy = *part;
       lock.unlock();
@@ -92,8 +92,9 @@ Result<uint64_t> FileStore::search(StreamId id, const SubjectFilter& filter, Seq
         if (has_part(id, part)) return index.take_error();
         continue;  // its segment was written again meanwhile, and is gone
       }
-      resume = State::search(copy, *index.value(),
-                             {filter, from, range.last, most, kNone, view, kLookAlong}, found);
+      resume = State::search(
+          copy, *index.value(),
+          {filter, from, range.last, most, kNone, view, kLookAlong, nullptr, &tokens_, id}, found);
     }
     if (!resume) return resume;
     from = resume.value();

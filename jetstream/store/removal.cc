@@ -1,6 +1,7 @@
 // How messages leave a FileStore: one, a range, or what a filter takes. Long purges go piece by piece,
 // so that others have their turn.
 #include <algorithm>
+#include <optional>
 
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/refusals.h"
@@ -88,6 +89,7 @@ Result<Receipt> FileStore::purge_since(StreamId id, const SubjectFilter& filter,
                                        SequenceRange range, uint64_t keep, uint64_t reached) {
   uint64_t through = 0, taken_back = 0;
   const bool all = filter.literal.empty() && !filter.matches;
+  std::optional<uint64_t> matching;  // if it is known without a search
   Receipt receipt;
   {
     const std::lock_guard lock(mutex_);
@@ -98,11 +100,12 @@ Result<Receipt> FileStore::purge_since(StreamId id, const SubjectFilter& filter,
     taken_back = taken_back_;
     through = std::min(range.last, stream.value()->last_seq);
     if (stream.value()->messages == 0 || through == 0) return receipt;
-    if (all && keep == 0 && range.first == 0 && through == stream.value()->last_seq)
+    if (all && through == stream.value()->last_seq) matching = stream.value()->messages;
+    if (matching && keep == 0 && range.first == 0)
       return put_removals(*stream.value(), {{0, through}}, false, reached);
   }
   if (keep > 0) {
-    auto end = keep_from(id, filter, through, keep);
+    auto end = keep_from(id, filter, through, keep, matching);
     if (!end) return end.take_error();
     if (end.value() == 0) return receipt;
     through = end.value() - 1;
@@ -133,7 +136,7 @@ Result<Receipt> FileStore::purge_since(StreamId id, const SubjectFilter& filter,
 // The sequence of the oldest of the newest `keep` messages that the filter takes; 0: there are no
 // more than these.
 Result<uint64_t> FileStore::keep_from(StreamId id, const SubjectFilter& filter, uint64_t through,
-                                      uint64_t keep) {
+                                      uint64_t keep, std::optional<uint64_t> matching) {
   const auto count_to = [&](uint64_t most) -> Result<std::pair<uint64_t, uint64_t>> {
     uint64_t count = 0, last = 0;
     for (uint64_t from = 0; from <= through && count < most;) {
@@ -148,10 +151,13 @@ Result<uint64_t> FileStore::keep_from(StreamId id, const SubjectFilter& filter, 
     }
     return std::pair(count, last);
   };
-  auto matching = count_to(~uint64_t{0});
-  if (!matching) return matching.take_error();
-  if (matching.value().first <= keep) return uint64_t{0};
-  auto first_kept = count_to(matching.value().first - keep + 1);
+  if (!matching) {
+    auto counted = count_to(~uint64_t{0});
+    if (!counted) return counted.take_error();
+    matching = counted.value().first;
+  }
+  if (*matching <= keep) return uint64_t{0};
+  auto first_kept = count_to(*matching - keep + 1);
   if (!first_kept) return first_kept.take_error();
   return first_kept.value().second;
 }

@@ -23,6 +23,8 @@
 
 namespace pipit::js::store {
 
+class TokenIndexes;
+
 using LiveParts = std::map<StreamId, std::shared_ptr<LiveIndex>>;
 
 struct Segment {
@@ -237,6 +239,8 @@ class State {
     uint32_t along = 0;  // so many are looked at before subjects are asked for by their prefix
     // The rows of `filter.subjects`, if the caller has looked them up. Null: search() does it.
     const std::vector<uint32_t>* rows = nullptr;
+    TokenIndexes* tokens = nullptr;  // null: `filter.patterns` is not used
+    StreamId stream = 0;             // for `tokens`
   };
   // True if it is cheaper to look up the subjects that the filter names than to compare the subjects of so many entries.
   static bool looks_up_names(const SubjectFilter& filter, uint32_t entries) {

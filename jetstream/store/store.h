@@ -116,8 +116,7 @@ struct Counted {
   uint64_t from = 0, removals = 0;
 };
 
-// Which subjects a reader wants. The store does not know wildcards; whoever does brings the
-// verdict.
+// Which subjects a reader wants. The reader brings the verdict, and hints that shorten the search.
 struct SubjectFilter {
   std::string_view literal;                               // not empty: this one subject alone
   std::function<bool(std::string_view subject)> matches;  // else; empty: every subject
@@ -131,6 +130,8 @@ struct SubjectFilter {
   // If not empty, `matches` is true for these subjects only, so the store looks them up and does not call `matches` for
   // others. Sorted, without duplicates.
   std::span<const std::string_view> subjects = {};
+  // If not empty, `matches` is true only for subjects that match one of these, so the store may skip others. One in each line.
+  std::string_view patterns = {};
 };
 
 class StoreListener {

@@ -9,7 +9,6 @@ namespace pipit::js::store {
 namespace {
 
 constexpr size_t kRowsAtOnce = 170;      // of an index file's block
-constexpr size_t kFew = 1024;            // subjects of a part
 constexpr uint32_t kLooksToKeep = 4096;  // a few microseconds each
 
 }  // namespace
@@ -116,35 +115,7 @@ Result<uint64_t> SubjectMerge::count() {
   return subjects;
 }
 
-Result<bool> SubjectMerge::visit_few(const std::function<void(std::string_view, uint64_t)>& visit) {
-  const std::string_view begin = filter_.literal.empty() ? filter_.prefix : filter_.literal;
-  if (begin.empty()) return false;
-  std::map<std::string, uint64_t> counts;
-  for (Source& source : sources_) {
-    PIPIT_TRY(open(source));
-    auto rows = source.index->find_all(begin, kFew + 1);
-    if (!rows) return rows.take_error();
-    if (rows.value().size() > kFew) return false;
-    for (const uint32_t number : rows.value()) {
-      auto row = source.index->row(number);
-      if (!row) return row.take_error();
-      auto text = source.index->text(row.value());
-      if (!text) return text.take_error();
-      if (!takes(text.value())) continue;
-      auto count = live(source, row.value(), ~uint64_t{0});
-      if (!count) return count.take_error();
-      counts[text.value()] += count.value();
-    }
-  }
-  for (const auto& [subject, count] : counts)
-    if (count > 0) visit(subject, count);
-  return true;
-}
-
 Result<void> SubjectMerge::visit(const std::function<void(std::string_view, uint64_t)>& visit) {
-  auto few = visit_few(visit);
-  if (!few) return few.take_error();
-  if (few.value()) return {};
   PIPIT_TRY(start());
   std::map<std::string, uint64_t> counts;  // different subjects may have one hash
   while (!heads_.empty()) {

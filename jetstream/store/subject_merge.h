@@ -54,8 +54,6 @@ class SubjectMerge {
   Result<void> open(Source& source);
   std::shared_ptr<Index> copy(const Part& part) const;
   Result<void> start();
-  // Where few subjects begin as the filter says, no others are looked at. False: they are many.
-  Result<bool> visit_few(const std::function<void(std::string_view, uint64_t)>& visit);
   // Goes on to the next row of a source, if there is one.
   Result<void> advance(size_t source);
   // Messages of a row of `source`; `enough`: it need not count further.

@@ -52,6 +52,7 @@ if not only_threads
     'message_ttl_test.cc',
     'pace_test.cc',
     'filter_index_test.cc',
+    'pattern_search_test.cc',
     'pattern_set_test.cc',
     'progress_test.cc',
     'pub_ack_test.cc',

@@ -464,15 +464,19 @@ def a_long_search_takes_turns():
     with started(OPEN) as server:
         ann, ben = log_in(server), log_in(server)
         create(ann)
-        store(ann, "chat.old.pinned", "oldest")
-        ann.send(b"".join(b"PUB chat.room.%d 0\r\n\r\n" % number for number in range(60_000)))
+        # The subjects differ only behind the tokens that the store indexes, so a search has to compare each of them.
+        room = "chat" + ".a-folder-with-a-long-name" * 8
+        pinned = "chat" + ".*" * 8 + ".pinned"
+        store(ann, f"{room}.pinned", "oldest")
+        ann.publish("chat.room.1")
+        ann.send(b"".join(ann.frame(f"{room}.{number}") for number in range(60_000)))
         store(ann, "chat.lobby.1", "newest")
         ann.subscribe("$PIPIT.AFTER.1.chat.*.1", 2)
         equal([each.text for each in take(ann, 2)], ["", "newest"])
 
         # Both answers come over one connection, which shows their order.
         def is_overtaken(sid):
-            ann.send(ann.frame("$PIPIT.BEFORE.99999.50.chat.*.pinned", reply=ann.new_inbox())
+            ann.send(ann.frame(f"$PIPIT.BEFORE.99999.50.{pinned}", reply=ann.new_inbox())
                      + b"SUB $PIPIT.LAST.1.chat.lobby.1 %d\r\n" % sid)
             answers = [ann.next(), ann.next()]
             found = [json.loads(each.data)["messages"] for each in answers if each.subject.startswith(b"_INBOX")]
@@ -480,7 +484,7 @@ def a_long_search_takes_turns():
             return answers[0].data == b"newest"
 
         check(any(is_overtaken(sid) for sid in range(3, 13)), "the short read waits for the long one")
-        ben.subscribe("$PIPIT.LAST.5.chat.*.pinned")
+        ben.subscribe(f"$PIPIT.LAST.5.{pinned}")
         equal(take(ben), [Stored("oldest", 1, 0)])
 
 

@@ -1,0 +1,198 @@
+// Proves that the hints of a filter with wildcards change no answer of a store, and that with them a search among many
+// subjects looks at few.
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <random>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "jetstream/read/range_search.h"
+#include "jetstream/setup/pattern_set.h"
+#include "jetstream/store/file_store.h"
+#include "jetstream/store/memory_store.h"
+#include "protocol/subject.h"
+#include "tests/jetstream/store/store_fixture.h"
+
+namespace pipit::js::store::pattern_search_test {
+namespace {
+
+using Seqs = std::vector<uint64_t>;
+
+// A stream, and the subjects of its messages.
+struct Chat {
+  Store* store = nullptr;
+  StreamId id = 0;
+  std::map<uint64_t, std::string> subjects = {};
+  int asked = 0;  // calls of the filter's `matches`
+
+  void add(const std::string& subject) {
+    subjects[store->append(id, {subject, {}, "p"}).value().seq] = subject;
+  }
+  // Each message has a subject of its own, but for the pinned ones.
+  void fill(int count) {
+    for (int i = 0; i < count; ++i) {
+      const std::string room = "chat.room" + std::to_string(i % 7);
+      add(room + '.' + std::to_string(subjects.size()));
+      if (i % 700 == 1) add(room + ".pinned");
+      if (i % 900 == 2) add(room + ".pinned-not");
+      if (i % 1100 == 3) add(room + ".pinned.d.e.f.g.h.i.j");
+    }
+    add("chat");
+  }
+
+  void check(const std::vector<std::string>& patterns, uint64_t from) {
+    CAPTURE(patterns.front());
+    CAPTURE(from);
+    const std::string lines = pattern_lines(patterns);
+    SubjectFilter filter = filter_of(patterns.front());
+    if (patterns.size() > 1) filter = {.literal = {}, .matches = {}, .patterns = lines};
+    filter.matches = [&](std::string_view subject) {
+      ++asked;
+      return std::ranges::any_of(patterns,
+                                 [&](const auto& each) { return proto::matches(each, subject); });
+    };
+    Seqs all, lasts;
+    std::map<std::string, uint64_t> counts, newest, told;
+    const int asked_before = asked;
+    for (const auto& [seq, subject] : subjects) {
+      if (!filter.matches(subject)) continue;
+      all.push_back(seq);
+      ++counts[subject];
+      newest[subject] = seq;
+    }
+    asked = asked_before;
+    for (const auto& [subject, seq] : newest) lasts.push_back(seq);
+    std::ranges::sort(lasts);
+    const Seqs later(std::ranges::lower_bound(all, from), all.end());
+
+    CHECK(store->list(id, filter, from, subjects.size()).value() == later);
+    const auto next = store->next(id, filter, from), last = store->last_match(id, filter);
+    CHECK((next ? next.value().seq : 0) == (later.empty() ? 0 : later.front()));
+    CHECK((last ? last.value().seq : 0) == (all.empty() ? 0 : all.back()));
+    CHECK(store->count(id, filter, from).value().messages == later.size());
+    CHECK(store->count(id, filter, 0).value().messages == all.size());
+    CHECK(store->last_each(id, filter, UINT64_MAX, subjects.size()).value() == lasts);
+    const auto tell = [&](std::string_view subject, uint64_t n) { told[std::string(subject)] = n; };
+    REQUIRE(store->subjects(id, filter, tell).ok());
+    CHECK(told == counts);
+    const auto snapshot = store->snapshot(id).value();
+    RangeSearch history(*snapshot, filter, {1, UINT64_MAX}, RangeSearch::Want::last, 3);
+    REQUIRE(history.run([] { return int64_t{0}; }, 1).value());
+    CHECK(history.found() ==
+          Seqs(all.end() - std::min<std::ptrdiff_t>(3, std::ssize(all)), all.end()));
+  }
+
+  void check_all(std::mt19937_64& random) {
+    for (const char* pattern :
+         {"chat.*.pinned", "*.*.pinned.>", "chat.*.none", "*.room3.*", "chat.*.17", "*", "chat.*",
+          "*.*.*.*.*.*.*.*.*.j", "*.*.*.*.*.*.*.*.*.x", "chat.>"})
+      check({pattern}, random() % subjects.rbegin()->first);
+    check({"chat.room1.pinned", "*.*.pinned", "chat.*.40"}, 1);
+  }
+  void remove_some(std::mt19937_64& random) {
+    std::erase_if(subjects, [&](const auto& each) {
+      const bool goes = random() % (each.second.ends_with("pinned") ? 2 : 100) == 0;
+      return goes && store->remove(id, {each.first, each.first}, false).ok();
+    });
+  }
+  // How many subjects all questions for a rare pattern look at, once the store has searched for another one.
+  int asked_for_rare_pattern() {
+    check({"chat.*.other"}, 1);
+    asked = 0;
+    check({"chat.*.pinned"}, 1);
+    return asked;
+  }
+};
+
+struct FileChat : StoreFixture {
+  Chat chat;
+  std::mt19937_64 random{1};
+
+  explicit FileChat(uint32_t segment_records) {
+    store.reset();
+    put_back(vfs, {});
+    options.segment_bytes = 4U << 20;
+    options.segment_records = segment_records;
+    open();
+    make({});
+    chat = {store.get(), id};
+  }
+  void fill(int count) {
+    chat.fill(count);
+    settle();
+    while (store->write_an_index()) {
+    }
+  }
+};
+
+TEST_CASE("patterns find the same in sealed segments, and while a segment grows") {
+  FileChat f(1500);
+  for (const int count : {2800, 900}) {
+    f.fill(count);
+    f.chat.check_all(f.random);
+    f.chat.remove_some(f.random);
+    f.settle();
+  }
+}
+
+TEST_CASE("a search for a pattern looks at few of many subjects in files") {
+  for (const uint32_t segment_records : {2000U, 100'000U}) {
+    FileChat f(segment_records);
+    f.fill(9000);
+    CHECK(f.chat.asked_for_rare_pattern() < 1000);
+  }
+}
+
+TEST_CASE("subjects of a failed write leave nothing in the token index") {
+  FileChat f(100'000);
+  f.fill(1500);
+  for (int i = 0; i < 5; ++i) REQUIRE(f.append("chat.failed." + std::to_string(i)).ok());
+  f.chat.check({"chat.*.pinned"}, 1);
+  // They get the numbers of the rows that are taken back.
+  f.vfs.strike(f.vfs.calls() + 1, SimVfs::Fault::io);
+  f.settle();
+  REQUIRE(f.listener.errors.size() == 1);
+  f.clock.monotonic += f.options.retry_ns;
+  f.settle();
+  for (int i = 0; i < 5; ++i) f.chat.add("chat.new" + std::to_string(i) + ".pinned");
+  f.settle();
+  f.chat.check({"chat.*.pinned"}, 1);
+}
+
+TEST_CASE("patterns are found without room for token indexes") {
+  FileChat f(2000);
+  f.fill(5600);
+  MemoryUse& memory = *f.options.memory;
+  CHECK(f.chat.asked_for_rare_pattern() < 1000);
+  memory.limit = 1;
+  f.store->watch_memory();
+  CHECK(f.chat.asked_for_rare_pattern() > 5000);
+}
+
+TEST_CASE("patterns find the same in memory, and look at few of many subjects") {
+  SimClock clock;
+  MemoryStore store(clock, counted_bytes);
+  Chat chat{&store};
+  REQUIRE(store.create_stream("S", {}, 1, chat.id).ok());
+  std::mt19937_64 random(1);
+  chat.fill(2500);
+  chat.remove_some(random);
+  chat.check_all(random);
+  // A search looks along some ten thousand messages before it skips through the subjects.
+  chat.fill(40'000);
+  chat.check({"chat.*.17"}, 18);
+  chat.asked = 0;
+  SubjectFilter filter = filter_of("chat.*.17");
+  filter.matches = [&](std::string_view subject) {
+    return ++chat.asked > 0 && subject.ends_with(".17");
+  };
+  CHECK(store.count(chat.id, filter, 0).value().messages == 1);
+  CHECK(chat.asked < 2000);
+}
+
+}  // namespace
+}  // namespace pipit::js::store::pattern_search_test
