@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "jetstream/follow/earlier_copies.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
 
@@ -161,26 +162,6 @@ bool Follower::can_begin() {
   return own.value().committed_seq >= std::min(*begin_behind_, own.value().last_seq);
 }
 
-std::optional<store::StoredMessage> Follower::own_before(uint64_t seq) const {
-  constexpr int kShortGap = 16;
-  store::Store& store = *stream_->store;
-  while (seq > 1) {
-    for (int tried = 0; tried < kShortGap && seq > 1; ++tried)
-      if (auto message = store.read(stream_->id, --seq)) return std::move(message).value();
-    // The store searches forwards only, so the beginning of a long gap is found by bisection.
-    uint64_t low = 1;
-    while (low < seq) {
-      const uint64_t middle = low + (seq - low) / 2;
-      const auto next = store.list(stream_->id, {}, middle, 1);
-      if (next && !next.value().empty() && next.value().front() < seq)
-        low = next.value().front() + 1;
-      else
-        seq = middle;
-    }
-  }
-  return std::nullopt;
-}
-
 // The jobs that were copied last before the server ended may still be in the queue. Their copies are the proof: from the
 // returned sequence to next_, each job that this follower wants has one.
 uint64_t Follower::brought_from(const StreamSetup& origin) const {
@@ -191,9 +172,9 @@ uint64_t Follower::brought_from(const StreamSetup& origin) const {
   if (!own || !queue || next_ > queue.value().committed_seq + 1) return from;
   const store::SubjectFilter filter = origin_.filter();
   uint64_t others = 0;  // messages that are no copy of a job in the queue
-  for (auto copy = own_before(own.value().last_seq + 1);
+  for (auto copy = message_before(*stream_, own.value().last_seq + 1);
        copy && from > queue.value().first_seq && others < world_.note_every;
-       copy = own_before(copy->seq)) {
+       copy = message_before(*stream_, copy->seq)) {
     const uint64_t copied = seq_at_origin(*copy);
     if (copied == 0 || copied >= from) {
       ++others;

@@ -104,8 +104,6 @@ class Follower : public std::enable_shared_from_this<Follower> {
   // Nothing is under way: what it wants below `next` is safe, and `lag` messages are not.
   virtual void at_rest(uint64_t /*next*/, uint64_t /*lag*/) {}
 
-  // The newest message of the stream below `seq`.
-  std::optional<store::StoredMessage> own_before(uint64_t seq) const;
   LastRead last_read() const { return remote_ ? remote_->last_read() : LastRead(); }
 
   uint64_t copied_ = 0;  // as FollowReport::seq; begin() sets it

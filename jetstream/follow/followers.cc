@@ -30,9 +30,10 @@ void Followers::set(const SetupRef& stream) {
     const Shared same = kept(*mirror);
     now.push_back(same ? same : std::make_shared<Mirror>(world_, stream));
   }
+  const auto earlier = std::make_shared<EarlierCopies>();
   for (const StreamSource& source : stream->config.sources) {
     const Shared same = kept(source);
-    now.push_back(same ? same : std::make_shared<Source>(world_, stream, source));
+    now.push_back(same ? same : std::make_shared<Source>(world_, stream, source, earlier));
   }
   unlist(old);
   std::erase_if(old, [&](const Shared& each) { return std::ranges::find(now, each) != now.end(); });

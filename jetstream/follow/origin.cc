@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "jetstream/setup/pattern_set.h"
+#include "protocol/headers.h"
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
 
@@ -55,13 +56,16 @@ Origin::Origin(const StreamSource& source) {
       transforms_.push_back(std::move(*made));
   }
   if (all) filters_.clear();
+  filter_lines_ = pattern_lines(filters_);
 }
 
 store::SubjectFilter Origin::filter() const {
   store::SubjectFilter filter;
   if (filters_.size() == 1) return filter_of(filters_.front());
-  if (!filters_.empty() && std::ranges::find(filters_, ">") == filters_.end())
+  if (!filters_.empty() && std::ranges::find(filters_, ">") == filters_.end()) {
     filter.matches = [this](std::string_view subject) { return takes(subject); };
+    filter.patterns = filter_lines_;
+  }
   return filter;
 }
 
@@ -82,6 +86,10 @@ void Origin::rename(std::string& subject) {
 
 std::string source_key(const StreamSource& source) {
   return name_of(source) + ' ' + subjects_of(source);
+}
+
+std::string_view source_header_of(const store::StoredMessage& message) {
+  return proto::header_value(message.headers, kStreamSource).value_or(std::string_view());
 }
 
 std::string source_header(const StreamSource& source, uint64_t seq, std::string_view subject,

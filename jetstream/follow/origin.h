@@ -25,6 +25,7 @@ class Origin {
 
  private:
   std::vector<std::string> filters_;  // empty: everything
+  std::string filter_lines_;          // their pattern_lines()
   std::vector<proto::SubjectTransform> transforms_;
   uint64_t random_ = 1;
 };
@@ -41,6 +42,8 @@ struct LastRead {
 std::string source_key(const StreamSource& source);
 
 inline constexpr std::string_view kStreamSource = "Nats-Stream-Source";
+// The value of that header; empty: there is none.
+std::string_view source_header_of(const store::StoredMessage& message);
 // "ORDERS 7 orders.> > orders.new l76X0NPH": where a message comes from, the last field being the
 // stream_identity() of the origin. A blank ends a field, so of a destination like
 // "o.{{partition(2, 1)}}" the header has what stands in front of its blank.

@@ -7,21 +7,16 @@
 #include "jetstream/formats/stream_identity.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/header_edit.h"
-#include "protocol/headers.h"
 
 namespace pipit::js {
-namespace {
 
-std::string_view source_header_of(const store::StoredMessage& message) {
-  return proto::header_value(message.headers, kStreamSource).value_or(std::string_view());
-}
-
-}  // namespace
-
-Source::Source(FollowerWorld& world, const SetupRef& stream, const StreamSource& source)
+Source::Source(FollowerWorld& world, const SetupRef& stream, const StreamSource& source,
+               std::shared_ptr<EarlierCopies> earlier)
     : Follower(world, stream, source),
       key_(source_key(source)),
-      start_{source.opt_start_seq, source.opt_start_time ? source.opt_start_time->unix_ns() : 0} {
+      start_{source.opt_start_seq, source.opt_start_time ? source.opt_start_time->unix_ns() : 0},
+      earlier_(std::move(earlier)) {
+  earlier_->add_source(key_);
   if (const auto state = stream->store->state(stream->id)) before_ = state.value();
 }
 
@@ -40,20 +35,24 @@ bool Source::is_copy_of(const store::StoredMessage& copy,
 
 // By the newest copy after the note, or else by the note. Nothing: this source has never begun.
 std::optional<Source::Note> Source::find_position() const {
-  const auto state = stream_->store->state(stream_->id);
-  if (!state) return std::nullopt;
-  std::optional<Note> note = notes_.find(key_);
+  const std::optional<Note> note = notes_.find(key_);
   const uint64_t noted = note ? note->stream_seq : 0;
-  for (auto message = own_before(state.value().last_seq + 1); message && message->seq > noted;
-       message = own_before(message->seq))
-    if (const uint64_t copied = seq_at_origin(*message); copied != 0)
-      return Note{.stream_seq = message->seq,
-                  .next = copied + 1,
-                  .copied = copied,
-                  .identity = std::string(source_identity(source_header_of(*message))),
-                  .origin_ns = message->ts_ns,
-                  .last_read = {.consumer_ns = note ? note->last_read.consumer_ns : 0}};
-  return note;
+  std::optional<Note> copy;
+  for (uint64_t below = copies_end_; !copy && below > noted + 1;) {
+    const auto message = message_before(*stream_, below);
+    if (!message || message->seq <= noted) break;
+    copy = position_of(*message, key_);
+    below = message->seq;
+  }
+  if (copies_end_ == 0) copy = earlier_->find(*stream_, key_, noted);
+  if (!copy) return note;
+  if (note) copy->last_read.consumer_ns = note->last_read.consumer_ns;
+  return copy;
+}
+
+void Source::taken(const CopyOutcome& /*outcome*/) {
+  if (const auto state = stream_->store->state(stream_->id))
+    copies_end_ = std::max(copies_end_, state.value().last_seq + 1);
 }
 
 // For what no batch has noted: that it has begun, what its filter passes over, and messages of
@@ -133,7 +132,7 @@ RemoteOrigin::Start Source::begin_remote(bool anew) {
   identity_ = position->identity;
   // Earlier releases have kept the identity only in the copies.
   if (identity_.empty() && copied_ > 0)
-    if (const auto copy = own_before(position->stream_seq + 1);
+    if (const auto copy = message_before(*stream_, position->stream_seq + 1);
         copy && seq_at_origin(*copy) == copied_)
       identity_ = source_identity(source_header_of(*copy));
   start.identity = identity_;

@@ -108,8 +108,9 @@ struct Server {
     REQUIRE(shard.open(setup));
     streams[setup->name()] = setup;
     if (setup->config.mirror) followers.push_back(std::make_shared<Mirror>(world, setup));
+    const auto earlier = std::make_shared<EarlierCopies>();
     for (const StreamSource& source : setup->config.sources)
-      followers.push_back(std::make_shared<Source>(world, setup, source));
+      followers.push_back(std::make_shared<Source>(world, setup, source, earlier));
     for (const auto& each : followers) each->start();
   }
   void drop(const std::string& name) {

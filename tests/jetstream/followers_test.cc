@@ -5,6 +5,7 @@
 #include <random>
 
 #include "tests/jetstream/followers_server.h"
+#include "tests/sim/counting_vfs.h"
 
 namespace pipit::js::follow_test::followers_test {
 
@@ -244,6 +245,45 @@ TEST_CASE("a source finds its last copy before a gap of a billion") {
   CHECK(f.server->brought("T", source) == std::vector<uint64_t>{1, 2});
 }
 
+TEST_CASE("the bytes read for a copied message do not grow with the number of sources") {
+  constexpr size_t kPayload = 240, kEach = 20;
+  for (const size_t count : {size_t{4}, size_t{40}}) {
+    CAPTURE(count);
+    sim::SimVfs disk{5};
+    sim::CountingVfs vfs{disk};
+    sim::SimClock system;
+    std::unique_ptr<Server> server;
+    std::vector<StreamSource> sources;
+    for (size_t i = 0; i < count; ++i) sources.push_back(from("S" + std::to_string(i)));
+    // Starts the server, gives each origin more messages, and returns the bytes that copying them reads.
+    const auto copy_more = [&](uint64_t expected) {
+      server.reset();
+      server = std::make_unique<Server>(vfs, system);
+      server->world.note_every = 8192;  // as a server has it
+      for (const StreamSource& source : sources) server->stream(plain(source.name));
+      for (size_t i = 0; i < count * kEach; ++i)
+        server->publish(sources[i % count].name, "s", std::string(kPayload, 'x'));
+      server->settle();
+      server->stream(gathers(sources));
+      vfs.forget_reads();
+      for (int i = 0; i < 3; ++i) {
+        server->step();
+        server->settle();
+      }
+      CHECK(server->files->state(server->streams["T"]->id).value().messages == expected);
+      return vfs.bytes_read;
+    };
+    CHECK(copy_more(count * kEach) <= 2 * kPayload * count * kEach);
+    // After a start, the sources look for copies behind their notes, and without notes for their last copies.
+    CHECK(copy_more(2 * count * kEach) <= 5 * kPayload * count * kEach);
+    SourceNotes(*server->streams["T"]).keep_only({});
+    server->settle();
+    CHECK(copy_more(3 * count * kEach) <= 5 * kPayload * count * kEach);
+    for (const StreamSource& source : {sources.front(), sources.back()})
+      CHECK(server->brought("T", source) == sequences(server->all(source.name)));
+  }
+}
+
 TEST_CASE("a client cannot say that its message is a copy") {
   Fixture f;
   const StreamSource source = from("S");
@@ -266,7 +306,8 @@ TEST_CASE("a source that takes another one's place waits for what that one has u
   server.settle();
   server.stream(gathers({source}));
   server.step();  // 20 messages are on their way
-  server.followers = {std::make_shared<Source>(server.world, server.streams["T"], source)};
+  server.followers = {std::make_shared<Source>(server.world, server.streams["T"], source,
+                                               std::make_shared<EarlierCopies>())};
   server.followers.front()->start();
   server.step();
   server.publish("S", "s", "x");

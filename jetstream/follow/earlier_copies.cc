@@ -1,0 +1,69 @@
+#include "jetstream/follow/earlier_copies.h"
+
+#include <utility>
+
+#include "jetstream/follow/origin.h"
+
+namespace pipit::js {
+
+std::optional<store::StoredMessage> message_before(const StreamSetup& stream, uint64_t seq) {
+  constexpr int kShortGap = 16;
+  store::Store& store = *stream.store;
+  while (seq > 1) {
+    for (int tried = 0; tried < kShortGap && seq > 1; ++tried)
+      if (auto message = store.read(stream.id, --seq)) return std::move(message).value();
+    // The store searches forwards only, so the beginning of a long gap is found by bisection.
+    uint64_t low = 1;
+    while (low < seq) {
+      const uint64_t middle = low + (seq - low) / 2;
+      const auto next = store.list(stream.id, {}, middle, 1);
+      if (next && !next.value().empty() && next.value().front() < seq)
+        low = next.value().front() + 1;
+      else
+        seq = middle;
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<SourceNotes::Note> position_of(const store::StoredMessage& message,
+                                             std::string_view key) {
+  const std::string_view header = source_header_of(message);
+  const uint64_t copied = source_seq(header, key).value_or(0);
+  if (copied == 0) return std::nullopt;
+  return SourceNotes::Note{.stream_seq = message.seq,
+                           .next = copied + 1,
+                           .copied = copied,
+                           .identity = std::string(source_identity(header)),
+                           .origin_ns = message.ts_ns,
+                           .start = {}};
+}
+
+void EarlierCopies::add_source(const std::string& key) { newest_.try_emplace(key); }
+
+std::optional<SourceNotes::Note> EarlierCopies::find(const StreamSetup& stream,
+                                                     std::string_view key, uint64_t after) {
+  const auto source = newest_.find(key);
+  const auto state = stream.store->state(stream.id);
+  if (source == newest_.end() || !state) return std::nullopt;
+  if (!searched_from_) searched_from_ = state.value().last_seq + 1;
+  const std::optional<SourceNotes::Note>& newest = source->second;
+  while (!newest && *searched_from_ > after + 1) {
+    const auto message = message_before(stream, *searched_from_);
+    searched_from_ = message ? message->seq : 0;
+    if (message) examine(*message);
+  }
+  return newest && newest->stream_seq > after ? newest : std::nullopt;
+}
+
+// A header and a key both begin with the name of the origin, and a blank.
+void EarlierCopies::examine(const store::StoredMessage& message) {
+  const std::string_view header = source_header_of(message);
+  const std::string_view name = header.substr(0, header.find(' ') + 1);
+  if (name.empty()) return;
+  for (auto at = newest_.lower_bound(name); at != newest_.end() && at->first.starts_with(name);
+       ++at)
+    if (!at->second) at->second = position_of(message, at->first);
+}
+
+}  // namespace pipit::js

@@ -1,0 +1,41 @@
+// EarlierCopies: the newest copy that a stream had of each of its new sources before any of them began. The sources share one
+// backward search, which goes only as far as they ask, so a message is read once however many sources there are.
+//
+// For the thread of Followers. By then, the followers that the sources replace have handed over their last batch.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "jetstream/follow/source_notes.h"
+#include "jetstream/setup/stream_setup.h"
+#include "jetstream/store/store.h"
+
+namespace pipit::js {
+
+// The newest message of the stream below `seq`.
+std::optional<store::StoredMessage> message_before(const StreamSetup& stream, uint64_t seq);
+// The position that `message` proves, if it is a copy that the source with this source_key() has made.
+std::optional<SourceNotes::Note> position_of(const store::StoredMessage& message,
+                                             std::string_view key);
+
+class EarlierCopies {
+ public:
+  // [any thread, before the first find()] `key`: source_key().
+  void add_source(const std::string& key);
+  // The position_of() the source's newest copy, if its sequence is above `after`. A source asks before it copies anything.
+  std::optional<SourceNotes::Note> find(const StreamSetup& stream, std::string_view key,
+                                        uint64_t after);
+
+ private:
+  void examine(const store::StoredMessage& message);
+
+  // By key, so that those with one origin are neighbours. Nothing: no copy was found yet.
+  std::map<std::string, std::optional<SourceNotes::Note>, std::less<>> newest_;
+  std::optional<uint64_t> searched_from_;  // up to where the stream ended at the first find()
+};
+
+}  // namespace pipit::js
