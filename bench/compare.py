@@ -3,6 +3,7 @@
 
     ./dev bench                             measure everything, save the figures as they come, write the pages
     ./dev bench --only PATTERN [--quick]    measure some scenarios and print them; nothing is written
+    ./dev bench --storage                   measure bytes on the disk and many sources, and write only their tables
     ./dev bench --from FILE                 write the pages from saved figures
     ./dev bench --from FILE --only PATTERN  before that, measure these scenarios again and save them in FILE
     ./dev bench --from FILE --missing       before that, measure what has failed or was not reached
@@ -28,8 +29,8 @@ from pathlib import Path
 
 from bench.figures import CPU, Figures, Run, digits
 from bench.goals import goals_table
-from bench.report import write_pages
-from bench.scenarios import BY_NAME, FLOOR, MOSQUITTO, NATS, PIPIT, SCENARIOS, Scenario
+from bench.report import STORAGE_SCENARIOS, write_pages, write_storage
+from bench.scenarios import BY_NAME, DISK_SHAPES, FLOOR, MOSQUITTO, NATS, PIPIT, SCENARIOS, SOURCES, Scenario
 from bench.servers import (
     GENERATOR_CORE,
     SERVER_CORE,
@@ -38,6 +39,7 @@ from bench.servers import (
     running,
     start_on,
 )
+from bench.storage import disk_bytes, many_sources
 
 ROOT = Path(__file__).resolve().parent.parent
 LOAD_SECONDS = 100
@@ -99,8 +101,13 @@ class Bench:
         if server == MOSQUITTO and rate > (self.figures.median(scenario.saturation, server, "per_second") or rate):
             return {"too_slow": 1}
         count = scenario.count // (QUICK_SHRINK if self.arguments.quick else 1)
-        with running(server, binary, scenario) as (pid, ports):
-            common = ["--pid", str(pid), "--seconds", str(self.arguments.seconds * scenario.longer)]
+        with running(server, binary, scenario) as started:
+            if scenario.name in DISK_SHAPES:
+                return disk_bytes(started, scenario.name, count)
+            if scenario.plan == SOURCES:
+                return {"count": count} | many_sources(started, count)
+            ports = started.ports
+            common = ["--pid", str(started.process.pid), "--seconds", str(self.arguments.seconds * scenario.longer)]
             if scenario.pages:
                 return result_of(["node", str(ROOT / "bench/pages.mjs"), "--ports", f"{ports.nats},{ports.websocket}",
                                   *common, *scenario.pages.split()])
@@ -160,6 +167,7 @@ def argument_parser() -> argparse.ArgumentParser:
     parser.add_argument("--nats", default=os.environ.get("NATS_SERVER", "nats-server"))
     parser.add_argument("--mosquitto", default=shutil.which("mosquitto") or "/usr/sbin/mosquitto")
     parser.add_argument("--only", metavar="PATTERN", help="the scenarios of bench/scenarios.py that it matches")
+    parser.add_argument("--storage", action="store_true", help="only the tables of bytes on the disk and of sources")
     parser.add_argument("--from", dest="source", type=Path, metavar="FILE", help="begin with these saved figures")
     parser.add_argument("--missing", action="store_true", help="the scenarios for which FILE lacks figures")
     parser.add_argument("--save", type=Path, metavar="FILE", help="default of a whole run: build/bench/figures.json")
@@ -195,6 +203,10 @@ def main() -> int:
         parser.error("--reps is at least 1, and --seconds between 0.01 and 20")
     if arguments.missing and not arguments.source:
         parser.error("--missing needs --from")
+    if arguments.storage:
+        if arguments.only or arguments.source:
+            parser.error("--storage excludes --only and --from")
+        arguments.only = STORAGE_SCENARIOS
     is_whole = not (arguments.source or arguments.only or arguments.quick)
     arguments.save = arguments.save or arguments.source or (ROOT / "build/bench/figures.json" if is_whole else None)
     binaries = binaries_of(arguments)
@@ -206,7 +218,8 @@ def main() -> int:
         scenarios = chosen(arguments, figures)
     except ValueError as error:
         parser.error(str(error))
-    for server in sorted({server for scenario in scenarios for server in (*scenario.servers, FLOOR)}):
+    generator = () if arguments.storage else (FLOOR,)
+    for server in sorted({server for scenario in scenarios for server in (*scenario.servers, *generator)}):
         if not shutil.which(binaries[server]):
             parser.error(f"{binaries[server]} is not there")
 
@@ -219,6 +232,8 @@ def main() -> int:
         print(f"FAILED {name}, {server}: {figures.error(name, server)}")
     if is_whole or arguments.source:
         write_pages(figures, arguments.root)
+    elif arguments.storage:
+        write_storage(figures, arguments.root)
     if scenarios and arguments.save:
         print(f"Measured in {time.monotonic() - began:.0f} s; the figures are in {arguments.save}")
     return int(any(server == PIPIT for _, server in failed))

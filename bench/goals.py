@@ -6,10 +6,12 @@ from bench.figures import CPU, Figures, digits, is_noisy, table
 from bench.scenarios import (
     ALL,
     BY_NAME,
+    DISK_SHAPES,
     MOSQUITTO,
     NATS,
     PIPIT,
     SCENARIOS,
+    SOURCES,
 )
 
 BEST, TENTH, ABSOLUTE = "the better rival", "Pipit at a tenth of the size", ""
@@ -62,7 +64,8 @@ GOALS = [
     *(Goal(name, 1, "per_second", at_least=True) for name in BY_NAME if name.endswith("-max")),
     Goal("quiet", 0.01, "server_cpu_percent", ABSOLUTE),
     *(Goal(f"{plan}-large", limit, field, beside)
-      for plan, field in GROWTH_FIELDS for limit, beside in ((2, TENTH), (1, BEST))),
+      for plan, field in (*GROWTH_FIELDS, (SOURCES, "copy_us")) for limit, beside in ((2, TENTH), (1, BEST))),
+    *(Goal(name, 1.1, "disk_bytes_each") for name in DISK_SHAPES),
     Goal("pubsub-16", 0.12),
     Goal("fan100-128", 0.30),
     Goal("subs-100k-mix", 0.12),

@@ -4,17 +4,18 @@ The text of the pages is edited in place. Only what is between `<!--bench:NAME--
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from bench.chart import delay_chart
 from bench.figures import CPU, Figures, digits, table
 from bench.goals import GROWTH_FIELDS, goals_table
-from bench.scenarios import ALL, BROKERS, FIXED_RATES, NATS, PERCENTS, PIPIT
+from bench.scenarios import ALL, BOTH, BROKERS, DISK_SHAPES, FIXED_RATES, NATS, PERCENTS, PIPIT, SOURCES
 
 BLOCK = re.compile(r"(<!--bench:(\w+)-->\n).*?(<!--end-->)", re.DOTALL)
 BUSY_PERCENT = 90  # a server that uses less of its core waits for the load generator
+STORAGE_SCENARIOS = f"^(js-disk|{SOURCES})-"
 KB, MB = 1 / 1024, 1 / 1e6
 
 
@@ -68,12 +69,14 @@ REST = [
     Row("CPU time with 100 idle clients, µs a second", "quiet", "server_cpu_percent", 1e4),
     Row("start, ms", "startup", "accept_ms"),
 ]
+DISK = [Row(shape.what, name, "disk_bytes_each") for name, shape in DISK_SHAPES.items()]
 CLIENTS = {"delay-tcp": "TCP", "delay-ws": "WebSocket", "delay-wss": "WebSocket with TLS", "delay-mqtt": "MQTT",
            "delay-hub20": "hub, 20 edges", "delay-hub100": "hub, 100 edges", "delay-pairs4": "TCP, 4 publishers"}
 OPERATIONS = {"put_us": "put of a new key, among {} keys", "get_us": "get, among {} keys",
               "create_us": "new filtered consumer of a work queue, among {}",
               "filter_us": "MQTT filter `fleet/+/dev7/#`, on {} retained topics",
-              "subscribe_us": "SUBSCRIBE of an MQTT session with {} filters"}
+              "subscribe_us": "SUBSCRIBE of an MQTT session with {} filters",
+              "copy_us": "copying a message, with {} sources"}
 
 
 def without_empty_columns(head: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
@@ -109,12 +112,28 @@ def throughput_table(figures: Figures) -> str:
         for plan, clients in CLIENTS.items() if f"{plan}-max" in figures.runs])
 
 
-def growth_rows(figures: Figures) -> Iterator[list[str]]:
-    for plan, field in GROWTH_FIELDS:
-        sizes = (f"{plan}-small", f"{plan}-large")
-        counts = " → ".join(digits(figures.median(size, PIPIT, "count") or 0) for size in sizes)
-        pairs = ([figures.cell(size, server, field) for size in sizes] for server in BROKERS)
-        yield [OPERATIONS[field].format(counts), *(" → ".join(pair) if any(pair) else "" for pair in pairs)]
+def growth_row(figures: Figures, plan: str, field: str, servers: Sequence[str] = BROKERS) -> list[str]:
+    sizes = (f"{plan}-small", f"{plan}-large")
+    counts = " → ".join(digits(figures.median(size, PIPIT, "count") or 0) for size in sizes)
+    pairs = ([figures.cell(size, server, field) for size in sizes] for server in servers)
+    return [OPERATIONS[field].format(counts), *(" → ".join(pair) if any(pair) else "" for pair in pairs)]
+
+
+def storage_blocks(figures: Figures) -> dict[str, str]:
+    return {"disk": plain_table(figures, "disk bytes of a message, with index", DISK),
+            "sources": table(["CPU time, µs", *BOTH], [growth_row(figures, SOURCES, "copy_us", BOTH)])}
+
+
+def write_blocks(page: Path, blocks: dict[str, str]) -> None:
+    """The other blocks of the page stay as they are."""
+    def replaced(block: re.Match[str]) -> str:
+        return f"{block[1]}\n{blocks[block[2]]}\n\n{block[3]}" if block[2] in blocks else block[0]
+
+    page.write_text(BLOCK.sub(replaced, page.read_text(encoding="utf-8")), encoding="utf-8")
+
+
+def write_storage(figures: Figures, root: Path) -> None:
+    write_blocks(root / "docs/PERFORMANCE.md", storage_blocks(figures))
 
 
 def write_pages(figures: Figures, root: Path) -> None:
@@ -127,12 +146,13 @@ def write_pages(figures: Figures, root: Path) -> None:
         "messages": plain_table(figures, "CPU time, µs", MESSAGES),
         "synced": plain_table(figures, "sync before each acknowledgement", SYNCED),
         "unsynced": plain_table(figures, "sync every two minutes", UNSYNCED),
-        "growth": without_empty_columns(["CPU time, µs", *BROKERS], list(growth_rows(figures))),
+        "growth": without_empty_columns(["CPU time, µs", *BROKERS],
+                                        [growth_row(figures, *each) for each in GROWTH_FIELDS]),
         "rest": plain_table(figures, "", REST),
         "goals": goals_table(figures),
+        **storage_blocks(figures),
     }
     for page in (root / "docs/PERFORMANCE.md", root / "README.md", root / "bench/GOALS.md"):
-        old = page.read_text(encoding="utf-8")
-        page.write_text(BLOCK.sub(lambda block: f"{block[1]}\n{blocks[block[2]]}\n\n{block[3]}", old), encoding="utf-8")
+        write_blocks(page, blocks)
     if chart := delay_chart(figures):
         (root / "docs/delay.svg").write_text(chart, encoding="utf-8")

@@ -17,7 +17,7 @@ class Scenario:
     floor_plan: str = ""  # the same messages without MQTT; empty: the plan
     rate: int = 0  # messages a second
     percent: int = 0  # instead of a rate: of what nats-server has reached in `saturation`
-    count: int = 0  # of keys, consumers, topics or filters
+    count: int = 0  # of keys, consumers, topics, filters, sources or messages
     synced: bool = False  # servers sync before they acknowledge; otherwise every two minutes
     once: bool = False  # one run takes long, or runs hardly differ
     longer: int = 1  # times as long as other runs
@@ -28,6 +28,20 @@ class Scenario:
         return f"{self.plan}-max"
 
 
+@dataclasses.dataclass(frozen=True)
+class Shape:
+    """Of the messages whose bytes on the disk are counted."""
+
+    what: str
+    payload_bytes: int
+    subjects: int = 100  # 0: each message has a new one
+    has_id: bool = False
+
+
+DISK_SHAPES = {"js-disk-16": Shape("16 bytes", 16), "js-disk-200": Shape("200 bytes", 200),
+               "js-disk-200-id": Shape("200 bytes with an id", 200, has_id=True),
+               "js-disk-64-new": Shape("64 bytes, each on a new subject", 64, subjects=0)}
+SOURCES = "js-sources"
 PERCENTS = (10, 50, 90)
 CHART_PERCENTS = (1, 10, 30, 50, 70, 90)
 DELAY_PLANS = ("delay-tcp", "delay-ws", "delay-wss", "delay-mqtt", "delay-hub20")
@@ -72,6 +86,8 @@ SCENARIOS = [
     *(Scenario(name) for name in ("js-pub1-128", "js-pub256-128", "js-kv-put", "js-direct-get")),
     Scenario("js-catchup-1M", once=True),
     *(scenario for plan, count in GROWTH.items() for scenario in growth(plan, count)),
+    *growth(SOURCES, 20),
+    *(Scenario(name, count=300_000, once=True) for name in DISK_SHAPES),
     Scenario("quiet", once=True, longer=5),
     *(Scenario(name, once=True) for name in ("idle", "ws-idle", "subs-1M-mix", "startup")),
     *(Scenario(name, BROKERS, once=True) for name in ("mqtt-idle", "mqtt-idle-qos1")),

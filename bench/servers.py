@@ -27,6 +27,12 @@ class Ports(NamedTuple):
     leaf: int
 
 
+class Running(NamedTuple):
+    process: "subprocess.Popen[bytes]"
+    ports: Ports
+    folder: Path  # has its store
+
+
 def free_ports() -> Ports:
     with contextlib.ExitStack() as stack:
         listeners = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in Ports._fields]
@@ -100,14 +106,14 @@ def prepared(server: str, binary: str, scenario: Scenario) -> Iterator[tuple[lis
 
 
 @contextlib.contextmanager
-def running(server: str, binary: str, scenario: Scenario) -> Iterator[tuple[int, Ports]]:
-    """Yields the pid and the ports. The binary of the floor is pipit_load."""
+def running(server: str, binary: str, scenario: Scenario) -> Iterator[Running]:
+    """The binary of the floor is pipit_load."""
     with prepared(server, binary, scenario) as (command, ports, opened, log), log.open("wb") as sink:
         process = start_on(SERVER_CORE, command, sink, subprocess.STDOUT)
         try:
             for port in opened:
                 wait_for_port(process, port, log)
-            yield process.pid, ports
+            yield Running(process, ports, log.parent)
         finally:
             process.kill()  # its store is deleted, so a shutdown would only take time
             process.wait()

@@ -4,6 +4,7 @@
     compare_test.py PIPIT PIPIT_LOAD
 """
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -84,12 +85,26 @@ def a_failure_loses_nothing():
         equal(tree.runs()["pubsub-16"], first)
 
 
+def storage_tables_are_written_alone():
+    def without_them(pages):
+        return [re.sub(r"(?s)<!--bench:(disk|sources)-->.*?<!--end-->", "", page) for page in pages]
+
+    with Tree() as tree:
+        before = tree.pages()
+        tree.compare("--storage", "--load", "/nowhere")
+        equal(without_them(tree.pages()), without_them(before))
+        plain, with_id = (int(tree.cells(title)[0]) for title in ("200 bytes |", "200 bytes with an id |"))
+        check(200 < plain < with_id - 32 < 600, plain, with_id)
+        equal(len(tree.cells("copying a message, with 1 → 10 sources")), 2)
+
+
 def bad_arguments_are_named():
     with Tree() as tree:
         tree.figures.write_text("[]")
         for arguments, fault in [(["--from", tree.figures], "it has no figures of this bench"),
                                  (["--only", "nothing"], "matches none of delay-tcp-max"),
-                                 (["--only", "("], "regular expression"), (["--missing"], "needs --from")]:
+                                 (["--only", "("], "regular expression"), (["--missing"], "needs --from"),
+                                 (["--storage", "--only", "idle"], "excludes --only")]:
             said = tree.compare(*arguments, status=2)
             check(fault in said, fault, said)
 
@@ -97,4 +112,5 @@ def bad_arguments_are_named():
 if __name__ == "__main__":
     tap([("pages and chart are written from saved figures", pages_come_from_saved_figures),
          ("a failed scenario leaves the others, and is measured again", a_failure_loses_nothing),
+         ("the tables of storage are written alone", storage_tables_are_written_alone),
          ("bad arguments are named", bad_arguments_are_named)])
