@@ -63,6 +63,9 @@ if optimised
   add_project_arguments('-funwind-tables', language: 'cpp')
   # Without exceptions this inline function aborts. Under its own name it could replace the copy of a program.
   add_project_arguments('-D__throw_bad_variant_access=__pipit_bad_variant_access', language: 'cpp')
+  # On x86, GCC clears structures by `rep stos`, which takes longer to start than memset() takes for them. Code built for size
+  # also copies strings that way, and the linker may choose its copy of a template for all folders.
+  add_project_arguments(cxx.get_supported_arguments('-mstringop-strategy=libcall'), language: 'cpp')
   # The linker drops unused code. It would take memory, too, because the kernel maps the pages around code that runs.
   add_project_arguments('-ffunction-sections', '-fdata-sections', language: 'cpp')
   add_project_link_arguments(host_machine.system() == 'darwin' ? '-Wl,-dead_strip' : '-Wl,--gc-sections',
