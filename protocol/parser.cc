@@ -12,7 +12,7 @@ namespace pipit::proto {
 namespace {
 
 // The first byte of [p, end) that is not above ' ', eight at a time; `end` if there is none.
-inline const char* find_separator(const char* p, const char* end) {
+[[gnu::always_inline]] inline const char* find_separator(const char* p, const char* end) {
   if constexpr (std::endian::native == std::endian::little) {
     constexpr uint64_t kOnes = 0x0101010101010101;
     for (; end - p >= 8; p += 8) {
@@ -27,19 +27,19 @@ inline const char* find_separator(const char* p, const char* end) {
   return p;
 }
 
-// The first four bytes of a publish as one number, letters in lower case by kUpperBits. These bits
-// are set in ' ' too but turn a NUL into one: the blank of a PUB is looked at apart.
+// The first four bytes of a publish as one number. The `Case` bits turn its letters into lower case.
 constexpr uint32_t word_of(std::array<char, 4> bytes) { return std::bit_cast<uint32_t>(bytes); }
-constexpr uint32_t kUpperBits = word_of({0x20, 0x20, 0x20, 0x20});
 constexpr uint32_t kPubWord = word_of({'p', 'u', 'b', ' '});
+constexpr uint32_t kPubCase = word_of({0x20, 0x20, 0x20, 0});
 constexpr uint32_t kHpubWord = word_of({'h', 'p', 'u', 'b'});
+constexpr uint32_t kHpubCase = word_of({0x20, 0x20, 0x20, 0x20});
 
 // The digits at the front of [p, end) up to `stop`. The value is right if they are few enough.
 struct Digits {
   const char* stop;
   uint32_t value;
 };
-inline Digits read_digits(const char* p, const char* end) {
+[[gnu::always_inline]] inline Digits read_digits(const char* p, const char* end) {
   uint32_t value = 0;
   for (; p != end; ++p) {
     const unsigned digit = static_cast<unsigned char>(*p) - unsigned{'0'};
@@ -125,32 +125,40 @@ bool ignores_arguments(Event verb) {
 
 }  // namespace
 
-Event Parser::next(std::string_view& bytes) {
-  if (operation_size_ != 0) return resume_payload(bytes);
-  if (fault_ != Fault::none) return Event::fault;
-  if (verb_ == Event::need_more) {
-    if (const size_t line_size = read_publish(bytes); line_size != 0)
-      return take_payload(bytes, line_size);
-    if (bytes.empty()) return Event::need_more;
-    const Event event = read_verb(bytes);
-    if (event == Event::need_more || event == Event::fault) return event;
+// The line at the front of `bytes` is in args_: is its payload there too?
+[[gnu::always_inline]] inline Event Parser::take_payload(std::string_view& bytes,
+                                                         size_t line_size) {
+  const size_t operation = line_size + args_.size + 2;
+  const size_t trailer = operation - 2;
+  if (bytes.size() > trailer && bytes[trailer] != '\r') return fail_payload();
+  if (bytes.size() < operation) {
+    operation_size_ = operation;
+    missing_ = operation - bytes.size();
+    base_ = bytes.data();
+    return Event::payload_pending;
   }
-  return ignores_arguments(verb_) ? skip_line(bytes) : read_line(bytes);
+  if (bytes[trailer + 1] != '\n') return fail_payload();
+  operation_size_ = 0;
+  args_.payload = {bytes.data() + line_size,
+                   args_.size};  // substr() would check the size once more
+  bytes.remove_prefix(operation);
+  return args_.header_size_text.empty() ? Event::pub : Event::hpub;
 }
 
 // The lane for a PUB or HPUB whose line is here in whole and in the usual form: arguments apart by
 // one space, CRLF behind. The size of that line; 0 leaves anything else, faults included, to
 // read_verb() and read_line().
-size_t Parser::read_publish(std::string_view bytes) {
+template <bool kWithHeaders>
+[[gnu::always_inline]] inline size_t Parser::read_publish(std::string_view bytes) {
   const char* const start = bytes.data();
   const char* const end = start + bytes.size();
   if (bytes.size() < sizeof("PUB a 0\r\n") - 1) return 0;
   uint32_t head;
   std::memcpy(&head, start, 4);
-  const char* const arguments = start + ((head | kUpperBits) == kHpubWord ? 5 : 4);
-  if (arguments[-1] != ' ') return 0;
-  const bool with_headers = arguments == start + 5;
-  if (!with_headers && (head | kUpperBits) != kPubWord) return 0;
+  const bool has_verb = kWithHeaders ? (head | kHpubCase) == kHpubWord && start[4] == ' '
+                                     : (head | kPubCase) == kPubWord;
+  if (!has_verb) return 0;
+  const char* const arguments = start + (kWithHeaders ? 5 : 4);
 
   const char* const last = end - 2;  // the furthest that the line's end may begin
   const auto ends_word = [=](const char* p) { return p != last && *p == ' '; };
@@ -159,7 +167,7 @@ size_t Parser::read_publish(std::string_view bytes) {
   const char* word = subject_end + 1;
   Digits size = read_digits(word, last);
   std::string_view reply;
-  if (*size.stop != (with_headers ? ' ' : '\r')) {  // no size then, but a reply
+  if (*size.stop != (kWithHeaders ? ' ' : '\r')) {  // no size then, but a reply
     const char* const reply_end = find_separator(size.stop, last);
     if (!ends_word(reply_end) || reply_end == word) return 0;
     reply = between(word, reply_end);
@@ -168,7 +176,7 @@ size_t Parser::read_publish(std::string_view bytes) {
   }
   std::string_view header_size_text;
   uint32_t header_size = 0;
-  if (with_headers) {
+  if constexpr (kWithHeaders) {
     if (!ends_word(size.stop) || !is_size(word, size)) return 0;
     header_size_text = between(word, size.stop);
     header_size = size.value;
@@ -187,6 +195,27 @@ size_t Parser::read_publish(std::string_view bytes) {
   args_.header_size_text = header_size_text;
   args_.header_size = header_size;
   return static_cast<size_t>(line_end + 2 - start);
+}
+
+Event Parser::next(std::string_view& bytes) {
+  if (between_operations() && fault_ == Fault::none) [[likely]]
+    if (const size_t line_size = read_publish<false>(bytes); line_size != 0)
+      return take_payload(bytes, line_size);
+  return read_any(bytes);
+}
+
+// Not inline, so that a PUB does not pay for its registers.
+[[gnu::noinline]] Event Parser::read_any(std::string_view& bytes) {
+  if (operation_size_ != 0) return resume_payload(bytes);
+  if (fault_ != Fault::none) return Event::fault;
+  if (verb_ == Event::need_more) {
+    if (const size_t line_size = read_publish<true>(bytes); line_size != 0)
+      return take_payload(bytes, line_size);
+    if (bytes.empty()) return Event::need_more;
+    const Event event = read_verb(bytes);
+    if (event == Event::need_more || event == Event::fault) return event;
+  }
+  return ignores_arguments(verb_) ? skip_line(bytes) : read_line(bytes);
 }
 
 // Takes the verb at the front into verb_, once it is complete.
@@ -295,25 +324,6 @@ bool Parser::read_arguments(Event verb, std::string_view text) {
     default:
       return false;
   }
-}
-
-// The line at the front of `bytes` is in args_: is its payload there too?
-Event Parser::take_payload(std::string_view& bytes, size_t line_size) {
-  const size_t operation = line_size + args_.size + 2;
-  const size_t trailer = operation - 2;
-  if (bytes.size() > trailer && bytes[trailer] != '\r') return fail_payload();
-  if (bytes.size() < operation) {
-    operation_size_ = operation;
-    missing_ = operation - bytes.size();
-    base_ = bytes.data();
-    return Event::payload_pending;
-  }
-  if (bytes[trailer + 1] != '\n') return fail_payload();
-  operation_size_ = 0;
-  args_.payload = {bytes.data() + line_size,
-                   args_.size};  // substr() would check the size once more
-  bytes.remove_prefix(operation);
-  return args_.header_size_text.empty() ? Event::pub : Event::hpub;
 }
 
 // The caller may have moved the bytes since payload_pending: the views follow them.

@@ -85,7 +85,9 @@ class Parser {
   }
 
  private:
+  template <bool kWithHeaders>
   size_t read_publish(std::string_view bytes);
+  Event read_any(std::string_view& bytes);
   Event read_verb(std::string_view& bytes);
   Event skip_line(std::string_view& bytes);
   Event read_line(std::string_view& bytes);
