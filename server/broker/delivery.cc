@@ -7,6 +7,7 @@
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
 #include "server/broker/trace/message_trace.h"
+#include "server/router/prefetch.h"
 
 namespace pipit {
 namespace {
@@ -98,6 +99,8 @@ router::CacheStats Delivery::cache_stats() const {
     return route(match, to, publisher.account(), &publisher, message, slab, groups);
   }
   publisher.pauses().count_message();
+  // Among many subscriptions, the record and its slot are both far away. So they are fetched side by side.
+  prefetch(match->first_record);
   bool taken = false;
   for (const router::SubRef& ref : match->plain) {
     Endpoint* const target = reactor_.at(ref.connection);
@@ -107,6 +110,8 @@ router::CacheStats Delivery::cache_stats() const {
       taken |= to_importer_here(*target, ref, publisher, message, slab);
       continue;
     }
+    if (match->first_record == nullptr) [[unlikely]]
+      match->first_record = target->subscriptions().at(ref.sub, ref.generation);
     const Delivered result = target->deliver(ref, message, slab, publisher.cid());
     taken |= result == Delivered::yes || taken_with(*target, result, origin_of(&publisher));
   }

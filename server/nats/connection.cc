@@ -9,6 +9,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config.h"
+#include "server/router/prefetch.h"
 
 namespace pipit {
 namespace {
@@ -97,12 +98,10 @@ Delivered Connection::deliver(const router::SubRef& ref, const proto::Message& m
       reactor_.tracing()) [[unlikely]]
     return deliver_any(ref, *sub, message, slab, origin_cid);
   char* const begin = outbound_.room(bound, reactor_.chunks());
-#ifdef __GNUC__
   // The processor's own prefetcher follows only a few buffers at a time.
-  __builtin_prefetch(begin + kPrefetchAhead, 1);
-  __builtin_prefetch(begin + kPrefetchAhead + 64, 1);
-  __builtin_prefetch(begin + kPrefetchAhead + 128, 1);
-#endif
+  prefetch(begin + kPrefetchAhead);
+  prefetch(begin + kPrefetchAhead + 64);
+  prefetch(begin + kPrefetchAhead + 128);
   char* out =
       proto::write_msg_line(begin, message.subject, sub->sid(), message.reply, message.size_text);
   out = proto::put_literal(proto::put_short(out, message.payload), "\r\n");

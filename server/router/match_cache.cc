@@ -12,6 +12,8 @@
 
 #include <xxhash.h>
 
+#include "server/router/prefetch.h"
+
 namespace pipit::router {
 namespace {
 
@@ -20,7 +22,7 @@ constexpr size_t kLongestSubject = 1024;
 constexpr uint64_t kBytesPerEntry = 1024;
 // Up to this part of the capacity a subject is kept when it is first found, beyond it when it is
 // found again: most replies go to an inbox once, and remembering them costs more than walking.
-// The entries of this part take about as much memory as Passers.
+// The entries of this part take less memory than Passers.
 constexpr uint32_t kFreePart = 256;
 // An inbox that is looked up so often in a row gets an entry, although it shares its result with
 // other inboxes: a pull request's gets hundreds of messages, and an entry is found without hashing.
@@ -30,8 +32,33 @@ constexpr size_t kSpareMembers = 4096;
 // A set has a protected and a probation half. New entries come into the second and get into the
 // first by being found again, so subjects used once (inboxes) pass through without evicting busy
 // ones.
-constexpr uint32_t kWays = 8, kProtected = kWays / 2;
-constexpr uint32_t kFirstSets = 8;
+// With eight ways, three times as many lookups miss in a cache that is three quarters full.
+constexpr uint32_t kWays = 16, kProtected = kWays / 2;
+constexpr uint32_t kFirstSets = 4;
+// For each set. That is twice its ways: subjects that take turns in a full word push each other out, and none is ever kept.
+constexpr uint32_t kPasserWords = 2 * kWays / 8;
+
+// Sets the top bit of each byte of `word` that is `tag`: subtracting from 0 borrows into a top bit that was not set. The
+// lowest mark is exact; those above it may be borrows.
+uint64_t mark_bytes(uint64_t word, uint8_t tag) {
+  constexpr uint64_t kEachByte = 0x0101010101010101;
+  const uint64_t differing = word ^ (tag * kEachByte);
+  return (differing - kEachByte) & ~differing & (kEachByte << 7);
+}
+
+// As ==, but without the call of memcmp(), which would cost more than comparing a subject does.
+[[gnu::always_inline]] inline bool is_same_subject(std::string_view a, std::string_view b) {
+  if (a.size() != b.size()) return false;
+  const auto is_same = [&](size_t at, size_t bytes) {
+    return std::memcmp(&a[at], &b[at], bytes) == 0;
+  };
+  size_t left = a.size();
+  if (left < 4) return left == 0 || (is_same(0, 1) && is_same(left / 2, 1) && is_same(left - 1, 1));
+  if (left < 8) return is_same(left - 4, 4) && is_same(0, 4);
+  for (; left > 8; left -= 8)
+    if (!is_same(left - 8, 8)) return false;
+  return is_same(0, 8);
+}
 
 struct Entry {
   uint64_t hash;
@@ -48,9 +75,22 @@ struct Entry {
   }
 };
 
+uint8_t tag_of(uint64_t hash) { return static_cast<uint8_t>(hash >> 32); }
+
 struct Set {
-  std::array<uint32_t, kWays> tags{};  // upper half of the hash; only a hint
+  std::array<uint64_t, kWays / 8> tags{};  // a byte for each way, the first one lowest; only a hint
   std::array<Entry*, kWays> entries{};
+
+  uint8_t tag(size_t way) const { return static_cast<uint8_t>(tags[way / 8] >> (way % 8 * 8)); }
+  void put(size_t way, Entry* entry, uint8_t new_tag) {
+    tags[way / 8] ^= static_cast<uint64_t>(tag(way) ^ new_tag) << (way % 8 * 8);
+    entries[way] = entry;
+  }
+  // `ways` if none of so many is free.
+  size_t free_way(size_t ways) const {
+    return static_cast<size_t>(std::find(entries.data(), entries.data() + ways, nullptr) -
+                               entries.data());
+  }
 };
 
 // Which subjects came by lately, by eight bits of hash each: eight to a word, the oldest falls out.
@@ -66,16 +106,13 @@ class Passers {
   bool came_by(uint64_t hash) {
     if (words_.empty()) words_.resize(size_);
     uint64_t& word = words_[(hash >> 20) & (size_ - 1)];
-    const uint64_t tag = hash >> 56;
-    const uint64_t differing = word ^ (tag * kEachByte);
-    // Is one of the bytes 0? Then its subtraction borrows into a top bit that was not set.
-    if (((differing - kEachByte) & ~differing & (kEachByte << 7)) != 0) return true;
+    const auto tag = static_cast<uint8_t>(hash >> 56);
+    if (mark_bytes(word, tag) != 0) return true;
     word = (word << 8) | tag;
     return false;
   }
 
  private:
-  static constexpr uint64_t kEachByte = 0x0101010101010101;
   uint32_t size_;  // a power of two
   std::vector<uint64_t> words_;
 };
@@ -117,8 +154,6 @@ uint64_t result_bytes(const MatchResult& result) {
   return bytes;
 }
 
-uint32_t tag_of(uint64_t hash) { return static_cast<uint32_t>(hash >> 32); }
-
 }  // namespace
 
 struct MatchCache::Impl {
@@ -131,7 +166,7 @@ struct MatchCache::Impl {
                        ? nullptr
                        : std::make_unique<MatchMemory>(kBytesPerEntry * ways * max_sets)),
         memory(shared != nullptr ? *shared : *own_memory),
-        passers(max_sets) {
+        passers(max_sets * kPasserWords) {
     memory.caches_.push_back(this);
   }
   ~Impl() {
@@ -143,7 +178,7 @@ struct MatchCache::Impl {
     memory.cache_ = memory.set_ = 0;
   }
 
-  const MatchResult* find(std::string_view subject);
+  const MatchResult* search(std::string_view subject, uint64_t version);
   const MatchResult* remember(Entry* entry);
   const MatchResult* found(Set& set, uint32_t way, uint64_t version);
   const MatchResult* missed(std::string_view subject, uint64_t hash, uint64_t version);
@@ -186,7 +221,18 @@ MatchCache::MatchCache(const SubjectTrie& trie, uint32_t capacity, MatchMemory* 
     : impl_(std::make_unique<Impl>(trie, capacity, memory)) {}
 MatchCache::~MatchCache() = default;
 
-const MatchResult* MatchCache::find(std::string_view subject) { return impl_->find(subject); }
+const MatchResult* MatchCache::find(std::string_view subject) {
+  Impl& cache = *impl_;
+  ++cache.stats.lookups;
+  // Before anything is read from the trie or its stamps (see change_stamps.h).
+  const uint64_t version = cache.stamps.version();
+  // A publisher repeats its subject as a rule: then comparing is cheaper than hashing (2 of 9 ns).
+  const Entry* const last = cache.last;
+  if (last == nullptr || last->version != version || !is_same_subject(last->subject(), subject))
+    return cache.search(subject, version);
+  ++cache.stats.hits;
+  return &*last->result;
+}
 
 void MatchCache::expect_seldom(std::string_view subject) {
   impl_->seldom_hash = XXH3_64bits(subject.data(), subject.size());
@@ -194,22 +240,22 @@ void MatchCache::expect_seldom(std::string_view subject) {
 
 CacheStats MatchCache::stats() const { return impl_->stats; }
 
-const MatchResult* MatchCache::Impl::find(std::string_view subject) {
-  ++stats.lookups;
-  // Before anything is read from the trie or its stamps (see change_stamps.h).
-  const uint64_t version = stamps.version();
-  // A publisher repeats its subject as a rule: then comparing is cheaper than hashing (2 of 9 ns).
-  if (last != nullptr && last->version == version && last->subject() == subject) {
-    ++stats.hits;
-    return &*last->result;
-  }
+// Not inline, so that a repeated subject does not pay for its registers.
+[[gnu::noinline]] const MatchResult* MatchCache::Impl::search(std::string_view subject,
+                                                              uint64_t version) {
   const uint64_t hash = XXH3_64bits(subject.data(), subject.size());
-  if (!sets.empty()) {
-    Set& set = set_of(hash);
-    for (uint32_t way = 0; way < kWays; ++way) {
-      if (set.tags[way] != tag_of(hash)) continue;
-      const Entry* entry = set.entries[way];
-      if (entry != nullptr && entry->subject() == subject) return found(set, way, version);
+  if (sets.empty()) return missed(subject, hash, version);
+  Set& set = set_of(hash);
+  // These arrive together with the tags, and not after them.
+  prefetch(&set.entries[kWays / 2 - 1]);
+  prefetch(&set.entries[kWays - 1]);
+  for (uint32_t word = 0; word < set.tags.size(); ++word) {
+    for (uint64_t marks = mark_bytes(set.tags[word], tag_of(hash)); marks != 0;
+         marks &= marks - 1) {
+      const uint32_t way = word * 8 + static_cast<uint32_t>(std::countr_zero(marks)) / 8;
+      const Entry* const entry = set.entries[way];
+      if (entry != nullptr && is_same_subject(entry->subject(), subject))
+        return found(set, way, version);
     }
   }
   return missed(subject, hash, version);
@@ -225,8 +271,8 @@ const MatchResult* MatchCache::Impl::found(Set& set, uint32_t way, uint64_t vers
   entry->asked_for = true;
   if (way >= kProtected) {
     const uint32_t better = turn++ % kProtected;
-    std::swap(set.tags[way], set.tags[better]);
-    std::swap(set.entries[way], set.entries[better]);
+    set.put(way, set.entries[better], set.tag(better));
+    set.put(better, entry, tag_of(entry->hash));
   }
   if (entry->version == version) {
     ++stats.hits;
@@ -311,15 +357,13 @@ void MatchCache::Impl::keep(Entry* entry) {
   if (sets.empty()) sets.resize(std::min(max_sets, kFirstSets));
   if (sets.size() < max_sets && stats.entries >= sets.size() * ways / 2) grow();
   Set& set = set_of(entry->hash);
-  const auto begin = set.entries.begin();
-  auto place = std::find(begin, begin + ways, nullptr);
-  if (place == begin + ways) {
+  size_t way = set.free_way(ways);
+  if (way == ways) {
     const uint32_t first = ways > kProtected ? kProtected : 0;
-    place = begin + first + turn++ % (ways - first);
-    evict(*place);
+    way = first + turn++ % (ways - first);
+    evict(set.entries[way]);
   }
-  *place = entry;
-  set.tags[place - begin] = tag_of(entry->hash);
+  set.put(way, entry, tag_of(entry->hash));
   ++stats.entries;
   ++memory.entries_;
   count_tables();
@@ -332,9 +376,7 @@ void MatchCache::Impl::grow() {
     for (Entry* entry : from.entries) {
       if (entry == nullptr) continue;
       Set& set = set_of(entry->hash);
-      const auto place = std::find(set.entries.begin(), set.entries.end(), nullptr);
-      *place = entry;
-      set.tags[place - set.entries.begin()] = tag_of(entry->hash);
+      set.put(set.free_way(ways), entry, tag_of(entry->hash));
     }
   }
 }

@@ -51,6 +51,8 @@ struct MatchResult {
   std::vector<ReactorSlice> slices;  // one per reactor that has plain members, ascending
   std::vector<QueueGroup> groups;    // one per queue name
   mutable std::atomic<uint32_t> refs{1};
+  // The record of the first subscriber that got a message. Only for prefetching, by the reactor whose cache has this result.
+  mutable const void* first_record = nullptr;
 
   bool empty() const { return plain.empty() && groups.empty(); }
   // Whoever wants it is on this reactor, and in no queue group. False if nobody does.

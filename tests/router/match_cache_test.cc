@@ -138,6 +138,32 @@ TEST_CASE("a cache has no more entries than its capacity and still answers right
   }
 }
 
+TEST_CASE_FIXTURE(Fixture, "subjects of every length that differ in one byte are told apart") {
+  for (size_t size = 1; size <= 34; ++size) {
+    const std::string subject(size, 'a');
+    REQUIRE(trie.insert(subject, "", ref(1)));
+    for (size_t at = 0; at < size; ++at) {
+      std::string other = subject;
+      other[at] = 'b';
+      for (int i = 0; i < 2; ++i) REQUIRE(cache.find(subject)->plain.size() == 1);
+      REQUIRE_MESSAGE(cache.find(other)->empty(), other);
+    }
+  }
+}
+
+TEST_CASE("a cache that is three quarters full finds nearly all subjects") {
+  constexpr uint32_t kCapacity = 4096, kSubjects = kCapacity / 4 * 3;
+  Epoch epoch;
+  const SubjectTrie trie(epoch);
+  MatchCache cache(trie, kCapacity);
+  uint64_t before = 0;
+  for (int round = 0; round < 6; ++round) {
+    before = cache.stats().hits;
+    for (uint32_t i = 0; i < kSubjects; ++i) cache.find(std::to_string(i));
+  }
+  CHECK(cache.stats().hits - before > kSubjects * 95 / 100);
+}
+
 TEST_CASE("bytes are bounded too: long subjects and large results push others out") {
   Epoch epoch;
   SubjectTrie trie(epoch);
