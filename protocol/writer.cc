@@ -53,6 +53,9 @@ std::string no_responders_block(std::string_view subject) {
   return block;
 }
 
-char* write_uint(char* out, uint64_t value) { return std::to_chars(out, out + 20, value).ptr; }
+// Flattened, because the linker may otherwise choose a copy of to_chars() that was built for size, and divides.
+[[gnu::flatten]] char* write_uint(char* out, uint64_t value) {
+  return std::to_chars(out, out + 20, value).ptr;
+}
 
 }  // namespace pipit::proto

@@ -1,8 +1,9 @@
 #include "jetstream/formats/pub_ack.h"
 
-#include <charconv>
+#include <algorithm>
 
 #include "protocol/json_writer.h"
+#include "protocol/writer.h"
 
 namespace pipit::js {
 
@@ -16,11 +17,9 @@ PubAckWriter::PubAckWriter(std::string_view stream, std::string_view domain) : s
 
 std::string_view PubAckWriter::success(uint64_t seq, std::string_view extra) {
   char digits[20];
-  const auto [end, status] = std::to_chars(digits, digits + sizeof digits, seq);
-  text_.resize(prefix_);
-  text_.append(digits, static_cast<size_t>(end - digits));
-  text_.append(extra);
-  text_ += '}';
+  char* const end = proto::write_uint(digits, seq);
+  text_.resize(prefix_ + static_cast<size_t>(end - digits) + extra.size() + 1);
+  *proto::put_short(std::copy(digits, end, text_.data() + prefix_), extra) = '}';
   return text_;
 }
 

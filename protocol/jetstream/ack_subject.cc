@@ -1,12 +1,12 @@
 #include "protocol/jetstream/ack_subject.h"
 
-#include <algorithm>
 #include <charconv>
 #include <system_error>
 
 #include "protocol/ascii.h"
 #include "protocol/go_duration.h"
 #include "protocol/json_reader.h"
+#include "protocol/writer.h"
 
 namespace pipit::js {
 namespace {
@@ -70,20 +70,25 @@ constexpr proto::JsonShape<NakOptions> kNak{"ConsumerNakOptions", kNakFields};
 void write_ack_subject(std::string& out, std::string_view stream, std::string_view consumer,
                        const AckPlace& place) {
   constexpr size_t kNumberMost = 21;  // with a dot or a sign
-  out.resize(kAckPrefix.size() + stream.size() + consumer.size() + 2 + 5 * kNumberMost);
-  char* at = out.data();
-  for (const std::string_view part : {kAckPrefix, stream, std::string_view("."), consumer})
-    at = std::copy(part.begin(), part.end(), at);
-  const auto add = [&at](auto number) {
-    *at++ = '.';
-    at = std::to_chars(at, at + kNumberMost, number).ptr;
+  char numbers[5 * kNumberMost];
+  char* end = numbers;
+  const auto add = [&end](uint64_t number) {
+    end = proto::write_uint(proto::put_literal(end, "."), number);
   };
   add(place.deliveries);
   add(place.stream_seq);
   add(place.consumer_seq);
-  add(place.ts_ns);
+  const auto time = static_cast<uint64_t>(place.ts_ns);
+  if (place.ts_ns < 0)
+    end = proto::write_uint(proto::put_literal(end, ".-"), 0 - time);
+  else
+    add(time);
   add(place.pending);
-  out.resize(static_cast<size_t>(at - out.data()));
+  const std::string_view tail(numbers, static_cast<size_t>(end - numbers));
+  // One subject is mostly as long as the one before, so this fills nothing with zeros.
+  out.resize(kAckPrefix.size() + stream.size() + 1 + consumer.size() + tail.size());
+  char* const at = proto::put_short(proto::put_short(out.data(), kAckPrefix), stream);
+  proto::put_short(proto::put_short(proto::put_literal(at, "."), consumer), tail);
 }
 
 std::optional<AckSubject> parse_ack_subject(std::string_view subject) {

@@ -46,6 +46,15 @@ TEST_CASE("only the outermost object of a response has its error") {
     CHECK_MESSAGE(!read_api_error(text), text);
 }
 
+TEST_CASE("an ack subject replaces a longer and a shorter one") {
+  std::string written = "before";
+  write_ack_subject(written, "S", "c", {UINT64_MAX, UINT64_MAX, UINT64_MAX, INT64_MIN, UINT64_MAX});
+  const std::string most = ".18446744073709551615";
+  CHECK(written == "$JS.ACK.S.c" + most + most + most + ".-9223372036854775808" + most);
+  write_ack_subject(written, "orders", "worker", {1, 20, 300, 1'798'500'000'000'000'007, 0});
+  CHECK(written == "$JS.ACK.orders.worker.1.20.300.1798500000000000007.0");
+}
+
 TEST_CASE("an ack subject has a short and a long form") {
   for (const char* const subject : {"$JS.ACK.S.c.1.2.3.4.5", "$JS.ACK.hub.HASH.S.c.1.2.3.4.5",
                                     "$JS.ACK._.HASH.S.c.1.2.3.4.5.more"}) {
