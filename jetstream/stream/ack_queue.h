@@ -2,11 +2,16 @@
 // order of their tickets. Entries are plain data; their texts stand in one string behind each
 // other, so that in the steady state nothing is allocated. One thread.
 //
+// To tell of one publish may bring about another, which waits here as well. So new entries go to a second list, which takes
+// the place of the first when that is used up.
+//
 // Rejected: a callback of the store for each message, which allocates memory and crosses threads each time.
 #pragma once
-#include <deque>
+#include <span>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "jetstream/store/store.h"
 #include "pipit/result.h"
@@ -51,77 +56,75 @@ struct AckTexts {
 
 class AckQueue {
  public:
-  bool empty() const { return entries_.empty(); }
+  bool empty() const { return older_.entries.empty(); }
   // The sizes in `waits` are set here.
   void push(const PendingAck& waits, const AckTexts& texts) {
-    PendingAck& ack = entries_.emplace_back(waits);
-    ack.reply_size = static_cast<uint32_t>(texts.reply.size());
-    ack.extra_size = static_cast<uint32_t>(texts.extra.size());
-    ack.subject_size = static_cast<uint32_t>(texts.subject.size());
-    ack.headers_size = static_cast<uint32_t>(texts.headers.size());
-    ack.payload_size = static_cast<uint32_t>(texts.payload.size());
-    for (const std::string_view text :
-         {texts.reply, texts.extra, texts.subject, texts.headers, texts.payload})
-      if (!text.empty()) bytes_.append(text);
-  }
-  // Requires: not empty.
-  PendingAck& front() {
-    PIPIT_ASSERT(!entries_.empty());
-    return entries_.front();
-  }
-  const PendingAck& front() const {
-    PIPIT_ASSERT(!entries_.empty());
-    return entries_.front();
-  }
-  // Of front(). The views end with the next call of this, and not with a push(): to tell of one
-  // publish may bring about another, which waits here as well.
-  AckTexts texts() {
-    const PendingAck& ack = entries_.front();
-    told_.assign(bytes_, read_, size_of(ack));
-    std::string_view rest = told_;
-    const auto next = [&rest](size_t size) {
-      const std::string_view text = rest.substr(0, size);
-      rest.remove_prefix(size);
-      return text;
+    List& list = empty() ? older_ : newer_;
+    PendingAck& ack = list.entries.emplace_back(waits);
+    const auto add = [&list](std::string_view text) {
+      if (!text.empty()) list.bytes.append(text);
+      return static_cast<uint32_t>(text.size());
     };
-    AckTexts texts;
-    texts.reply = next(ack.reply_size);
-    texts.extra = next(ack.extra_size);
-    texts.subject = next(ack.subject_size);
-    texts.headers = next(ack.headers_size);
-    texts.payload = next(ack.payload_size);
-    return texts;
+    ack.reply_size = add(texts.reply);
+    ack.extra_size = add(texts.extra);
+    ack.subject_size = add(texts.subject);
+    ack.headers_size = add(texts.headers);
+    ack.payload_size = add(texts.payload);
+  }
+  // Valid until pop(). Requires: not empty.
+  const PendingAck& front() const {
+    PIPIT_ASSERT(!empty());
+    return older_.entries[front_];
+  }
+  // Of front(), and valid as long.
+  AckTexts texts() const {
+    const PendingAck& ack = front();
+    const char* at = older_.bytes.data() + read_;
+    const auto next = [&at](size_t size) {
+      return std::string_view(std::exchange(at, at + size), size);
+    };
+    return {next(ack.reply_size), next(ack.extra_size), next(ack.subject_size),
+            next(ack.headers_size), next(ack.payload_size)};
   }
   void pop() {
-    read_ += size_of(entries_.front());
-    entries_.pop_front();
-    if (entries_.empty()) {
-      if (bytes_.capacity() > kKeep) std::string().swap(bytes_);
-      if (told_.capacity() > kKeep) std::string().swap(told_);
-      bytes_.clear();
-      read_ = 0;
-    } else if (read_ > bytes_.size() / 2 && read_ > kCompact) {
-      bytes_.erase(0, read_);
-      read_ = 0;
-    }
+    const PendingAck& ack = front();
+    read_ += size_t{ack.reply_size} + ack.extra_size + ack.subject_size + ack.headers_size +
+             ack.payload_size;
+    if (++front_ < older_.entries.size()) return;
+    front_ = read_ = 0;
+    older_.clear();
+    if (!newer_.entries.empty()) std::swap(older_, newer_);
   }
 
-  size_t memory_bytes() const { return entries_.size() * sizeof(PendingAck) + bytes_.size(); }
+  size_t memory_bytes() const { return older_.memory_bytes() + newer_.memory_bytes(); }
 
-  std::deque<PendingAck>& entries() { return entries_; }
+  // `visit` may change an entry, but not its sizes.
+  template <class Visit>
+  void for_each(const Visit& visit) {
+    for (PendingAck& ack : std::span(older_.entries).subspan(front_)) visit(ack);
+    for (PendingAck& ack : newer_.entries) visit(ack);
+  }
 
  private:
-  static constexpr size_t kCompact = 64 * 1024, kKeep = 1024 * 1024;
+  struct List {
+    static constexpr size_t kKeptBytes = 64 * 1024;
 
-  static size_t size_of(const PendingAck& ack) {
-    return size_t{ack.reply_size} + ack.extra_size + ack.subject_size + ack.headers_size +
-           ack.payload_size;
-  }
+    std::vector<PendingAck> entries;
+    std::string bytes;
 
-  std::deque<PendingAck> entries_;
-  std::string bytes_;
-  std::string told_;  // what texts() shows
-  size_t read_ = 0;   // where front()'s texts begin
+    size_t memory_bytes() const { return entries.size() * sizeof(PendingAck) + bytes.size(); }
+    void clear() {
+      if (entries.capacity() * sizeof(PendingAck) > kKeptBytes)
+        std::vector<PendingAck>().swap(entries);
+      if (bytes.capacity() > kKeptBytes) std::string().swap(bytes);
+      entries.clear();
+      bytes.clear();
+    }
+  };
+
+  List older_, newer_;  // newer_ is empty if older_ is
+  size_t front_ = 0;    // in older_
+  size_t read_ = 0;     // where front()'s texts begin
 };
 
 }  // namespace pipit::js

@@ -168,10 +168,11 @@ void Shard::release(AckQueue& queue, store::Ticket through,
   };
   // Of what failed only the removal of something older: the message itself is there.
   if (!failed.empty())
-    for (PendingAck& ack : queue.entries())
+    queue.for_each([&](PendingAck& ack) {
       if (ack.ticket != ack.through && failure(ack.through) != failed.end() &&
           failure(ack.ticket) == failed.end())
         ack.through = ack.ticket;
+    });
   while (!queue.empty()) {
     const PendingAck& ack = queue.front();
     const auto found = failure(ack.ticket);

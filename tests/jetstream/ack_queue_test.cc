@@ -4,6 +4,7 @@
 #include <doctest/doctest.h>
 
 #include <string>
+#include <vector>
 
 namespace ack_queue_test {
 
@@ -43,6 +44,23 @@ TEST_CASE("the texts of the first entry stay while others come") {
   CHECK(texts.payload == "body");
   queue.pop();
   CHECK(queue.texts().reply == "_INBOX.of_another");
+}
+
+TEST_CASE("only entries that wait are visited, oldest first, and an empty queue counts no memory") {
+  AckQueue queue;
+  const auto push = [&queue](uint64_t seq) {
+    queue.push({.seq = seq}, {"_INBOX.a", "", "", "", ""});
+  };
+  for (uint64_t seq = 1; seq <= 4; ++seq) push(seq);
+  queue.pop();
+  queue.pop();
+  push(5);
+  std::vector<uint64_t> seen;
+  queue.for_each([&seen](PendingAck& ack) { seen.push_back(ack.through = ack.seq); });
+  CHECK(seen == std::vector<uint64_t>{3, 4, 5});
+  CHECK(queue.memory_bytes() >= 3 * sizeof(PendingAck));
+  for (; !queue.empty(); queue.pop()) CHECK(queue.front().through == queue.front().seq);
+  CHECK(queue.memory_bytes() == 0);
 }
 
 }  // namespace ack_queue_test
