@@ -1,5 +1,7 @@
 #include "server/buffers/outgoing.h"
 
+#include <utility>
+
 #include "server/buffers/outbound.h"
 
 namespace pipit {
@@ -38,16 +40,15 @@ char* ComposeArea::room(size_t size, bool keep) {
 Composed compose(const Outgoing& out, ComposeArea& area, bool keep) {
   const bool apart = out.owned != nullptr && out.bytes.size() > kInlinePayloadMax;
   const size_t size = out.room(apart);
-  Composed composed;
+  net::SlabRef own;
   if (apart) {
     const auto [release, context] = out.owned->detach();
-    composed.own = net::make_slab(static_cast<uint32_t>(size), {release, context});
+    own = net::make_slab(static_cast<uint32_t>(size), {release, context});
   } else if (!ComposeArea::fits(size)) {
-    composed.own = area.slabs().make(static_cast<uint32_t>(size));
+    own = area.slabs().make(static_cast<uint32_t>(size));
   }
-  TextCursor at{composed.own ? reinterpret_cast<char*>(composed.own.bytes())
-                             : area.room(size, keep)};
-  composed.message = out.write(at, apart);
+  TextCursor at{own ? reinterpret_cast<char*>(own.bytes()) : area.room(size, keep)};
+  Composed composed{out.write(at, apart), std::move(own)};
   if (!apart && out.owned != nullptr) out.owned->reset();
   return composed;
 }

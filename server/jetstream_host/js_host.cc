@@ -23,37 +23,41 @@
 namespace pipit {
 namespace {
 
-// What `receiver` gets of a message; nullopt: nothing.
-std::optional<js::HostMessage> message_for(const js::Receiver& receiver, const router::SubRef& ref,
-                                           const proto::Message& message, uint64_t origin_cid) {
-  js::HostMessage passed{message.subject, message.reply, message.headers(), message.body(), {},
-                         origin_cid};
-  passed.by_link = (origin_cid & kOfLink) != 0;
+js::HostMessage host_message(const proto::Message& message, uint64_t origin_cid) {
+  return {.subject = message.subject,
+          .reply = message.reply,
+          .headers = message.headers(),
+          .payload = message.body(),
+          .from = origin_cid,
+          .by_link = (origin_cid & kOfLink) != 0};
+}
+
+// Changes the message to what `receiver` gets of it. False: it gets nothing.
+bool adapt_for(const js::Receiver& receiver, const router::SubRef& ref, js::HostMessage& passed) {
+  const uint64_t origin_cid = passed.from;
   // The response topic of an MQTT request is for its responder, and must not get the acknowledgement of a stream.
   if ((origin_cid & (kOfLink | kStoresOwnMessages)) != 0 && !passed.reply.empty() &&
       proto::header_value(passed.headers, "Nmqtt-Response") == passed.reply &&
-      !message.subject.starts_with("$JS.")) [[unlikely]]
+      !passed.subject.starts_with("$JS.")) [[unlikely]]
     passed.reply = {};
   // An outbox takes nothing from a hub, because that would go from one hub to another. For MQTT see outbox_copy.h.
   const bool is_special =
-      (origin_cid & (kOfHub | kStoresOwnMessages)) != 0 || message.subject.starts_with('$');
+      (origin_cid & (kOfHub | kStoresOwnMessages)) != 0 || passed.subject.starts_with('$');
   if (!is_special) [[likely]]
-    return passed;
+    return true;
   // MQTT's client of the API shares this bit with devices. All that devices publish, also a will, has the header.
   passed.by_server = (origin_cid & kStoresOwnMessages) != 0 && ref.import == 0 &&
-                     message.subject.starts_with('$') &&
+                     passed.subject.starts_with('$') &&
                      !proto::header_value(passed.headers, "Nmqtt-Pub");
-  if (!receiver.is_outbox()) return passed;
-  if ((origin_cid & kOfHub) != 0) return std::nullopt;
+  if (!receiver.is_outbox()) return true;
+  if ((origin_cid & kOfHub) != 0) return false;
   const bool by_mqtt = (origin_cid & kStoresOwnMessages) != 0 && ref.import == 0 &&
                        !proto::header_value(passed.headers, kImportedHeader);
-  if (const auto subject = js::subject_in_outbox_copy(message.subject)) {
+  if (const auto subject = js::subject_in_outbox_copy(passed.subject)) {
     passed.subject = *subject;
-    return by_mqtt ? std::optional(passed) : std::nullopt;
+    return by_mqtt;
   }
-  if (by_mqtt && proto::header_value(passed.headers, "Nmqtt-Pub").value_or("0") != "0")
-    return std::nullopt;
-  return passed;
+  return !by_mqtt || proto::header_value(passed.headers, "Nmqtt-Pub").value_or("0") == "0";
 }
 
 // `pattern` is that of the subscription, because a consumer delivers messages under other subjects than their own.
@@ -114,10 +118,10 @@ Delivered JsHost::deliver(const router::SubRef& ref, const proto::Message& messa
   if (sub == nullptr || is_kept_from_bans(account(), sub->subject(), message, origin_cid))
     return Delivered::no;
   js::Receiver& receiver = *receivers_[sub->slot];
-  const auto passed = message_for(receiver, ref, message, origin_cid);
-  if (!passed) return Delivered::no;
+  js::HostMessage passed = host_message(message, origin_cid);
+  if (!adapt_for(receiver, ref, passed)) return Delivered::no;
   wake();
-  const bool taken = receiver.receive(*passed);
+  const bool taken = receiver.receive(passed);
   if (std::exchange(hold_back_, false)) [[unlikely]]
     return Delivered::flooding;
   return taken ? Delivered::yes : Delivered::no;
@@ -129,8 +133,8 @@ Delivered JsHost::deliver_traced(const router::SubRef& ref, const proto::Message
   if (sub == nullptr || is_kept_from_bans(account(), sub->subject(), message, origin_cid))
     return Delivered::no;
   js::Receiver& receiver = *receivers_[sub->slot];
-  const auto passed = message_for(receiver, ref, message, origin_cid);
-  if (!passed) return Delivered::no;
+  js::HostMessage passed = host_message(message, origin_cid);
+  if (!adapt_for(receiver, ref, passed)) return Delivered::no;
   wake();
   MessageTrace& trace = MessageTrace::of(slab);
   // Whoever is not a stream, or is gone before it can tell, lets go of this instead.
@@ -140,7 +144,7 @@ Delivered JsHost::deliver_traced(const router::SubRef& ref, const proto::Message
   const auto tell = [pending](const js::Receiver::Outcome& outcome) {
     pending->stored(outcome.stream, outcome.subject, outcome.no_interest, outcome.error);
   };
-  const bool taken = receiver.receive_traced(*passed, trace.only(), tell);
+  const bool taken = receiver.receive_traced(passed, trace.only(), tell);
   if (std::exchange(hold_back_, false)) return Delivered::flooding;
   return taken ? Delivered::yes : Delivered::no;
 }
