@@ -17,7 +17,7 @@ constexpr uint32_t kRecordHeader = 72;
 constexpr char kFirstByte = 'P';  // of batches and records
 
 std::optional<ParsedRecord> read_record(Bytes bytes, uint64_t key, uint64_t offset, bool verify);
-// Requires: `bytes` begins with a valid header.
+// `bytes` begins with a header that read_record() accepts, at least without `verify`.
 Erasure erasure_of(Bytes bytes, uint64_t offset);
 
 }  // namespace format1
@@ -30,7 +30,7 @@ constexpr char first_byte(uint64_t key) { return static_cast<char>(0x81 + key % 
 
 std::optional<ParsedRecord> read_record(Bytes bytes, const SegmentFormat& format, uint64_t offset,
                                         bool verify);
-// Requires: `bytes` begins with a valid header.
+// `bytes` begins with a header that read_record() accepts, at least without `verify`.
 Erasure erasure_of(Bytes bytes, const SegmentFormat& format, uint64_t offset);
 
 }  // namespace format2
