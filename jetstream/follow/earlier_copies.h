@@ -1,7 +1,8 @@
 // EarlierCopies: the newest copy that a stream had of each of its new sources before any of them began. The sources share one
 // backward search, which goes only as far as they ask, so a message is read once however many sources there are.
 //
-// For the thread of Followers. By then, the followers that the sources replace have handed over their last batch.
+// For the thread of Followers. At the first find(), all that the sources' predecessors have copied must be committed
+// (Follower::can_begin()).
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -35,7 +36,8 @@ class EarlierCopies {
 
   // By key, so that those with one origin are neighbours. Nothing: no copy was found yet.
   std::map<std::string, std::optional<SourceNotes::Note>, std::less<>> newest_;
-  std::optional<uint64_t> searched_from_;  // up to where the stream ended at the first find()
+  // The search has read the messages from this sequence to where the stream ended at the first find(). Nothing: it has not begun.
+  std::optional<uint64_t> searched_from_;
 };
 
 }  // namespace pipit::js

@@ -115,11 +115,12 @@ class PatternSearch {
     if (looked != 0 && looked != search_.along && looked != make_at) return resume;
     from_ = seq;
     left_ = std::min<uint64_t>(index_.size() - number - 1, search_.through - seq) + 1;
-    is_long_ = looked >= make_at || looked >= search_.along;
+    const bool is_long = looked == make_at;
     const auto needs_more = [&] { return resume && !resume.value() && !candidates_; };
-    if (left_ > kShortSearch) resume = by_tokens(TokenIndexes::Make::no);
+    if (left_ > kShortSearch && (looked == 0 || is_long))
+      resume = by_tokens(TokenIndexes::Make::no, is_long);
     if (looked == search_.along && needs_more()) resume = by_prefix();
-    if (looked == make_at && needs_more()) resume = by_tokens(TokenIndexes::Make::yes);
+    if (is_long && needs_more()) resume = by_tokens(TokenIndexes::Make::yes, is_long);
     return resume;
   }
 
@@ -145,24 +146,25 @@ class PatternSearch {
     auto numbers = index_.find_all(filter.prefix, kMostRows + 1);
     if (!numbers) return numbers.take_error();
     if (numbers.value().size() > kMostRows) return std::optional<uint64_t>();
-    return gather_rows(numbers.value());
+    return gather_rows(numbers.value(), true);
   }
 
-  Resume by_tokens(TokenIndexes::Make make) {
+  // `is_long`: the search has passed many messages, so the next match is probably not near.
+  Resume by_tokens(TokenIndexes::Make make, bool is_long) {
     if (search_.tokens == nullptr) return std::optional<uint64_t>();
     auto candidates =
         search_.tokens->find(part_, search_.stream, index_, search_.filter.patterns, make);
     if (!candidates) return candidates.take_error();
     candidates_ = std::move(candidates).value();
     if (!candidates_) return std::optional<uint64_t>();
-    // At the beginning a match may be near, so a search for few messages reads few rows.
+    // While a match may be near, a search for few messages reads few rows.
     const size_t most =
-        is_long_ ? kMostRows : 4 * std::clamp<size_t>(search_.most, 8, kMostRows / 4);
+        is_long ? kMostRows : 4 * std::clamp<size_t>(search_.most, 8, kMostRows / 4);
     const auto numbers = candidates_->list(to_size(std::min<uint64_t>(most, left_ / 16)));
-    return numbers ? gather_rows(*numbers) : std::optional<uint64_t>();
+    return numbers ? gather_rows(*numbers, is_long) : std::optional<uint64_t>();
   }
 
-  Resume gather_rows(std::span<const uint32_t> numbers) {
+  Resume gather_rows(std::span<const uint32_t> numbers, bool is_long) {
     std::vector<SubjectRow> rows;
     uint64_t messages = 0;
     for (const uint32_t number : numbers) {
@@ -174,7 +176,7 @@ class PatternSearch {
       rows.push_back(row.value());
       messages += row.value().count;
     }
-    if (!(is_long_ ? are_few(rows, left_) : is_gathered(messages, left_, search_)))
+    if (!(is_long ? are_few(rows, left_) : is_gathered(messages, left_, search_)))
       return std::optional<uint64_t>();
     State::Search rest = search_;
     rest.from = from_;
@@ -188,9 +190,8 @@ class PatternSearch {
   const State::Search& search_;
   std::vector<IndexEntry>& found_;
   std::optional<Candidates> candidates_;
-  bool is_long_ = false;  // it has looked at many messages already
-  uint64_t from_ = 0;     // the first sequence of the rest of the search
-  uint64_t left_ = 0;     // its messages, at most
+  uint64_t from_ = 0;  // the first sequence of the rest of the search
+  uint64_t left_ = 0;  // its messages, at most
 };
 
 }  // namespace

@@ -84,6 +84,53 @@ Result<StoredMessage> MemorySnapshot::read(uint64_t seq) {
   return removed.front()->message;
 }
 
+bool MemorySnapshot::list_more(const SubjectFilter& filter, MemoryStream::Listing& listing) {
+  constexpr size_t kPiecesForVisit = 4;  // cost about as much as one visit_some()
+  const MemoryStream& stream = guarded_->stream;
+  if (filter.patterns.empty()) return stream.list_more(filter, listing);
+  if (candidates_.prefix != filter.prefix || candidates_.patterns != filter.patterns)
+    candidates_ = {std::string(filter.prefix), std::string(filter.patterns)};
+  if (candidates_.next_subject) {
+    const bool more = stream.list_more(filter, listing);
+    if (more && listing.found.empty() && ++candidates_.empty_pieces % kPiecesForVisit == 0)
+      collect_candidates();
+    return more;
+  }
+  const std::vector<uint64_t>& all = candidates_.sequences;
+  for (auto at = std::ranges::lower_bound(all, listing.from);
+       at != all.end() && *at <= listing.through && listing.found.size() < listing.most; ++at) {
+    listing.from = *at + 1;
+    const auto message = stream.messages.find(*at);
+    if (message != stream.messages.end() && filter.matches(message->second.subject->first))
+      listing.found.push_back(*at);
+  }
+  return false;
+}
+
+// Visits some more subjects. With too many candidates it never comes to an end.
+void MemorySnapshot::collect_candidates() {
+  constexpr size_t kMostCandidates = 4096;
+  const MemoryStream& stream = guarded_->stream;
+  std::vector<uint64_t>& all = candidates_.sequences;
+  if (all.size() == kMostCandidates) return;
+  // Not the reader's verdict: another filter may have the same patterns.
+  SubjectFilter wide;
+  wide.prefix = candidates_.prefix;
+  wide.patterns = candidates_.patterns;
+  wide.matches = [&wide](std::string_view subject) {
+    return MemoryStream::may_match(wide.patterns, subject);
+  };
+  auto next = stream.visit_some(
+      wide, *candidates_.next_subject, [&](std::string_view, const MemoryStream::Subject& subject) {
+        for (uint64_t seq = subject.last; seq != 0 && all.size() < kMostCandidates;
+             seq = stream.messages.at(seq).prev)
+          all.push_back(seq);
+      });
+  if (all.size() == kMostCandidates) return;
+  if (!next) std::ranges::sort(all);
+  candidates_.next_subject = std::move(next);
+}
+
 Result<std::vector<uint64_t>> MemorySnapshot::list_range(const SubjectFilter& filter,
                                                          SequenceRange range, size_t most) {
   std::vector<uint64_t> found;
@@ -95,7 +142,7 @@ Result<std::vector<uint64_t>> MemorySnapshot::list_range(const SubjectFilter& fi
     piece.empty_pieces = empty_pieces;
     {
       const std::lock_guard lock(guarded_->mutex);
-      more = guarded_->stream.list_more(filter, piece);
+      more = list_more(filter, piece);
       if (more) guarded_->mutex.give_way();
     }
     empty_pieces = piece.empty_pieces;

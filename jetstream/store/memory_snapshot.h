@@ -3,6 +3,8 @@
 // each call, and gives way to others while that takes long.
 #pragma once
 #include <memory>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "jetstream/store/memory_stream.h"
@@ -28,6 +30,18 @@ class MemorySnapshot final : public Snapshot {
 
  private:
   using Gone = const MemoryStream::Removed*;
+  // The messages whose subjects may match a pattern. A search in slices collects them from the subjects while it finds
+  // nothing along the messages, so that its later slices need not look at others.
+  struct CandidateMessages {
+    std::string prefix, patterns;  // of the filter
+    size_t empty_pieces = 0;
+    std::optional<std::string> next_subject = "";  // nothing: all were visited
+    std::vector<uint64_t> sequences = {};          // then sorted
+  };
+
+  // Both with the lock. The first is MemoryStream::list_more().
+  bool list_more(const SubjectFilter& filter, MemoryStream::Listing& listing);
+  void collect_candidates();
   // Messages in the range that the filter takes and that were removed since, in ascending order. They stay
   // as long as this.
   std::vector<Gone> removed(const SubjectFilter& filter, SequenceRange range) const;
@@ -36,6 +50,7 @@ class MemorySnapshot final : public Snapshot {
 
   const std::shared_ptr<GuardedStream> guarded_;  // may be deleted from the store meanwhile
   uint64_t through_ = 0, removals_ = 0;
+  CandidateMessages candidates_;  // of the latest filter with patterns
 };
 
 }  // namespace pipit::js::store

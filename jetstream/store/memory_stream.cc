@@ -334,6 +334,10 @@ bool MemoryStream::is_all_taken_by(const SubjectFilter& filter) const {
          subjects.rbegin()->first.starts_with(filter.prefix);
 }
 
+bool MemoryStream::may_match(std::string_view patterns, std::string_view subject) {
+  return next_possible(patterns, subject).empty();
+}
+
 std::optional<std::string> MemoryStream::visit_some(
     const SubjectFilter& filter, std::string_view from,
     const std::function<void(std::string_view, const Subject&)>& visit) const {

@@ -100,6 +100,8 @@ class MemoryStream {
   const Subject* find(std::string_view subject) const;
   // True if the filter is known to take every message that the stream has now.
   bool is_all_taken_by(const SubjectFilter& filter) const;
+  // True if `subject` matches one of `patterns`, which are those of a filter, and for some other subjects.
+  static bool may_match(std::string_view patterns, std::string_view subject);
   // Long questions are asked piece by piece, so that others have the stream in between.
   //
   // A search along the messages of a range, and what it has found.
@@ -107,8 +109,9 @@ class MemoryStream {
     uint64_t from = 0, through = 0;  // what is still to be looked at
     size_t most = 0;                 // so many are wanted
     std::vector<uint64_t> found = {};
-    bool knows_subjects = false;  // they are too many to look through them instead
-    size_t empty_pieces = 0;      // in which nothing was found
+    bool knows_subjects =
+        false;  // those that the filter names have too many messages to list them at once
+    size_t empty_pieces = 0;  // in which nothing was found
   };
   // False: that was all.
   bool list_more(const SubjectFilter& filter, Listing& listing) const;

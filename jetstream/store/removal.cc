@@ -134,7 +134,7 @@ Result<Receipt> FileStore::purge_since(StreamId id, const SubjectFilter& filter,
 }
 
 // The sequence of the oldest of the newest `keep` messages that the filter takes; 0: there are no
-// more than these.
+// more than these. `matching`: how many it takes by the stream's own count, if that is known.
 Result<uint64_t> FileStore::keep_from(StreamId id, const SubjectFilter& filter, uint64_t through,
                                       uint64_t keep, std::optional<uint64_t> matching) {
   const auto count_to = [&](uint64_t most) -> Result<std::pair<uint64_t, uint64_t>> {
@@ -151,15 +151,23 @@ Result<uint64_t> FileStore::keep_from(StreamId id, const SubjectFilter& filter, 
     }
     return std::pair(count, last);
   };
-  if (!matching) {
-    auto counted = count_to(~uint64_t{0});
-    if (!counted) return counted.take_error();
-    matching = counted.value().first;
+  const auto first_kept = [&](uint64_t of) -> Result<uint64_t> {
+    if (of <= keep) return uint64_t{0};
+    auto passed = count_to(of - keep + 1);
+    if (!passed) return passed.take_error();
+    return passed.value().second;
+  };
+  if (matching) {
+    auto first = first_kept(*matching);
+    if (!first || first.value() == 0) return first;
+    // Too few are left if the search has missed messages of that count: damaged ones, or those deleted since.
+    auto kept = count(id, filter, first.value());
+    if (!kept) return kept.take_error();
+    if (kept.value().messages >= keep) return first;
   }
-  if (*matching <= keep) return uint64_t{0};
-  auto first_kept = count_to(*matching - keep + 1);
-  if (!first_kept) return first_kept.take_error();
-  return first_kept.value().second;
+  auto counted = count_to(~uint64_t{0});
+  if (!counted) return counted.take_error();
+  return first_kept(counted.value().first);
 }
 
 }  // namespace pipit::js::store

@@ -14,6 +14,7 @@
 #include "jetstream/setup/pattern_set.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/memory_store.h"
+#include "jetstream/store/segment_files.h"
 #include "protocol/subject.h"
 #include "tests/jetstream/store/store_fixture.h"
 
@@ -112,11 +113,12 @@ struct FileChat : StoreFixture {
   Chat chat;
   std::mt19937_64 random{1};
 
-  explicit FileChat(uint32_t segment_records) {
+  explicit FileChat(uint32_t segment_records, size_t cache_bytes = 4U << 20) {
     store.reset();
     put_back(vfs, {});
     options.segment_bytes = 4U << 20;
     options.segment_records = segment_records;
+    options.cache_bytes = cache_bytes;
     open();
     make({});
     chat = {store.get(), id};
@@ -126,6 +128,11 @@ struct FileChat : StoreFixture {
     settle();
     while (store->write_an_index()) {
     }
+  }
+  // Destroys some of its records, and its index file.
+  void damage_first_segment() {
+    vfs.bytes(SegmentFiles::data_name(1)).replace(8192, 4096, 4096, 'x');
+    std::ranges::fill(vfs.bytes(SegmentFiles::index_name(1)), 'x');
   }
 };
 
@@ -145,6 +152,47 @@ TEST_CASE("a search for a pattern looks at few of many subjects in files") {
     f.fill(9000);
     CHECK(f.chat.asked_for_rare_pattern() < 1000);
   }
+}
+
+TEST_CASE("a search for the next match does not read all subjects that match") {
+  FileChat f(9000);
+  for (int i = 1; i <= 9001; ++i)
+    f.chat.add("chat." + std::to_string(i) + (i % 200 == 0 ? ".pinned" : ".text"));
+  f.fill(0);
+  f.chat.check({"chat.*.other"}, 1);
+  int asked = 0;
+  SubjectFilter filter = filter_of("chat.*.pinned");
+  filter.matches = [&](std::string_view subject) {
+    ++asked;
+    return subject.ends_with(".pinned");
+  };
+  CHECK(f.store->next(f.id, filter, 1).value().seq == 200);
+  CHECK(asked == 1);
+}
+
+TEST_CASE("a purge keeps as many as it is told to, though older messages are damaged") {
+  FileChat f(1000);
+  f.fill(3500);
+  const uint64_t last = f.chat.subjects.rbegin()->first;
+  REQUIRE(f.store->close().ok());
+  f.store.reset();
+  f.damage_first_segment();
+  f.open();
+  REQUIRE(f.store->purge(f.id, {}, 0, 500).ok());
+  f.settle();
+  CHECK(f.store->next(f.id, {}, 0).value().seq == last - 499);
+}
+
+TEST_CASE("patterns find what is left when an index file is made again with fewer subjects") {
+  FileChat f(2000, 0);
+  f.fill(2500);
+  f.chat.check({"chat.*.pinned"}, 1);
+  f.damage_first_segment();
+  CHECK(!f.store->list(f.id, {}, 0, f.chat.subjects.size()).ok());  // it meets the damage
+  REQUIRE(std::erase_if(f.chat.subjects, [&](const auto& each) {
+            return !f.store->read(f.id, each.first).ok();
+          }) > 0);
+  f.chat.check({"chat.*.pinned"}, 1);
 }
 
 TEST_CASE("subjects of a failed write leave nothing in the token index") {
@@ -192,6 +240,36 @@ TEST_CASE("patterns find the same in memory, and look at few of many subjects") 
   };
   CHECK(store.count(chat.id, filter, 0).value().messages == 1);
   CHECK(chat.asked < 2000);
+}
+
+TEST_CASE("a search in slices looks at few subjects in memory, and has what was removed since") {
+  SimClock clock;
+  MemoryStore store(clock, counted_bytes);
+  Chat chat{&store};
+  REQUIRE(store.create_stream("S", {}, 1, chat.id).ok());
+  for (const char* subject : {"chat.a.rare", "chat.b.rare", "chat.a.rare", "chat.a.rarer"})
+    chat.add(subject);
+  chat.fill(30'000);
+  const auto snapshot = store.snapshot(chat.id).value();
+  REQUIRE(store.remove(chat.id, {2, 2}, false).ok());
+  chat.add("chat.c.rare");
+  const auto search = [&](std::string_view pattern) {
+    SubjectFilter filter = filter_of(pattern);
+    filter.matches = [&](std::string_view subject) {
+      ++chat.asked;
+      return proto::matches(pattern, subject);
+    };
+    RangeSearch history(*snapshot, filter, {1, UINT64_MAX}, RangeSearch::Want::last, 5);
+    REQUIRE(history.run([] { return int64_t{0}; }, 1).value());
+    return history.found();
+  };
+  CHECK(search("chat.*.rare") == Seqs{1, 2, 3});
+  CHECK(chat.asked < 20'000);
+  REQUIRE(store.remove(chat.id, {3, 3}, false).ok());
+  chat.asked = 0;
+  CHECK(search("chat.*.rare") == Seqs{1, 2, 3});
+  CHECK(chat.asked < 10);
+  CHECK(search("chat.*.17") == Seqs{18});
 }
 
 }  // namespace
