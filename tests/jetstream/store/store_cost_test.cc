@@ -263,6 +263,7 @@ TEST_CASE_FIXTURE(Fixture,
   settle();
   CHECK_FALSE(store->read(id, 8).ok());
   clock.wall += 2'000'000'000;
+  REQUIRE(store->close().ok());  // or the start would read the same blocks
   ask("due", [&] { CHECK(store->due(id, clock.wall, 100).value().size() == 100); });
   CHECK(store->next_due(id).value() > 0);
 }
