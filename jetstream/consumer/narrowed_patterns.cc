@@ -35,9 +35,10 @@ NarrowedPatterns::Difference NarrowedPatterns::change(const std::optional<Patter
   return difference;
 }
 
-NarrowedPatterns::Patterns NarrowedPatterns::all() const {
+NarrowedPatterns::Patterns NarrowedPatterns::list(size_t most) const {
   const std::lock_guard lock(mutex_);
   Patterns patterns;
+  if (counts_.size() > most) return patterns;
   patterns.reserve(counts_.size());
   for (const auto& [pattern, count] : counts_) patterns.push_back(pattern);
   return patterns;

@@ -10,10 +10,11 @@
 #include <vector>
 
 #include "jetstream/consumer/filter_index.h"
+#include "jetstream/setup/consumer_setup.h"
 
 namespace pipit::js {
 
-class NarrowedPatterns {
+class NarrowedPatterns final : public ChangingPatterns {
  public:
   using Patterns = std::vector<std::string>;
   // The patterns that have ceased or begun to be among them.
@@ -23,9 +24,8 @@ class NarrowedPatterns {
 
   // A pattern that was added twice has to be removed twice. Without `removed`, `added` replaces all.
   Difference change(const std::optional<Patterns>& removed, const Patterns& added);
-  // Each pattern once.
-  Patterns all() const;
-  bool takes(std::string_view subject) const;
+  Patterns list(size_t most) const override;
+  bool takes(std::string_view subject) const override;
 
  private:
   mutable std::mutex mutex_;  // of what follows

@@ -47,12 +47,25 @@ std::vector<std::string> ConsumerFilter::patterns() const {
 bool ConsumerFilter::takes(std::string_view subject) const {
   if (all_) return true;
   if (several_ == nullptr) return only_ == subject || proto::matches(only_, subject);
-  if (several_->narrowing) return several_->narrowing(subject);
+  if (several_->narrowing) return several_->narrowing->takes(subject);
   return several_->literals.contains(subject) ||
          (several_->wildcards && several_->wildcards->takes(subject));
 }
 
+// Without the patterns, the store would ask about each subject of the stream. Requires: is_narrowed().
+const ConsumerFilter* ConsumerFilter::listed() const {
+  constexpr size_t kListedMost = 256;  // each change may cause a search, and so a new list
+  std::call_once(several_->is_listed, [this] {
+    ConsumerConfig config;
+    config.filter_subjects = several_->narrowing->list(kListedMost);
+    if (!config.filter_subjects.empty())
+      several_->listed = std::make_unique<ConsumerFilter>(config);
+  });
+  return several_->listed.get();
+}
+
 store::SubjectFilter ConsumerFilter::for_store() const {
+  if (is_narrowed() && listed() != nullptr) return listed()->for_store();
   if (takes_all()) return {};
   if (!only_.empty()) return filter_of(only_);
   store::SubjectFilter filter;

@@ -2,9 +2,10 @@
 // update makes another one. Shared by the worker of the API, monitoring and the stream's reactor.
 #pragma once
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
 #include <unordered_set>
@@ -16,9 +17,17 @@
 
 namespace pipit::js {
 
-// Which of the subjects of its one filter a consumer wants. The host uses it for sets of patterns that are too large to be
-// stored again with each change. It is not stored, and an update by the API ends it. Called on any thread.
-using Narrowing = std::function<bool(std::string_view subject)>;
+// Patterns that the host changes too often to store them all each time. After a change, the consumer needs a new
+// ConsumerSetup. Any thread.
+class ChangingPatterns {
+ public:
+  virtual ~ChangingPatterns() = default;
+  virtual bool takes(std::string_view subject) const = 0;
+  // Each pattern once. Empty if there are more than `most`.
+  virtual std::vector<std::string> list(size_t most) const = 0;
+};
+// Which of the subjects of its one filter a consumer wants. It is not stored, and an update by the API ends it.
+using Narrowing = std::shared_ptr<const ChangingPatterns>;
 
 // Which subjects a consumer wants, as the store and a comparison with one subject need it. With many filters, construction
 // is expensive and takes() is cheap.
@@ -49,7 +58,12 @@ class ConsumerFilter {
     std::unique_ptr<PatternSet> wildcards;  // the patterns with wildcards; null: there are none
     std::string_view prefix;                // the common beginning of all patterns
     Narrowing narrowing;                    // decides in place of the patterns; may be null
+    // The patterns of `narrowing` as a usual filter, made for the first search. Null: there are none, or too many.
+    std::unique_ptr<ConsumerFilter> listed;
+    std::once_flag is_listed;
   };
+
+  const ConsumerFilter* listed() const;
 
   std::string only_;                  // the pattern, if there is a single one
   std::unique_ptr<Several> several_;  // the patterns, if there are more

@@ -148,7 +148,8 @@ void Consumers::add_filters(Consumer& consumer) {
 
 void Consumers::remove_filters(Consumer& consumer) {
   const auto narrowed = narrowed_.extract(&consumer);
-  for (const std::string& filter : narrowed ? narrowed.mapped()->all() : filters_of(consumer))
+  for (const std::string& filter :
+       narrowed ? narrowed.mapped()->list(SIZE_MAX) : filters_of(consumer))
     filters_.remove(filter, &consumer);
   count_consumers();
 }
@@ -339,12 +340,10 @@ void Consumers::narrow(std::string_view name,
   for (const std::string& pattern : difference.removed) filters_.remove(pattern, one);
   const bool takes_less = begins || !difference.removed.empty();
   if (!takes_less && difference.added.empty()) return;
-  // A new setup, because a filter remembers its latest count.
+  // A new setup, because a filter remembers its latest count and its list for the store.
   const ConsumerSetup& old = one->setup();
-  replace_setup(*one,
-                std::make_shared<const ConsumerSetup>(
-                    old.config(), old.created_ns(), old.notes(), old.rules_ref(),
-                    [patterns](std::string_view subject) { return patterns->takes(subject); }));
+  replace_setup(*one, std::make_shared<const ConsumerSetup>(
+                          old.config(), old.created_ns(), old.notes(), old.rules_ref(), patterns));
   if (takes_less) stream_changed();
 }
 

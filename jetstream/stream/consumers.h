@@ -165,7 +165,7 @@ class Consumers final : public Receiver, public Consumer::World {
   std::vector<Consumer*> awake_;
   std::set<Consumer*> hungry_;        // they wait for new messages
   std::vector<Consumer*> selective_;  // they wait for new messages that their filters take
-  uint64_t examined_ = 0;             // up to this sequence there is none for any of these
+  uint64_t examined_ = 0;             // up to this sequence, these were offered all they take
   bool has_arrived_ = false;          // messages have come that were not examined
   FilterIndex<Consumer> filters_;
   // For these consumers, `filters_` has these patterns in place of their stored filters.

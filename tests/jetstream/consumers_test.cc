@@ -338,6 +338,33 @@ TEST_CASE("a narrowed consumer wants only its patterns, until it is updated") {
   CHECK(!process.consumers().wants("a.1"));
 }
 
+TEST_CASE("the store is told the subjects of a narrowed consumer, unless they are very many") {
+  using Patterns = std::vector<std::string>;
+  sim::SimVfs vfs{1};
+  sim::SimClock clock;
+  Process process(vfs, clock);
+  process.add_consumer("a.>");
+  for (int i = 0; i < 1000; ++i) process.publish("a." + std::to_string(i), "x");
+  process.turns();
+  // The subjects that the store is told, and the number of messages that it counts.
+  const auto search = [&] {
+    const ConsumerRef setup = process.consumers().stats("c")->consumer;
+    const StreamSetup& stream = process.shard.find("S")->setup();
+    return std::to_string(setup->filter().for_store().subjects.size()) + " " +
+           std::to_string(setup->filter().count(*stream.store, stream.id, 1).value().messages);
+  };
+  process.consumers().narrow("c", std::nullopt, {"a.1", "a.500"});
+  CHECK(search() == "2 2");
+  process.consumers().narrow("c", Patterns{"a.1"}, {"a.2", "a.none"});
+  CHECK(search() == "3 2");
+  Patterns many;
+  for (int i = 0; i < 300; ++i) many.push_back("a." + std::to_string(i));
+  process.consumers().narrow("c", std::nullopt, many);
+  CHECK(search() == "0 300");
+  process.consumers().narrow("c", many, {});
+  CHECK(search() == "0 0");
+}
+
 TEST_CASE("a consumer that has caught up counts nothing again when a key is overwritten") {
   sim::SimVfs vfs{1};
   sim::SimClock system;

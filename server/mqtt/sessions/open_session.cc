@@ -136,7 +136,7 @@ void OpenSession::set_queue(const QueueStats& look) {
   if (change && queues.change(api(), *old, queue_patterns(id, change->removed),
                               queue_patterns(id, change->added), then))
     return;
-  // The store finds the messages of listed filters faster, so a session of a usual size gets its list back with its record.
+  // A start has to save each session whose queue is narrowed, so one of a usual size gets its list back with its record.
   constexpr size_t kListedFiltersMost = 256;
   queues.set(api(), name, old, start_seq, queue_patterns(id, change ? wishes_of(session) : *wishes),
              change != nullptr || session.subscriptions.size() > kListedFiltersMost, then);
