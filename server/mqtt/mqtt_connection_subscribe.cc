@@ -263,19 +263,21 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
 
 // A member of a group that may not subscribe any more would else take its share of the messages, and drop it.
 bool MqttConnection::leave_denied_groups() {
-  keep_collected(queue_->session());
+  Session& own = queue_->session();
   bool is_changed = false;
-  for (const SessionSubscription& sub : queue_->session().subscriptions) {
-    const bool lacks = lacks_shared_parent(subscriptions_, sub.filter);
-    is_changed |= std::exchange(sub.without_parent, lacks) != lacks;
+  for (auto next = own.subscriptions.begin(); next != own.subscriptions.end();) {
+    const auto sub = next++;
+    const std::optional<SharedFilter> split = split_shared(sub->filter);
+    if (!split || split->group.empty()) continue;
+    const bool is_denied = subscriptions_.find(sub->filter) == nullptr;
+    const bool lacks_parent = lacks_shared_parent(subscriptions_, sub->filter);
+    if (!is_denied && lacks_parent == sub->without_parent) continue;
+    keep_collected(own);
+    is_changed = true;
+    sub->without_parent = lacks_parent;
+    if (is_denied) own.subscriptions.erase(sub);
   }
-  return std::erase_if(queue_->session().subscriptions,
-                       [this](const SessionSubscription& sub) {
-                         const std::optional<SharedFilter> split = split_shared(sub.filter);
-                         return split && !split->group.empty() &&
-                                subscriptions_.find(sub.filter) == nullptr;
-                       }) > 0 ||
-         is_changed;
+  return is_changed;
 }
 
 // The session may have a filter that the user has no right to any more.

@@ -214,6 +214,7 @@ void look_from(const std::shared_ptr<Looking>& looking, size_t index) {
     const bool found =
         look_here(*here, looking->account, looking->names, looking->change, looking->look);
     here->mailbox().publish();
+    // On the asker's own reactor, a posted answer would cost another turn.
     if (found && here == &looking->asker) return std::exchange(looking->then, {})(looking->look);
     look_from(looking, found ? end : index + 1);
   });

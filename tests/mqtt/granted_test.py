@@ -31,6 +31,21 @@ def case_a_deny_for_a_group_holds_for_the_queue_of_a_session():
             equal(lamp.next().topic, "jobs/open")
 
 
+def case_a_reload_changes_the_queue_of_a_session_with_many_filters():
+    with Home("filter_subscriptions: true", users('subscribe: [ "own.>", "old.>" ]')) as home:
+        lamp, hub = home.keeper("lamp", 5, **LAMP), home.device()
+        for topic in (*(f"own/{number}" for number in range(20)), "+/state", "$share/all/old/jobs"):
+            equal(lamp.subscribe(topic, qos=1), [1])
+        home.reload('"old.>"', '"new.>"')
+        lamp.subscribe("own/last", qos=1)
+        member = home.keeper("member", 5)
+        member.subscribe("$share/all/old/jobs", qos=1)
+        for topic in ("old/state", *["old/jobs"] * 10, "new/state", "own/last"):
+            hub.publish(topic, qos=1)
+        equal([message.topic for message in lamp.take(2)], ["new/state", "own/last"])
+        equal({message.topic for message in member.take(10)}, {"old/jobs"})
+
+
 def case_each_group_of_a_session_has_its_own_qos_and_identifier():
     with Home() as home:
         lamp = home.keeper("lamp", 5)

@@ -15,8 +15,8 @@
 namespace pipit::mqtt {
 namespace {
 
-// A name of 15 bytes fits into a std::string, and each delivery and acknowledgement stores it. nats-server and earlier releases
-// have longer ones, without the mark.
+// A name has 15 bytes, which a std::string holds without an allocation. The mark tells it from a name that a user has chosen.
+// nats-server and earlier releases have longer names, without the mark.
 constexpr size_t kHashLetters = 8, kUniqueLetters = 5, kEarlierUniqueLetters = 22;
 constexpr std::string_view kNameMark = "_~";
 
@@ -72,7 +72,8 @@ void Queues::set(JsApiClient& api, const std::string& name, const QueueState* ol
   const std::vector<std::string> stored = narrows ? all : widest_patterns(patterns);
   const bool was_wide =
       old != nullptr && (old->is_narrowed || (old->patterns == all && stored != all));
-  // Also after an error, so that no queue is left with the messages of all sessions.
+  // An update ends the narrowing, and one that could not be written is in effect all the same. So the consumer is also
+  // narrowed after an error: else it would keep the messages of all sessions.
   if (narrows || was_wide)
     done = [&api, name, wanted = std::move(patterns),
             then = std::move(done)](const std::string& error) {

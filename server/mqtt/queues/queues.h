@@ -55,7 +55,7 @@ class Queues {
             const std::function<void(const QueueStats&)>& then);
   // The queue takes these patterns from now on, and has the settings of today. Nothing is written if that is so already.
   // `old`: null creates it; then it begins at `start_seq`, or for 0 with the next message.
-  // `narrows`: later changes have to be cheap.
+  // `narrows`: its consumer is stored with ">" and narrowed to the patterns, so that change() can change them.
   void set(JsApiClient& api, const std::string& name, const QueueState* old, uint64_t start_seq,
            std::vector<std::string> patterns, bool narrows, Done done);
   // The same for the patterns that have changed. False: this queue needs set(), and `done` is not called.
