@@ -9,7 +9,6 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/mqtt/service.h"
-#include "server/mqtt/sessions/filters.h"
 
 namespace pipit::mqtt {
 
@@ -323,10 +322,7 @@ void MqttConnection::apply_rights(std::shared_ptr<const PermissionSet> rights) {
 bool MqttConnection::note_readable() {
   std::vector<std::string> now;
   if (const PermissionSet* const rights = rights_.get()) now = rights->readable();
-  if (now == queue_->session().readable) return false;
-  keep_collected(queue_->session());
-  queue_->session().readable = std::move(now);
-  return true;
+  return std::exchange(queue_->session().readable, now) != now;
 }
 
 }  // namespace pipit::mqtt

@@ -12,7 +12,6 @@
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
 #include "server/mqtt/service.h"
-#include "server/mqtt/sessions/filters.h"
 
 namespace pipit::mqtt {
 
@@ -244,7 +243,7 @@ void MqttConnection::resume() {
   Session& own = queue_->session();
   own.expiry_s = session_expiry_s_;
   const Origin self = origin();
-  mqtt_account_->upkeep().seats().be_present(own.client_id, collected_of(own), &self);
+  mqtt_account_->upkeep().seats().be_present(own.client_id, own.collected, &self);
   queue_->resume();
   (void)note_readable();
   for (const SessionSubscription& sub : own.subscriptions) {

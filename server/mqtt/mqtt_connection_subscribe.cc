@@ -115,7 +115,6 @@ Way MqttConnection::way_of(const RequestedFilter& requested) {
 
 void MqttConnection::remember_filter(std::string_view filter, Way before) {
   const Granted& granted = filters_.of(*subscriptions_.find(filter));
-  keep_collected(queue_->session());
   const auto [entry, is_new] = queue_->session().subscriptions.insert({std::string(filter)});
   const SessionSubscription& sub = *entry;
   const int64_t weight = is_new ? 0 : weight_of(sub);
@@ -263,28 +262,24 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
 
 // A member of a group that may not subscribe any more would else take its share of the messages, and drop it.
 bool MqttConnection::leave_denied_groups() {
-  Session& own = queue_->session();
   bool is_changed = false;
-  for (auto next = own.subscriptions.begin(); next != own.subscriptions.end();) {
-    const auto sub = next++;
-    const std::optional<SharedFilter> split = split_shared(sub->filter);
-    if (!split || split->group.empty()) continue;
-    const bool is_denied = subscriptions_.find(sub->filter) == nullptr;
-    const bool lacks_parent = lacks_shared_parent(subscriptions_, sub->filter);
-    if (!is_denied && lacks_parent == sub->without_parent) continue;
-    keep_collected(own);
-    is_changed = true;
-    sub->without_parent = lacks_parent;
-    if (is_denied) own.subscriptions.erase(sub);
+  for (const SessionSubscription& sub : queue_->session().subscriptions) {
+    const bool lacks = lacks_shared_parent(subscriptions_, sub.filter);
+    is_changed |= std::exchange(sub.without_parent, lacks) != lacks;
   }
-  return is_changed;
+  return std::erase_if(queue_->session().subscriptions,
+                       [this](const SessionSubscription& sub) {
+                         const std::optional<SharedFilter> split = split_shared(sub.filter);
+                         return split && !split->group.empty() &&
+                                subscriptions_.find(sub.filter) == nullptr;
+                       }) > 0 ||
+         is_changed;
 }
 
 // The session may have a filter that the user has no right to any more.
 bool MqttConnection::remove_filter(std::string_view filter) {
   const bool was_kept = queue_ != nullptr && queue_->session().subscriptions.contains(filter);
   if (was_kept) {
-    keep_collected(queue_->session());
     const auto kept =
         queue_->session().subscriptions.extract(queue_->session().subscriptions.find(filter));
     mqtt_account_->sessions().add_weight(details().name, -weight_of(kept.value()));

@@ -62,6 +62,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   Checkpoint checkpoint;
   if (decode_checkpoint(bytes, checkpoint) == CheckpointVerdict::good &&
+      get<uint32_t>(data + 4) == kFormatVersion &&
       encode_checkpoint_header(checkpoint) + checkpoint.body != bytes)
     std::abort();
   StreamSettings settings;

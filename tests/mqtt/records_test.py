@@ -337,6 +337,17 @@ def case_only_the_first_of_many_subscribes_updates_the_consumer():
         wait_until(lambda: len(filters_of_queue(home)) == 219)
 
 
+def case_a_change_that_the_disk_cannot_take_is_refused():
+    with Home() as home:
+        hub = home.keeper("hub")
+        hub.subscribe(*(f"device/{number}" for number in range(40)), qos=1)
+        equal(hub.subscribe("stored", qos=1), [1])
+        store = next(home.folder.rglob("pipit"))
+        store.rename(home.folder / "away")
+        home.wait_log("messages are refused")
+        equal(hub.subscribe("refused", qos=1), [0x80])
+
+
 def case_a_session_with_changes_may_subscribe_to_everything():
     with Home() as home:
         hub, lamp = home.keeper("hub"), home.device()

@@ -1,7 +1,6 @@
 #include "server/mqtt/sessions/filters.h"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 
 #include "protocol/mqtt/topics.h"
@@ -71,15 +70,6 @@ QueueFilters wishes_of(const Session& session) {
   QueueFilters wishes;
   for (const SessionSubscription& sub : session.subscriptions) add_wishes(session, sub, wishes);
   return wishes;
-}
-
-QueueFilters collected_of(const Session& session) {
-  return session.collected ? *session.collected : wishes_of(session);
-}
-
-QueueFilters& keep_collected(Session& session) {
-  if (!session.collected) session.collected = std::make_unique<QueueFilters>(wishes_of(session));
-  return *session.collected;
 }
 
 std::string own_prefix(std::string_view hash) {

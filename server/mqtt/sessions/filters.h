@@ -24,10 +24,6 @@ QueueFilters wishes_of(const Session& session);
 // Adds the part of these that comes from `sub`.
 void add_wishes(const Session& session, const SessionSubscription& sub, QueueFilters& wishes);
 
-// Session::collected: a copy of it, and the member itself, which is made if it is null.
-QueueFilters collected_of(const Session& session);
-QueueFilters& keep_collected(Session& session);
-
 // A message for a shared subscription is queued for one session alone: under this prefix and its subject.
 // `hash`: of the client id.
 std::string own_prefix(std::string_view hash);

@@ -279,7 +279,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
         session->has_side_records = true;
       }
       session->stored_changes = changed_.contains(hash) ? 1 : 0;
-      const QueueFilters wishes = wishes_of(*session);
+      QueueFilters wishes = wishes_of(*session);
       const bool is_whole =
           session->record_hash != 0 && session->stored_changes == 0 &&
           session->inherited().empty() &&
@@ -287,6 +287,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
           !takes_all_messages(broker_, api_.account(),
                               session->consumer);  // it may have to be narrowed
       realm_.upkeep().collect(session->client_id, {}, wishes, nullptr);
+      session->collected = std::move(wishes);
       if (is_whole) continue;
       ++saving_;
       std::make_shared<OpenSession>(realm_, reactor_, Origin(), session)

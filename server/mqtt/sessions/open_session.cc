@@ -12,6 +12,11 @@
 #include "server/mqtt/sessions/session_record.h"
 
 namespace pipit::mqtt {
+namespace {
+
+constexpr size_t kListedFiltersMost = 256;  // in the configuration of a queue's consumer
+
+}  // namespace
 
 JsApiClient& OpenSession::api() { return realm_.api(reactor_); }
 
@@ -98,7 +103,7 @@ void OpenSession::set_queue(const QueueStats& look) {
   const bool was_named = !session.consumer.empty();
   std::unique_ptr<Change>& change = steps_.front().change;
   const bool wants_queue =
-      change && keep_collected(session).size() + change->added.size() > change->removed.size();
+      change && session.collected.size() + change->added.size() > change->removed.size();
   // The record names the queue, so it is written whenever a queue begins or ends.
   if (wants_queue ? old == nullptr : was_named) change = nullptr;
   bool begins = false;
@@ -124,8 +129,8 @@ void OpenSession::set_queue(const QueueStats& look) {
     self->session_->consumer = name;
     if (const Change* const part = self->steps_.front().change.get())
       self->collect(part->removed, part->added);
-    else if (const QueueFilters before = collected_of(*self->session_); *wishes != before)
-      self->collect(before, *wishes);
+    else if (*wishes != self->session_->collected)
+      self->collect(QueueFilters(self->session_->collected), *wishes);
     if (!begins) return self->write_record();
     // A message that just missed the queue has to reach the device live, before the device relies on the queue.
     self->api().after_publishes([self] { self->write_record(); });
@@ -137,7 +142,6 @@ void OpenSession::set_queue(const QueueStats& look) {
                               queue_patterns(id, change->added), then))
     return;
   // A start has to save each session whose queue is narrowed, so one of a usual size gets its list back with its record.
-  constexpr size_t kListedFiltersMost = 256;
   queues.set(api(), name, old, start_seq, queue_patterns(id, change ? wishes_of(session) : *wishes),
              change != nullptr || session.subscriptions.size() > kListedFiltersMost, then);
 }
@@ -161,7 +165,7 @@ void OpenSession::inherit(const QueueStats& look, uint64_t& start_seq) {
 void OpenSession::collect(const QueueFilters& removed, const QueueFilters& added) {
   realm_.upkeep().collect(session_->client_id, removed, added,
                           has_ended_ || holder_.cid == 0 ? nullptr : &holder_);
-  QueueFilters& collected = keep_collected(*session_);
+  QueueFilters& collected = session_->collected;
   for (const QueueFilter& wish : removed)
     if (const auto found = collected.find(wish); found != collected.end()) collected.erase(found);
   collected.insert(added.begin(), added.end());
@@ -188,11 +192,16 @@ void OpenSession::write_change() {
   const std::vector<std::string>& filters = steps_.front().change->filters;
   if (filters.empty()) return finish_step();
   session_->stored_changes += static_cast<uint32_t>(filters.size());
-  realm_.records().save_change(api(), *session_, filters,
-                               [self = shared_from_this()](const std::string& error) {
-                                 self->saved_->record_error = error;
-                                 self->finish_step();
-                               });
+  realm_.records().save_change(
+      api(), *session_, filters, [self = shared_from_this()](const std::string& error) {
+        // The update of the consumer tells a disk that fails, which refuses the subscription, from a store that is only full.
+        if (!error.empty() && self->session_->subscriptions.size() <= kListedFiltersMost) {
+          self->steps_.front().change = nullptr;
+          return self->run_save(0);
+        }
+        self->saved_->record_error = error;
+        self->finish_step();
+      });
 }
 
 // The step waits for the purge, which would take a later change, too. If it fails, the changes are harmless: they come
@@ -210,11 +219,8 @@ void OpenSession::finish_step() {
   const std::unique_ptr<Saved> saved = std::move(saved_);
   session_->is_unsaved = !saved->queue_error.empty() || !saved->record_error.empty();
   realm_.sessions().confirm(session_->client_id, session_->remakes);
-  if (steps_.front().change == nullptr) {
+  if (steps_.front().change == nullptr)
     realm_.sessions().set_weight(session_->client_id, weight_of(*session_));
-    if (session_->collected && *session_->collected == wishes_of(*session_))
-      session_->collected.reset();
-  }
   const auto done = std::move(steps_.front().done);
   steps_.erase(steps_.begin());
   if (steps_.empty())
@@ -229,7 +235,7 @@ void OpenSession::finish_step() {
 void OpenSession::run_drop() {
   drop_waits_ = writes_ > 0;
   if (drop_waits_) return;
-  collect(collected_of(*session_), {});
+  collect(QueueFilters(session_->collected), {});
   realm_.records().drop_session(api(), *session_, [self = shared_from_this()](const std::string&) {
     Session over = std::exchange(*self->session_, {});
     self->session_->client_id = std::move(over.client_id);
@@ -251,15 +257,11 @@ void OpenSession::end_write() {
 void OpenSession::end() {
   has_ended_ = true;
   Session& session = *session_;
-  realm_.upkeep().seats().be_present(session.client_id, collected_of(session), nullptr);
+  realm_.upkeep().seats().be_present(session.client_id, session.collected, nullptr);
   if (session.expiry_s == 0) return drop(nullptr);
   bool is_lowered = false;
-  for (const SessionSubscription& sub : session.subscriptions) {
-    if (!sub.by_queue || sub.qos > 0) continue;
-    keep_collected(session);
-    sub.by_queue = false;
-    is_lowered = true;
-  }
+  for (const SessionSubscription& sub : session.subscriptions)
+    if (sub.by_queue && sub.qos == 0) sub.by_queue = false, is_lowered = true;
   if (holder_.cid != 0 && realm_.queues().is_kept()) write_last_state();
   if (is_lowered || session.stored_changes > 0 ||
       (realm_.queues().is_kept() && hash_of_record(session) != session.record_hash))

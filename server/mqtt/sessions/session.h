@@ -149,9 +149,7 @@ struct Session {
   // With `filter_subscriptions`, the patterns that its user may read. The queue takes only these, so that other messages do
   // not use up its limit. Empty: all.
   std::vector<std::string> readable;
-  // What the SessionCopier listens to for it. Null: wishes_of() it, as after each save of the whole session. So call
-  // keep_collected() before a change of `subscriptions` or `readable`.
-  std::unique_ptr<QueueFilters> collected;
+  QueueFilters collected;                  // what the SessionCopier listens to for it
   std::unique_ptr<Unfinished> unfinished;  // null: all of it is empty
   std::string consumer;                    // the name of its queue; empty: it has none
   uint64_t record_hash = 0;                // of the record on the disk; 0: there is none
