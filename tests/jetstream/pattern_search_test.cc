@@ -184,8 +184,8 @@ TEST_CASE("a purge keeps as many as it is told to, though older messages are dam
 }
 
 TEST_CASE("patterns find what is left when an index file is made again with fewer subjects") {
-  FileChat f(2000, 0);
-  f.fill(2500);
+  FileChat f(8000, 0);  // the entries do not fit into the smallest cache
+  f.fill(8500);
   f.chat.check({"chat.*.pinned"}, 1);
   f.damage_first_segment();
   CHECK(!f.store->list(f.id, {}, 0, f.chat.subjects.size()).ok());  // it meets the damage
