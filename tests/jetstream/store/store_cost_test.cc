@@ -290,7 +290,7 @@ TEST_CASE_FIXTURE(Fixture, "while lower limits delete what is over them, message
   open(1);
   const StreamId id = ids[0];
   const auto publish = [&](int i) {
-    return store->append(id, {"s." + std::to_string(i % 50), {}, "x"}).ok();
+    return store->append(id, {"s." + std::to_string(i % 50), {}, std::string(56, 'x')}).ok();
   };
   for (int i = 0; i < 5000; ++i) REQUIRE(publish(i));
   settle();
@@ -326,7 +326,7 @@ TEST_CASE_FIXTURE(Fixture, "what a failure brings back while lower limits delete
   options.segment_bytes = 256u << 10;
   open(1);
   const StreamId id = ids[0];
-  for (int i = 0; i < 5000; ++i)
+  for (int i = 0; i < 20'000; ++i)
     REQUIRE(store->append(id, {"s." + std::to_string(i % 50), {}, "x"}).ok());
   settle();
   while (store->tidy()) settle();
