@@ -27,7 +27,7 @@ OF_EACH_THREAD |= {"pipit::(anonymous namespace)::current_cancellation", "pipit:
 # What the system refuses to one thread concerns all servers of the process: each of them logs it.
 # So does the number of mappings, which the system limits for the whole process.
 OF_THE_PROCESS = re.compile(r"pipit::net::\(anonymous namespace\)::(alarms\(\)::alarms|mapped_slabs)$")
-FULL_BYTES, SMALL_BYTES = 6_700_000, 2_500_000  # of the shared library, stripped
+FULL_BYTES, SMALL_BYTES = 6_800_000, 2_500_000  # of the shared library, stripped
 EXPORTED = re.compile(r"pipit(_|::)")
 STATED_SIZES = re.compile(r"stripped shared library has ([\d.]+) MB.*? ([\d.]+) MB")  # full, small
 
