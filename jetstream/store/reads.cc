@@ -166,6 +166,7 @@ Result<StoredMessage> FileStore::next(StreamId id, const SubjectFilter& filter, 
     auto resume = search(id, filter, {from, through.value()}, 1, found, View::committed);
     if (!resume) return resume.take_error();
     from = through.value() + 1;
+    if (found.empty() && from == 0) return no_such_message();  // no sequence follows the highest
     if (found.empty()) continue;
     from = found.front().seq + 1;
     std::unique_lock lock(mutex_);
