@@ -1,5 +1,5 @@
 // EarlierCopies: the newest copy that a stream had of each of its new sources before any of them began. The sources share one
-// backward search, which goes only as far as they ask, so a message is read once however many sources there are.
+// backward search, which stops at the copy that find() asks for. So each message is read once for all sources.
 //
 // For the thread of Followers. At the first find(), all that the sources' predecessors have copied must be committed
 // (Follower::can_begin()).

@@ -47,7 +47,7 @@ class LogWriter {
   Result<void> sync();
   // After a failure that poisons the segment: it is never synced again.
   void forget_unsynced() { has_unsynced_ = false; }
-  // Tells the next start that it need not look for records in this segment.
+  // Writes to `mark` that this segment is empty, so recovery does not scan it.
   void mark_closed(const Segment& active) { write_mark({active.format.key}); }
 
   const CommitCounts& counts() const { return counts_; }  // [any thread]

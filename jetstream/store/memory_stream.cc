@@ -276,7 +276,7 @@ bool MemoryStream::list_more(const SubjectFilter& filter, Listing& listing) cons
     if (!add(at->first)) return false;
   }
   if (listing.found.size() > before || !filter.subjects.empty()) return true;
-  // Skipping through the subjects by a pattern may cost as much as so many pieces.
+  // A search through the subjects can cost as much as this number of calls, so it begins only after them.
   constexpr size_t kPiecesBeforePattern = 32;
   if (++listing.empty_pieces == 1 && !filter.prefix.empty())
     return !list_by_subjects(filter, {}, listing);

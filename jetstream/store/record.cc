@@ -140,7 +140,7 @@ std::optional<BatchHeader> read_batch_header(Bytes bytes, const SegmentFormat& f
 size_t next_header(Bytes bytes, const SegmentFormat& format) {
   const std::string_view text(reinterpret_cast<const char*>(bytes.data()), bytes.size());
   const size_t found = std::min(text.find(first_byte(format)), text.size());
-  // A payload may consist of that byte. No header begins with so many of it.
+  // A payload may repeat the tag. No header begins with kSmallestRecord tags, so the search skips a longer run.
   const size_t run =
       std::min(text.find_first_not_of(first_byte(format), found), text.size()) - found;
   return found + run - std::min<size_t>(run, kSmallestRecord);

@@ -30,7 +30,7 @@ constexpr uint32_t kSmallestRecord = 16;
 constexpr uint32_t kMostAroundRecord = 136;
 // A body up to this size has no checksum of its own.
 constexpr uint32_t kShortBody = 384;
-// So many bytes are enough to check the header of any record.
+// The checksum in a record's header covers at most this number of bytes.
 constexpr uint32_t kMostChecked = kMostAroundRecord + kShortBody;
 
 constexpr uint64_t aligned(uint64_t size) { return (size + 7) & ~uint64_t{7}; }
@@ -164,7 +164,7 @@ std::optional<ParsedRecord> read_record(Bytes bytes, const SegmentFormat& format
 std::optional<ParsedRecord> read_record_but_for_a_bit(Bytes bytes, const SegmentFormat& format,
                                                       uint64_t offset, std::string& mended);
 
-// The writes that erase a message and keep its header valid, which tells where the next record begins. The new checksum
+// The writes that erase a message and keep its header valid, so a scan still finds the next record. The new checksum
 // has to be on the disk before the body is overwritten.
 struct Erasure {
   uint64_t checksum_at = 0;  // in the segment; 0: the checksum stays

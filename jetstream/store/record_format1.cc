@@ -52,7 +52,7 @@ uint64_t header_checksum(const char* header, uint64_t key, uint64_t offset) {
   return bound_checksum(std::as_bytes(std::span(covered)), key, offset);
 }
 
-// Fills in the rest of `parsed` from the whole record at `at`. False: nobody would have written that.
+// Fills in the rest of `parsed` from the whole record at `at`. False: the body contradicts the header.
 bool read_body(const char* at, ParsedRecord& parsed) {
   Record& record = parsed.record;
   const auto flags = get<uint8_t>(at + 65);

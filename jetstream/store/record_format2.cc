@@ -68,7 +68,7 @@ struct Body {
   bool is_short() const { return size <= kShortBody; }
 };
 
-// Reads the fields, without a look at any checksum. False: nobody would have written them.
+// Reads the fields, and checks no checksum. False: a field is cut off or out of range.
 bool read_fields(Bytes bytes, const SegmentFormat& format, ParsedRecord& parsed, Body& body) {
   const std::string_view text(reinterpret_cast<const char*>(bytes.data()), bytes.size());
   if (text.size() < kSmallestRecord || text[0] != first_byte(format.key)) return false;
@@ -113,7 +113,7 @@ bool read_fields(Bytes bytes, const SegmentFormat& format, ParsedRecord& parsed,
   return body.at + id_bytes <= kMostAroundRecord;
 }
 
-// False: nobody would have written that.
+// Sets the record's id and its views into the body. False: the flags do not match the fields.
 bool read_body(const char* at, const Body& body, Record& record) {
   if (body.id_bytes > 0) record.id = {get<uint64_t>(at), get<uint64_t>(at + 8)};
   record.subject = {at + body.id_bytes, body.subject};

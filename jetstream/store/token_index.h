@@ -60,7 +60,7 @@ class TokenIndexes {
                                          std::string_view patterns, Make make);
   // True if further calls of find() will complete the token index of `part`, which is being written.
   bool is_growing(const Part& part, StreamId stream);
-  // Frees the indexes of parts that are gone, and others until the rest fits into `bytes`. Returns what the rest takes.
+  // Frees the indexes of deleted parts, and more until at most `bytes` are used. Returns the bytes in use.
   size_t fit_into(size_t bytes);
 
  private:

@@ -2,7 +2,7 @@
 // order of their tickets. Entries are plain data; their texts stand in one string behind each
 // other, so that in the steady state nothing is allocated. One thread.
 //
-// To tell of one publish may bring about another, which waits here as well. So new entries go to a second list, which takes
+// Answering one publish can add an entry while the caller holds front(). So new entries go to a second list, which takes
 // the place of the first when that is used up.
 //
 // Rejected: a callback of the store for each message, which allocates memory and crosses threads each time.

@@ -15,7 +15,7 @@
 namespace pipit::mqtt {
 namespace {
 
-// A name has 15 bytes, which a std::string holds without an allocation. The mark tells it from a name that a user has chosen.
+// A name has 15 bytes, which a std::string holds without an allocation. kNameMark distinguishes it from users' names.
 // nats-server and earlier releases have longer names, without the mark.
 constexpr size_t kHashLetters = 8, kUniqueLetters = 5, kEarlierUniqueLetters = 22;
 constexpr std::string_view kNameMark = "_~";

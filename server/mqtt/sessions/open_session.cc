@@ -194,7 +194,7 @@ void OpenSession::write_change() {
   session_->stored_changes += static_cast<uint32_t>(filters.size());
   realm_.records().save_change(
       api(), *session_, filters, [self = shared_from_this()](const std::string& error) {
-        // The update of the consumer tells a disk that fails, which refuses the subscription, from a store that is only full.
+        // A whole save updates the consumer. That fails on a failing disk, and refuses the SUBSCRIBE; a full store allows it.
         if (!error.empty() && self->session_->subscriptions.size() <= kListedFiltersMost) {
           self->steps_.front().change = nullptr;
           return self->run_save(0);
