@@ -1,5 +1,5 @@
-protocol_sources = files('base64.cc', 'errors.cc', 'header_edit.cc', 'headers.cc', 'jetstream/ack_subject.cc',
-  'jetstream/pub_ack_text.cc', 'jetstream/pull_request.cc', 'jetstream/pull_status.cc', 'jetstream/puller.cc',
+protocol_sources = files('api_subjects.cc', 'base64.cc', 'errors.cc', 'header_edit.cc', 'headers.cc',
+  'jetstream/ack_subject.cc', 'jetstream/pub_ack_text.cc', 'jetstream/pull_request.cc', 'jetstream/pull_status.cc', 'jetstream/puller.cc',
   'json_reader.cc', 'json_syntax.cc', 'json_writer.cc',
   'leaf/leaf_parser.cc', 'leaf/leaf_writer.cc', 'mqtt/packet.cc', 'mqtt/packets.cc', 'mqtt/properties.cc',
   'mqtt/topics.cc', 'mqtt/writer.cc', 'parser.cc', 'rfc3339.cc', 'sender_headers.cc', 'sha256.cc',

@@ -11,12 +11,15 @@ struct Message {
   std::string_view size_text, header_size_text;  // as the publisher wrote them: "007" stays "007"
   std::string_view payload;                      // header block included, no CRLF behind
   uint32_t header_size = 0;                      // 0: PUB
+  // A server has sent it to a subject that a client chose: see api_subjects.h.
+  bool for_client = false;
   // Of a program that hands its bytes over: the header block lies here and `payload` is the body.
   const char* block_apart = nullptr;
-  // Of a message that a consumer delivers, where leaf links may get it: the subject by which subscribers are found.
-  // Empty: that is `subject`.
+  // Of a message that a consumer delivers: the subject by which subscribers are found. Imports rename this one, and
+  // leave the stored `subject`. Empty for other messages.
   std::string_view to;
 
+  std::string_view routed_subject() const { return to.empty() ? subject : to; }
   std::string_view headers() const {
     return {block_apart != nullptr ? block_apart : payload.data(), header_size};
   }

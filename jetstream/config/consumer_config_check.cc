@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/api_subjects.h"
 #include "protocol/go_duration.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
@@ -376,17 +377,8 @@ bool is_priority_group(std::string_view name) {
 bool is_reserved_destination(std::string_view subject) {
   for (const std::string_view prefix : {"_R_.", "_GR_.", "$GR."})
     if (subject.starts_with(prefix)) return true;
-  constexpr std::string_view kJetStream = "$JS.";
-  if (!subject.starts_with(kJetStream)) return false;
-  std::string_view rest = subject.substr(kJetStream.size());
-  const size_t dot = rest.find('.');
-  const std::string_view token = rest.substr(0, dot);
-  for (const std::string_view kind : {"API", "ACK", "FC", "SNAPSHOT", "EVENT"})
-    if (token == kind) return true;
-  // A request to a domain.
-  if (dot == std::string_view::npos) return false;
-  rest.remove_prefix(dot + 1);
-  return rest.substr(0, rest.find('.')) == "API";
+  return proto::is_jetstream_api_subject(subject) || subject == "$JS.EVENT" ||
+         subject.starts_with("$JS.EVENT.");
 }
 
 }  // namespace pipit::js

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "jetstream/stream/shard.h"
+#include "protocol/api_subjects.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 
@@ -21,6 +22,17 @@ uint64_t number_in(std::string_view headers, std::string_view name) {
   uint64_t number = 0;
   std::from_chars(text.data(), text.data() + text.size(), number);
   return number;
+}
+
+HostMessage own_request(std::string_view subject, std::string_view reply, std::string_view headers,
+                        std::string_view body) {
+  return {
+      .subject = subject, .reply = reply, .headers = headers, .payload = body, .by_server = true};
+}
+
+// Another server takes a request under an imported name only if it has a reply subject: see proto::may_be_for_client().
+HostMessage unanswered_request(std::string_view subject, std::string_view headers) {
+  return own_request(subject, proto::is_api_subject(subject) ? "" : "$JSC.R.unread", headers, {});
 }
 
 }  // namespace
@@ -47,7 +59,7 @@ bool RemoteWire::ask(const std::string& subject, const std::string& reply,
     *heard = host.has_interest(subject);
     if (!*heard) return;
     self.answers_to_ = host.subscribe(reply, "", self.answers_);
-    host.publish({subject, reply, headers, body});
+    host.publish(own_request(subject, reply, headers, body));
   });
   return *heard;
 }
@@ -93,7 +105,7 @@ uint64_t RemoteWire::deliveries() const {
 
 void RemoteWire::send(const std::string& subject, const std::string& headers) {
   (void)homes_.post(home_, [&shard = homes_.shard(home_), subject, headers] {
-    if (shard.host() != nullptr) shard.host()->publish({subject, {}, headers, {}});
+    if (shard.host() != nullptr) shard.host()->publish(unanswered_request(subject, headers));
   });
 }
 
@@ -103,7 +115,7 @@ void RemoteWire::close(const std::string& subject) {
     if (host == nullptr) return;
     end(*host, self->answers_to_);
     end(*host, self->deliveries_to_);
-    if (!subject.empty()) host->publish({subject, {}, {}, {}});
+    if (!subject.empty()) host->publish(unanswered_request(subject, {}));
   });
 }
 

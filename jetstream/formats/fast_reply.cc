@@ -4,6 +4,9 @@
 #include <charconv>
 #include <limits>
 
+#include "protocol/headers.h"
+#include "protocol/json_reader.h"
+
 namespace pipit::js {
 namespace {
 
@@ -38,6 +41,17 @@ bool may_have(Operation operation, uint64_t seq) {
 }
 
 }  // namespace
+
+std::string imported_fast_reply(std::string_view reply, std::string_view headers) {
+  static constexpr proto::JsonField<std::string> kFields[] = {
+      {"reply", [](proto::JsonReader& json, std::string& out) { json.read(out); }}};
+  if (!reply.starts_with("_R_.")) return {};
+  const auto info = proto::header_value(headers, "Nats-Request-Info");
+  std::string given;
+  if (info && info->find(".$FI") != std::string_view::npos)
+    (void)proto::read_json_request(*info, false, given, {"ClientInfo", kFields});
+  return is_fast_reply(given) ? given : std::string();
+}
 
 std::optional<FastReply> parse_fast_reply(std::string_view reply) {
   if (!is_fast_reply(reply)) return {};

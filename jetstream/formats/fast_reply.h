@@ -7,7 +7,10 @@
 #pragma once
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
+
+#include "protocol/jetstream/ack_subject.h"
 
 namespace pipit::js {
 
@@ -27,9 +30,9 @@ struct FastReply {
   Operation operation = Operation::start;
 };
 
-inline bool is_fast_reply(std::string_view reply) {
-  return reply.size() > 4 && reply.ends_with(".$FI");
-}
+// The reply subject of a fast batch that an import has replaced with `reply`, and has named in the header
+// `Nats-Request-Info`. Empty: there is none.
+std::string imported_fast_reply(std::string_view reply, std::string_view headers);
 
 // Nothing: it is none, or makes no sense.
 std::optional<FastReply> parse_fast_reply(std::string_view reply);

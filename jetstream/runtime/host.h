@@ -13,16 +13,17 @@ namespace pipit::js {
 
 // One message as the broker saw it. Views end with the call.
 struct HostMessage {
-  std::string_view subject;
-  std::string_view reply;
-  std::string_view headers;  // the whole block, empty if there is none
-  std::string_view payload;
+  std::string_view subject = {};
+  std::string_view reply = {};
+  std::string_view headers = {};  // the whole block, empty if there is none
+  std::string_view payload = {};
   // Set when JetStream publishes: subscribers here get it, under its own subject. Empty: who
   // listens to that.
   std::string_view to = {};
   // Set when a message is delivered: its publisher, by a number of the broker, for Host::describe().
   uint64_t from = 0;
-  // Set when a request is delivered that the server has made for itself, and not for a client.
+  // A request that the server has made for itself, and not for a client. Of the messages that JetStream publishes, only
+  // these reach an API.
   bool by_server = false;
   // With `to`: only another server can check the permit of this delivery, so the clients of this one do not get it.
   bool only_by_links = false;
@@ -94,11 +95,10 @@ class Host {
   virtual bool is_backed_up([[maybe_unused]] std::string_view subject) { return false; }
   // Does anybody listen to `subject`, at this moment? Not inside Receiver::receive().
   virtual bool has_interest(std::string_view subject) = 0;
-  // The same for `subject` itself: who has only a pattern that it matches does not count.
-  virtual bool has_own_interest(std::string_view subject) { return has_interest(subject); }
-  // Does a member of this queue group listen to it?
-  virtual bool has_group_interest(std::string_view subject,
-                                  [[maybe_unused]] std::string_view group) {
+  // True if a subscription names `subject` without wildcards, and is in the queue group `group`, or in none if that is
+  // empty. Other subscribers may only be watching the traffic.
+  virtual bool has_literal_interest(std::string_view subject,
+                                    [[maybe_unused]] std::string_view group) {
     return has_interest(subject);
   }
   // Has `then` called here, now or later, with who has sent a message that had these headers: a JSON object for

@@ -85,9 +85,8 @@ bool Consumers::lasts(uint64_t pause) {
 }
 
 bool Consumers::is_bound(const ConsumerRules& push) {
-  if (push.deliver_group.empty()) return is_heard(push.deliver_subject);
   return shard_.host() != nullptr &&
-         shard_.host()->has_group_interest(push.deliver_subject, push.deliver_group);
+         shard_.host()->has_literal_interest(push.deliver_subject, push.deliver_group);
 }
 
 void Consumers::open() {

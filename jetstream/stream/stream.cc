@@ -165,7 +165,11 @@ void Stream::take(const HostMessage& message) {
   if (setup_->schedules != 0)
     if (const auto fault = check_schedule_permit(publish.headers, settings.server_id))
       return refuse(publish.reply, *fault);
-  if (is_fast_reply(message.reply)) return take_fast(publish, message.reply);
+  if (is_fast_reply(message.reply)) return take_fast(publish, message.reply, message.reply);
+  if (!message.headers.empty())
+    if (const std::string given = imported_fast_reply(message.reply, message.headers);
+        !given.empty())
+      return take_fast(publish, message.reply, given);
   const bool batches = setup_->config.allow_atomic && !publish.headers.empty();
   if (!batches || !take_batch(publish)) append(publish);
 }

@@ -191,7 +191,8 @@ class Stream final : public Receiver, private Schedules::Sink {
   std::vector<uint64_t> lasts_of(const std::vector<Publish>& batch, uint64_t last_seq);
   void abandoned(std::string_view id, std::string_view reason);
   // stream_fast.cc. `reply` is the publisher's, also where nothing is acknowledged.
-  void take_fast(Publish& publish, std::string_view reply);
+  // `fast_reply` is the reply subject as the publisher gave it, which an import may have replaced with `reply`.
+  void take_fast(Publish& publish, std::string_view reply, std::string_view fast_reply);
   void store_fast(Publish& publish, FastBatch& batch, const FastReply& said,
                   std::string_view reply);
   void refuse_fast(FastBatch& batch, const FastReply& said, std::string_view reply,

@@ -9,12 +9,12 @@
 
 namespace pipit::js {
 
-void Stream::take_fast(Publish& publish, std::string_view reply) {
+void Stream::take_fast(Publish& publish, std::string_view reply, std::string_view fast_reply) {
   // Or what follows a message that failed would be stored without it.
   shard_.tell_failures();
   if (!setup_->config.sealed && !has_room(*setup_))
     return refuse_behind(publish.reply, api_error(JsErr::insufficient_resources));
-  const auto said = parse_fast_reply(reply);
+  const auto said = parse_fast_reply(fast_reply);
   const FastBatches::Step step =
       fast_.take(setup_->config, said ? &*said : nullptr, publish.headers,
                  publish.headers.size() + publish.payload.size(), publish.ts_ns);

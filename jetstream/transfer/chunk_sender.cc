@@ -50,7 +50,7 @@ Result<void> ChunkSender::write(std::string_view bytes) {
 Result<void> ChunkSender::wait_for_listener() {
   constexpr int kRests = 1000;  // 2 s
   // The pattern by which a client hears answers may match the subject of the chunks, too.
-  for (int rests = 0; !is_heard(&Host::has_own_interest); ++rests) {
+  for (int rests = 0; !is_heard(Listener::literal); ++rests) {
     if (rests == kRests) return is_heard() ? Result<void>() : nobody_listens();
     if (!transfers_.rest()) return server_stops();
   }
@@ -72,10 +72,12 @@ Result<void> ChunkSender::wait_for_room() {
   return {};
 }
 
-bool ChunkSender::is_heard(bool (Host::*asked)(std::string_view)) {
+bool ChunkSender::is_heard(Listener wanted) {
   const auto heard = std::make_shared<bool>(false);
-  transfers_.homes().run(Transfers::kHome, [heard, asked, to = to_](Shard& shard) {
-    *heard = shard.host() != nullptr && (shard.host()->*asked)(to);
+  transfers_.homes().run(Transfers::kHome, [heard, wanted, to = to_](Shard& shard) {
+    if (Host* const host = shard.host())
+      *heard =
+          wanted == Listener::literal ? host->has_literal_interest(to, {}) : host->has_interest(to);
   });
   return *heard;
 }

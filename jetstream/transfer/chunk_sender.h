@@ -35,7 +35,8 @@ class ChunkSender final : public archive::ByteSink, public Receiver {
  private:
   Result<void> wait_for_room();
   void publish(std::string reply, std::string headers, std::string payload);
-  bool is_heard(bool (Host::*asked)(std::string_view) = &Host::has_interest);
+  enum class Listener : uint8_t { any, literal };
+  bool is_heard(Listener wanted = Listener::any);
 
   Transfers& transfers_;
   const std::string to_, answers_;

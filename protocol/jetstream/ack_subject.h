@@ -22,6 +22,11 @@ struct AckPlace {
 
 inline constexpr std::string_view kAckPrefix = "$JS.ACK.";
 
+// True for the reply subject of a message that belongs to a fast batch.
+inline bool is_fast_reply(std::string_view reply) {
+  return reply.size() > 4 && reply.ends_with(".$FI");
+}
+
 // Replaces what is in `out` by the prefix "$JS.ACK.<stream>.<consumer>." and the rest.
 void write_ack_subject(std::string& out, std::string_view stream, std::string_view consumer,
                        const AckPlace& place);

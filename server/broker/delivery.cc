@@ -147,7 +147,7 @@ void Delivery::publish_to(std::string_view to, Endpoint& publisher, const proto:
 
 void Delivery::publish_by_link(std::string_view to, Endpoint& link, const proto::Message& message,
                                const net::SlabRef& slab, const std::string_view* groups) {
-  if (domain_.covers(to)) [[unlikely]] {
+  if (domain_.covers(to) && message.to.empty()) [[unlikely]] {
     const proto::Message resolved = domain_.resolve(message);
     // The other side knows no queue groups of the subject that this leads to, such as those for direct gets.
     return route_from(link, resolved.subject, resolved, slab, nullptr);
@@ -158,8 +158,7 @@ void Delivery::publish_by_link(std::string_view to, Endpoint& link, const proto:
 void Delivery::publish_to_links(Endpoint& publisher, const proto::Message& message,
                                 const net::SlabRef& slab) {
   busy_ = true;
-  const router::MatchResult& match =
-      *cache_of(publisher.account()).find(message.to.empty() ? message.subject : message.to);
+  const router::MatchResult& match = *cache_of(publisher.account()).find(message.routed_subject());
   if (std::ranges::any_of(match.plain, is_of_link)) publisher.pauses().count_message();
   RequestPiece request;
   const Origin origin = origin_of(&publisher);

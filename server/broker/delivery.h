@@ -152,13 +152,11 @@ class Delivery {
   void expect_seldom(const Account& account, std::string_view subject) {
     cache_of(account).expect_seldom(subject);
   }
-  // Does anybody want this subject, on whatever reactor? Not inside publish() or handle().
+  // True if the subject has a subscriber on any reactor. For the reply subject of an imported request, that is a
+  // subscriber in the requester's account. Not inside publish() or handle().
   bool has_interest(const Account& account, std::string_view subject) {
-    return !cache_of(account).find(subject)->empty();
-  }
-  // How many do, queue groups left out?
-  size_t listeners(const Account& account, std::string_view subject) {
-    return cache_of(account).find(subject)->plain.size();
+    const router::MatchResult& match = *cache_of(account).find(subject);
+    return match.crosses_border() ? has_interest_across(account, subject) : !match.empty();
   }
 
   // Where a message to `subject` would go now, also through service imports and as an answer to them. Accounts without
@@ -221,6 +219,9 @@ class Delivery {
                    std::shared_ptr<const ServiceRoute> route, Endpoint* publisher);
   void add_answer(std::deque<AccountHop>& legs, size_t at, Endpoint* publisher);
   void add_leg(std::deque<AccountHop>& legs, AccountHop&& leg);
+  bool has_interest_across(const Account& account, std::string_view subject);
+  // Null: this server has not made the reply subject.
+  ReplyMap* answers_of(std::string_view reply) const;
   std::string expect(ReplyMap::Expected expected);
   void forget(const std::string& reply);
   bool to_importer(Endpoint& target, const router::SubRef& ref, const Parcel& parcel);
@@ -230,6 +231,8 @@ class Delivery {
   void publish_measured();
   Named named(const proto::Message& message, const net::SlabRef& slab, std::string_view subject,
               std::string_view reply, std::string_view headers, std::string_view to = {});
+  Named renamed(const proto::Message& message, const net::SlabRef& slab, std::string_view to,
+                std::string_view reply, std::string_view headers);
 
   // delivery_trace.cc
   void trace_leg(std::deque<AccountHop>& legs, size_t at, MessageTrace& trace);

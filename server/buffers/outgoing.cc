@@ -11,6 +11,7 @@ proto::Message Outgoing::write(TextCursor& at, bool apart) const {
   m.subject = at.put(subject);
   m.reply = at.put(reply);
   if (!to.empty()) m.to = at.put(to);
+  m.for_client = for_client;
   m.size_text = at.put_uint(size());
   if (!headers.empty()) {
     m.header_size = static_cast<uint32_t>(headers.size());

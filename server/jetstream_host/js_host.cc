@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "jetstream/store/limit_sizes.h"
+#include "protocol/api_subjects.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/outbox_copy.h"
@@ -112,16 +113,24 @@ JsHost::JsHost(Reactor& reactor, uint32_t slot, uint64_t cid, std::string_view a
 
 JsHost::~JsHost() { reactor_.timers().cancel(wake_timer_); }
 
+[[gnu::always_inline]] inline js::Receiver* JsHost::receiver_of(const router::SubRef& ref,
+                                                                const proto::Message& message,
+                                                                js::HostMessage& passed) {
+  const SubscriptionRecord* const sub = wanted(ref, message.subject, passed.from);
+  if (sub == nullptr || proto::is_barred_from_api(message) ||
+      is_kept_from_bans(account(), sub->subject(), message, passed.from))
+    return nullptr;
+  js::Receiver* const receiver = receivers_[sub->slot];
+  return adapt_for(*receiver, ref, passed) ? receiver : nullptr;
+}
+
 Delivered JsHost::deliver(const router::SubRef& ref, const proto::Message& message,
                           const net::SlabRef&, uint64_t origin_cid) {
-  SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
-  if (sub == nullptr || is_kept_from_bans(account(), sub->subject(), message, origin_cid))
-    return Delivered::no;
-  js::Receiver& receiver = *receivers_[sub->slot];
   js::HostMessage passed = host_message(message, origin_cid);
-  if (!adapt_for(receiver, ref, passed)) return Delivered::no;
+  js::Receiver* const receiver = receiver_of(ref, message, passed);
+  if (receiver == nullptr) return Delivered::no;
   wake();
-  const bool taken = receiver.receive(passed);
+  const bool taken = receiver->receive(passed);
   if (std::exchange(hold_back_, false)) [[unlikely]]
     return Delivered::flooding;
   return taken ? Delivered::yes : Delivered::no;
@@ -129,12 +138,9 @@ Delivered JsHost::deliver(const router::SubRef& ref, const proto::Message& messa
 
 Delivered JsHost::deliver_traced(const router::SubRef& ref, const proto::Message& message,
                                  const net::SlabRef& slab, uint64_t origin_cid) {
-  SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
-  if (sub == nullptr || is_kept_from_bans(account(), sub->subject(), message, origin_cid))
-    return Delivered::no;
-  js::Receiver& receiver = *receivers_[sub->slot];
   js::HostMessage passed = host_message(message, origin_cid);
-  if (!adapt_for(receiver, ref, passed)) return Delivered::no;
+  js::Receiver* const receiver = receiver_of(ref, message, passed);
+  if (receiver == nullptr) return Delivered::no;
   wake();
   MessageTrace& trace = MessageTrace::of(slab);
   // Whoever is not a stream, or is gone before it can tell, lets go of this instead.
@@ -144,42 +150,40 @@ Delivered JsHost::deliver_traced(const router::SubRef& ref, const proto::Message
   const auto tell = [pending](const js::Receiver::Outcome& outcome) {
     pending->stored(outcome.stream, outcome.subject, outcome.no_interest, outcome.error);
   };
-  const bool taken = receiver.receive_traced(passed, trace.only(), tell);
+  const bool taken = receiver->receive_traced(passed, trace.only(), tell);
   if (std::exchange(hold_back_, false)) return Delivered::flooding;
   return taken ? Delivered::yes : Delivered::no;
 }
 
 void JsHost::publish(const js::HostMessage& message) {
   if (closing_) return;
-  Outgoing out{.subject = message.subject,
-               .reply = message.reply,
-               .headers = message.headers,
-               .bytes = message.payload};
+  const Outgoing out{.subject = message.subject,
+                     .reply = message.reply,
+                     .headers = message.headers,
+                     .bytes = message.payload,
+                     .to = message.to,
+                     .for_client = !message.by_server};
   if (reactor_.memory().has_limit() && !message.to.empty()) {
     progress_.resize(broker_.reactors.size());
     delivered_bytes_ += message.subject.size() + message.reply.size() + message.headers.size() +
                         message.payload.size();
   }
-  // Imports can bring it to a link of any account.
-  if (reactor_.interest_observer() != nullptr) [[unlikely]]
-    out.to = message.to;
   const bool now = !reactor_.delivery().busy() && waiting_.empty() && !pauses().any();
-  if (now && in_turn_ && !message.to.empty() && !message.only_by_links && gather(out, message.to))
-    return;
+  if (now && in_turn_ && !message.to.empty() && !message.only_by_links && gather(out)) return;
   if (!run_.empty()) send_run();
   // gather() leaves what is for this reactor, and what is for nobody any more.
   if (now && !message.to.empty() && !has_interest(message.to)) return take_back(message.reply);
   Composed composed = compose(out, area_, !now);
   // What a stream publishes while it takes this may begin a new area.
   net::SlabRef slab = composed.own ? std::move(composed.own) : area_.slab().share();
-  if (now) return send(composed.message, slab, message.to, message.only_by_links);
-  waiting_.push_back(
-      {composed.message, std::move(slab), std::string(message.to), message.only_by_links});
+  if (now) return send(composed.message, slab, message.only_by_links);
+  waiting_.push_back({composed.message, std::move(slab), message.only_by_links});
   if (!in_turn_) wake();
 }
 
 // False: it has to go alone.
-bool JsHost::gather(const Outgoing& message, std::string_view to) {
+bool JsHost::gather(const Outgoing& message) {
+  const std::string_view to = message.to;
   if (!MessageRun::fits(message)) return false;
   if (run_.empty() || run_to_ != to) {
     if (!run_.empty()) send_run();
@@ -206,11 +210,12 @@ void JsHost::send_run() {
 }
 
 void JsHost::take_back(std::string_view reply) {
-  if (reply.starts_with(js::kAckPrefix)) publish({reply, {}, {}, js::kUnseenNak});
+  if (reply.starts_with(js::kAckPrefix))
+    publish({.subject = reply, .payload = js::kUnseenNak, .by_server = true});
 }
 
-void JsHost::send(const proto::Message& message, const net::SlabRef& slab, std::string_view to,
-                  bool only_by_links) {
+void JsHost::send(const proto::Message& message, const net::SlabRef& slab, bool only_by_links) {
+  const std::string_view to = message.to;
   if (to.empty()) return reactor_.delivery().publish(*this, message, slab);
   if (only_by_links) [[unlikely]] {
     // publish_to_links() serves no queue group and no import, and a subscriber by import may be a link.
@@ -340,19 +345,8 @@ bool JsHost::has_interest(std::string_view subject) {
   return reactor_.delivery().has_interest(account(), subject);
 }
 
-// Patterns match another subject of the same length just as well, so there are more for this one if somebody
-// wants it by name.
-bool JsHost::has_own_interest(std::string_view subject) {
-  Delivery& delivery = reactor_.delivery();
-  return delivery.listeners(account(), subject) >
-         delivery.listeners(account(), std::string(subject) + "-nobody");
-}
-
-bool JsHost::has_group_interest(std::string_view subject, std::string_view group) {
-  const router::MatchRef found = account().interest.match(subject);
-  return found &&
-         std::any_of(found->groups.begin(), found->groups.end(),
-                     [group](const router::QueueGroup& each) { return each.name == group; });
+bool JsHost::has_literal_interest(std::string_view subject, std::string_view group) {
+  return account().interest.has_literal(subject, group);
 }
 
 js::Host::Subscription JsHost::subscribe(std::string_view subject, std::string_view queue,
@@ -389,8 +383,8 @@ void JsHost::describe(uint64_t from, std::string_view headers,
       [&mine = account(), shared,
        server = reactor_.settings().tcp_info.server_name](Endpoint& client) {
         const bool foreign = &client.account() != &mine;
-        ClientInfo info{client.snapshot(false), foreign ? mine.name : "", server,
-                        !foreign || shared};
+        ClientInfo info{
+            client.snapshot(false), foreign ? mine.name : "", server, {}, !foreign || shared};
         return info.json();
       },
       [then](std::optional<std::string> found) { then(std::move(found).value_or("")); });
@@ -423,10 +417,10 @@ void JsHost::drain() {
   for (size_t left = waiting_.size(); left > 0 && !pauses().any(); --left) {
     const Waiting next = std::move(waiting_.front());
     waiting_.pop_front();
-    if (!next.to.empty() && !has_interest(next.to))
+    if (!next.message.to.empty() && !has_interest(next.message.to))
       take_back(next.message.reply);
     else
-      send(next.message, next.slab, next.to, next.only_by_links);
+      send(next.message, next.slab, next.only_by_links);
   }
 }
 

@@ -47,8 +47,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   bool lasts(uint64_t pause) override;
   bool is_backed_up(std::string_view subject) override;
   bool has_interest(std::string_view subject) override;
-  bool has_own_interest(std::string_view subject) override;
-  bool has_group_interest(std::string_view subject, std::string_view group) override;
+  bool has_literal_interest(std::string_view subject, std::string_view group) override;
   Subscription subscribe(std::string_view subject, std::string_view queue,
                          js::Receiver& receiver) override;
   void unsubscribe(Subscription subscription) override;
@@ -73,8 +72,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   struct Waiting {
     proto::Message message;
     net::SlabRef slab;
-    std::string to;  // these two as in js::HostMessage
-    bool only_by_links = false;
+    bool only_by_links = false;  // as in js::HostMessage
   };
 
   struct FullLink {
@@ -94,13 +92,15 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   std::optional<uint32_t> choose(const router::QueueGroup& group, uint32_t drawn,
                                  const Delivery::Parcel&) override;
 
-  bool gather(const Outgoing& message, std::string_view to);
+  // Null: the message is not for this subscription.
+  js::Receiver* receiver_of(const router::SubRef& ref, const proto::Message& message,
+                            js::HostMessage& passed);
+  bool gather(const Outgoing& message);
   void send_run();
   // The message with this reply subject could not be delivered, because the client that requested it has
   // disconnected. Returns it to its consumer, which delivers it again at once, like nats-server.
   void take_back(std::string_view reply);
-  void send(const proto::Message& message, const net::SlabRef& slab, std::string_view to,
-            bool only_by_links);
+  void send(const proto::Message& message, const net::SlabRef& slab, bool only_by_links);
   void drain();
   bool is_full_client(const router::SubRef& ref) const;
   bool are_readers_full(std::span<const Delivery::Destination> destinations) const;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "pipit_config.h"
+#include "protocol/api_subjects.h"
 #include "protocol/errors.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
@@ -54,6 +55,7 @@ void restore_delivered(proto::Message& message) {
     if (message.reply[i] != '@' || dots < kDotsBefore) continue;
     message.to = std::exchange(message.subject, message.reply.substr(i + 1));
     message.reply = message.reply.substr(0, i);
+    message.for_client = true;
     return;
   }
 }
@@ -387,15 +389,15 @@ void LeafLink::on_message() {
       to = message.subject;
       slab = &bound.own;
     }
+  message.for_client = proto::may_be_for_client(message);
   // The other side knows of interest in the subject before it was mapped, and of no queue groups: they are chosen here.
   const HeldMessage* const other = mapped(message, *slab);
   if (other != nullptr) use(*other);
   if (is_inspected) [[unlikely]]
     use(inspected = sender().with_requester(message, *slab));
-  if (other != nullptr)
-    return reactor_.delivery().publish_by_link(to, *this, message, *slab, nullptr);
   restore_delivered(message);
-  reactor_.delivery().publish_by_link(to, *this, message, *slab, &args.groups);
+  reactor_.delivery().publish_by_link(to, *this, message, *slab,
+                                      other == nullptr ? &args.groups : nullptr);
 }
 
 void LeafLink::refuse_publish(const proto::Message& message, bool by_rights) {

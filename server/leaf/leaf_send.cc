@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "protocol/api_subjects.h"
 #include "protocol/errors.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
@@ -55,7 +56,7 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
                             const net::SlabRef& slab, uint64_t origin_cid) {
   if (!passes_on(origin_cid, cid_)) return Delivered::no;
   const SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
-  const std::string_view to = message.to.empty() ? message.subject : message.to;
+  const std::string_view to = message.routed_subject();
   if (sub == nullptr || !joined_ || !rules_->sends(to, reactor_.verdicts())) return Delivered::no;
   const bool is_special = to.starts_with('$') || (message.header_size != 0 && !peer_.knows_senders);
   if (is_special && !may_send_special(*sub, to, message, origin_cid)) return Delivered::no;
@@ -92,6 +93,7 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
 
 bool LeafLink::may_send_special(const SubscriptionRecord& sub, std::string_view to,
                                 const proto::Message& message, uint64_t origin_cid) {
+  if (proto::is_barred_from_api(message)) return false;
   if (to.starts_with(kMqttSubjects)) return is_wanted_copy(sub, message, origin_cid);
   if (message.header_size == 0 || peer_.knows_senders) return true;
   const bool is_bounded = to.starts_with("$JS.")
@@ -135,7 +137,7 @@ bool LeafLink::is_gathered(const proto::Message& message, const net::SlabRef& sl
   const proto::Message& kept = gathered_.message;
   return gathered_.is_waiting && kept.payload.data() == message.payload.data() &&
          gathered_.slab.get() == slab.get() && kept.payload.size() == message.payload.size() &&
-         kept.to == (message.to.empty() ? message.subject : message.to);
+         kept.to == message.routed_subject();
 }
 
 // The copies of an MQTT message do not count beside their original.

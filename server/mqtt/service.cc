@@ -151,7 +151,11 @@ void MqttAccount::publish_will(JsApiClient& api, Session& session) {
         retained_.set(will.subject, will.reply, message.headers(), will.payload, will.qos,
                       {options.max_retained_messages, options.max_retained_bytes}) ==
         Retained::Kept::yes;
-  api.publish(will.subject, message.headers(), will.payload, will.reply);
+  api.publish({.subject = will.subject,
+               .reply = will.reply,
+               .headers = message.headers(),
+               .bytes = will.payload,
+               .for_client = true});
   send_copies(api.reactor(), api, records_, will.subject, message, will.qos, will.retain);
   publish->subject = will.subject;
   publish->qos = will.qos;

@@ -134,6 +134,22 @@ size_t walk(const Node* root, const TokenPath& subject, MatchBuilder& found) {
   return deciding;
 }
 
+// The leaf whose pattern is the subject itself; null: there is none.
+const Leaf* find_literal(const Node* node, const TokenPath& subject) {
+  for (size_t i = 0; i < subject.size(); ++i) {
+    const Link child =
+        find_child<ChildName::kFirstToken>(node->literals, subject.token(i), subject.hash(i)).child;
+    if (child.empty()) return nullptr;
+    if (child.is_leaf()) return child.leaf()->text() == subject.tail(i) ? child.leaf() : nullptr;
+    node = child.node();
+  }
+  return node->here.load(std::memory_order_acquire).leaf();
+}
+
+bool has_plain_members(const Leaf& leaf) {
+  return !leaf.is_crowd || leaf.crowd()->plain.load(std::memory_order_acquire) != nullptr;  // R3
+}
+
 }  // namespace
 
 struct SubjectTrie::Impl {
@@ -196,6 +212,21 @@ size_t SubjectTrie::match_into(std::string_view subject, MatchResult& result) co
   if (path.split(subject, impl_->seed)) deciding = walk(impl_->writer.root(), path, found);
   found.fill(result);
   return deciding;
+}
+
+bool SubjectTrie::has_literal(std::string_view subject, std::string_view queue) const {
+  TokenPath path;
+  const Leaf* const leaf =
+      path.split(subject, impl_->seed) ? find_literal(impl_->writer.root(), path) : nullptr;
+  if (leaf == nullptr) return false;
+  if (queue.empty()) return has_plain_members(*leaf);
+  bool found = false;
+  if (leaf->is_crowd)
+    for_each_child(leaf->crowd()->groups, [&](Link group) {
+      found =
+          found || (queue_of(group.leaf()->text()) == queue && has_plain_members(*group.leaf()));
+    });
+  return found;
 }
 
 const ChangeStamps& SubjectTrie::stamps() const { return impl_->stamps; }

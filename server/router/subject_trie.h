@@ -49,6 +49,9 @@ class SubjectTrie {
   // tokens have decided: every subject that begins with these, and has as many in all, has the same
   // result.
   size_t match_into(std::string_view subject, MatchResult& result) const;
+  // [reader] True if a subscription names exactly `subject`, without wildcards, and is in the group `queue`, or in no
+  // group if that is empty.
+  bool has_literal(std::string_view subject, std::string_view queue) const;
   // [any thread] The counters behind the stamps, for a cache that keeps the keys.
   const ChangeStamps& stamps() const;
   // [any thread]

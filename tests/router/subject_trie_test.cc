@@ -37,6 +37,23 @@ TEST_CASE_FIXTURE(Fixture, "a literal is found by itself alone") {
   CHECK(trie.match("foo.bar")->plain.front() == ref(1));
 }
 
+TEST_CASE_FIXTURE(Fixture, "a literal subscription is told from patterns, and by its group") {
+  for (const char* pattern : {"a.*", "a.>", "a.b.c", "a"})
+    REQUIRE(trie.insert(pattern, "", ref(1)));
+  CHECK(!trie.has_literal("a.b", ""));
+  CHECK(trie.has_literal("a", ""));
+  CHECK(trie.has_literal("a.b.c", ""));
+  CHECK(!trie.has_literal("a.b.c.d", ""));
+  REQUIRE(trie.insert("a.b", "crew", ref(2)));
+  CHECK(trie.has_literal("a.b", "crew"));
+  CHECK(!trie.has_literal("a.b", "other"));
+  CHECK(!trie.has_literal("a.b", ""));
+  REQUIRE(trie.insert("a.b", "", ref(3)));
+  REQUIRE(trie.remove("a.b", "crew", ref(2)));
+  CHECK(trie.has_literal("a.b", ""));
+  CHECK(!trie.has_literal("a.b", "crew"));
+}
+
 TEST_CASE_FIXTURE(Fixture, "wildcards stand for whole tokens, the full one for at least one") {
   uint32_t id = 0;
   for (const char* pattern : {"foo.*", "foo.>", "*.bar", "*", ">", "foo.*.baz", "*.*.*"})

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/api_subjects.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/ack_subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/delivery.h"
 #include "server/broker/endpoint.h"
@@ -20,7 +22,7 @@ namespace {
 constexpr uint32_t kMaxDepth = 64;
 constexpr size_t kMaxLegs = 4096;
 constexpr std::string_view kRequestInfo = "Nats-Request-Info";
-constexpr std::string_view kJetStream = "$JS.";
+constexpr std::string_view kJetStream = "$JS.", kAdvisories = "$JS.EVENT.";
 // Whoever acknowledges does so by an import of its own.
 constexpr std::string_view kAckReply = "$JS.ACK.";
 
@@ -31,6 +33,11 @@ bool needs_import_mark(const Endpoint* publisher, const proto::Message& message)
 
 bool is_same_service(const ServiceRoute& a, const ServiceRoute& b) {
   return a.to == b.to && a.service.subject == b.service.subject;
+}
+
+bool is_awaited_by_jetstream(std::string_view reply) {
+  return reply.starts_with("$JS.FC.") || reply.starts_with("$JS.SNAPSHOT.ACK.") ||
+         proto::has_jetstream_reply_mark(reply);
 }
 
 std::string subject_at_service(const ServiceRoute& route, std::string_view subject,
@@ -45,8 +52,12 @@ std::string subject_at_service(const ServiceRoute& route, std::string_view subje
 Delivery::Named Delivery::named(const proto::Message& message, const net::SlabRef& slab,
                                 std::string_view subject, std::string_view reply,
                                 std::string_view headers, std::string_view to) {
-  Outgoing out{
-      .subject = subject, .reply = reply, .headers = headers, .bytes = message.body(), .to = to};
+  Outgoing out{.subject = subject,
+               .reply = reply,
+               .headers = headers,
+               .bytes = message.body(),
+               .to = to,
+               .for_client = message.for_client};
   Payload body;
   if (out.bytes.size() > kInlinePayloadMax) {
     const auto release = [](void* held) { net::SlabRef(static_cast<net::Slab*>(held)).reset(); };
@@ -55,6 +66,14 @@ Delivery::Named Delivery::named(const proto::Message& message, const net::SlabRe
   }
   Composed composed = compose(out, area_, true);
   return {composed.message, composed.own ? std::move(composed.own) : area_.slab().share()};
+}
+
+// A message that a consumer delivers keeps the subject under which it was stored.
+Delivery::Named Delivery::renamed(const proto::Message& message, const net::SlabRef& slab,
+                                  std::string_view to, std::string_view reply,
+                                  std::string_view headers) {
+  return message.to.empty() ? named(message, slab, to, reply, headers)
+                            : named(message, slab, message.subject, reply, headers, to);
 }
 
 const Delivery::Named* Delivery::map(const Mappings& mappings, const proto::Message& message,
@@ -151,14 +170,14 @@ void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
   next.parent = at;
   next.depth = from.depth + 1;
   next.to = subject_at_service(*route, from.to, reactor_);
-  const proto::Message& message = from.named.message;
-  // An answer goes where the asker says. It shall not ask JetStream for something by another name, with
-  // rights that the asker does not have.
-  const bool answers = from.answers || publisher == nullptr || !publisher->is_client() ||
-                       !publisher->rights().has_lasting_right(from.to, reactor_);
-  if (answers && next.to.starts_with(kJetStream) && !from.to.starts_with(kJetStream) &&
-      (from.answers || message.reply.empty() || message.reply.starts_with(kJetStream) ||
-       (publisher != nullptr && publisher->is_client())))
+  proto::Message message = from.named.message;
+  // With `allow_responses` the requester has chosen the subject, as it does for a reply of the server.
+  if (at == 0 && publisher != nullptr && publisher->is_client() &&
+      !proto::is_jetstream_reply(from.to) &&
+      !publisher->rights().has_lasting_right(from.to, reactor_))
+    message.for_client = true;
+  // Subscribers of advisories rely on JetStream having made them.
+  if (message.for_client && next.to.starts_with(kAdvisories) && !from.to.starts_with(kAdvisories))
     return;
   next.asker =
       from.route != nullptr ? from.asker : client_info(publisher, route->share_client, reactor_);
@@ -166,6 +185,7 @@ void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
   // An import with `share` adds the server's name if no import before it did.
   if (from.route != nullptr && route->share_client && next.asker.server.empty())
     next.asker.server = reactor_.settings().tcp_info.server_name;
+  if (js::is_fast_reply(message.reply)) next.asker.reply = message.reply;
   std::string headers(message.headers());
   proto::replace_headers(headers, kRequestInfo, next.asker.json());
   if (needs_import_mark(publisher, message)) proto::set_header(headers, kImportedHeader, "1");
@@ -184,24 +204,21 @@ void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
                          std::string(message.subject), route, std::move(sample)});
   }
   next.route = std::move(route);
-  next.named = named(message, from.named.slab, next.to,
-                     next.reply.empty() ? message.reply : std::string_view(next.reply), headers);
-  if (domain_.covers(next.to)) {
-    next.named.message = domain_.resolve(next.named.message);
-    next.to = next.named.message.subject;
-  }
+  if (domain_.covers(next.to)) next.to = domain_.resolved(next.to);
+  next.named = renamed(message, from.named.slab, next.to,
+                       next.reply.empty() ? message.reply : std::string_view(next.reply), headers);
   add_leg(legs, std::move(next));
 }
 
 void Delivery::add_answer(std::deque<AccountHop>& legs, size_t at, Endpoint* publisher) {
   const AccountHop& from = legs[at];
-  const std::optional<uint16_t> reactor = ReplyMap::reactor_of(from.to);
-  const std::vector<Reactor*>& reactors = reactor_.broker().reactors;
-  if (!reactor || *reactor >= reactors.size()) return;
-  const proto::Message& message = from.named.message;
-  const bool last = message.header_size == 0 && message.body().empty();
-  std::optional<ReplyMap::Expected> expected = reactors[*reactor]->delivery().answers_.answered(
-      from.to, *from.account, last, reactor_.now_ns());
+  ReplyMap* const answers = answers_of(from.to);
+  if (answers == nullptr) return;
+  proto::Message message = from.named.message;
+  // An empty message ends a stream of answers, unless it is a stored one.
+  const bool last = message.header_size == 0 && message.body().empty() && message.to.empty();
+  std::optional<ReplyMap::Expected> expected =
+      answers->answered(from.to, *from.account, last, reactor_.now_ns());
   if (!expected) return;
   if (expected->sample != nullptr)
     measured_.push_back({from.account, expected->route->service.latency.subject,
@@ -217,17 +234,38 @@ void Delivery::add_answer(std::deque<AccountHop>& legs, size_t at, Endpoint* pub
                          std::string(message.subject), expected->route, nullptr});
   next.answers = true;
   next.route = std::move(expected->route);
-  // A message that a stream delivers keeps the subject under which it was stored.
-  const bool renamed = message.subject == from.to;
+  // The requester has chosen the subject. If that was JetStream, it expects this answer.
+  if (!is_awaited_by_jetstream(next.to)) message.for_client = true;
   std::string marked;
   if (needs_import_mark(publisher, message))
     proto::set_header(marked.assign(message.headers()), kImportedHeader, "1");
-  next.named =
-      named(message, from.named.slab, renamed ? std::string_view(next.to) : message.subject,
-            next.reply.empty() ? message.reply : std::string_view(next.reply),
-            marked.empty() ? message.headers() : std::string_view(marked),
-            renamed ? std::string_view() : std::string_view(next.to));
+  next.named = renamed(message, from.named.slab, next.to,
+                       next.reply.empty() ? message.reply : std::string_view(next.reply),
+                       marked.empty() ? message.headers() : std::string_view(marked));
   add_leg(legs, std::move(next));
+}
+
+ReplyMap* Delivery::answers_of(std::string_view reply) const {
+  const std::optional<uint16_t> home = ReplyMap::reactor_of(reply);
+  const std::vector<Reactor*>& reactors = reactor_.broker().reactors;
+  if (!home || *home >= reactors.size()) return nullptr;
+  ReplyMap& answers = reactors[*home]->delivery().answers_;
+  return reply.starts_with(answers.root()) ? &answers : nullptr;
+}
+
+bool Delivery::has_interest_across(const Account& account, std::string_view subject) {
+  const Account* there = &account;
+  std::string name(subject);
+  for (uint32_t depth = 0; const ReplyMap* const answers = answers_of(name); ++depth) {
+    auto back = answers->way_back(name, *there);
+    if (!back || depth == kMaxDepth) return false;
+    there = back->first;
+    name = std::move(back->second);
+  }
+  const router::MatchResult& match = *cache_of(*there).find(name);
+  // The entry for the answers of this server also matches the reply subjects of other servers.
+  const size_t own_entries = match.crosses_border() && name.starts_with(ReplyMap::kPrefix) ? 1 : 0;
+  return match.slices.size() + match.groups.size() > own_entries;
 }
 
 std::vector<Delivery::Destination> Delivery::destinations(const Account& account,
@@ -255,7 +293,6 @@ std::vector<Delivery::Destination> Delivery::destinations(const Account& account
     return false;
   };
   add(account, std::string(subject), {});
-  const std::vector<Reactor*>& reactors = reactor_.broker().reactors;
   for (size_t at = 0; at < all.size(); ++at) {
     const router::MatchResult& match = *all[at].match;
     if (!match.crosses_border()) continue;
@@ -267,8 +304,8 @@ std::vector<Delivery::Destination> Delivery::destinations(const Account& account
         const auto route = borders == nullptr ? nullptr : borders->service(ref.connection);
         if (route != nullptr && !has_passed(at, *route))
           add(*route->to, subject_at_service(*route, name, reactor_), {at, route});
-      } else if (const auto home = ReplyMap::reactor_of(name); home && *home < reactors.size()) {
-        if (auto back = reactors[*home]->delivery().answers_.way_back(name, here))
+      } else if (const ReplyMap* const answers = answers_of(name)) {
+        if (auto back = answers->way_back(name, here))
           add(*back->first, std::move(back->second), {at, nullptr});
       }
     }
@@ -320,7 +357,7 @@ void Delivery::publish_measured() {
 }
 
 void Delivery::publish_in(Account& account, std::string_view subject, std::string_view payload) {
-  const Outgoing out{.subject = subject, .bytes = payload};
+  const Outgoing out{.subject = subject, .bytes = payload, .for_client = true};
   Composed composed = compose(out, area_, true);
   const net::SlabRef slab = composed.own ? std::move(composed.own) : area_.slab().share();
   busy_ = true;
@@ -352,8 +389,8 @@ bool Delivery::to_importer(Endpoint& target, const router::SubRef& ref, const Pa
   if (route == nullptr || parcel.by_import) return false;
   const proto::Message& message = parcel.message;
   proto::Message small = message;
-  // A consumer's message passes a link under the subject to which it is delivered. The link copies that name.
-  const bool keeps_subject = !message.to.empty() && target.is_link();
+  // Only a link uses the new name of a consumer's message after this call, and it copies the name.
+  const bool keeps_subject = !message.to.empty();
   std::string_view& name = keeps_subject ? small.to : small.subject;
   local_name_ = route->name_here(name);
   if (!local_name_.empty()) name = local_name_;

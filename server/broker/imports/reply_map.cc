@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "pipit/options.h"
+#include "protocol/api_subjects.h"
 #include "protocol/subject.h"
 #include "server/buffers/memory/estimates.h"
 
@@ -50,6 +51,7 @@ std::string ReplyMap::add(Expected expected, Random& random, int64_t now_ns) {
   do {
     reply = root_;
     append_digits(reply, random.next(), kPart);
+    if (proto::is_jetstream_reply(expected.reply)) reply[root_.size()] = proto::kJetStreamReplyMark;
   } while (by_reply_.contains(reply));
   constexpr size_t kLinks = 2 * sizeof(void*), kInTable = 64;
   size_t bytes = heap_bytes(sizeof(Entry) + kLinks) + kInTable + string_bytes(reply.size()) +

@@ -69,7 +69,8 @@ MessageTrace::Named MessageTrace::hold(const proto::Message& message, std::strin
   const Outgoing out{.subject = message.subject,
                      .reply = message.reply,
                      .headers = headers,
-                     .bytes = message.body()};
+                     .bytes = message.body(),
+                     .for_client = message.for_client};
   const auto release = [](void* trace) { delete static_cast<Ref*>(trace); };
   Named held;
   held.slab =

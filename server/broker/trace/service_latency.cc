@@ -151,6 +151,7 @@ std::string ClientInfo::json() const {
     w.field("kind", outside ? "Client" : "Account");
     if (outside) w.field("client_type", client_type(client.way));
   }
+  said("reply", reply);
   w.end_object();
   return text;
 }

@@ -19,6 +19,7 @@ struct ClientInfo {
   ConnectionSnapshot client;
   std::string service;    // the account that passed the request on
   std::string server;     // empty: not told
+  std::string reply;      // as the client gave it, for a fast batch
   bool detailed = false;  // else only its account and round trip
 
   std::string json() const;

@@ -78,9 +78,12 @@ int64_t JsApiClient::patience_ns() const {
 
 void JsApiClient::publish(std::string_view subject, std::string_view headers,
                           std::string_view payload, std::string_view reply) {
+  publish({.subject = subject, .reply = reply, .headers = headers, .bytes = payload});
+}
+
+void JsApiClient::publish(const Outgoing& message) {
   if (closing_) return;
-  const Outgoing out{.subject = subject, .reply = reply, .headers = headers, .bytes = payload};
-  const Composed composed = compose(out, area_, false);
+  const Composed composed = compose(message, area_, false);
   reactor_.delivery().publish(*this, composed.message, composed.own ? composed.own : area_.slab());
 }
 

@@ -55,6 +55,7 @@ class JsApiClient final : public InternalEndpoint {
 
   void publish(std::string_view subject, std::string_view headers, std::string_view payload,
                std::string_view reply = {});
+  void publish(const Outgoing& message);
   // One answer.
   void ask(std::string_view subject, std::string_view headers, std::string_view payload,
            int64_t timeout_ns, Answered answered);

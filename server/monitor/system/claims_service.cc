@@ -42,7 +42,9 @@ jwt::HubAccounts::Link ClaimsService::link_to_hub() {
     Logins::of(broker_).answers->post(
         broker_.reactors[0]->mailbox(),
         [this, subject = std::move(subject), reply = std::move(reply), body = std::move(body)] {
-          if (host_ != nullptr) host_->publish({subject, reply, {}, body});
+          if (host_ != nullptr)
+            host_->publish(
+                {.subject = subject, .reply = reply, .payload = body, .by_server = true});
         });
   };
   link.inbox = "$SYS._INBOX." + broker_.server_id + ".claims.";

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "protocol/api_subjects.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 
@@ -36,9 +37,11 @@ void ServerSubscriber::listen(Account& account, std::string_view subject) {
 
 Delivered ServerSubscriber::deliver(const router::SubRef& ref, const proto::Message& message,
                                     const net::SlabRef&, uint64_t origin_cid) {
-  if (closing_ || ref.generation != heard_since_) return Delivered::no;
+  if (closing_ || ref.generation != heard_since_ || proto::is_barred_from_api(message))
+    return Delivered::no;
   const bool taken = take_(
-      ref.sub, {message.subject, message.reply, message.headers(), message.body(), {}, origin_cid});
+      ref.sub,
+      {message.routed_subject(), message.reply, message.headers(), message.body(), {}, origin_cid});
   return taken ? Delivered::yes : Delivered::no;
 }
 

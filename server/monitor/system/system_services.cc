@@ -12,6 +12,7 @@
 #include "server/accounts/with_jetstream.h"
 #include "server/broker/broker.h"
 #include "server/broker/client_lookup.h"
+#include "server/broker/domain_prefix.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/monitor/health.h"
@@ -120,7 +121,6 @@ void SystemServices::open_doors() {
 // Clients of other accounts may ask some of it, about their own account.
 SystemServices::Route SystemServices::find(const AccountService& responder, bool is_system,
                                            std::string_view server_id, std::string_view subject) {
-  // A consumer may deliver here what has a name of its own.
   if (!subject.starts_with(kRequests)) return {};
   std::string_view rest = subject.substr(kRequests.size());
   if (rest == Table::kUser.name) return {&Table::kUser, {}};
@@ -152,6 +152,7 @@ bool SystemServices::take(AccountService& responder, const js::HostMessage& mess
   Reactor& home = *broker_.reactors[0];
   if (message.subject.starts_with(kJetStreamApi)) {
     if (has_jetstream(broker_, responder.account().name)) return false;  // since a reload
+    if (shares_api_with_hub(broker_.options, responder.account().name)) return false;
     // Another account's JetStream answers, to what it exports. Nobody answers the rest: clients take
     // that for missing rights, and go on.
     if (responder.account().imports_service(message.subject) ||

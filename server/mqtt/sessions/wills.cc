@@ -35,7 +35,9 @@ HeldMessage WillMessage::message(int64_t now_ms) const {
   if (expiry_s) mark_expiry(all, now_ms + int64_t{*expiry_s} * 1000);
   mark_response(all, reply);
   if (retain) mark_retained(all);
-  return own_copy(subject, reply, all, payload);
+  HeldMessage held = own_copy(subject, reply, all, payload);
+  held.message.for_client = true;
+  return held;
 }
 
 }  // namespace pipit::mqtt

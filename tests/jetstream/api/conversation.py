@@ -34,6 +34,16 @@ def config(reactors, jetstream="", more=""):
                       'jetstream { store_dir: "@DIR@/store"', jetstream, "}", more, ""])
 
 
+# Clients are in an account without JetStream, which imports all subjects of the one that has it.
+IMPORTED = """
+no_auth_user: user
+accounts {
+  STORE { jetstream: enabled, exports: [{service: ">", response_type: stream}, {stream: ">"}] }
+  USERS { users: [{user: user, password: user}]
+    imports: [{service: {account: STORE, subject: ">"}}, {stream: {account: STORE, subject: ">"}}] }
+}"""
+
+
 def unescape(text):
     r"""\r \n \t \\ \xHH, and ~fill:N:c for N times c."""
     named = {b"r": b"\r", b"n": b"\n", b"t": b"\t", b"\\": b"\\"}
@@ -85,10 +95,11 @@ def same(expected, got, old):
 class Conversation:
     """Requires: `path` is a file of edge_cases/. reactors: None for the genuine server."""
 
-    def __init__(self, path, binary, reactors):
+    def __init__(self, path, binary, reactors, imported=False):
         self.path, self.binary, self.reactors = path, binary, reactors
         self.lines = path.read_text().splitlines()
-        self.steps, self.jetstream, self.more = [], [], []
+        self.steps, self.jetstream, self.more = [], [], [IMPORTED] if imported else []
+        self.imported, self.own_account = imported, ""
         self.only = self.needs = ""
         self.old = self.before_2_15 = False
         self.server = self.client = self.taken = self.time = None
@@ -104,6 +115,8 @@ class Conversation:
             return
         if verb == "only":
             self.only = rest
+        elif verb == "own-account":
+            self.own_account = rest
         elif verb == "needs":
             self.needs = rest
         elif verb == "jetstream|":
@@ -117,6 +130,8 @@ class Conversation:
 
     def play(self, record=False):
         """Raises where something does not hold, and Skipped where it cannot be played."""
+        if self.imported and self.own_account:
+            raise Skipped(self.own_account)
         text = config(self.reactors, "\n".join(self.jetstream), "\n".join(self.more))
         recorded = {}
         with ServerProcess(self.binary, config=text) as self.server:
@@ -131,7 +146,7 @@ class Conversation:
                 for step in self.steps:
                     if step.tag not in (None, version):
                         continue
-                    got = self._take(step)
+                    got = [answer.replace('"account":"STORE"', '"account":"$G"') for answer in self._take(step)]
                     if self.needs and any(NOT_BUILT in answer for answer in got):
                         raise Skipped(f"{self.needs}: {NOT_BUILT}")
                     if self._holds(step, version, got):

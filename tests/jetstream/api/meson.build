@@ -8,6 +8,12 @@ foreach reactors : ['1', '4']
     args: [edge_cases, pipit, '--reactors', reactors], env: api_test_env,
     suite: reactors == '1' ? 'jetstream' : ['jetstream', 'threads'], protocol: 'tap', timeout: 180)
 endforeach
+if not sanitized
+  test('JetStream edge cases, through imports', python, args: [edge_cases, pipit, '--reactors', '2', '--imported'],
+    env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 180)
+endif
+test('JetStream through imports', python, args: [files('through_imports_test.py'), pipit], env: api_test_env,
+  suite: 'jetstream', protocol: 'tap', timeout: 60)
 test('Backups of streams', python, args: [files('backup_test.py'), pipit], env: api_test_env,
   suite: 'jetstream', protocol: 'tap')
 test('Backups from and to the genuine server', python, args: [files('backup_test.py'), pipit, 'genuine'],

@@ -1,0 +1,42 @@
+// The subjects on which a server takes requests, and the rule that keeps other messages away from them.
+//
+// A client chooses where a server sends replies, deliveries, heartbeats, republished and scheduled messages, and the chunks of
+// a backup. These messages carry Message::for_client, because the client's permissions were never checked for them. Mappings
+// and imports may rename them into a request, so the receiver decides: see is_barred_from_api().
+//
+// Pure functions; any thread.
+#pragma once
+#include <string_view>
+
+#include "protocol/message.h"
+
+namespace pipit::proto {
+
+// Requests of JetStream's API in any domain, acknowledgements, and answers to flow control and to a backup's chunks.
+bool is_jetstream_api_subject(std::string_view subject);
+// Those, and the requests that the system account answers.
+bool is_api_subject(std::string_view subject);
+
+// Each endpoint that executes requests or passes them to another server asks this, when no import or mapping is left that
+// could change the subject.
+inline bool is_barred_from_api(const Message& message) {
+  const std::string_view subject = message.routed_subject();
+  return message.for_client && subject.starts_with('$') && is_api_subject(subject);
+}
+
+// Begins the last token of a reply subject "_R_.ROOT.TOKEN" that an import has put in place of one of JetStream's.
+inline constexpr char kJetStreamReplyMark = '$';
+bool has_jetstream_reply_mark(std::string_view subject);
+// True for a reply subject that JetStream has made: of a delivery, a flow control request or a chunk.
+bool is_jetstream_reply(std::string_view reply);
+
+// The leaf node protocol does not say whether a server has sent a message for a client. As in nats-server, a message counts
+// as a request only if it is addressed to an API or answers JetStream, or has a reply subject that JetStream has not made.
+inline bool may_be_for_client(const Message& by_link) {
+  const std::string_view subject = by_link.subject;
+  if (subject.starts_with('$') && is_api_subject(subject)) return false;
+  if (subject.starts_with('_') && has_jetstream_reply_mark(subject)) return false;
+  return by_link.reply.empty() || is_jetstream_reply(by_link.reply);
+}
+
+}  // namespace pipit::proto

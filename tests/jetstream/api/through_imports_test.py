@@ -1,0 +1,115 @@
+#!/usr/bin/env python3
+"""Proves that consumers serve another account through imports that rename subjects, as on nats-server.
+
+through_imports_test.py PIPIT
+"""
+
+import json
+import sys
+from functools import partial
+
+from tests.support.nats_client import NatsClient
+from tests.support.server_process import ServerProcess, beside_genuine, check, equal, tap, wait_until
+
+CONFIG = """
+listen: "127.0.0.1:-1", jetstream { store_dir: "@DIR@" }
+accounts {
+  SHOP { jetstream: enabled, users: [{user: shop, password: pw}]
+    exports: [{service: "$JS.API.>", response_type: stream}, {service: "$JS.FC.>"}, {stream: "out.>"}]
+    imports: [{service: {account: BOOKS, subject: "booked"}, to: "to.books"}] }
+  BOOKS { users: [{user: books, password: pw}], exports: [{service: "booked"}]
+    imports: [{service: {account: SHOP, subject: "$JS.API.>"}, to: "shop.API.>"}
+              {service: {account: SHOP, subject: "$JS.FC.>"}}
+              {stream: {account: SHOP, subject: "out.to"}, to: "feed"}
+              {stream: {account: SHOP, subject: "out.prefix"}, prefix: "shop"}] }
+}"""
+
+
+def api(client, endpoint, **body):
+    answer = json.loads(client.request("$JS.API." + endpoint, json.dumps(body) if body else "").data)
+    check("error" not in answer, answer)
+    return answer
+
+
+def login(server, user):
+    return NatsClient(server.ready().port(), user=user, **{"pass": "pw"})
+
+
+def consumer(shop, name, **config):
+    api(shop, "CONSUMER.CREATE.S." + name, stream_name="S", config={"durable_name": name, **config})
+
+
+def deliveries_keep_their_subject(server, shop):
+    for payload in b"small", b"large" * 4000:
+        shop.request("sales.north", payload)
+    ways = [("out.to", "feed"), ("out.prefix", "shop.out.prefix"), ("to.books", "booked")]
+    for number, (there, here) in enumerate(ways):
+        with login(server, "books") as books:
+            books.subscribe(here)
+            books.flush()
+            consumer(shop, f"c{number}", deliver_subject=there)
+            equal([books.next().subject for _ in range(2)], [b"sales.north"] * 2)
+
+
+def a_worker_that_left_takes_nothing(server, shop):
+    consumer(shop, "c", ack_policy="explicit")
+    info = partial(api, shop, "CONSUMER.INFO.S.c")
+    with login(server, "books") as books:
+        books.publish("shop.API.CONSUMER.MSG.NEXT.S.c", b'{"batch":5}', reply=books.new_inbox())
+        wait_until(lambda: info()["num_waiting"] == 1)
+        books.send(b"UNSUB 1\r\n")
+        books.flush()
+    shop.request("sales.north", b"one")
+    wait_until(lambda: info()["num_waiting"] == 0)
+    equal(info()["delivered"]["consumer_seq"], 0)
+
+
+def an_empty_message_ends_no_batch(server, shop):
+    consumer(shop, "c", ack_policy="explicit")
+    for payload in b"one", b"", b"three":
+        shop.request("sales.north", payload)
+    with login(server, "books") as books:
+        books.publish("shop.API.CONSUMER.MSG.NEXT.S.c", b'{"batch":3}', reply=books.new_inbox())
+        equal([books.next().data for _ in range(3)], [b"one", b"", b"three"])
+
+
+def flow_control_is_answered(server, shop, there, here):
+    count = 24
+    for _ in range(count):
+        shop.request("sales.north", bytes(256 * 1024))
+    with login(server, "books") as books:
+        books.subscribe(here)
+        books.flush()
+        consumer(shop, "c", deliver_subject=there, flow_control=True, idle_heartbeat=60 * 10**9)
+        asked = 0
+        while count > 0:
+            message = books.next()
+            if message.status:
+                books.publish(message.reply)
+                asked += 1
+            else:
+                count -= 1
+        check(asked > 0)
+
+
+def play(binary, scene):
+    with ServerProcess(binary, config=CONFIG) as server, login(server, "shop") as shop:
+        api(shop, "STREAM.CREATE.S", name="S", subjects=["sales.>"], storage="memory")
+        scene(server, shop)
+
+
+def main():
+    scenes = {
+        "deliveries keep their subject": deliveries_keep_their_subject,
+        "a worker that left takes nothing": a_worker_that_left_takes_nothing,
+        "flow control by a stream import": partial(flow_control_is_answered, there="out.to", here="feed"),
+        "flow control by a service import": partial(flow_control_is_answered, there="to.books", here="booked"),
+    }
+    pipit, *genuine = beside_genuine(sys.argv[1], 15)
+    cases = [(name, partial(play, pipit, scene)) for name, scene in scenes.items()]
+    cases += [(name + ", genuine", partial(play, one, scene)) for one in genuine for name, scene in scenes.items()]
+    tap([*cases, ("an empty message ends no batch", partial(play, pipit, an_empty_message_ends_no_batch))])
+
+
+if __name__ == "__main__":
+    main()
