@@ -26,14 +26,14 @@ server_name: hub, jetstream { store_dir: "@DIR@", domain: hub, sync_interval: 1m
 accounts {
   CORE { jetstream: enabled, users: [{user: core, password: pw}]
     mappings { "mapped.>": "$JS.API.>" }
-    exports: [{service: "$JS.API.>"}, {service: "mapped.>"}]
+    exports: [{service: "$JS.API.>"}, {service: "mapped.>"}, {service: "echo"}]
     imports: [{stream: {account: TEAM, subject: "streamed.>"}, to: "$JS.API.>"}] }
   MIDDLE { exports: [{service: "middle.>"}]
     imports: [{service: {account: CORE, subject: "$JS.API.>"}, to: "middle.>"}] }
   TEAM { jetstream: enabled, users: [{user: team, password: pw}], exports: [{stream: "streamed.>"}]
     imports: [{service: {account: CORE, subject: "$JS.API.>"}, to: "core.API.>"}
               {service: {account: CORE, subject: "$JS.API.>"}, to: "$JS.core.>"}
-              {service: {account: CORE, subject: "mapped.>"}}
+              {service: {account: CORE, subject: "mapped.>"}}, {service: {account: CORE, subject: "echo"}}
               {service: {account: MIDDLE, subject: "middle.>"}, to: "chained.>"}] }
 }"""
 EDGE = """
@@ -145,7 +145,9 @@ def republished_message(sender):
 
 def scheduled_message(sender):
     later = sender.name + ".later"
-    sender.stream(subjects=[sender.name, later], allow_msg_schedules=True, republish={"src": later, "dest": sender.target})
+    sender.stream(
+        subjects=[sender.name, later], allow_msg_schedules=True, republish={"src": later, "dest": sender.target}
+    )
     due = [(b"Nats-Schedule", b"@at 2020-01-01T00:00:00Z"), (b"Nats-Schedule-Target", later.encode())]
     sender.client.request(sender.name, b"{}", header_block(due))
 
@@ -166,7 +168,15 @@ def mqtt_will(sender):
 
 KINDS = [
     *(delivery, delivery_stored_as_a_request, heartbeat, pulled_message, api_reply, direct_get_reply),
-    *(publish_acknowledgement, system_reply, republished_message, scheduled_message, backup_chunk, trace_event, mqtt_will),
+    *(
+        publish_acknowledgement,
+        system_reply,
+        republished_message,
+        scheduled_message,
+        backup_chunk,
+        trace_event,
+        mqtt_will,
+    ),
 ]
 # Clients cannot name a reply subject or a topic below $JS at all.
 BY_REPLY = {pulled_message, api_reply, direct_get_reply, publish_acknowledgement, system_reply, trace_event, mqtt_will}
@@ -208,6 +218,20 @@ def cell(servers, kind, border):
         sender.client.request("$JS.API.STREAM.DELETE." + sender.name)
 
 
+def answer_of_a_service(responder_server, sender):
+    with NatsClient(responder_server.port(), user="core", **{"pass": "pw"}) as responder:
+        responder.subscribe("echo")
+        for _ in attempts():
+            sender.ask("echo")
+            sender.client.flush()
+            responder.flush()
+            sender.client.kept.clear()  # "no responders", until the hub knows of the subscription
+            if responder.kept:
+                break
+        responder.publish(responder.next().reply)
+        responder.flush()
+
+
 def delivery_is_no_system_request(servers):
     sender = Sender(servers["hub"], "team", "unused")
     with sender.client as client:
@@ -222,13 +246,13 @@ def delivery_is_no_system_request(servers):
         equal(list(client.kept), [])
 
 
-def sources_pass(servers, border):
+def sources_pass(servers):
     """The server's own requests, under a name that does not begin with $JS."""
     origin = Sender(servers["hub"], "core", "unused")
     copy = Sender(servers["edge"], "core", "unused")
     with origin.client, copy.client:
         origin.stream()
-        source = {"name": origin.name, "external": {"api": border.prefix}}
+        source = {"name": origin.name, "external": {"api": "mapped"}}
         copy.api("STREAM.CREATE." + copy.name, name=copy.name, sources=[source])
         info = "$JS.API.STREAM.INFO." + copy.name
         check(any(json.loads(copy.client.request(info).data)["state"]["messages"] == 1 for _ in attempts()))
@@ -249,8 +273,15 @@ def main():
             if not (kind in BY_REPLY and border.prefix.startswith("$JS."))
         ]
         cases += [
+            (
+                f"answer of a service at the {name}",
+                partial(cell, servers, partial(answer_of_a_service, server), BORDERS["import"]),
+            )
+            for name, server in servers.items()
+        ]
+        cases += [
             ("a delivery is no request to the system account", partial(delivery_is_no_system_request, servers)),
-            ("a source passes a link and a mapping", partial(sources_pass, servers, BORDERS["link and mapping"])),
+            ("a source passes a link and a mapping", partial(sources_pass, servers)),
         ]
         tap([case for case in cases if all(word in case[0] for word in words)])
 
