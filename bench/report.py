@@ -16,6 +16,7 @@ from bench.scenarios import ALL, BOTH, BROKERS, DISK_SHAPES, FIXED_RATES, NATS, 
 BLOCK = re.compile(r"(<!--bench:(\w+)-->\n).*?(<!--end-->)", re.DOTALL)
 BUSY_PERCENT = 90  # a server that uses less of its core waits for the load generator
 STORAGE_SCENARIOS = f"^(js-disk|{SOURCES})-"
+LIGHT_LOAD = "delay-tcp-1"
 KB, MB = 1 / 1024, 1 / 1e6
 
 
@@ -24,14 +25,17 @@ class Row(NamedTuple):
     scenario: str
     field: str = CPU
     scale: float = 1
+    of_nats: str = ""  # the scenario in which nats-server has its defaults, if that is another one
 
 
-SUMMARY = [
-    Row("median delay of a message at a light load, µs", "delay-tcp-1", "p50_us"),
-    Row("CPU time of a message, µs", "pubsub-128"),
-    Row("CPU time of an MQTT message, µs", "mqtt-pubsub-128"),
-    Row("CPU time of a message that a stream stores, µs", "js-pub256-128"),
-    Row("memory of an idle web page, KB", "ws-idle", "resident_bytes_each", KB),
+# Each server has its own defaults here. So Pipit syncs before it acknowledges, and nats-server does not.
+HEADLINE = [
+    Row("median delay at {rate} messages a second, µs", LIGHT_LOAD, "p50_us"),
+    Row("CPU time of a message at full load, µs", "pubsub-128"),
+    Row("CPU time of an MQTT message with QoS 0 at full load, µs", "mqtt-pubsub-128"),
+    Row("storing one message at a time: wait for each, µs", "js-synced1-128", "p50_us", of_nats="js-pub1-128"),
+    Row("storing 256 at a time: messages a second", "js-synced256-128", "per_second", of_nats="js-pub256-128"),
+    Row("memory of an idle WebSocket without TLS, KB", "ws-idle", "resident_bytes_each", KB),
     Row("memory without clients, MB", "startup", "idle_resident_bytes", MB),
 ]
 MESSAGES = [
@@ -63,9 +67,10 @@ UNSYNCED = [
 ]
 REST = [
     Row("TCP connection, KB", "idle", "resident_bytes_each", KB),
-    Row("WebSocket, KB", "ws-idle", "resident_bytes_each", KB),
+    Row("WebSocket without TLS, KB", "ws-idle", "resident_bytes_each", KB),
     Row("MQTT client with a session, KB", "mqtt-idle-qos1", "resident_bytes_each", KB),
     Row("subscription, bytes", "subs-1M-mix", "resident_bytes_each"),
+    Row("the server without clients, MB", "startup", "idle_resident_bytes", MB),
     Row("CPU time with 100 idle clients, µs a second", "quiet", "server_cpu_percent", 1e4),
     Row("start, ms", "startup", "accept_ms"),
 ]
@@ -84,9 +89,16 @@ def without_empty_columns(head: Sequence[str], rows: Sequence[Sequence[str]]) ->
     return table([head[column] for column in kept], ([row[column] for column in kept] for row in rows))
 
 
-def plain_table(figures: Figures, title: str, rows: list[Row], servers: Sequence[str] = ALL) -> str:
-    return without_empty_columns([title, *servers], [
-        [row.what, *(figures.cell(row.scenario, server, row.field, row.scale) for server in servers)] for row in rows])
+def plain_table(figures: Figures, title: str, rows: list[Row]) -> str:
+    return without_empty_columns([title, *ALL], [
+        [row.what, *(figures.cell(row.scenario, server, row.field, row.scale) for server in ALL)] for row in rows])
+
+
+def headline_table(figures: Figures) -> str:
+    return table(["", *BOTH], [
+        [row.what.format(rate=figures.cell(row.scenario, PIPIT, "rate")),
+         figures.cell(row.scenario, PIPIT, row.field, row.scale),
+         figures.cell(row.of_nats or row.scenario, NATS, row.field, row.scale)] for row in HEADLINE])
 
 
 def delay_table(figures: Figures) -> str:
@@ -94,7 +106,7 @@ def delay_table(figures: Figures) -> str:
         median, tail = (figures.cell(scenario, server, field) for field in ("p50_us", "p99_us"))
         return f"{median} ({tail})" if median[:1].isdigit() else median
 
-    loads = [(CLIENTS[plan], f"{plan}-steady") for plan in FIXED_RATES]
+    loads = [(CLIENTS[plan], f"{plan}-steady") for plan in FIXED_RATES] + [("TCP, 1%", LIGHT_LOAD)]
     loads += [(f"{clients}, {percent}%", f"{plan}-{percent}")
               for plan, clients in CLIENTS.items() if f"{plan}-max" in figures.runs for percent in PERCENTS]
     return without_empty_columns(["delay, µs", "messages a second", *ALL], [
@@ -139,13 +151,12 @@ def write_storage(figures: Figures, root: Path) -> None:
 def write_pages(figures: Figures, root: Path) -> None:
     blocks = {
         "conditions": figures.conditions,
-        "summary": plain_table(figures, "", SUMMARY),
-        "headline": plain_table(figures, "", SUMMARY, (PIPIT, NATS)),
+        "headline": headline_table(figures),
         "delay": delay_table(figures),
         "throughput": throughput_table(figures),
         "messages": plain_table(figures, "CPU time, µs", MESSAGES),
-        "synced": plain_table(figures, "sync before each acknowledgement", SYNCED),
-        "unsynced": plain_table(figures, "sync every two minutes", UNSYNCED),
+        "synced": plain_table(figures, "sync before each acknowledgement, as Pipit does by default", SYNCED),
+        "unsynced": plain_table(figures, "sync every two minutes, as nats-server does by default", UNSYNCED),
         "growth": without_empty_columns(["CPU time, µs", *BROKERS],
                                         [growth_row(figures, *each) for each in GROWTH_FIELDS]),
         "rest": plain_table(figures, "", REST),

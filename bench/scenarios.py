@@ -18,7 +18,8 @@ class Scenario:
     rate: int = 0  # messages a second
     percent: int = 0  # instead of a rate: of what nats-server has reached in `saturation`
     count: int = 0  # of keys, consumers, topics, filters, sources or messages
-    synced: bool = False  # servers sync before they acknowledge; otherwise every two minutes
+    # When all servers sync: "always", which is Pipit's default, or "2m", which is nats-server's. Empty: each has its default.
+    sync_interval: str = "2m"
     once: bool = False  # one run takes long, or runs hardly differ
     longer: int = 1  # times as long as other runs
     pages: str = ""  # arguments of pages.mjs, which then replaces pipit_load
@@ -75,14 +76,14 @@ SCENARIOS = [
     Scenario("pages-12x130-ids", pages="--pages 12 --size 130 --burst 50 --own-ids", once=True),
     Scenario("pages-12x16k-ids", pages="--pages 12 --size 16384 --burst 2 --own-ids", once=True),
     Scenario("pages-1x1k", pages="--pages 1 --size 1024 --burst 50", once=True),
-    Scenario("mqtt-pubsub-128", ALL, floor_plan="pubsub-128"),
+    Scenario("mqtt-pubsub-128", ALL, floor_plan="pubsub-128", sync_interval=""),
     Scenario("mqtt-fan100-128", ALL, floor_plan="fan100-128"),
     Scenario("mqtt-single-128", BROKERS),
     Scenario("mqtt-qos1-128", BROKERS),
     Scenario("mqtt-fleet-128", BROKERS, once=True),
     Scenario("mqtt-return", (PIPIT, MOSQUITTO)),  # nats-server takes 30 s
-    Scenario("js-synced1-128", WITH_FLOOR, "js-pub1-128", synced=True),
-    Scenario("js-synced256-128", WITH_FLOOR, "js-pub256-128", synced=True),
+    Scenario("js-synced1-128", WITH_FLOOR, "js-pub1-128", sync_interval="always"),
+    Scenario("js-synced256-128", WITH_FLOOR, "js-pub256-128", sync_interval="always"),
     *(Scenario(name) for name in ("js-pub1-128", "js-pub256-128", "js-kv-put", "js-direct-get")),
     Scenario("js-catchup-1M", once=True),
     *(scenario for plan, count in GROWTH.items() for scenario in growth(plan, count)),

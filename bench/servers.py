@@ -66,8 +66,9 @@ def configuration(server: str, scenario: Scenario, folder: Path, ports: Ports) -
     if scenario.plan == "mqtt-filters":
         limits, pending = "limits { default_max_consumers: 100000 }", ", max_ack_pending: 16"
     if "js-" in scenario.name or "mqtt" in scenario.name:
-        # Two minutes are the default of nats-server, whose older versions do not know the key.
-        sync = "sync_interval: always" if scenario.synced else "sync_interval: 2m" if server == PIPIT else ""
+        # A default is left out, because older versions of nats-server do not know the key.
+        default = "always" if server == PIPIT else "2m"
+        sync = "" if scenario.sync_interval in ("", default) else f"sync_interval: {scenario.sync_interval}"
         text += f'jetstream {{\nstore_dir: "{folder}/store"\n{sync}\n{limits}\n}}\n'
     if "mqtt" in scenario.name:
         text += f"server_name: bench\nmqtt {{ listen: 127.0.0.1:{ports.mqtt}{pending} }}\n"

@@ -59,11 +59,13 @@ def every_page_can_be_found():
 
 
 def headline_is_that_of_performance():
-    """The columns of Pipit and nats-server in the first table of each page. `./dev bench` writes both."""
-    headline, summary = (PAGES[name].tables()[0] for name in ("README.md", "docs/PERFORMANCE.md"))
-    equal(headline[0][-2:], ["Pipit", "nats-server"])
-    check(len(headline) > 1)
-    equal(headline, [summary[0][:len(headline[0])], *(row[:3] for row in summary[1:])])
+    """Each figure stands there in the column of the same server. `./dev bench` writes both pages."""
+    (_, *servers), *rows = PAGES["README.md"].tables()[0]
+    equal(servers, ["Pipit", "nats-server"])
+    check(rows)
+    measured = {(server, cell.partition(" (")[0]) for head, *body in PAGES["docs/PERFORMANCE.md"].tables()
+                for row in body for server, cell in zip(head, row, strict=False)}
+    equal([row for row in rows if not set(zip(servers, row[1:], strict=True)) <= measured], [])
 
 
 def own_keys():
