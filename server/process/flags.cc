@@ -273,6 +273,7 @@ const std::vector<Flag>& all_flags() {
        &alone_in_cluster},
       {{"h", "help", "help_tls"}, true, [](Parsed& p) { p.flags.action = Flags::Action::help; }},
       {{"v", "version"}, true, [](Parsed& p) { p.flags.action = Flags::Action::version; }},
+      {{"commit"}, true, [](Parsed& p) { p.flags.action = Flags::Action::commit; }},
   };
   return flags;
 }
@@ -418,6 +419,7 @@ TLS:
 
 Other:
     -h, --help    -v, --version
+        --commit                  print the commit from which this program was built
     check DIR [--repair]          look at every byte of the streams in DIR, which no server uses;
                                   exit code 0: sound or repaired, 1: damaged, 2: not checked
     import DIR [-c FILE] [-sd DIR]  copy the streams of a nats-server that has stopped from its store
@@ -428,7 +430,7 @@ Other:
     export DIR [DOMAIN]           rewrite the MQTT sessions in the backup DIR for a nats-server with that
                                   JetStream domain; exit code 0: done, 1: failed, 2: bad arguments
 
-Flags of nats-server that are not listed are refused: what they ask for is not built yet.
+The flags of nats-server for clusters and profiles only cause a warning. Routes to other servers are refused.
 )";
 }
 

@@ -15,6 +15,7 @@ struct Flags {
     run,
     help,       // print usage, exit 0
     version,    // print the version, exit 0
+    commit,     // print the commit, exit 0
     bad_usage,  // print `error` and usage; exit 0 as nats-server does
     fail,       // print `error`, exit 1
   };

@@ -12,6 +12,17 @@ if get_option('jetstream') and get_option('mqtt').allowed()
 else
   sources += files('export_backup_absent.cc')
 endif
+# A library of its own, so that a new commit compiles one line. Sources without .git may lie in another project's repository.
+commit = get_option('commit') == '' ? 'unknown' : get_option('commit')
+git = find_program('git', native: true, required: false)
+if get_option('commit') == '' and git.found() and import('fs').exists(meson.project_source_root() / '.git')
+  commit_source = vcs_tag(input: 'commit.cc.in', output: 'commit.cc', fallback: commit,
+    command: [git, '-C', meson.project_source_root(), 'rev-parse', '--short=8', 'HEAD'])
+else
+  commit_source = configure_file(input: 'commit.cc.in', output: 'commit.cc', configuration: {'VCS_TAG': commit})
+endif
+commit_lib = static_library('pipit_commit', commit_source, include_directories: build_root,
+  implicit_include_directories: false, override_options: ['unity=off'], build_by_default: not meson.is_subproject())
 process_lib = static_library('pipit_process', sources, kwargs: for_size,
-  dependencies: [server_needs, sodium], link_with: [process_platform_libs, server_libs],
+  dependencies: [server_needs, sodium], link_with: [commit_lib, process_platform_libs, server_libs],
   build_by_default: not meson.is_subproject())

@@ -25,6 +25,7 @@
 #include "server/ingress/listener.h"
 #include "server/jetstream_host/setup/configured_streams.h"
 #include "server/process/check_store.h"
+#include "server/process/commit.h"
 #include "server/process/cpu_count.h"
 #include "server/process/export_backup.h"
 #include "server/process/flags.h"
@@ -346,7 +347,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
 
   say(LogLevel::info, "Starting " + program);
   say(LogLevel::info, "  Version:  " PIPIT_NATS_VERSION " (pipit " PIPIT_VERSION ")");
-  say(LogLevel::info, "  Git:      [not set]");
+  say(LogLevel::info, std::string("  Git:      [") + built_commit() + "]");
   if (memory_limit != 0)
     say(LogLevel::info, "  Memory:   at most " + megabytes_text(memory_limit) +
                             (shown.memory_limit == 0 ? ", by the control group" : ""));
@@ -460,6 +461,9 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
       return 0;
     case Flags::Action::version:
       print_version(program);
+      return 0;
+    case Flags::Action::commit:
+      std::puts(built_commit());
       return 0;
     case Flags::Action::bad_usage:
       std::fprintf(stderr, "%s\n%s", flags.error.c_str(), usage_text(program).c_str());

@@ -10,6 +10,7 @@ import os
 import re
 import signal
 import socket
+import subprocess
 import sys
 import tempfile
 import termios
@@ -29,6 +30,13 @@ def pipit(*args, **more):
 
 def configured(text, **more):
     return ServerProcess(PIPIT, config='listen: "127.0.0.1:-1"\n' + text, **more).ready()
+
+
+def commit_is_printed_and_logged():
+    printed = subprocess.run([PIPIT, "--commit"], capture_output=True, text=True, check=True).stdout
+    check(re.fullmatch(r"([0-9a-f]{8,}|unknown)\n", printed), printed)
+    with pipit() as server:
+        server.wait_log(rf"Git: +\[{printed.strip()}\]\n")
 
 
 def start_sequence():
@@ -375,6 +383,7 @@ CASES = [
     ("the time can be in UTC", log_in_utc),
     ("a log for machines is JSON, and the journal gets severities", log_for_machines),
     ("a start that fails is an error in the journal", a_start_that_fails_is_an_error_in_the_journal),
+    ("the log names the commit that --commit prints", commit_is_printed_and_logged),
     ("debug and trace say what clients do", debug_and_trace),
     ("trace shows payloads, cut where max_traced_msg_len says", trace_shows_payloads),
     ("passwords stay out of the log", secrets_stay_out_of_the_log),
