@@ -5,7 +5,7 @@ if not windows
   example_needs += {'web_port': []}
 endif
 if get_option('jetstream')
-  example_needs += {'job_queue': [], 'lamps': []}
+  example_needs += {'job_queue': [], 'lamps': [], 'mail_service': []}
   if get_option('websocket') and cxx.has_header('asio.hpp')
     example_needs += {'notes': []}
   endif

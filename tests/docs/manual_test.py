@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks what the manual names: links and anchors lead somewhere, and the keys, defaults and flags are those of
+"""Checks what the manual names: links and anchors lead somewhere, and the commands and flags are those of
 the program.
 
     manual_test.py PIPIT
@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 
 from tests.docs.markdown import CODE_SPAN, METRIC, pages
+from tests.docs.tables import metrics
 from tests.support.server_process import check, equal, tap
 
 # Names of other programs and of nats-server, and examples of names.
@@ -23,7 +24,6 @@ OTHER_NAMES = set(re.findall(r"\w+", """
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = pages(ROOT)
-CONFIGURATION = PAGES["docs/CONFIGURATION.md"]
 KEYS_OF_NATS_SERVER = set((ROOT / "tests/docs/nats_server_keys.txt").read_text().split())
 # Flags that the manual names and --help does not: of other programs, and refused ones.
 OTHER_FLAGS = {"--repair", "--max-bytes", "--max-age", "--routes", "--list"}
@@ -68,64 +68,18 @@ def headline_is_that_of_performance():
     equal([row for row in rows if not set(zip(servers, row[1:], strict=True)) <= measured], [])
 
 
-def own_keys():
-    """Rows of the table of Pipit's own keys: (key, where, default, reload)."""
-    [table] = [table for table in CONFIGURATION.tables() if table[0][:2] == ["key", "where"]]
-    return [(row[0].strip("`"), row[1].strip("`"), row[2].strip("`"), row[3]) for row in table[1:]]
-
-
-def documented_keys_are_those_of_the_code():
-    """A key that nats-server knows, too, belongs into tests/docs/nats_server_keys.txt."""
-    told = {key for key, _, _, _ in own_keys()}
-    code = {}
-    for file in (ROOT / "server/config").glob("*.cc"):
-        code[file.stem] = set(re.findall(r'\{"([a-z][a-z0-9_]*)",', file.read_text()))
-    known = set().union(*code.values()) - {"nats", "off"}  # the first words of two lists of values
-    equal(sorted(known - KEYS_OF_NATS_SERVER - told), [])
-    equal(sorted(told - known - {"openid"}), [])
-    provider = {key for key, where, _, _ in own_keys() if where == "openid"}
-    equal(code["config_openid"] - provider, {"permission"})
-
-
-# The struct that holds the keys of a block, and the header that has it.
-STRUCTS = {"top level": ("Options", "ProcessOptions"), "websocket": ("WebsocketOptions",), "users": ("User",),
-           "accounts": ("AccountOptions", "RoomOptions"),
-           "authorization": ("Authorization",), "openid": ("OpenIdProvider",), "mqtt": ("MqttOptions",),
-           "remotes": ("LeafRemote",), "outbox": ("LeafOutbox",), "listeners": ("ListenerOptions",),
-           "leafnodes": ("LeafUser",), "permissions": ("Permissions",), "jetstream": ("JetStreamOptions",),
-           "presence": ("RoomOptions",)}
-HEADERS = "".join(path.read_text() for path in [ROOT / "server/config/config.h",
-                                                *(ROOT / "server/include/pipit").glob("*.h")])
-FIELDS = (ROOT / "server/config/option_fields.h").read_text()
-UNITS = {"s": 10 ** 9, "ms": 10 ** 6, "kNsPerSecond": 10 ** 9, "kNsPerMs": 10 ** 6}
-
-
-def field_of(key, where):
-    """(what a reload does to it, its default in the code)."""
-    for struct in STRUCTS[where]:
-        found = re.search(rf'(\w+)\("{key}", &{struct}::(\w+)\)', " ".join(FIELDS.split()))
-        if found:
-            body = re.search(rf"^struct {struct} \{{(.*?)^\}};", HEADERS, re.DOTALL | re.MULTILINE)[1]
-            return found[1], re.search(rf"\b{found[2]} =\s*([^;,]+)[;,]", body)[1]
-    raise AssertionError(f"{key} is not in option_fields.h")
-
-
-def told_default(default, value):
-    """Whether a default of the manual is the initial value of the field."""
-    if match := re.fullmatch(r"(\d+)(ms|s)", default):
-        number, unit = value.split(" * ")
-        return int(match[1]) * UNITS[match[2]] == int(number) * UNITS[unit]
-    if match := re.fullmatch(r"(\d+)MB", default):
-        return value == f"{match[1]} * 1024 * 1024"
-    return value.replace("'", "") == {"none": "{}"}.get(default, default) or value == f'"{default}"'
-
-
-def defaults_and_reloads_are_right():
-    for key, where, default, reload in own_keys():
-        kind, value = field_of(key, where)
-        equal((key, where, reload), (key, where, {"taken": "yes", "refused": "no"}[kind]))
-        if key not in ("reactors", "import_nats_store", "protocol"):  # the binary has its own; a file has to name it
-            check(told_default(default, value), key, default, value)
+def the_package_has_what_its_pages_link_to():
+    """At the same relative paths. `pipit.docs` names files and folders at the top of the tree, which keep their places."""
+    debian = ROOT / "server/package/debian"
+    packed = [ROOT / name for name in (debian / "pipit.docs").read_text().split()]
+    equal([path for path in packed if path.parent != ROOT], [])
+    for line in (debian / "pipit.install").read_text().splitlines():
+        name, _, folder = line.partition(" ")
+        if Path(folder) == "usr/share/doc/pipit" / Path(name).parent:
+            packed.append(ROOT / name)
+    needed = {(page.file.parent / target.partition("#")[0]).resolve() for page in PAGES.values() for _, target in page.links
+              if not re.match(r"[a-z]+:|#", target)}
+    equal([path for path in sorted(needed) if not any(path.is_relative_to(each) for each in packed)], [])
 
 
 def commands_exist():
@@ -182,14 +136,14 @@ def names_exist():
     """Those in code font, somewhere in the sources or in what nats-server knows."""
     files = subprocess.run(["git", "-C", ROOT, "ls-files", "--cached", "--others", "--exclude-standard", *SOURCES],
                            capture_output=True, text=True, check=True).stdout.split()
-    known = KEYS_OF_NATS_SERVER | OTHER_NAMES
+    known = KEYS_OF_NATS_SERVER | OTHER_NAMES | {row[0].strip("`") for row in metrics()}
     for file in files:
         if "/corpus/" not in file and file != "tests/differences.md" and (ROOT / file).is_file():
             known |= set(NAME.findall((ROOT / file).read_text(errors="replace")))
     lost = []
     for page in PAGES.values():
         named = {name for line in page.prose for span in CODE_SPAN.findall(line) for name in NAME.findall(span)
-                 if not METRIC.fullmatch(name)}  # operating_test.py compares those with the page
+                 if not METRIC.fullmatch(name)}  # tables_test.py and operating_test.py compare those with a server's
         lost += [f"{page.name}: {name}" for name in sorted(named - known)]
     equal(lost, [])
 
@@ -199,8 +153,7 @@ if __name__ == "__main__":
         ("links lead somewhere", links_lead_somewhere),
         ("every page can be found from README", every_page_can_be_found),
         ("the headline of README has the figures of PERFORMANCE", headline_is_that_of_performance),
-        ("the table of Pipit's own keys has those of the code", documented_keys_are_those_of_the_code),
-        ("it tells their defaults, and what a reload does", defaults_and_reloads_are_right),
+        ("the Debian package has all that its pages link to", the_package_has_what_its_pages_link_to),
         ("commands exist", commands_exist),
         ("flags exist", flags_exist),
         ("names in code font exist", names_exist),

@@ -8,7 +8,7 @@ FENCE = re.compile(r"^ *```(\w*)$")
 LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
 CODE_SPAN = re.compile(r"`[^`]+`")
 METRIC = re.compile(r"gnatsd_\w+|pipit_(?:health|jetstream|memory)_\w+|jetstream_(?:server|account|stream|consumer)_\w+")
-FIRST_LINE_PATH = re.compile(r"^(?:#!.*\n)?(?:#|//) (\S+)\n")
+FIRST_LINE_PATH = re.compile(r"^(?:#!.*\n)?(?:#|//|<!--) (\S+)(?: -->)?\n")
 
 
 @dataclass(frozen=True)

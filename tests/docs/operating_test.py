@@ -152,19 +152,16 @@ def through(proxy, configure, *command):
 
 
 def page_of_the_readme_talks_to_the_back_end():
-    blocks = {block.language: block.text for block in PAGES["README.md"].blocks}
-    Path("readme.conf").write_text(blocks["conf"])
+    blocks = {block.path or "readme.conf": block.text for block in PAGES["README.md"].blocks if block.language in ("conf", "js")}
+    for name, text in blocks.items():
+        Path(name).write_text(text)
     run(f"ln -sfn {INTEROP}/node_modules node_modules")
-    Path("readme.mjs").write_text(blocks["js"])
-    with running("pipit", "-c", "readme.conf"), NatsClient(4222, **BACK_END) as back_end:
-        back_end.subscribe("chat.send")
-        back_end.flush()
-        page = [*shlex.split(AS_A_PAGE), "readme.mjs"]
+    with running("pipit", "-c", "readme.conf", "-m", "8222"), running("node", "backend.mjs", ready=8222):
+        wait_until(lambda: "chat.send" in run("curl -s 'http://127.0.0.1:8222/connz?subs=1'"))
+        page = [*shlex.split(AS_A_PAGE), "page.mjs"]
         with subprocess.Popen(page, stdout=subprocess.PIPE, text=True, env=os.environ | {"ORIGIN": "https://example.org"}) as node:
             try:
-                equal(back_end.next().data, b"hello")
-                back_end.publish("chat.room.1", "welcome")
-                equal(node.stdout.readline(), "welcome\n")
+                equal(node.stdout.readline(), blocks["page.mjs"].rpartition("// prints: ")[2])
             finally:
                 node.kill()
 
@@ -321,17 +318,14 @@ def a_full_disk_is_freed():
 
 # Only there while something is wrong.
 SELDOM = {"pipit_health_reason", "pipit_jetstream_disk_full_seconds"}
-# The manual leaves these to /metrics.
-UNNAMED = {"pipit_memory_bytes", "gnatsd_varz_disk_io_wait_stats_waiters", *(f"pipit_jetstream_{name}" for name in (
-    "disk_size_bytes", "disk_free_bytes", "refused_publishes", "waiting_messages", "paused_publishers", "commits",
-    "commit_bytes", "syncs", "sync_seconds"))}
 WITH_OUTBOX = 'leafnodes { remotes [ { url: "nats-leaf://127.0.0.1:7422", disabled: true, outbox { subjects: [out] } } ] }'
 
 
 def metrics_exist():
-    """Those that alerts and the text of all pages name. Pipit's own have an explanation, to which OPERATING refers."""
-    text = "\n".join([example("pipit-alerts.yml"), *(line for page in PAGES.values() for line in page.prose)])
-    named = (set(METRIC.findall(text)) | UNNAMED) - SELDOM
+    """Those that alerts and the text of the pages name, except METRICS, which tables_test.py checks. Pipit's own have an explanation."""
+    text = "\n".join([example("pipit-alerts.yml"),
+                      *(line for page in PAGES.values() if page.name != "docs/METRICS.md" for line in page.prose)])
+    named = set(METRIC.findall(text)) - SELDOM
     Path("/etc/pipit/pipit.conf").write_text(PLAIN + "max_connections_per_address: 50\n" + WITH_OUTBOX)
     with pipit():
         store_orders(4222, 1)
