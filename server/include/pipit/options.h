@@ -2,8 +2,8 @@
 // as plain fields.
 //
 // Sizes are in bytes, and times in nanoseconds. Fields have the names of the keys in a
-// configuration file, and most defaults are those of nats-server. Its configuration reference
-// explains them; docs/CONFIGURATION.md has the settings and defaults that only Pipit has.
+// configuration file, and most defaults are those of nats-server. docs/KEYS.md explains each
+// key, and marks those that only Pipit has.
 // parse_options() reads the text of a configuration.
 #pragma once
 #include <pipit/accounts.h>

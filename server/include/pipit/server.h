@@ -127,7 +127,7 @@ class PIPIT_API Server {
 
   // [any] Applies other options, all of them or none, and reads the certificates again. The
   // callbacks and `login_headers` stay those of create(). Errc::invalid_argument names the options that a running
-  // server cannot change, such as its ports, its name and its operators: docs/CONFIGURATION.md has
+  // server cannot change, such as its ports, its name and its operators: docs/KEYS.md has
   // the list. Existing connections stay open if the new options still allow them. They keep their
   // TLS session; everything else applies to them within one iteration of their event loop. For
   // clients in the process all new limits apply at once.
