@@ -23,13 +23,14 @@ leafnodes {{ listen: "127.0.0.1:-1", no_advertise: true, compression: off, write
 
 @contextlib.contextmanager
 def frozen_link(reactors):
-    """The hub, the line, and a client of the edge that has subscribed to `far.*`."""
+    """The hub, the line, and a client of the edge that has subscribed to `far.*` and `push`."""
     with ServerProcess(PIPIT, config=f"{HUB}reactors: {reactors}\n") as hub, Line(leaf_port(hub)) as line:
         config = spoke_config(line.port, BY_THE_LINE).replace("leafnodes {", 'leafnodes { ping_interval: "5m",')
         with ServerProcess(PIPIT, config=config) as edge:
             await_links(edge)
             listener = NatsClient(edge.port())
             listener.subscribe("far.*")
+            listener.subscribe("push", 3)
             meet(listener, NatsClient(hub.port()))
             line.freeze()
             yield hub, line, listener
@@ -110,7 +111,7 @@ def test_only_the_consumers_behind_the_link_pause():
             for subject in ("pulled", "pushed"):
                 upload(hub, subject)
             wait_until(lambda office=office: api(office, "STREAM.INFO.S")["state"]["messages"] == 2 * COUNT)
-            for name, more in (("pulled", {}), ("pushed", {"deliver_subject": "far.push"})):
+            for name, more in (("pulled", {}), ("pushed", {"deliver_subject": "push"})):
                 config = {"durable_name": name, "filter_subject": name, "ack_policy": "none", **more}
                 api(office, f"CONSUMER.DURABLE.CREATE.S.{name}", {"stream_name": "S", "config": config})
             office.publish("$JS.API.CONSUMER.MSG.NEXT.S.pulled", b"%d" % COUNT, reply=b"far.pull")

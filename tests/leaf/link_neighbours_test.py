@@ -193,11 +193,13 @@ def test_an_upload_and_a_fetch_survive_a_small_feed():
             watcher = NatsClient(edge.port())
             watcher.subscribe("*.upload")
             meet(watcher, office)
+            shop.subscribe("fetch", 3)
+            meet(shop, office)
             line.freeze()
             add_stream(NatsClient(hub.ready().port()), "S", subjects=["stored"])
             for number in range(COUNT):
                 office.request("stored", numbered(number))
-            config = {"durable_name": "far", "ack_policy": "none", "deliver_subject": "down.fetch"}
+            config = {"durable_name": "far", "ack_policy": "none", "deliver_subject": "fetch"}
             api(office, "CONSUMER.DURABLE.CREATE.S.far", {"stream_name": "S", "config": config})
             uploading = pool.submit(upload, hub, "down.upload")
             wait_until(lambda hub=hub: link_of(hub)["pending_bytes"] > MAX_PENDING // 4 * 3)

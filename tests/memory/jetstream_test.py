@@ -156,10 +156,11 @@ def store_backlog(client):
 
 def ask_for_backlog(client, reader, name, push):
     """Returns when the consumer has begun. `reader` has read nothing."""
-    inbox = reader.new_inbox()
-    create_consumer(client, "B", name, **({"deliver_subject": inbox.decode()} if push else {}))
-    if not push:
-        reader.publish(f"$JS.API.CONSUMER.MSG.NEXT.B.{name}", str(BACKLOG), reply=inbox)
+    create_consumer(client, "B", name, **({"deliver_subject": "push." + name} if push else {}))
+    if push:
+        reader.subscribe("push." + name)
+    else:
+        reader.publish(f"$JS.API.CONSUMER.MSG.NEXT.B.{name}", str(BACKLOG), reply=reader.new_inbox())
     wait_until(lambda: delivered_by(client, name) > 0)
 
 
@@ -237,7 +238,7 @@ ACCOUNTS = """no_auth_user: owner
     accounts {
       OWNER { jetstream: enabled, users: [{user: owner, password: pw}]
               exports: [{service: "$JS.API.CONSUMER.MSG.NEXT.B.*", response_type: stream, response_threshold: "600s"}]
-              imports: [{service: {account: GUEST, subject: "jobs.*"}}] }
+              imports: [{service: {account: GUEST, subject: "jobs.push"}}] }
       GUEST { users: [{user: guest, password: pw}], exports: [{service: "jobs.*"}]
               imports: [{service: {account: OWNER, subject: "$JS.API.CONSUMER.MSG.NEXT.B.*"}, to: "next.*"},
                         {service: {account: THERE, subject: "jobs.push"}}] }
@@ -298,7 +299,8 @@ def read_ahead_is_a_cache():
         equal(publish_many(client, lambda _: "B.x", 10, LARGE), None)
         before = held(server, "store_caches")
         for number in range(6):
-            create_consumer(client, "B", f"c{number}", deliver_subject=reader.new_inbox().decode(), max_ack_pending=1,
+            reader.subscribe(f"to.{number}", 2 + number)
+            create_consumer(client, "B", f"c{number}", deliver_subject=f"to.{number}", max_ack_pending=1,
                             ack_wait=3600 * 10**9)
         equal(read_sequences(reader, 6), [1] * 6)
         wait_until(lambda: held(server, "store_caches") >= before + 6 * len(LARGE))
@@ -343,7 +345,8 @@ def many_consumers_share_one_client():
     with server_with(32) as server, NatsClient(server.port()) as client, NatsClient(server.port()) as reader:
         store_backlog(client)
         for number in range(100):
-            create_consumer(client, "B", f"c{number}", deliver_subject=reader.new_inbox().decode(), max_ack_pending=3)
+            reader.subscribe(f"to.{number}", 2 + number)
+            create_consumer(client, "B", f"c{number}", deliver_subject=f"to.{number}", max_ack_pending=3)
         equal(sorted(read_sequences(reader, 300)), sorted([1, 2, 3] * 100))
 
 

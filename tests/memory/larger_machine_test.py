@@ -38,7 +38,8 @@ def case_unacknowledged_messages_and_large_sessions():
         with home.program() as client, home.program() as reader:
             create_stream(client, "S")
             equal(publish_many(client, lambda _: "S.x", messages, b""), None)
-            reader.subscribe("to.*")
+            for number in range(consumers):
+                reader.subscribe(f"to.{number}", 2 + number)
             reader.flush()
             for number in range(consumers):
                 create_consumer(client, "S", f"c{number}", deliver_subject=f"to.{number}", ack_policy="all",
