@@ -53,7 +53,7 @@ def errors_of_jetstream() -> list[list[str]]:
 
 
 def updated(page: Path) -> str:
-    tables = {"metrics": [["metric", "type", "meaning"], *sorted(metrics())],
+    tables = {"metrics": [["metric", "type", "meaning"], *metrics()],  # unsorted: a text may refer to the one before it
               "errc": [["code", "meaning"], *errors_of_the_library()],
               "jetstream": [["err_code", "code", "description"], *errors_of_jetstream()]}
 
