@@ -1,5 +1,8 @@
 #include "protocol/mqtt/packets.h"
 
+#include <algorithm>
+#include <string>
+
 namespace pipit::proto::mqtt {
 namespace {
 
@@ -30,6 +33,16 @@ Reason read_rest(Fields& in, PropertyPlace place, Reason& reason, Properties& pr
   const Reason why = read_properties(in, place, properties);
   if (why != Reason::success) return why;
   return in.at_end() ? Reason::success : Reason::malformed_packet;
+}
+
+// As Fields::text(), but lets tabs and line breaks pass. They are a user's slip, which should not end the connection.
+std::string_view read_filter(Fields& in) {
+  const std::string_view filter = in.binary();
+  std::string plain(filter);
+  std::ranges::replace_if(
+      plain, [](char c) { return c >= '\t' && c <= '\r'; }, ' ');
+  if (!is_text(plain)) in.fail();
+  return filter;
 }
 
 }  // namespace
@@ -113,7 +126,7 @@ Reason read_subscribe(std::string_view body, Version version, SubscribePacket& o
   if (in.at_end()) return Reason::protocol_error;
   while (!in.at_end()) {
     RequestedFilter filter;
-    filter.filter = in.text();
+    filter.filter = read_filter(in);
     const uint8_t options = in.byte();
     if (!in.ok()) return Reason::malformed_packet;
     filter.qos = options & 3;
@@ -143,7 +156,7 @@ Reason read_unsubscribe(std::string_view body, Version version, UnsubscribePacke
       return why;
   if (in.at_end()) return Reason::protocol_error;
   while (!in.at_end()) {
-    out.filters.push_back(in.text());
+    out.filters.push_back(read_filter(in));
     if (!in.ok()) return Reason::malformed_packet;
   }
   return Reason::success;

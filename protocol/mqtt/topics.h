@@ -11,8 +11,8 @@
 // The first three rules are those of nats-server. Every subject that a message can have, except "/", has a topic of its
 // own, and every topic a subject, so that a message keeps its name in both directions.
 //
-// As with Mosquitto, a control character in a topic, property or name closes the connection. One in the subject of a NATS
-// client reaches MQTT clients as %XX.
+// As with Mosquitto, a control character in a topic, property or name closes the connection. A tab or line break in a filter
+// only makes that filter invalid. A control character in the subject of a NATS client reaches MQTT clients as %XX.
 #pragma once
 #include <string>
 #include <string_view>

@@ -23,6 +23,8 @@ uint8_t old_connect_code(Reason reason) {
       return 4;
     case Reason::not_authorized:
       return 5;
+    case Reason::unsupported_qos:
+      return 0x10;  // nats-server's own code
     default:
       return 3;  // the server is unavailable
   }

@@ -62,9 +62,9 @@ void Handshake::start() {
   if (tls_ == nullptr) return open_endpoint();
   if (refuse_flood()) return;
   const TlsOptions& tls = now.tls(client_way_);
-  if (!speaks_before_tls())
+  if (!speaks_before_tls() && (allows_plain_ || tls.timeout_ns <= 0))
     arm(std::max(tls.handshake_timeout_ns(), now.auth_timeout_ns(client_way_)));
-  else if (tls.handshake_first == TlsFirst::automatic)
+  else if (speaks_before_tls() && tls.handshake_first == TlsFirst::automatic)
     arm(tls.first_fallback_ns);
   else
     arm(tls.handshake_timeout_ns());

@@ -40,6 +40,8 @@ class Device {
   // Only after the login.
   MqttAccount& mqtt_account() const { return *mqtt_account_; }
   JsApiClient& api() const;
+  // The limit for the bytes of queued messages that wait for the socket, and for the copies of unacknowledged messages.
+  size_t bytes_ahead() const;
 
   // Returns a callback that calls `then` unless the connection has closed. So `then` may refer to the connection, and
   // to parts that live as long as it does. Call the callback on the connection's reactor.
@@ -82,7 +84,7 @@ class Device {
   virtual size_t unsent_bytes() const = 0;
   // Sends the message now, or keeps it in the window until the client has acknowledged enough others.
   virtual void send_or_wait(const Sending& sending) = 0;
-  // Repeats a queued message that is in flight, unless the stream is full.
+  // Repeats a queued message of which the window has no copy, unless the stream is full.
   virtual void send_again(Sending sending, const InflightMessage& flight) = 0;
 
  protected:

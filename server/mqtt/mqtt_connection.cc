@@ -20,6 +20,8 @@ using proto::mqtt::Packet;
 namespace {
 
 constexpr int64_t kDeviceGoodbyeNs = 2 * kNsPerSecond;
+// How long a client may be silent, for each second of its keep-alive.
+constexpr int64_t kSilenceNsPerSecond = kNsPerSecond * 3 / 2;
 // Before CONNECT is accepted no packet may be larger: a will of 64 KiB, and texts of 64 KiB each.
 constexpr size_t kMaxFirstPacket = 512 * 1024;
 // What a PUBLISH may have beside its payload: the topic and properties.
@@ -168,6 +170,7 @@ void MqttConnection::flush() {
   if (finished_) return;
   if (!outbound_.empty()) write_pending();
   filters_.forget_message();
+  if (window_.has_flights() && tick_ns_ == 0 && version_ != Version::v5) plan_tick();
   // In the next turn, as others have work, too.
   if (!blocked_ && !closing_ &&
       (window_.may_pop(releases()) || (queue_ != nullptr && queue_->pop_was_ahead())))
@@ -202,7 +205,7 @@ size_t MqttConnection::pending_bytes() const {
 }
 
 size_t MqttConnection::queued_bytes() const {
-  size_t bytes = pending_bytes() - unsent_bytes();
+  size_t bytes = pending_bytes() - unsent_bytes() + window_.copied_bytes();
   if (queue_ != nullptr && !closing_ && queue_->session().unfinished != nullptr)
     for (const DueMessage& due : queue_->session().unfinished->due) bytes += due.weight();
   return bytes;
@@ -210,15 +213,35 @@ size_t MqttConnection::queued_bytes() const {
 
 // ---- Its life.
 
-// Checks the keep-alive, and plans the next check.
-void MqttConnection::on_timer(int64_t) {
-  if (keep_alive_s_ == 0 || closing_) return;
-  const int64_t most_ns = int64_t{keep_alive_s_} * kNsPerSecond * 3 / 2;
-  const int64_t silent_ns = reactor_.now_ns() - last_read_ns_;
-  if (silent_ns >= most_ns && !pauses().any())
+void MqttConnection::on_timer(int64_t now_ns) {
+  if (closing_) return;
+  const bool is_reading = !pauses().any();
+  if (keep_alive_s_ != 0 && is_reading &&
+      reactor_.now_ns() - last_read_ns_ >= keep_alive_s_ * kSilenceNsPerSecond)
     return fail(Reason::keep_alive_timeout, "nothing came for 1.5 times the keep-alive",
                 CloseReason::stale_connection);
-  reactor_.timers().arm(*this, reactor_.after(std::max(most_ns - silent_ns, kNsPerMs)));
+  if (tick_ns_ == 0 || now_ns < tick_ns_) return arm_timer();
+  // The client's answers may wait unread, or the messages unsent.
+  if (is_reading && !blocked_) repeat_unanswered();
+  plan_tick();
+}
+
+void MqttConnection::plan_tick() {
+  const int64_t every_ns =
+      reactor_.settings().options.mqtt.ack_wait_ns / SendWindow::kTicksPerAckWait;
+  tick_ns_ = window_.has_flights() ? reactor_.after(std::max(every_ns, kNsPerMs)) : 0;
+  arm_timer();
+}
+
+void MqttConnection::arm_timer() {
+  if (closing_ || (keep_alive_s_ == 0 && tick_ns_ == 0)) return;
+  int64_t due_ns = tick_ns_ == 0 ? net::TimerHeap::kNever : tick_ns_;
+  if (keep_alive_s_ != 0) {
+    const int64_t left_ns =
+        keep_alive_s_ * kSilenceNsPerSecond - (reactor_.now_ns() - last_read_ns_);
+    due_ns = std::min(due_ns, reactor_.after(std::max(left_ns, kNsPerMs)));
+  }
+  reactor_.timers().arm(*this, due_ns);
 }
 
 void MqttConnection::reject(CloseReason reason, std::string_view error) {
@@ -251,7 +274,7 @@ void MqttConnection::reject(CloseReason reason, std::string_view error) {
 
 void MqttConnection::before_close() {
   reactor_.timers().cancel(*this);
-  if (queue_ == nullptr) window_.drop_waiting();
+  if (queue_ == nullptr) window_.drop_messages();
   // A will cannot be published inside a delivery.
   sends_will_ = reactor_.delivery().busy();
   if (sends_will_)
@@ -307,8 +330,9 @@ void MqttConnection::on_settings(const Settings& before) {
   RemoteEndpoint::on_settings(before);
   if (state_ == State::open && !closing_) {
     if (window_.resize(now.options.mqtt.max_ack_pending)) post([this] { send_waiting(); });
-    if (queue_ != nullptr && now.options.mqtt.ack_wait_ns != before.options.mqtt.ack_wait_ns)
-      queue_->save_session(nullptr);
+    if (now.options.mqtt.ack_wait_ns == before.options.mqtt.ack_wait_ns) return;
+    if (tick_ns_ != 0) plan_tick();
+    if (queue_ != nullptr) queue_->save_session(nullptr);
   }
 }
 

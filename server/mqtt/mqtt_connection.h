@@ -102,7 +102,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   void send_or_wait(const Sending& sending) override;
   void send_again(Sending sending, const InflightMessage& flight) override;
 
-  // Timer, for the keep-alive
+  // Timer, for the keep-alive and the ticks of the window
   void on_timer(int64_t now_ns) override;
 
   // mqtt_connection.cc
@@ -114,6 +114,9 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   // Updates Session::readable. True if that has changed.
   bool note_readable();
   void begin_write_deadline();
+  // Sets the time of the window's next tick, or none if nothing may have to be repeated.
+  void plan_tick();
+  void arm_timer();
 
   // mqtt_connection_login.cc
   void on_connect(std::string_view body);
@@ -171,6 +174,8 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   // False: nothing was written, because the message has expired or is too large for the client.
   bool write_publish(const Sending& sending, uint16_t packet_id);
   void send_waiting();
+  void repeat_unanswered();
+  void send_pubrel(InflightMessage& flight);
   void on_pubrec(uint16_t packet_id);
   void end_flight(uint16_t packet_id);
   SendWindow::Releases releases() const {
@@ -188,6 +193,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   std::unique_ptr<WillMessage> will_;
   std::unique_ptr<std::map<uint16_t, std::string>> aliases_;
   Publication* publishing_ = nullptr;  // during route()
+  int64_t tick_ns_ = 0;                // when the window's next tick is due; 0: never
   uint32_t unsent_ = 0;                // bytes in the kernel when the write deadline began
   uint32_t session_expiry_s_ = 0;
   uint32_t max_packet_ = 0;  // that the client takes; 0: any

@@ -150,6 +150,7 @@ void MqttConnection::transmit(const Sending& sending) {
     return;
   }
   window_.add({sending.stream_seq, packet_id, sending.qos});
+  if (version_ != Version::v5 && window_.copied_bytes() < bytes_ahead()) window_.keep_copy(sending);
   if (queue_ != nullptr && sending.stream_seq == 0)
     queue_->session().make_unfinished().due.push_back(copy_to_repeat(sending, packet_id));
 }
@@ -160,6 +161,20 @@ void MqttConnection::send_again(Sending sending, const InflightMessage& flight) 
   (void)filters_.match_queued(*this, queue_->session(), sending, unused);
   sending.qos = flight.qos;
   (void)write_publish(sending, flight.packet_id);
+}
+
+// Outside of deliveries.
+void MqttConnection::repeat_unanswered() {
+  std::vector<uint16_t> expired;
+  window_.tick([&](InflightMessage& flight, const DueMessage* copy) {
+    if (copy == nullptr)
+      send_pubrel(flight);
+    else if (!write_publish(sending_of(*copy), flight.packet_id))
+      expired.push_back(flight.packet_id);
+    return !blocked_ && !closing_;
+  });
+  for (const uint16_t packet_id : expired)
+    if (!closing_) end_flight(packet_id);
 }
 
 // Outside of deliveries.
@@ -230,11 +245,20 @@ bool MqttConnection::write_publish(const Sending& sending, uint16_t packet_id) {
 
 void MqttConnection::on_pubrec(uint16_t packet_id) {
   InflightMessage* const flight = window_.find(packet_id);
-  if (queue_ == nullptr || (flight == nullptr && packet_id > SendWindow::kLastQueuedId))
-    return acknowledge(Packet::pubrel, packet_id,
-                       flight == nullptr ? Reason::packet_id_not_found : Reason::success);
-  // An unknown id belongs to a message of an earlier connection, which the queue sends again.
-  if (flight != nullptr) queue_->on_pubrec(*flight);
+  if (flight != nullptr) {
+    window_.note_answer(*flight);
+    return send_pubrel(*flight);
+  }
+  // An unknown id of the queue belongs to a message of an earlier connection, which the queue sends again.
+  if (queue_ == nullptr || packet_id > SendWindow::kLastQueuedId)
+    acknowledge(Packet::pubrel, packet_id, Reason::packet_id_not_found);
+}
+
+// With a session, PUBREL waits until the disk has the packet id.
+void MqttConnection::send_pubrel(InflightMessage& flight) {
+  if (queue_ != nullptr) return queue_->on_pubrec(flight);
+  flight.received = true;
+  acknowledge(Packet::pubrel, flight.packet_id);
 }
 
 void MqttConnection::on_releases(const std::vector<uint16_t>& saved) {

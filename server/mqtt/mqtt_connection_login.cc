@@ -95,8 +95,7 @@ bool MqttConnection::accept_will(const proto::mqtt::Will& will) {
            CloseReason::protocol_violation);
     return false;
   }
-  if (will.qos == 2 && version_ == Version::v5 &&
-      reactor_.settings().options.mqtt.reject_qos2_publish) {
+  if (will.qos == 2 && reactor_.settings().options.mqtt.reject_qos2_publish) {
     refuse(Reason::unsupported_qos, "a will with QoS 2, which reject_qos2_publish forbids",
            CloseReason::protocol_violation);
     return false;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "protocol/errors.h"
+#include "protocol/mqtt/packet.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
 #include "protocol/to_size.h"
@@ -70,7 +71,8 @@ void MqttConnection::on_subscribe(std::string_view body) {
     const bool retained =
         requested.retain_handling == 0 || (requested.retain_handling == 1 && known == nullptr);
     const Reason reason =
-        has_room_for(requested)
+        !proto::mqtt::is_text(requested.filter) ? Reason::invalid_topic_filter
+        : has_room_for(requested)
             ? add_filter(requested, packet.properties.subscription_id, way_of(requested))
             : Reason::quota_exceeded;
     if (queue_ != nullptr && !is_error(reason)) remember_filter(requested.filter, before);
@@ -227,6 +229,11 @@ void MqttConnection::send_retained(std::string_view filter, const Granted& grant
       if (granted.leading_wildcard && message.subject.front() == '$') continue;
       if (rights_.get() != nullptr && !rights_.get()->may_receive(message.subject, {})) continue;
       Sending sending{message, retained->held.slab, std::min(granted.qos, retained->qos), true};
+      if (sending.qos == 2 && reactor_.settings().options.mqtt.reject_qos2_publish) {
+        log_refusal("a retained message with QoS 2 is not sent, because of reject_qos2_publish",
+                    LogLevel::warning);
+        continue;
+      }
       if (granted.id != 0) sending.subscription_ids = {&granted.id, 1};
       sending.is_state = true;
       send_in_order(sending);

@@ -119,9 +119,51 @@ const InflightMessage* SendWindow::find_queued(uint64_t stream_seq) const {
 std::optional<InflightMessage> SendWindow::remove(uint16_t packet_id) {
   const auto found = std::ranges::find(flights_, packet_id, &InflightMessage::packet_id);
   if (found == flights_.end()) return std::nullopt;
+  note_answer(*found);
   const InflightMessage flight = *found;
   flights_.erase(found);
   return flight;
+}
+
+void SendWindow::note_answer(InflightMessage& flight) {
+  silent_ticks_ = flight.ticks = 0;
+  for (InflightMessage* earlier = flights_.data(); earlier != &flight; ++earlier)
+    earlier->is_passed = true;
+  if (!std::exchange(flight.has_copy, false)) return;
+  const auto copy = std::ranges::find(copies_, flight.packet_id, &DueMessage::packet_id);
+  copied_bytes_ -= copy->weight();
+  copies_.erase(copy);
+}
+
+void SendWindow::keep_copy(const Sending& sending) {
+  DueMessage& copy = copies_.emplace_back(copy_to_keep(sending));
+  copy.packet_id = flights_.back().packet_id;
+  copy.duplicate = flights_.back().has_copy = true;
+  copied_bytes_ += copy.weight();
+}
+
+void SendWindow::drop_messages() {
+  waiting_.reset();
+  copies_.clear();
+  copied_bytes_ = 0;
+  for (InflightMessage& flight : flights_) flight.has_copy = false;
+}
+
+// The first tick may come right after a message was sent, so one more than kTicksPerAckWait has to pass.
+void SendWindow::tick(const Repeat& repeat) {
+  if (silent_ticks_ < kTicksPerAckWait) ++silent_ticks_;
+  for (InflightMessage& flight : flights_)
+    if (flight.ticks <= kTicksPerAckWait) ++flight.ticks;
+  auto next_copy = copies_.begin();
+  for (InflightMessage& flight : flights_) {
+    const DueMessage* const copy = flight.has_copy ? &*next_copy++ : nullptr;
+    if (flight.ticks <= kTicksPerAckWait || !is_missed(flight) ||
+        (copy == nullptr && !flight.received))
+      continue;
+    flight.ticks = 0;
+    flight.is_passed = false;
+    if (!repeat(flight, copy)) return;
+  }
 }
 
 void SendWindow::leave_to(Session& session) {
@@ -131,6 +173,7 @@ void SendWindow::leave_to(Session& session) {
     if (flight.stream_seq != 0 && flight.qos == 2 && !flight.received)
       session.make_unfinished().unanswered.push_back(flight);
   const std::unique_ptr<Waiting> waiting = std::move(waiting_);
+  drop_messages();
   if (waiting == nullptr) return;
   for (DueMessage& due : waiting->messages) {
     if (due.stream_seq != 0 && due.qos == 2 && due.duplicate)

@@ -4,11 +4,17 @@
 // Messages of the session's queue have packet ids that follow from their sequences. So a message has the same id after a
 // restart of the server, and a client that has received it with QoS 2 recognises it.
 //
+// A client of version 3 gets a message again if it has not answered it for ack_wait, and has meanwhile answered a later one or
+// none. A client on a slow line answers in order, and a repeat would only slow it down. The window has copies for the repeats,
+// and measures time in ticks.
+//
 // `releases` is always Session::releases(), whose packet ids are in use, too. No input or output; one thread.
 #pragma once
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <span>
@@ -79,7 +85,8 @@ class SendWindow {
   }
   // Removes the oldest one. Requires: has_waiting().
   DueMessage pop();
-  void drop_waiting() { waiting_.reset(); }
+  // Frees all messages: those that wait, and the copies.
+  void drop_messages();
 
   // ---- Messages in flight.
   // For a message with QoS 1 or 2 that is sent for the first time.
@@ -90,7 +97,25 @@ class SendWindow {
   // Null: there is none. Valid until the next add() or remove().
   InflightMessage* find(uint16_t packet_id);
   const InflightMessage* find_queued(uint64_t stream_seq) const;
+  // PUBACK or PUBCOMP has come.
   std::optional<InflightMessage> remove(uint16_t packet_id);
+  // PUBREC has come. `flight` is from find().
+  void note_answer(InflightMessage& flight);
+  bool has_flights() const { return !flights_.empty(); }
+
+  // ---- Repeats.
+  static constexpr uint8_t kTicksPerAckWait = 4;
+  // Keeps a copy of the message of the latest add().
+  void keep_copy(const Sending& sending);
+  size_t copied_bytes() const { return copied_bytes_; }
+  // True if the client has answered a later message, or none for ack_wait.
+  bool is_missed(const InflightMessage& flight) const {
+    return flight.is_passed || silent_ticks_ >= kTicksPerAckWait;
+  }
+  // `copy` is null if PUBREL has to be repeated. False ends the tick; the other flights are then due at the next one.
+  using Repeat = std::function<bool(InflightMessage& flight, const DueMessage* copy)>;
+  // Calls `repeat` for each flight that is due, the oldest first. Flights without a copy or a PUBREC are left out.
+  void tick(const Repeat& repeat);
 
   // The connection has ended. Leaves to `session` what its next connection has to send, and its queue does not have.
   void leave_to(Session& session);
@@ -108,6 +133,9 @@ class SendWindow {
 
   std::vector<InflightMessage> flights_;  // the oldest first
   std::unique_ptr<Waiting> waiting_;      // null: nothing waits
+  std::list<DueMessage> copies_;          // of the flights that have one, in their order
+  size_t copied_bytes_ = 0;
+  uint8_t silent_ticks_ = 0;  // since the client's last answer
   uint16_t receive_maximum_ = UINT16_MAX;
   uint16_t size_ = 1;
   uint16_t last_packet_id_ = kLastQueuedId;

@@ -8,11 +8,13 @@ import signal
 import socket
 import struct
 import sys
+import tempfile
 import time
 
 from tests.mqtt.device import DISCONNECT, PUBREL, Message, packet
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
-from tests.support.server_process import check, equal, wait_until
+from tests.mqtt.rights_test import certificate
+from tests.support.server_process import Skipped, check, equal, wait_until
 
 EXPIRY, CONTENT_TYPE, RESPONSE_TOPIC, CORRELATION, USER = 2, 3, 8, 9, 0x26
 LEAF_PORT = "leafnodes { listen: 127.0.0.1:-1 }\nserver_name: hub"
@@ -131,6 +133,44 @@ def case_control_characters_of_a_publisher_are_refused():
                 equal(client.expect(DISCONNECT)[0], 0x81)
             equal(home.device(will=Message(odd, b""), expect=None).read(), None)
         home.wait_log("control character")
+
+
+def case_a_line_break_costs_only_its_filter():
+    with Home() as home:
+        for client, refused in ((home.device(), 0x80), (home.keeper("lamp", 5), 0x8F)):
+            equal(client.subscribe("a\tb", "a\r\n", "$share/a\n/b", "good", qos=1), [refused] * 3 + [1])
+            client.unsubscribe("a\tb")
+            home.device().publish("good", "on", qos=1)
+            equal(payloads(client.take(1)), [b"on"])
+            client.ask_to_subscribe("a\0")
+            equal(client.read(), (DISCONNECT << 4, b"\x81\0") if client.version == 5 else None)
+
+
+def case_reject_qos2_publish_covers_wills_and_retained_messages():
+    with Home("reject_qos2_publish: false") as home:
+        home.device().publish("x/two", "2", qos=2, retain=True)
+        home.device().publish("x/one", "1", qos=1, retain=True)
+        home.stop()
+        home.config.write_text(home.config.read_text().replace("false", "true"))
+        home.launch()
+        home.device(will=Message("x", b"gone", 2), expect=0x10)
+        home.device(version=5, will=Message("x", b"gone", 2), expect=0x9B)
+        for qos, expected in ((2, [b"1"]), (1, [b"1", b"2"])):
+            lamp = home.device(will=Message("x", b"gone", 1))
+            lamp.subscribe("x/+", qos=qos)
+            equal(payloads(lamp.waiting()), expected)
+        home.wait_log("a retained message with QoS 2 is not sent")
+
+
+def case_a_late_tls_handshake():
+    """The longer time for the login does not count for it."""
+    with tempfile.TemporaryDirectory() as folder:
+        certificate(folder, "server")
+        tls = f'tls {{ cert_file: "{folder}/server.pem", key_file: "{folder}/server.key", timeout: 0.05 }}'
+        with Home(tls + '\nauthorization { user: lamp, password: x, timeout: "1h" }') as home:
+            if "left out" in home.wait_log("Server is ready|left out")[0]:
+                raise Skipped("TLS is left out of this build")
+            equal(home.device(raw=b"").read(), None)
 
 
 def case_messages_of_programs_become_valid_packets():

@@ -17,7 +17,8 @@ if get_option('mqtt').allowed()
     suite: 'genuine', protocol: 'tap', timeout: 200)
   test('mqtt, sessions of a nats-server', python, args: [files('inherited_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 200)
-  foreach name, what : {'export': 'sessions for a nats-server', 'genuine': 'beside a nats-server', 'links': 'across leaf links'}
+  foreach name, what : {'export': 'sessions for a nats-server', 'genuine': 'beside a nats-server', 'links': 'across leaf links',
+                        'repeats': 'repeats after ack_wait'}
     test('mqtt, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env, suite: 'genuine',
       protocol: 'tap', timeout: 200)
   endforeach

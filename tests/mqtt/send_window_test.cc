@@ -57,6 +57,40 @@ TEST_CASE("mqtt send window: messages wait in their order until an acknowledgeme
   CHECK(window.room() == 1);
 }
 
+// The packet ids that are repeated in so many ticks.
+std::vector<uint16_t> repeated_in(SendWindow& window, int ticks) {
+  std::vector<uint16_t> ids;
+  for (; ticks > 0; --ticks)
+    window.tick([&](InflightMessage& flight, const DueMessage* copy) {
+      CHECK((flight.received ? copy == nullptr : copy->packet_id == flight.packet_id));
+      ids.push_back(flight.packet_id);
+      return true;
+    });
+  return ids;
+}
+
+TEST_CASE("mqtt send window: it repeats what the client has missed, not what it has not reached") {
+  using Ids = std::vector<uint16_t>;
+  constexpr int kWait = SendWindow::kTicksPerAckWait;
+  SmallWindow small(10);
+  SendWindow& window = small.window;
+  for (uint16_t id = 1; id <= 6; ++id) {
+    window.add({0, id, 2});
+    if (id != 5) window.keep_copy(small.message(2));
+  }
+  for (uint16_t id = 1; id <= 2; ++id) {
+    CHECK(repeated_in(window, kWait - 1).empty());
+    CHECK(window.remove(id));
+  }
+  window.note_answer(*window.find(4));
+  window.find(4)->received = true;
+  CHECK(repeated_in(window, kWait - 1) == Ids{3});
+  CHECK(repeated_in(window, 3) == Ids{6, 4, 3});
+  CHECK(window.copied_bytes() == 2 * (sizeof(DueMessage) + 2));
+  CHECK((window.remove(6) && window.remove(3)));
+  CHECK(window.copied_bytes() == 0);
+}
+
 TEST_CASE("mqtt send window: QoS 0 passes only live messages of other senders") {
   SmallWindow small(1);
   SendWindow& window = small.window;

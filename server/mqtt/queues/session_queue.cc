@@ -1,10 +1,8 @@
 #include "server/mqtt/queues/session_queue.h"
 
 #include <algorithm>
-#include <atomic>
 #include <span>
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
@@ -156,24 +154,13 @@ void SessionQueue::flush() {
   device_.endpoint().reactor().mailbox().publish();
 }
 
-// A long queue of large messages must not make a slow consumer of the client. Under `memory_limit`, all clients may come
-// back at once, each to a long queue.
-size_t SessionQueue::bytes_ahead() const {
-  Reactor& reactor = device_.endpoint().reactor();
-  const Broker& broker = reactor.broker();
-  const auto clients = static_cast<uint64_t>(
-      std::max<int64_t>(broker.connections.load(std::memory_order_relaxed), 1));
-  const auto most = static_cast<uint64_t>(reactor.settings().options.max_pending / 8);
-  return js::store::sizes::kMqttSentAhead.within(broker.memory.limit(), to_size(most), clients);
-}
-
 void SessionQueue::ask_for_more() {
   if (state_ != State::open || !puller_.is_due() || device_.endpoint().closing()) return;
   const SendWindow& window = device_.window();
   const size_t room = window.room();
   if (room == 0) return;
   Reactor& reactor = device_.endpoint().reactor();
-  const size_t ahead = bytes_ahead();
+  const size_t ahead = device_.bytes_ahead();
   const bool has_limit = reactor.broker().memory.limit() != 0;
   // The messages of the QueueOrder do not count, because they wait for the queue.
   is_ahead_ = device_.unsent_bytes() + window.waiting_bytes() > ahead;
@@ -256,16 +243,12 @@ void SessionQueue::accept(const proto::Message& message, const net::SlabRef& sla
   order_->send(arrival.after);
 }
 
-// ack_wait is over. Version 5 allows no second copy on the same connection.
+// ack_wait is over. The window repeats the messages of which it has a copy. Version 5 allows no repeat on the same connection.
 void SessionQueue::repeat(const Sending& sending) {
   repeats_ = true;
   const InflightMessage* const flight = device_.window().find_queued(sending.stream_seq);
-  if (flight == nullptr || flight->received || device_.version() == proto::mqtt::Version::v5)
-    return;
-  // A client on a slow line has not reached the message yet, and a copy would only slow it down.
-  const Reactor& reactor = device_.endpoint().reactor();
-  if (sending.stream_seq <= answered_seq_ ||
-      reactor.now_ns() - answered_ns_ >= reactor.settings().options.mqtt.ack_wait_ns)
+  if (flight != nullptr && !flight->received && !flight->has_copy &&
+      device_.version() != proto::mqtt::Version::v5 && device_.window().is_missed(*flight))
     device_.send_again(sending, *flight);
 }
 
@@ -378,7 +361,6 @@ bool SessionQueue::was_sent_live(const Sending& sending) {
 
 void SessionQueue::on_pubrec(InflightMessage& flight) {
   if (!std::exchange(flight.received, true)) {
-    note_answer(flight);
     forget_due(flight.packet_id);
     return open_->release(flight);
   }
@@ -389,18 +371,12 @@ void SessionQueue::on_pubrec(InflightMessage& flight) {
 }
 
 void SessionQueue::on_finished(const InflightMessage& flight) {
-  note_answer(flight);
   if (flight.received)
     open_->complete(flight.packet_id);
   else if (flight.stream_seq != 0)
     queues().acknowledge(device_.api(), session().consumer, flight.stream_seq);
   else
     forget_due(flight.packet_id);
-}
-
-void SessionQueue::note_answer(const InflightMessage& flight) {
-  answered_seq_ = std::max(answered_seq_, flight.stream_seq);
-  answered_ns_ = device_.endpoint().reactor().now_ns();
 }
 
 // The next connection does not have to repeat this message.

@@ -101,7 +101,6 @@ class SessionQueue {
   void listen(bool on);
   std::string inbox() const;
 
-  size_t bytes_ahead() const;
   void ask_for_more();
   void pop_from_memory(size_t count, size_t bytes);
   void accept(const proto::Message& message, const net::SlabRef& slab, uint64_t seq,
@@ -110,7 +109,6 @@ class SessionQueue {
   void send(Sending sending);
   bool was_sent_live(const Sending& sending);
   void release_unsent(uint64_t seq);
-  void note_answer(const InflightMessage& flight);
   void forget_due(uint16_t packet_id);
 
   Device& device_;
@@ -118,10 +116,8 @@ class SessionQueue {
   std::vector<uint64_t> settled_;  // for flush()
   std::unique_ptr<Moved> moved_;
   std::unique_ptr<QueueOrder> order_;
-  uint64_t last_seq_ = 0;      // that the queue has sent on this connection
-  uint64_t answered_seq_ = 0;  // the latest that the client has acknowledged
-  int64_t answered_ns_ = 0;    // when the client has last acknowledged a message
-  int64_t resumed_ns_ = 0;     // Unix time of CONNACK
+  uint64_t last_seq_ = 0;   // that the queue has sent on this connection
+  int64_t resumed_ns_ = 0;  // Unix time of CONNACK
   js::Puller puller_;
   uint32_t generation_ = 0;  // of the inbox's SubRef; 0: there is no inbox
   State state_ = State::closed;

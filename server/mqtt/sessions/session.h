@@ -66,6 +66,10 @@ struct InflightMessage {
   uint16_t packet_id = 0;
   uint8_t qos = 1;
   bool received = false;  // QoS 2: PUBREC has come, and PUBREL follows or was sent
+  // Of the SendWindow, for repeats:
+  uint8_t ticks = 0;       // since the message was last sent, or its PUBREC came
+  bool is_passed = false;  // the client has answered a later message
+  bool has_copy = false;
 };
 
 // A message with QoS 2 for which the client has sent PUBREC. Its packet id is not used again as long as this exists.
