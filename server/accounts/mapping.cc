@@ -43,7 +43,8 @@ std::optional<std::string> bare_function(std::string_view token) {
 }  // namespace
 
 std::string expand_account_hash(std::string_view subject, std::string_view account,
-                                std::string_view exporter, std::string& fault) {
+                                std::string_view exporter, std::string& fault,
+                                std::string_view leaf_remote) {
   if (subject.find("{{") == std::string_view::npos) return std::string(subject);
   std::string out;
   for (size_t begin = 0; begin <= subject.size();) {
@@ -53,9 +54,12 @@ std::string expand_account_hash(std::string_view subject, std::string_view accou
     begin = end + 1;
     const std::optional<std::string> function = bare_function(token);
     if (function && function->starts_with("account-hash")) {
-      const bool of_exporter = *function == "account-hash-import()";
-      if (*function == "account-hash()" || (of_exporter && !exporter.empty())) {
-        out += account_hash(of_exporter ? exporter : account);
+      const std::string_view other = *function == "account-hash-import()" ? exporter
+                                     : *function == "account-hash-leaf-remote()"
+                                         ? leaf_remote
+                                         : std::string_view();
+      if (*function == "account-hash()" || !other.empty()) {
+        out += account_hash(other.empty() ? account : other);
         continue;
       }
       fault = "invalid mapping destination: function is not available in this context in ";

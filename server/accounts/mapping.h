@@ -43,7 +43,9 @@ class Mappings {
 
 // Replaces {{account-hash()}}, and {{account-hash-import()}} where `exporter` is given, in `subject` by
 // eight characters that stand for the account. Any other function stays. `fault` says why not.
+// {{account-hash-leaf-remote()}} is replaced where `leaf_remote` is given.
 std::string expand_account_hash(std::string_view subject, std::string_view account,
-                                std::string_view exporter, std::string& fault);
+                                std::string_view exporter, std::string& fault,
+                                std::string_view leaf_remote = {});
 
 }  // namespace pipit

@@ -51,6 +51,8 @@ void ClientDetails::copy_to(ConnectionSnapshot& snapshot) const {
   snapshot.tls_cipher_suite = peer_info->tls_cipher_suite;
   snapshot.proxy = peer_info->proxy;
   snapshot.compression = peer_info->compression;
+  snapshot.is_isolated = peer_info->is_isolated;
+  snapshot.by_websocket = peer_info->by_websocket;
 }
 
 }  // namespace pipit

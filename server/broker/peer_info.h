@@ -18,6 +18,8 @@ struct PeerInfo {
   std::string nonce;                                   // of the INFO that it was sent
   std::string proxy;                                   // as in LoginRequest
   std::string_view compression;  // of a link: its present mode, a static text; empty: none
+  bool is_isolated = false;      // a link that is not sent the interest of other links
+  bool by_websocket = false;     // a link by WebSocket, whichever side has opened it
   // These two are kept until the login only.
   std::vector<std::string> chain;  // as in net::TlsPeer
   Headers headers;                 // of its HTTP request, as far as logins need them

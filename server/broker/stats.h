@@ -88,10 +88,11 @@ struct ConnectionSnapshot {
   uint64_t dropped_msgs = 0;  // as it read too slowly
   Traffic traffic;
   std::string name, lang, version, user;
-  std::string_view account;                   // which outlives this
-  std::string tls_version, tls_cipher_suite;  // empty: no TLS
-  std::string proxy;                          // the key of the one it comes by; empty: none
-  std::string_view compression;               // as in PeerInfo
+  std::string_view account;                        // which outlives this
+  std::string tls_version, tls_cipher_suite;       // empty: no TLS
+  std::string proxy;                               // the key of the one it comes by; empty: none
+  std::string_view compression;                    // as in PeerInfo
+  bool is_isolated = false, by_websocket = false;  // as in PeerInfo
   bool tls_first = false;
   std::vector<SubscriptionSnapshot> subscriptions_list;
 

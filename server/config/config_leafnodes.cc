@@ -12,6 +12,7 @@
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "server/accounts/account.h"
+#include "server/accounts/mapping.h"
 #include "server/config/config_fronts.h"
 #include "server/config/config_listeners.h"
 #include "server/config/config_reader.h"
@@ -325,6 +326,11 @@ void validate_leafnodes(const Options& options, ConfigFaults& faults) {
     };
     validate_compression(options, remote.compression, faults);
     if (remote.urls.empty()) fault("a remote of leafnodes needs a url");
+    std::string bad_function;
+    for (const std::vector<std::string>* denied : {&remote.deny_imports, &remote.deny_exports})
+      for (const std::string& subject : *denied)
+        (void)expand_account_hash(subject, remote.account, {}, bad_function, "any");
+    if (!bad_function.empty()) fault("deny_imports or deny_exports: " + bad_function);
     if (const LeafProxy& proxy = remote.proxy; !proxy.url.empty()) {
       if (!parse_proxy_url(proxy.url)) fault("proxy URL scheme must be http, and a host is needed");
       if (proxy.user.empty() != proxy.password.empty())

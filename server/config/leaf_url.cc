@@ -1,5 +1,6 @@
 #include "server/config/leaf_url.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "protocol/ascii.h"
@@ -7,6 +8,10 @@
 
 namespace pipit {
 namespace {
+
+// nats-server takes every unknown scheme for plain TCP, also a misspelt "tls".
+constexpr std::string_view kPlainSchemes[] = {"nats",     "tcp",           "leaf",  "nats-leaf",
+                                              "leafnode", "nats-leafnode", "route", "nats-route"};
 
 int hex_value(char c) {
   if (proto::is_digit(c)) return c - '0';
@@ -71,8 +76,7 @@ std::optional<LeafUrl> parse_leaf_url(std::string_view text, int port) {
     text.remove_prefix(end + 3);
     url.websocket = scheme == "ws" || scheme == "wss";
     url.secure = scheme == "tls" || scheme == "wss";
-    if (!url.websocket && !url.secure && scheme != "nats" && scheme != "nats-leaf" &&
-        scheme != "leaf")
+    if (!url.websocket && !url.secure && std::ranges::count(kPlainSchemes, scheme) == 0)
       return std::nullopt;
     if (url.websocket) url.port = url.secure ? 443 : 80;
   }

@@ -18,20 +18,6 @@ namespace pipit {
 
 using proto::CloseReason;
 
-namespace {
-
-// Rules of users may name a queue group, which is no matter between servers.
-proto::LeafSubjects without_queues(const SubjectPermissions& rules) {
-  proto::LeafSubjects subjects;
-  for (const std::string& rule : rules.allow)
-    subjects.allow.push_back(rule.substr(0, rule.find(' ')));
-  for (const std::string& rule : rules.deny)
-    if (rule.find(' ') == rule.npos) subjects.deny.push_back(rule);
-  return subjects;
-}
-
-}  // namespace
-
 InboundLeafLink::InboundLeafLink(Reactor& reactor, uint32_t slot, Accepted&& accepted,
                                  LeafDirectory& directory)
     : LeafLink(reactor, slot, std::move(accepted), directory) {}
@@ -66,6 +52,7 @@ proto::LeafInfo InboundLeafLink::info() const {
 
 void InboundLeafLink::greet() {
   edit_details().edit_peer().nonce = make_nonce();
+  edit_details().edit_peer().by_websocket = way_.transport == Transport::websocket;
   offered_ = own_compression(reactor_.settings().options.leafnodes.compression,
                              way_.transport == Transport::websocket);
   send_first_info();
@@ -191,11 +178,14 @@ void InboundLeafLink::on_logged_in(bool) {
   second.max_payload = max_taken();
   second.remote_account = account().name;
   second.account_is_system = account().name == reactor_.settings().system_account();
-  second.import_rules = without_queues(permissions_.subscribe);
-  second.export_rules = without_queues(permissions_.publish);
+  // This side applies the queue groups. A nats-server would announce no group that only such a rule allows.
+  const SubjectPermissions imports = without_queues(permissions_.subscribe);
+  second.import_rules = {imports.allow, imports.deny};
+  SubjectPermissions sent = permissions_.subscribe;
+  SubjectPermissions taken = without_queues(permissions_.publish);
   // Who may only answer requests may send nothing: answers go to inboxes, which a hub does not announce.
-  if (permissions_.max_responses != 0 && second.export_rules.allow.empty())
-    second.export_rules.deny.assign(1, ">");
+  if (permissions_.max_responses != 0 && taken.allow.empty()) taken.deny.assign(1, ">");
+  second.export_rules = {taken.allow, taken.deny};
   std::string text;
   proto::write_leaf_info(text, second);
   send_line(text);
@@ -203,9 +193,7 @@ void InboundLeafLink::on_logged_in(bool) {
     return fail("connection rejected since minimum version required is " + proto::quoted(min),
                 CloseReason::client_closed);
 
-  SubjectPermissions sent{second.import_rules.allow, second.import_rules.deny};
-  SubjectPermissions taken{second.export_rules.allow, second.export_rules.deny};
-  sent.deny.insert(sent.deny.end(), connect_.deny_publish.begin(), connect_.deny_publish.end());
+  add_denied(sent, connect_.deny_publish, connect_.account, account().name);
   if (connect_.is_hub && !shares_api_with_hub(options, account().name)) {
     keep_apis_apart(sent);
     keep_apis_apart(taken);

@@ -117,6 +117,7 @@ void LeafLink::join(Peer peer, LeafRules rules, bool alone) {
   joined_ = accepted_ = true;
   if (compressed_ != nullptr) compressed_->trust();
   edit_details().name = peer_.server_name;
+  edit_details().edit_peer().is_isolated = alone;
   backlog_charge_ = {
       broker_.memory.new_owner(account_->name, "link to " + proto::quoted(peer_.server_name)),
       MemoryKind::link_buffers};
@@ -443,7 +444,9 @@ void LeafLink::on_interest(bool begins) {
   stats_.last_activity_ns = last_read_ns_;
   if (begins && is_loop_subject(args.subject) && args.subject == loop_subject(broker_, *account_))
     return on_loop();
-  if (begins && joined_ && !is_loop_subject(args.subject) && rules_->ignores(args.subject)) return;
+  if (begins && joined_ && !is_loop_subject(args.subject) &&
+      rules_->ignores(args.subject, args.queue))
+    return;
   std::string sid(args.subject);
   if (!args.queue.empty()) sid.append(" ").append(args.queue);
   SubscriptionRecord* sub = subscriptions_.find(sid);
@@ -516,6 +519,7 @@ void LeafLink::on_ping_timer() {
 }
 
 void LeafLink::before_close() {
+  reactor_.remember_closed(*this);
   if (joined_) {
     interest_->remove_reader(*this);
     account_->leaf_links.fetch_sub(1, std::memory_order_relaxed);

@@ -4,12 +4,30 @@
 #include <utility>
 
 #include "protocol/subject.h"
+#include "server/accounts/mapping.h"
 #include "server/broker/mqtt_subjects.h"
 
 namespace pipit {
 
 void keep_apis_apart(SubjectPermissions& rules) {
   for (const char* const own : {"$JS.API.>", "$KV.>", "$OBJ.>"}) rules.deny.emplace_back(own);
+}
+
+void add_denied(SubjectPermissions& rules, const std::vector<std::string>& denied,
+                std::string_view account, std::string_view remote_account) {
+  std::string fault;  // a function without a value stays text
+  for (const std::string& subject : denied)
+    if (proto::is_valid_subject(subject))
+      rules.deny.push_back(expand_account_hash(subject, account, {}, fault, remote_account));
+}
+
+SubjectPermissions without_queues(const SubjectPermissions& rules) {
+  SubjectPermissions subjects;
+  for (const std::string& rule : rules.allow)
+    subjects.allow.push_back(rule.substr(0, rule.find(' ')));
+  for (const std::string& rule : rules.deny)
+    if (rule.find(' ') == rule.npos) subjects.deny.push_back(rule);
+  return subjects;
 }
 
 LeafRules::LeafRules(SubjectPermissions sent, SubjectPermissions taken, bool enforced,
@@ -21,10 +39,15 @@ LeafRules::LeafRules(SubjectPermissions sent, SubjectPermissions taken, bool enf
       inbox_(std::move(inbox)),
       forwarded_(std::move(forwarded)) {
   Permissions rights;
-  rights.publish = std::move(sent);
+  rights.publish = without_queues(sent);
+  if (rights.publish != sent) {
+    names_queues_ = true;
+    sends_ordinary_ = false;
+    rights.subscribe = std::move(sent);
+  }
   sent_ = std::make_unique<const PermissionSet>(rights);
   rights.publish = taken;
-  rights.subscribe.deny = std::move(taken.deny);
+  rights.subscribe = {{}, std::move(taken.deny)};
   taken_ = std::make_unique<const PermissionSet>(rights);
 }
 
@@ -48,9 +71,17 @@ bool LeafRules::may_take_mqtt(std::string_view subject) const {
   return !original.empty() && taken_->may_publish(original);
 }
 
-bool LeafRules::ignores(std::string_view pattern) const {
-  return enforced_ && proto::is_valid_literal(pattern) && !sent_->may_publish(pattern) &&
-         !is_answer(pattern);
+// As for a client, except that `pattern` may be wider than the rules allow.
+bool LeafRules::may_send_to_queue(std::string_view subject, std::string_view pattern,
+                                  std::string_view queue) const {
+  const std::string_view original = original_of_mqtt_copy(subject);
+  return (sent_->may_subscribe(pattern, queue) || sent_->may_subscribe(subject, queue)) &&
+         sent_->may_receive(subject, queue) && (original.empty() || sent_->may_read(original));
+}
+
+bool LeafRules::ignores(std::string_view pattern, std::string_view queue) const {
+  return enforced_ && proto::is_valid_literal(pattern) && !is_answer(pattern) &&
+         !(sent_->may_publish(pattern) && sent_->may_subscribe(pattern, queue));
 }
 
 bool LeafRules::announces(std::string_view pattern) const {

@@ -56,7 +56,8 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
   if (!passes_on(origin_cid, cid_)) return Delivered::no;
   const SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   const std::string_view to = message.to.empty() ? message.subject : message.to;
-  if (sub == nullptr || !joined_ || !rules_->sends(to, reactor_.verdicts())) return Delivered::no;
+  if (sub == nullptr || !joined_ || !rules_->sends(to, *sub, reactor_.verdicts()))
+    return Delivered::no;
   const bool is_special = to.starts_with('$') || (message.header_size != 0 && !peer_.knows_senders);
   if (is_special && !may_send_special(*sub, to, message, origin_cid)) return Delivered::no;
   size_t size = message.header_size + message.body().size();

@@ -37,7 +37,9 @@ namespace {
 void write_leaf(PageText& page, proto::JsonWriter& w, const ConnectionSnapshot& link,
                 bool with_subscriptions) {
   w.begin_object().field("id", shown_number(link.cid)).field("name", link.name);
-  w.field("is_spoke", (link.cid & kOfHub) != 0).field("account", link.account);
+  w.field("is_spoke", (link.cid & kOfHub) != 0);
+  if (link.is_isolated) w.field("is_isolated", true);
+  w.field("account", link.account);
   w.field("ip", link.ip).field("port", uint32_t{link.port});
   w.field("rtt", proto::format_go_duration(link.rtt_ns / 1000 * 1000));
   w.field("in_msgs", link.traffic.in_msgs).field("out_msgs", link.traffic.out_msgs);
@@ -51,7 +53,10 @@ void write_leaf(PageText& page, proto::JsonWriter& w, const ConnectionSnapshot& 
     });
     w.end_array();
   }
-  w.field("compression", link.compression.empty() ? "off" : link.compression).end_object();
+  w.field("compression", link.compression.empty() ? "off" : link.compression);
+  if (link.by_websocket) w.field("websocket", true);
+  if (!link.proxy.empty()) w.key("proxy").begin_object().field("key", link.proxy).end_object();
+  w.end_object();
 }
 
 void write_outboxes(proto::JsonWriter& w, const StatusSources& status) {

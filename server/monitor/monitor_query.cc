@@ -183,7 +183,7 @@ std::optional<MonitorQuery> parse_monitor_query(MonitorPage page, std::string_vi
       q.consumer = read.text("consumer");
       for (std::string_view name : {"js-enabled", "js-enabled-only"})
         if (read.boolean(name)) q.enabled_only = true;
-      q.server_only = read.boolean("js-server-only") || q.enabled_only;
+      q.server_only = read.boolean("js-server-only");
       read.boolean("js-meta-only");  // there is no such thing
       q.leaf_remotes = read.boolean("leaf-remotes-connected");
       q.details = read.boolean("details");
@@ -198,6 +198,7 @@ void complete(MonitorQuery& query) {
   query.offset = std::max<int64_t>(query.offset, 0);
   if (query.limit <= 0) query.limit = kDefaultLimit;
   if (query.cid > 0) query.limit = 1;
+  query.server_only = query.server_only || query.enabled_only;
   query.streams = query.streams || query.consumers;
   query.accounts = query.accounts || (query.streams && query.account.empty());
 }

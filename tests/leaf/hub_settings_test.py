@@ -109,6 +109,7 @@ def test_websockets():
                 with genuine_spoke(port, "spoke", more, config=config) as spoke:
                     await_links(hub)
                     work_together(hub, spoke)
+                    equal(hub.json("/leafz")["leafs"][0]["websocket"], True)
 
 
 def test_a_key():

@@ -226,6 +226,17 @@ def test_one_cluster():
         equal([line for line in two.flush() if "only" in line or "LMSG" in line], [])
 
 
+def test_subjects_that_the_leaf_node_denies():
+    """They may name the hash of an account. Invalid ones deny nothing."""
+    denied = ["", "a..b", "hash.{{account-hash()}}"]
+    with peer("denies", deny_pub=denied, remote_account="$G") as one, NatsClient(WORLD["hub"].port()) as client:
+        one.joined().send("LS+ hash.*")
+        one.flush()
+        client.publish("hash.szMpdrwD")
+        client.publish("hash.other")
+        equal(one.message(), "LMSG hash.other 0")
+
+
 def test_isolation():
     with peer("alone", isolate=True) as alone, peer("else") as other, NatsClient(WORLD["hub"].port()) as client:
         alone.joined()

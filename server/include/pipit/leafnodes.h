@@ -148,8 +148,8 @@ struct LeafnodeOptions {
   std::vector<LeafUser> users = {};
   int64_t login_timeout_ns = 0;  // time for the login of a leaf node; 0: 2 s, and longer with TLS
   std::string min_version = {};  // of NATS servers that connect, such as "2.10.0"; empty: any
-  // Leaf nodes receive the subscriptions of this server's clients only, not those of other leaf
-  // nodes.
+  // Leaf nodes and hubs receive the subscriptions of this server's clients only, not those of
+  // other links.
   bool isolate = false;
   // Time in which the other side has to take some waiting bytes; 0: Options::write_deadline_ns
   int64_t write_deadline_ns = 0;

@@ -21,17 +21,6 @@ constexpr int64_t kLongLoginNs = 100 * kNsPerMs;
 constexpr int64_t kLoopPauseNs = 30 * kNsPerSecond;
 constexpr int64_t kVersionPauseNs = 5 * kNsPerSecond;
 
-// Messages on subjects of the outbox pass the link by forward() only.
-SubjectPermissions rules_of_hub(const proto::LeafSubjects& hub,
-                                const std::vector<std::string>& denied, const LeafRemote& remote,
-                                bool shares_api) {
-  SubjectPermissions rules{hub.allow, hub.deny};
-  rules.deny.insert(rules.deny.end(), denied.begin(), denied.end());
-  rules.deny.insert(rules.deny.end(), remote.outbox.subjects.begin(), remote.outbox.subjects.end());
-  if (!remote.hub && !shares_api) keep_apis_apart(rules);
-  return rules;
-}
-
 }  // namespace
 
 OutboundLeafLink& OutboundLeafLink::open(Reactor& reactor, LeafDirectory& directory,
@@ -57,6 +46,7 @@ OutboundLeafLink::OutboundLeafLink(Reactor& reactor, uint32_t slot, Accepted&& a
       first_info_(std::move(first_info)),
       events_(std::move(events)) {
   enter_as(cid_, account.name);
+  edit_details().edit_peer().by_websocket = by_websocket_;
   sender_rules_.is_trusted = remote_.trust_sender_header || remote_.rooms;
 }
 
@@ -103,11 +93,21 @@ void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
   for (const int64_t max : {first_info_.max_payload, info.max_payload, events_.max_payload})
     if (max > 0 && (max_payload == 0 || max < max_payload)) max_payload = max;
   const bool shares_api = shares_api_with_hub(broker_.options, account().name);
+  const auto rules_of = [&](const proto::LeafSubjects& of_hub,
+                            const std::vector<std::string>& denied) {
+    SubjectPermissions rules{of_hub.allow, of_hub.deny};
+    add_denied(rules, denied, account().name, info.remote_account);
+    // Messages on subjects of the outbox pass the link by forward() only.
+    const std::vector<std::string>& forwarded = remote_.outbox.subjects;
+    rules.deny.insert(rules.deny.end(), forwarded.begin(), forwarded.end());
+    if (!remote_.hub && !shares_api) keep_apis_apart(rules);
+    return rules;
+  };
   join({hub, first_info_.headers, max_payload, first_info_.knows_senders},
-       LeafRules(rules_of_hub(info.export_rules, remote_.deny_exports, remote_, shares_api),
-                 rules_of_hub(info.import_rules, remote_.deny_imports, remote_, shares_api), false,
+       LeafRules(rules_of(info.export_rules, remote_.deny_exports),
+                 rules_of(info.import_rules, remote_.deny_imports), false,
                  hears(events_.inbox + "1") ? events_.inbox : "", remote_.outbox.subjects),
-       remote_.isolate);
+       remote_.isolate || reactor_.settings().options.leafnodes.isolate);
   allow_forwarding({info.export_rules.allow, info.export_rules.deny});
 }
 

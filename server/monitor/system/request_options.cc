@@ -61,11 +61,18 @@ constexpr Field kOfJsz[] = {
 constexpr std::string_view kHealthz = "HealthzOptions";
 constexpr Field kOfHealthz[] = {
     {"js-server-only", [](Json& json, O& o) { json.read(o.query.server_only); }, kHealthz},
-    {"js-enabled-only", [](Json& json, O& o) { json.read(o.query.server_only); }, kHealthz},
+    {"js-enabled-only", [](Json& json, O& o) { json.read(o.query.enabled_only); }, kHealthz},
+    {"js-enabled", [](Json& json, O& o) { json.read(o.query.enabled_only); }, kHealthz},
+    {"leaf-remotes-connected", [](Json& json, O& o) { json.read(o.query.leaf_remotes); }, kHealthz},
     {"account", [](Json& json, O& o) { json.read(o.query.account); }, kHealthz},
     {"stream", [](Json& json, O& o) { json.read(o.query.stream); }, kHealthz},
     {"consumer", [](Json& json, O& o) { json.read(o.query.consumer); }, kHealthz},
     {"details", [](Json& json, O& o) { json.read(o.query.details); }, kHealthz}};
+
+constexpr std::string_view kLeafz = "LeafzOptions";
+constexpr Field kOfLeafz[] = {
+    {"subscriptions", [](Json& json, O& o) { json.read(o.query.subs); }, kLeafz},
+    {"account", [](Json& json, O& o) { json.read(o.query.account); }, kLeafz}};
 
 constexpr Field kOfAccountz[] = {
     {"account", [](Json& json, O& o) { json.read(o.query.account); }, "AccountzOptions"}};
@@ -93,6 +100,8 @@ std::string read(MonitorPage page, std::string_view body, O& out) {
       return read_as("JszEventOptions", kOfJsz, body, out);
     case MonitorPage::healthz:
       return read_as("HealthzEventOptions", kOfHealthz, body, out);
+    case MonitorPage::leafz:
+      return read_as("LeafzEventOptions", kOfLeafz, body, out);
     case MonitorPage::accountz:
       return read_as("AccountzEventOptions", kOfAccountz, body, out);
     case MonitorPage::accstatz:
@@ -121,7 +130,8 @@ bool RequestOptions::means(const Settings& settings) const {
   };
   const std::vector<std::string>& own = settings.options.server_tags;
   return fits(server_name, settings.tcp_info.server_name) && fits(host, settings.tcp_info.host) &&
-         fits(cluster, settings.tcp_info.cluster) && (domain.empty() || domain == settings.tcp_info.domain) &&
+         fits(cluster, settings.tcp_info.cluster) &&
+         (domain.empty() || domain == settings.tcp_info.domain) &&
          std::ranges::all_of(tags, [&own](const std::string& tag) {
            return std::ranges::find(own, tag) != own.end();
          });
