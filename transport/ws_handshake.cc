@@ -151,16 +151,23 @@ bool is_ip(const std::string& text) { return !parse_ip(text).empty(); }
 // False: they are too large.
 bool keep_headers(const HttpHead& head, const WsHandshakeRules& rules, WsUpgrade& result) {
   size_t kept = 0;
-  for (const auto& [name, value] : head.fields) {
-    if (std::ranges::none_of(rules.kept_headers, [field = name](const std::string& wanted) {
-          return equals_ignoring_case(field, wanted);
-        }))
-      continue;
+  const auto keep = [&](std::string_view name, std::string_view value) {
     kept += name.size() + value.size();
-    if (kept > kMaxKeptHeaders) return false;
-    result.headers.emplace_back(name, value);
+    if (kept <= kMaxKeptHeaders) result.headers.emplace_back(name, value);
+  };
+  for (const auto& [name, value] : head.fields) {
+    if (std::ranges::any_of(rules.kept_headers, [field = name](const std::string& wanted) {
+          return equals_ignoring_case(field, wanted);
+        })) {
+      keep(name, value);
+    } else if (equals_ignoring_case(name, "Cookie")) {
+      // The quotes preserve blanks at the ends of a value.
+      for (const std::string& cookie : rules.kept_cookies)
+        if (const std::optional<std::string_view> found = cookie_in(value, cookie))
+          keep(name, cookie + "=\"" + std::string(*found) + '"');
+    }
   }
-  return true;
+  return kept <= kMaxKeptHeaders;
 }
 
 void know_forwarded(const HttpHead& head, WsUpgrade& result) {

@@ -28,6 +28,7 @@ struct WsHandshakeRules {
   bool compression = false;
   std::map<std::string, std::string> headers;  // added to the 101
   std::vector<std::string> kept_headers;       // of the request, for WsUpgrade; in any case
+  std::vector<std::string> kept_cookies;       // by name; of use where kept_headers lacks "Cookie"
   // True if a trusted proxy sends the request. The page's origin is then compared with X-Forwarded-Proto and
   // X-Forwarded-Host, because the proxy may have ended TLS. Without X-Forwarded-Proto any scheme is accepted.
   bool proxied = false;
@@ -54,7 +55,7 @@ struct WsUpgrade {
   std::string path;
   // It asks for the subprotocol "mqtt" or "mqttv3.1", on whatever path, or its path ends in "/mqtt".
   bool mqtt = false;
-  // Those of kept_headers that came, as they came; together at most kMaxKeptHeaders bytes.
+  // Those of kept_headers as they came, and a Cookie header for each of kept_cookies; together at most kMaxKeptHeaders bytes.
   std::vector<std::pair<std::string, std::string>> headers;
   // An ordinary request of HTTP, and all bytes that were read of it. The stream passes on further bytes as they are.
   bool http = false;

@@ -79,7 +79,9 @@ const net::WsHandshakeRules& Ingress::websocket_rules(const Options& options, Wa
   rules.mqtt = passes_websockets(options, Protocol::mqtt);
   rules.leafnodes = passes_websockets(options, Protocol::leaf);
   rules.kept_headers = options.login_headers;
-  if (websocket.reads_cookies()) rules.kept_headers.emplace_back("Cookie");
+  rules.kept_cookies = {websocket.jwt_cookie, websocket.user_cookie, websocket.pass_cookie,
+                        websocket.token_cookie};
+  std::erase(rules.kept_cookies, "");
   for (const std::string& text : websocket.allowed_origins)
     if (net::WsOrigin origin; net::parse_origin(text, origin))
       rules.allowed_origins.push_back(origin);

@@ -94,6 +94,19 @@ def test_token_cookie():
     equal(told_alike(SERVERS, token_cookie), ["PONG", REFUSED, "PONG"])
 
 
+def among_other_cookies(binary):
+    config = HEAD + """websocket { listen: "127.0.0.1:-1", no_tls: true, user_cookie: u, pass_cookie: p }
+        authorization { users: [ { user: joe, password: " x " } ] }"""
+    others = "; ".join(f"other{number}={'x' * 4000}" for number in range(5))
+    with ServerProcess(binary, config=config) as server:
+        port = server.ready().port("websocket clients")
+        return WebClient(port, [f'Cookie: u=joe; {others}; p=" x "'], protocol=0).flush()
+
+
+def test_other_cookies_do_not_count():
+    equal(told_alike(SERVERS, among_other_cookies), [])
+
+
 def test_cookies_have_a_limit():
     config = HEAD + 'websocket { listen: "127.0.0.1:-1", no_tls: true, token_cookie: t }'
     with ServerProcess(PIPIT, config=config) as server:
