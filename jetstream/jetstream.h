@@ -53,6 +53,10 @@ class JetStream {
   std::vector<Manager*> all() const;  // by name
   const Settings& settings() const { return storage_->settings(); }
   const Storage& storage() const { return *storage_; }
+  void set_batch_limits(const BatchLimits& limits) {
+    storage_->batches().atomic.set_limits(limits);
+    storage_->batches().fast.set_limits(limits);
+  }
   Usage usage() const;  // [any thread] of all accounts
   // [any thread] Null: the account has no such stream.
   SetupRef find_stream(std::string_view account, std::string_view stream) const;

@@ -23,8 +23,8 @@ AtomicBatches::Step refusal(ApiError error) {
   return step;
 }
 
-ApiError too_large() {
-  return api_error(JsErr::atomic_too_large, std::to_string(AtomicBatches::kMessagesMax));
+ApiError too_large(uint64_t most) {
+  return api_error(JsErr::atomic_too_large, std::to_string(most));
 }
 
 // Beside its texts.
@@ -69,15 +69,15 @@ AtomicBatches::Step AtomicBatches::take(const StreamConfig& config, std::string_
   const bool at_end = commit == kEndOfBatch;
   // What only marks the end is none of the batch's messages.
   const uint64_t size = *seq - (at_end && *seq > 0 ? 1 : 0);
+  const uint64_t most = server_.messages_max();
 
   auto found = batches_.find(id);
   if (found == batches_.end()) {
     if (*seq != 1)
-      return refusal(size > kMessagesMax ? too_large() : api_error(JsErr::atomic_incomplete));
-    if (batches_.size() >= kOpenMax || !server_.add())
-      return refusal(api_error(JsErr::atomic_too_many));
+      return refusal(size > most ? too_large(most) : api_error(JsErr::atomic_incomplete));
+    if (!server_.add(batches_.size(), kOpenMax)) return refusal(api_error(JsErr::atomic_too_many));
     found = batches_.emplace(id, Batch()).first;
-    found->second.until_ns = now_ns + kIdleNs;
+    found->second.until_ns = now_ns + server_.idle_ns();
   }
   Batch& batch = found->second;
   if (asks.has(Header::batch_commit) && !at_end && commit != "1")
@@ -87,8 +87,8 @@ AtomicBatches::Step AtomicBatches::take(const StreamConfig& config, std::string_
     return drop(found, api_error(JsErr::required_api_level), kBatchUnsupported);
   if (now_ns >= batch.until_ns || ++batch.count != *seq || (*seq == 1 && at_end))
     return drop(found, api_error(JsErr::atomic_incomplete), kBatchIncomplete);
-  batch.until_ns = now_ns + kIdleNs;
-  if (size > kMessagesMax) return drop(found, too_large(), kBatchLarge);
+  batch.until_ns = now_ns + server_.idle_ns();
+  if (size > most) return drop(found, too_large(most), kBatchLarge);
 
   if (!at_end) {
     Message message{std::string(subject), std::string(headers), std::string(payload)};

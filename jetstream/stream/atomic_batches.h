@@ -2,8 +2,7 @@
 // them has come. One for each stream, on its reactor; what is gathered is lost with the process, as
 // nobody was promised anything yet.
 //
-// Bounded: kOpenMax batches a stream, OpenBatches for the server, kMessagesMax messages a batch,
-// BatchRoom for all streams of the reactor, the memory of the stream's owner, and kIdleNs between two messages.
+// Bounded by OpenBatches, by BatchRoom for all streams of the reactor, and by the memory of the stream's owner.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -33,10 +32,8 @@ inline constexpr std::string_view kBatchTimeout = "timeout", kBatchLarge = "larg
 
 class AtomicBatches {
  public:
-  static constexpr size_t kOpenMax = 50;
-  static constexpr uint64_t kMessagesMax = 1000;
+  static constexpr size_t kOpenMax = 50;  // unless BatchLimits has another
   static constexpr size_t kIdBytesMax = 64;
-  static constexpr int64_t kIdleNs = 10'000'000'000;
 
   struct Message {
     std::string subject, headers, payload;

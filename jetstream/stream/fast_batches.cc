@@ -47,6 +47,8 @@ FastBatch* FastBatches::find(std::string_view id, int64_t now_ns) {
   const auto found = by_id_.find(id);
   if (found == by_id_.end()) return nullptr;
   if (now_ns < found->second->until_ns) return found->second;
+  // After a reload that shortens the time, run_out() may not have reached this batch.
+  close(*found->second);
   run_out(now_ns);
   return nullptr;
 }
@@ -77,7 +79,7 @@ FastBatches::Step FastBatches::take(const StreamConfig& config, const FastReply*
   if (batch == nullptr) {
     if (said->seq != 1 || said->operation == Operation::ping)
       return refusal(JsErr::batch_unknown_id);
-    if (open_.size() >= kOpenMax || !server_.add()) return refusal(JsErr::batch_too_many);
+    if (!server_.add(open_.size(), kOpenMax)) return refusal(JsErr::batch_too_many);
     batch = &begin(*said);
   }
   if (requires_higher_level(headers)) {
@@ -86,7 +88,7 @@ FastBatches::Step FastBatches::take(const StreamConfig& config, const FastReply*
     let_go(*batch);
     return refusal(JsErr::required_api_level);
   }
-  batch->until_ns = now_ns + kIdleNs;
+  batch->until_ns = now_ns + server_.idle_ns();
   open_.splice(open_.end(), open_, batch->place);
   ++batch->held;
   if (said->operation == Operation::ping) return ping(*batch, *said);

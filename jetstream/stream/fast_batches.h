@@ -6,7 +6,7 @@
 // What is decided here is decided when a message comes. That it is stored a publisher is told when
 // it is safe: the stream sends these answers behind the messages that they are about.
 //
-// Bounded: kOpenMax batches a stream, OpenBatches for the server, and kIdleNs between two messages.
+// Bounded by OpenBatches.
 #pragma once
 #include <array>
 #include <cstdint>
@@ -71,10 +71,9 @@ class FastAnswers {
 
 class FastBatches {
  public:
-  static constexpr size_t kOpenMax = 1000;
+  static constexpr size_t kOpenMax = 1000;  // unless BatchLimits has another
   static constexpr size_t kIdBytesMax = 64;
   static constexpr uint16_t kFlowMax = 500;  // of all batches of a stream together
-  static constexpr int64_t kIdleNs = 10'000'000'000;
 
   struct Step {
     FastBatch* batch = nullptr;  // null: refused, and `error` says why. Else it is held.

@@ -174,6 +174,13 @@ void AbuseGuard::count_history(const std::string& user, const HistoryRange& rang
   users_memory_.remove(before);
 }
 
+bool AbuseGuard::admits_handshake(WayIn way, int64_t max_per_second, int64_t now_ns) {
+  const std::lock_guard lock(handshakes_mutex_);
+  Second& second = handshakes_[{rules_of(way).port_block, way.listener}];
+  if (now_ns >= second.end_ns) second = {now_ns + kNsPerSecond, 0};
+  return ++second.count <= max_per_second;
+}
+
 uint64_t AbuseGuard::count(Limit limit, int64_t now_ns) {
   Met& met = met_[static_cast<size_t>(limit)];
   const uint64_t total = met.total.fetch_add(1, std::memory_order_relaxed) + 1;

@@ -9,11 +9,13 @@
 #include <atomic>
 #include <cstdint>
 #include <list>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 
 #include "pipit/options.h"
 #include "server/accounts/abuse_address.h"
@@ -58,7 +60,7 @@ class AbuseGuard {
  public:
   // Addresses without a connection whose failures are remembered; beyond that the oldest are forgotten.
   static constexpr size_t kMaxIdle = 65536;
-  enum class Limit : uint8_t { connections, logins, rate };
+  enum class Limit : uint8_t { connections, logins, rate, handshakes };
   // The memory for the rates of users without a client. Under a memory limit it is a 128th of that, if this is less.
   static constexpr size_t kMaxIdleRateBytes = size_t{8} << 20;
 
@@ -71,6 +73,9 @@ class AbuseGuard {
   // Whether so many logins failed lately that the next one has to wait.
   bool blocked(const IpAddress& network, int64_t max_per_minute, int64_t now_ns);
   void login_failed(const IpAddress& network, int64_t max_per_minute, int64_t now_ns);
+
+  // Counts a TLS handshake on the port of `way`. False: that port has had `max_per_second` in this second.
+  bool admits_handshake(WayIn way, int64_t max_per_second, int64_t now_ns);
 
   // The bucket that all clients of `user` share, which is any text. After its last client has left, the guard keeps it
   // until it is full again, or there is no room.
@@ -107,6 +112,9 @@ class AbuseGuard {
     std::atomic<uint64_t> total{0}, told{0};
     std::atomic<int64_t> next_line_ns{0};
   };
+  struct Second {
+    int64_t end_ns = 0, count = 0;
+  };
   struct UserRate {
     std::shared_ptr<RateBucket> bucket = std::make_shared<RateBucket>();
     HistoryAllowance history;
@@ -129,7 +137,9 @@ class AbuseGuard {
   Users users_;
   MemoryCharge users_memory_;
   uint64_t sweep_at_bytes_ = 0;
-  std::array<Met, 3> met_;
+  std::mutex handshakes_mutex_;
+  std::map<std::pair<ConfigBlock, uint16_t>, Second> handshakes_;  // by port
+  std::array<Met, 4> met_;
 };
 
 }  // namespace pipit

@@ -47,8 +47,7 @@ namespace {
 using Type = ConfigValue::Type;
 
 // What nats-server knows and Pipit does not have yet.
-constexpr std::string_view kTopNotBuilt[] = {"gateway", "ocsp", "ocsp_cache", "write_timeout",
-                                             "trace_headers"};
+constexpr std::string_view kTopNotBuilt[] = {"gateway", "ocsp", "ocsp_cache", "trace_headers"};
 
 constexpr const char* kNameWithSpaces = "server name cannot contain spaces";
 bool is_valid_name(std::string_view name) {
@@ -290,6 +289,7 @@ void OptionsReader::top(ConfigValue& root) {
       {"ping_interval", quoted_duration(o_.ping_interval_ns)},
       {"ping_max", integer(o_.ping_max, 0, kMaxInt)},
       {"write_deadline", quoted_duration(o_.write_deadline_ns)},
+      {"write_timeout", write_timeout(o_.write_timeout)},
       {"slow_consumer", slow_consumer},
       {"no_fast_producer_stall", boolean(o_.no_fast_producer_stall)},
       {"disable_sublist_cache", boolean(o_.disable_sublist_cache)},

@@ -59,10 +59,8 @@ constexpr auto kUnsupportedKeys = std::to_array<KeyAdvice>({
      "Pipit is a single server: connect it to a cluster as a leaf node (`leafnodes`)"},
     {"*", "key ek encryption_key prev_key prev_ek prev_encryption_key cipher tpm",
      "encrypt the disk instead; `pipit import` reads an encrypted store of nats-server"},
-    {"*", "connection_rate_limit", "limit clients by max_connections_per_address"},
     {"*", "cert_store cert_match cert_match_by ca_certs_match cert_match_skip_invalid",
      "name PEM files by cert_file, key_file and ca_file"},
-    {"*", "write_timeout", "remove it: write_deadline closes clients that do not read"},
 });
 
 std::string advice_in(std::span<const KeyAdvice> rows, std::string_view block,

@@ -14,7 +14,6 @@ namespace {
 // What nats-server knows and Pipit does not have: above all what encrypts must not be ignored.
 constexpr std::array<std::string_view, 8> kJetstreamNotBuilt = {
     "key", "ek", "encryption_key", "prev_key", "prev_ek", "prev_encryption_key", "cipher", "tpm"};
-constexpr std::array<std::string_view, 1> kNotBuiltLimits = {"batch"};
 
 // Fields of streams and buckets, which a configuration writes in other ways than JSON does.
 constexpr std::array<std::string_view, 6> kDurationFields = {
@@ -190,12 +189,22 @@ void JetStreamReader::limits(const ConfigValue& v) {
     if (o_.default_max_consumers == 0)
       o_.default_max_consumers = JetStreamOptions().default_max_consumers;
   };
+  const Handler batch = [this](const ConfigValue& value) {
+    if (!expect(value, Type::map)) return;
+    walk(value,
+         {{"max_inflight_per_stream", integer(o_.max_batch_inflight_per_stream, -1, kMax)},
+          {"max_inflight_total", integer(o_.max_batch_inflight_total, -1, kMax)},
+          {"max_msgs", integer(o_.max_batch_size, -1, kMax)},
+          {"timeout", duration(o_.max_batch_timeout_ns)}},
+         {}, "batch of jetstream limits");
+  };
   const Table table = {{"max_ack_pending", integer(o_.max_ack_pending, -1, kMax)},
+                       {"batch", batch},
                        {"max_ha_assets", integer(ignored, -1, kMax)},
                        {"max_request_batch", integer(o_.max_request_batch, -1, kMax)},
                        {"default_max_consumers", consumers},
                        {"duplicate_window", duration(o_.duplicate_window_max_ns)}};
-  walk(v, table, kNotBuiltLimits, "jetstream limits");
+  walk(v, table, {}, "jetstream limits");
 }
 
 void JetStreamReader::block(const ConfigValue& v) {

@@ -55,21 +55,13 @@ class LeafnodesReader : private ConfigReader {
         {"trust_sender_header", boolean(o_.trust_sender_header)},
         {"rooms", boolean(o_.rooms)},
         {"write_deadline", quoted_duration(o_.write_deadline_ns)},
-        {"write_timeout", [this](const ConfigValue& value) { write_timeout(value); }}};
+        {"write_timeout", write_timeout(o_.write_timeout)}};
     for (const char* key : {"reconnect", "reconnect_delay", "reconnect_interval"})
       table[key] = quoted_duration(o_.reconnect_ns);
     walk(v, table, {}, "leafnodes");
   }
 
  private:
-  // The connection stays open as long as the other side takes something.
-  void write_timeout(const ConfigValue& v) {
-    if (!expect(v, Type::string) || v.text == "default" || v.text == "retry") return;
-    error(v.at,
-          v.text == "close"
-              ? "write_timeout \"close\" is not implemented: connections to leaf nodes \"retry\""
-              : "write_timeout must be \"default\" or \"retry\"");
-  }
   // One user, or a list of them.
   void authorization(const ConfigValue& v) {
     if (!expect(v, Type::map)) return;

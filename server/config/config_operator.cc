@@ -19,15 +19,15 @@
 #include "server/config/config_reader.h"
 #include "server/files/read_file.h"
 #include "server/https/web_address.h"
-#include "transport/tls_context.h"
+#include "server/https/web_client.h"
 
 namespace pipit {
 namespace {
 
 // Keys that nats-server knows there. `verify` and the like are for servers only.
 constexpr std::string_view kResolverTlsNotBuilt[] = {
-    "cert_file",         "key_file",    "insecure",     "timeout", "cipher_suites",
-    "curve_preferences", "min_version", "pinned_certs", "certs"};
+    "insecure",    "timeout",      "cipher_suites", "curve_preferences",
+    "min_version", "pinned_certs", "certs"};
 
 class OperatorReader : private ConfigReader {
  public:
@@ -78,9 +78,8 @@ class OperatorReader : private ConfigReader {
   // MEMORY, URL(http://...), or a block with a directory.
   void resolver(const ConfigValue& v) {
     ResolverOptions& r = out_.resolver;
-    std::string ca_file = std::move(r.ca_file);  // its place is known already
-    r = {};
-    r.ca_file = std::move(ca_file);
+    // resolver_tls may have come first.
+    r = {.ca_file = r.ca_file, .cert_file = r.cert_file, .key_file = r.key_file};
     note(&r.type, v.at);
     if (v.type == Type::string) {
       const std::string word = proto::lowered(v.text);
@@ -120,8 +119,13 @@ class OperatorReader : private ConfigReader {
   }
 
   void resolver_tls(const ConfigValue& v) {
+    ResolverOptions& r = out_.resolver;
     if (expect(v, Type::map))
-      walk(v, {{"ca_file", text(out_.resolver.ca_file)}}, kResolverTlsNotBuilt, "resolver_tls");
+      walk(v,
+           {{"ca_file", text(r.ca_file)},
+            {"cert_file", text(r.cert_file)},
+            {"key_file", text(r.key_file)}},
+           kResolverTlsNotBuilt, "resolver_tls");
   }
 
   void preload(const ConfigValue& v) {
@@ -243,11 +247,15 @@ void validate_operators(const Options& options, ConfigFaults& faults) {
     const Result<web::WebAddress> address = web::parse_web_address(r.url);
     if (!address.ok())
       fault(at(r.url), "resolver: " + address.error().text);
-    else if (!address.value().secure && !r.ca_file.empty())
-      fault(at(r.ca_file), "resolver_tls needs a resolver whose address begins with https://");
+    else if (r.cert_file.empty() != r.key_file.empty())
+      fault(at(r.cert_file, r.key_file), "resolver_tls needs both 'cert_file' and 'key_file'");
+    else if (!address.value().secure && !(r.ca_file.empty() && r.cert_file.empty()))
+      fault(at(r.ca_file, r.cert_file),
+            "resolver_tls needs a resolver whose address begins with https://");
     else if (address.value().secure)
-      if (const auto trust = net::TlsContext::load_client(r.ca_file); !trust.ok())
-        fault(at(r.ca_file, r.url), "resolver: " + trust.error().text);
+      if (const auto trust = web::load_client_tls(r.ca_file, {r.cert_file, r.key_file});
+          !trust.ok())
+        fault(at(r.ca_file, r.cert_file, r.url), "resolver: " + trust.error().text);
   }
   if (r.type == Kind::url && !o.preload.empty())
     fault(at(o.preload), "accounts are preloaded with the resolvers memory, full and cache only");

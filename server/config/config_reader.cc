@@ -51,6 +51,16 @@ bool asks_for_nothing(const ConfigValue& v) {
   return v.entries.empty();
 }
 
+ConfigReader::Handler ConfigReader::write_timeout(WriteTimeout& out) {
+  return [this, &out](const ConfigValue& v) {
+    if (!expect(v, Type::string)) return;
+    if (v.text == "default") return set(out, WriteTimeout::standard, v.at);
+    if (v.text == "close") return set(out, WriteTimeout::close, v.at);
+    if (v.text == "retry") return set(out, WriteTimeout::retry, v.at);
+    error(v.at, R"(write_timeout must be "default", "close" or "retry")");
+  };
+}
+
 bool ConfigReader::expect(const ConfigValue& v, Type type) {
   if (v.type == type) return true;
   error(v.at, std::string("expected ") + type_name(type) + ", found " + type_name(v.type) +

@@ -89,6 +89,7 @@ class ConfigReader {
       set_seconds(out, v);
     };
   }
+  Handler write_timeout(WriteTimeout& out);
   Handler listen(std::string& host, int& port) {
     return [this, &host, &port](const ConfigValue& v) { endpoint(v, host, port); };
   }

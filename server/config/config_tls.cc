@@ -1,7 +1,7 @@
 #include "server/config/config_tls.h"
 
 #include <algorithm>
-#include <array>
+#include <cstdint>
 
 #include "protocol/ascii.h"
 #include "server/config/config_reader.h"
@@ -10,16 +10,14 @@ namespace pipit {
 namespace {
 
 // What nats-server knows and Pipit does not have.
-constexpr std::array<std::string_view, 10> kTlsNotBuilt = {"connection_rate_limit",
-                                                           "allow_insecure_cipher_suites",
-                                                           "ocsp_peer",
-                                                           "cert_store",
-                                                           "cert_match_by",
-                                                           "cert_match",
-                                                           "ca_certs_match",
-                                                           "cert_match_skip_invalid",
-                                                           "insecure",
-                                                           "verify_cert_and_check_known_urls"};
+constexpr std::string_view kTlsNotBuilt[] = {"allow_insecure_cipher_suites",
+                                             "ocsp_peer",
+                                             "cert_store",
+                                             "cert_match_by",
+                                             "cert_match",
+                                             "ca_certs_match",
+                                             "cert_match_skip_invalid",
+                                             "verify_cert_and_check_known_urls"};
 
 constexpr std::string_view kHubTlsNotBuilt[] = {"cert_store", "cert_match", "cert_match_by",
                                                 "ca_certs_match", "cert_match_skip_invalid"};
@@ -141,6 +139,9 @@ void TlsReader::block(const ConfigValue& v, bool client_port) {
                  {"cipher_suites", names(o_.cipher_suites, &net::tls_suite_fault)},
                  {"curve_preferences", names(o_.curve_preferences, &net::tls_curve_fault)},
                  {"pinned_certs", names(o_.pinned_certs, &pin_fault)},
+                 {"connection_rate_limit", integer(o_.connection_rate_limit, 0, INT32_MAX)},
+                 // It is about the certificates of other servers, so a listener has no use for it.
+                 {"insecure", [this](const ConfigValue& value) { expect(value, Type::boolean); }},
                  {"certs", certs},
                  {"certificates", certs}};
   for (const char* name : {"handshake_first", "first", "immediate"})

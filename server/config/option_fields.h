@@ -134,7 +134,8 @@ inline constexpr auto kTableFor<TlsOptions> = all<TlsOptions>(
     taken("pinned_certs", &TlsOptions::pinned_certs),
     taken("ended_by_proxy", &TlsOptions::ended_by_proxy),
     taken("verify_optional", &TlsOptions::verify_optional),
-    taken("verify_and_map", &TlsOptions::verify_and_map));
+    taken("verify_and_map", &TlsOptions::verify_and_map),
+    taken("connection_rate_limit", &TlsOptions::connection_rate_limit));
 
 template <>
 inline constexpr auto kTableFor<WebsocketOptions> = all<WebsocketOptions>(
@@ -177,7 +178,11 @@ inline constexpr auto kTableFor<JetStreamOptions> = all<JetStreamOptions>(
     refused("max_buffered_size", &JetStreamOptions::max_buffered_size),
     taken("account", &JetStreamOptions::account), taken("streams", &JetStreamOptions::streams),
     taken("buckets", &JetStreamOptions::buckets),
-    refused("import_nats_store", &JetStreamOptions::import_nats_store));
+    refused("import_nats_store", &JetStreamOptions::import_nats_store),
+    taken("max_batch_inflight_per_stream", &JetStreamOptions::max_batch_inflight_per_stream),
+    taken("max_batch_inflight_total", &JetStreamOptions::max_batch_inflight_total),
+    taken("max_batch_size", &JetStreamOptions::max_batch_size),
+    taken("max_batch_timeout", &JetStreamOptions::max_batch_timeout_ns));
 
 template <>
 inline constexpr auto kTableFor<AuthCalloutOptions> =
@@ -253,8 +258,9 @@ inline constexpr auto kTableFor<ResolverOptions> = all<ResolverOptions>(
     refused("hard_delete", &ResolverOptions::hard_delete),
     refused("limit", &ResolverOptions::limit), refused("ttl", &ResolverOptions::ttl_ns),
     refused("interval", &ResolverOptions::interval_ns),
-    refused("timeout", &ResolverOptions::timeout_ns),
-    refused("ca_file", &ResolverOptions::ca_file));
+    refused("timeout", &ResolverOptions::timeout_ns), refused("ca_file", &ResolverOptions::ca_file),
+    refused("cert_file", &ResolverOptions::cert_file),
+    refused("key_file", &ResolverOptions::key_file));
 
 template <>
 inline constexpr auto kTableFor<OperatorOptions> = all<OperatorOptions>(
@@ -331,7 +337,8 @@ inline constexpr auto kTableFor<LeafnodeOptions> = all<LeafnodeOptions>(
     taken("account", &LeafnodeOptions::account),
     taken("compression", &LeafnodeOptions::compression),
     taken("trust_sender_header", &LeafnodeOptions::trust_sender_header),
-    taken("rooms", &LeafnodeOptions::rooms));
+    taken("rooms", &LeafnodeOptions::rooms),
+    taken("write_timeout", &LeafnodeOptions::write_timeout));
 
 template <>
 inline constexpr auto kTableFor<MqttLogin> = all<MqttLogin>(refused("name", &MqttLogin::name),
@@ -421,7 +428,8 @@ inline constexpr auto kTableFor<Options> = all<Options>(
     taken("max_connect_line", &Options::max_connect_line),
     refused("allowed_algorithms", &Options::allowed_algorithms),
     refused("default_js_domain", &Options::default_js_domain),
-    refused("memory_limit", &Options::memory_limit), refused("bans_file", &Options::bans_file));
+    refused("memory_limit", &Options::memory_limit), refused("bans_file", &Options::bans_file),
+    taken("write_timeout", &Options::write_timeout));
 
 template <>
 inline constexpr auto kTableFor<ProcessOptions> = all<ProcessOptions>(

@@ -15,7 +15,7 @@ using Clock = std::chrono::steady_clock;
 
 constexpr const char* kWhere = "WebClient::get";
 constexpr int kFound = 200, kNotFound = 404;
-// After that the files with authorities are read again.
+// After that the files with certificates are read again.
 constexpr std::chrono::minutes kTrustLasts{10};
 
 Error failed(Errc code, const WebAddress& address, std::string_view why) {
@@ -23,6 +23,13 @@ Error failed(Errc code, const WebAddress& address, std::string_view why) {
 }
 
 }  // namespace
+
+Result<std::shared_ptr<const net::TlsContext>> load_client_tls(const std::string& ca_file,
+                                                               const TlsCertificate& own) {
+  net::TlsContext::ClientOptions client;
+  if (!own.cert_file.empty()) client.policy.certificates = {own};
+  return net::TlsContext::load_client(ca_file, client);
+}
 
 WebClient::WebClient(Settings settings) : settings_(std::move(settings)) {}
 
@@ -89,7 +96,7 @@ Result<std::shared_ptr<const net::TlsContext>> WebClient::context() {
   const std::lock_guard lock(mutex_);
   const Clock::time_point now = Clock::now();
   if (context_ != nullptr && now - loaded_ < kTrustLasts) return context_;
-  auto loaded = net::TlsContext::load_client(settings_.ca_file);
+  auto loaded = load_client_tls(settings_.ca_file, settings_.certificate);
   if (!loaded.ok()) return loaded;
   context_ = loaded.value();
   loaded_ = now;

@@ -11,18 +11,24 @@
 #include <string>
 
 #include "pipit/result.h"
+#include "pipit/tls.h"
 #include "server/https/web_address.h"
 #include "transport/platform/wake.h"
 #include "transport/tls_context.h"
 
 namespace pipit::web {
 
+// Reads the files of a client. An empty `ca_file`: the system's authorities. `own` may be empty.
+Result<std::shared_ptr<const net::TlsContext>> load_client_tls(const std::string& ca_file,
+                                                               const TlsCertificate& own);
+
 class WebClient {
  public:
   struct Settings {
     std::string ca_file;  // whom it trusts; empty: the system's authorities
     int64_t timeout_ns = 10'000'000'000;
-    size_t max_size = 1024 * 1024;  // of what is fetched
+    size_t max_size = 1024 * 1024;    // of what is fetched
+    TlsCertificate certificate = {};  // for a server that asks for one; empty: none
   };
   static constexpr int kMaxRedirects = 3;
 
@@ -42,7 +48,7 @@ class WebClient {
 
   const Settings settings_;
   net::Wake cancelled_;
-  std::mutex mutex_;     // of what follows
+  std::mutex mutex_;  // of what follows
   std::shared_ptr<const net::TlsContext> context_;
   std::chrono::steady_clock::time_point loaded_;
 };

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "protocol/ascii.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/ingress/ingress.h"
@@ -141,6 +142,15 @@ bool Handshake::send_before_tls(std::string_view text) {
 void Handshake::on_tls_hello() {
   reactor_.awake();
   const TlsOptions& tls = reactor_.settings().tls(client_way_);
+  // Counted here, so that a probe of the port does not use up the rate.
+  AbuseGuard& guard = Logins::of(broker_).abuse;
+  if (tls.connection_rate_limit > 0 &&
+      !guard.admits_handshake(client_way_, tls.connection_rate_limit, reactor_.now_ns())) {
+    if (const uint64_t times = guard.count(AbuseGuard::Limit::handshakes, reactor_.now_ns()))
+      broker_.log.line(LogLevel::warning, "Rejected " + std::to_string(times) +
+                                              " connections due to TLS rate limiting");
+    return fail(proto::CloseReason::tls_handshake_error);
+  }
   if (speaks_before_tls() && (allows_plain_ || tls.handshake_first == TlsFirst::automatic))
     arm(tls.handshake_timeout_ns());
 }

@@ -105,6 +105,15 @@ bool SocketClient::has_room(size_t bytes) {
 
 void SocketClient::on_write_deadline() {
   if (paced_ || (late_ != nullptr && !late_->owes)) return watch_write();
+  if (const Options& options = reactor_.settings().options;
+      options.write_timeout == WriteTimeout::retry) {
+    // The kernel reports room only when much of its buffer is free.
+    if (const size_t unsent = stream_->unsent_bytes(); unsent < std::exchange(unsent_, unsent))
+      taken_ns_ = reactor_.now_ns();
+    if (const int64_t left_ns = options.write_deadline_ns - (reactor_.now_ns() - taken_ns_);
+        left_ns > 0)
+      return arm_write_timer(left_ns);
+  }
   SocketEndpoint::on_write_deadline();
 }
 

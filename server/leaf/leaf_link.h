@@ -230,6 +230,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   std::unique_ptr<router::MatchCache> forwarded_;  // of the same
   std::unique_ptr<const LeafRules> rules_;         // null: join() was not called
   std::string why_;                                // the reason for closing
+  size_t overdue_bytes_ = 0;  // with `write_timeout: close`: to be written by the next deadline
   MemberTimer<LeafLink> ping_timer_, announce_timer_;
   MemberTimer<LeafLink> long_pause_timer_{*this, &LeafLink::resume_links};
   MemberTimer<LeafLink> close_timer_{*this, &LeafLink::close_as_slow};

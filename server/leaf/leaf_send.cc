@@ -255,6 +255,7 @@ void LeafLink::flush_written() {
   const size_t before = outbound_.pending();
   write_pending();
   const size_t left = outbound_.pending();
+  overdue_bytes_ -= std::min(overdue_bytes_, before - std::min(before, left));
   throttle_.on_sent(before - std::min(before, left), left);
   // Only once: look_at_progress() would else miss what the other side takes between two messages.
   if (blocked_ && !was_blocked) unsent_ = stream_->unsent_bytes();
@@ -262,7 +263,9 @@ void LeafLink::flush_written() {
 
 // The other side has to take some bytes in time, not a whole message: that may need minutes on a slow line.
 void LeafLink::watch_write() {
-  if (!write_timer_armed()) arm_write_timer(write_deadline_ns());
+  if (write_timer_armed()) return;
+  arm_write_timer(write_deadline_ns());
+  overdue_bytes_ = 0;
 }
 
 int64_t LeafLink::write_deadline_ns() const {
@@ -291,8 +294,14 @@ void LeafLink::count_bulk(size_t bytes) {
 
 void LeafLink::on_write_deadline() {
   look_at_progress();
-  if (const int64_t left = progress_ns_ + write_deadline_ns() - reactor_.now_ns(); left > 0)
-    return arm_write_timer(left);
+  const bool must_write_all =
+      reactor_.settings().options.leafnodes.write_timeout == WriteTimeout::close;
+  const int64_t left = progress_ns_ + write_deadline_ns() - reactor_.now_ns();
+  if (left > 0 && !must_write_all) return arm_write_timer(left);
+  if (left > 0 && overdue_bytes_ == 0) {
+    overdue_bytes_ = outbound_.pending();
+    return arm_write_timer(write_deadline_ns());
+  }
   why_ = proto::reason_text(proto::CloseReason::slow_consumer_deadline);
   close_slow_consumer(*this, proto::CloseReason::slow_consumer_deadline);
 }

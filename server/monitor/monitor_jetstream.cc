@@ -49,10 +49,15 @@ void write_config(proto::DocumentWriter& w, const Broker& broker) {
 void write_limits(proto::DocumentWriter& w, const Broker& broker) {
   const JetStreamOptions& now = broker.settings()->options.jetstream;
   w.key("limits").begin_object();
-  for (const auto& [name, limit] : {std::pair{"max_request_batch", now.max_request_batch},
-                                    std::pair{"max_ack_pending", now.max_ack_pending},
-                                    std::pair{"max_duplicate_window", now.duplicate_window_max_ns},
-                                    std::pair{"default_max_consumers", now.default_max_consumers}})
+  for (const auto& [name, limit] :
+       {std::pair{"max_request_batch", now.max_request_batch},
+        std::pair{"max_ack_pending", now.max_ack_pending},
+        std::pair{"max_duplicate_window", now.duplicate_window_max_ns},
+        std::pair{"max_batch_inflight_per_stream", now.max_batch_inflight_per_stream},
+        std::pair{"max_batch_inflight_total", now.max_batch_inflight_total},
+        std::pair{"max_batch_size", now.max_batch_size},
+        std::pair{"max_batch_timeout", now.max_batch_timeout_ns},
+        std::pair{"default_max_consumers", now.default_max_consumers}})
     if (limit != 0) w.field(name, limit);
   w.end_object();
 }

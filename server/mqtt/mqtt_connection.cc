@@ -176,7 +176,12 @@ void MqttConnection::flush() {
 
 // The write deadline limits the time in which the client takes nothing, so a slow line gets all that it can carry.
 void MqttConnection::watch_write() {
+  if (must_write_all()) return SocketEndpoint::watch_write();
   if (!write_timer_armed()) begin_write_deadline();
+}
+
+bool MqttConnection::must_write_all() const {
+  return reactor_.settings().options.write_timeout == WriteTimeout::close;
 }
 
 void MqttConnection::begin_write_deadline() {
@@ -186,12 +191,12 @@ void MqttConnection::begin_write_deadline() {
 
 void MqttConnection::on_room() {
   flush();
-  if (blocked_ && !closing_) begin_write_deadline();
+  if (blocked_ && !closing_ && !must_write_all()) begin_write_deadline();
 }
 
 // The kernel reports room only when a third of its buffer is free.
 void MqttConnection::on_write_deadline() {
-  if (stream_->unsent_bytes() < unsent_) return begin_write_deadline();
+  if (!must_write_all() && stream_->unsent_bytes() < unsent_) return begin_write_deadline();
   close_slow_consumer(*this, CloseReason::slow_consumer_deadline);
 }
 

@@ -113,6 +113,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   void end_session();
   // Updates Session::readable. True if that has changed.
   bool note_readable();
+  bool must_write_all() const;
   void begin_write_deadline();
 
   // mqtt_connection_login.cc

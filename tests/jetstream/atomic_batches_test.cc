@@ -143,7 +143,7 @@ TEST_CASE("a stream has fifty open batches, a server a thousand") {
   CHECK(g.take("7", 2, kCommit).kind == Step::Kind::commit);
   CHECK(g.take("50", 1).kind == Step::Kind::gathered);
   g.batches.clear();
-  while (g.server.add()) {
+  while (g.server.add(0, 1)) {
   }
   CHECK(g.take("a", 1).error.is(JsErr::atomic_too_many));
   g.server.remove();

@@ -319,7 +319,7 @@ TEST_CASE("keys count in any case, and of equal ones the last alone is looked at
 TEST_CASE("what is not built is refused by name and never ignored") {
   std::istringstream keys(
       "gateway ocsp ocsp_cache "
-      "write_timeout trace_headers");
+      "trace_headers");
   for (std::string key; keys >> key;)
     for (const char* value : {"{ a: b }", "[ a ]", "text", "7", "true"})
       CHECK(error_of("\n" + key + ": " + value)
@@ -606,6 +606,7 @@ TEST_CASE("users with nkeys, and operators" * doctest::skip(!nkey::built())) {
            {"resolver: URL(https://x/), resolver_tls { ca_file: '/no.pem' }", "/no.pem"},
            {"resolver: URL(http://x/), resolver_tls { ca_file: x }", "https://"},
            {"resolver: URL(https://x/), resolver_tls { insecure: true }", "insecure"},
+           {"resolver: URL(https://x/), resolver_tls { cert_file: x }", "needs both"},
            {"resolver: DISK", "a resolver is MEMORY"},
            {"resolver { type: full }", "needs a directory"},
            {"resolver { type: cache, dir: x, allow_delete: true }", "takes no allow_delete"},

@@ -515,6 +515,23 @@ def test_accounts_by_https():
         equal(told_alike(SERVERS, lambda binary: accounts_by_address(binary, authority.file, good)), ["PONG", REFUSED, "PONG"])
 
 
+def test_a_resolver_asks_for_a_client_certificate():
+    token = account_jwt(OPERATOR, WREN).encode()
+    with tempfile.TemporaryDirectory() as folder:
+        authority = Authority(Path(folder))
+        own = authority.issue("own")
+
+        def conversation(binary, files=f"cert_file: '{own}.pem', key_file: '{own}.key'"):
+            config = operator_config().replace("resolver_preload {  }", f'resolver: URL("{web.address}/")')
+            config = config.replace("resolver: MEMORY", f"resolver_tls {{ ca_file: '{authority.file}', {files} }}")
+            with ServerProcess(binary, config=config) as server:
+                return answer(server.ready(), JOE, jwt=user_jwt(WREN, JOE))
+
+        with WebServer(lambda handler: send(handler, token), authority.issue("web"), authority.file) as web:
+            equal(told_alike(SERVERS, conversation), "PONG")
+            equal(conversation(PIPIT, ""), None)
+
+
 def test_unknown_accounts_delay_nobody():
     """Strangers name accounts of which a web server says nothing for long; an honest user gets in meanwhile."""
     asked, over = threading.Semaphore(0), threading.Event()

@@ -41,13 +41,17 @@ class Authority:
 class WebServer(http.server.ThreadingHTTPServer):
     """with WebServer(answer, certificate) as web: ... web.address
 
-    `answer` is called with the handler of each GET, on a thread of its own.
+    `answer` is called with the handler of each GET, on a thread of its own. With `clients_of`, the file of an authority,
+    clients need a certificate of it.
     """
 
     daemon_threads = True
 
     def __init__(
-        self, answer: Callable[[http.server.BaseHTTPRequestHandler], None], certificate: Path | None = None
+        self,
+        answer: Callable[[http.server.BaseHTTPRequestHandler], None],
+        certificate: Path | None = None,
+        clients_of: str | None = None,
     ) -> None:
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self) -> None:
@@ -61,6 +65,9 @@ class WebServer(http.server.ThreadingHTTPServer):
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(f"{certificate}.pem", f"{certificate}.key")
+            if clients_of:
+                context.verify_mode = ssl.CERT_REQUIRED
+                context.load_verify_locations(clients_of)
             # The handshake is the handler's: a client that fails there holds nobody up.
             self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
         threading.Thread(target=self.serve_forever, kwargs={"poll_interval": 0.05}, daemon=True).start()

@@ -25,8 +25,10 @@ Result<std::string> token_of(const Result<std::string>& answer) {
 
 UrlResolver::UrlResolver(const ResolverOptions& options)
     : base_(web::parse_web_address(options.url).value()),
-      fetcher_({options.ca_file, options.timeout_ns > 0 ? options.timeout_ns : kDefaultTimeoutNs,
-                kMaxTokenSize},
+      fetcher_({options.ca_file,
+                options.timeout_ns > 0 ? options.timeout_ns : kDefaultTimeoutNs,
+                kMaxTokenSize,
+                {options.cert_file, options.key_file}},
                kAtATime, kMaxWaiting) {
   while (base_.path.ends_with('/')) base_.path.pop_back();
 }

@@ -4,6 +4,7 @@
 // server or a cluster. Clients of both sides then reach each other's subjects. Part of
 // pipit/options.h.
 #pragma once
+#include <pipit/slow_consumer.h>
 #include <pipit/tls.h>
 
 #include <cstdint>
@@ -158,6 +159,7 @@ struct LeafnodeOptions {
   LeafCompression compression = {};  // of leaf nodes that connect; a remote has its own
   bool trust_sender_header = false;  // Pipit-User stays in messages of leaf nodes that connect
   bool rooms = false;  // this hub has pages of its own, and is a front, too: see LeafRemote::rooms
+  WriteTimeout write_timeout = WriteTimeout::standard;  // of links in both directions
   bool operator==(const LeafnodeOptions&) const = default;
 };
 

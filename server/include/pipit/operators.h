@@ -29,6 +29,9 @@ struct ResolverOptions {
   int64_t timeout_ns = 0;  // of a request to `url`, or to a hub; 0: 2 s
   std::string ca_file =
       {};  // url: PEM file with certificate authorities; empty: those of the system
+  // url: PEM files with a client certificate for the web server, and its key; empty: none
+  std::string cert_file = {};
+  std::string key_file = {};
   bool operator==(const ResolverOptions&) const = default;
 };
 

@@ -151,6 +151,12 @@ struct JetStreamOptions {
   // Server::create() copies them first, or fails. That blocks, and runs threads of its own until it
   // has ended. The binary's default is true.
   bool import_nats_store = false;
+  // `batch` in `limits`; 0: the default. The open batches of one stream, and of all streams: 50 and
+  // 1,000 atomic ones, and 1,000 and 50,000 fast ones.
+  int64_t max_batch_inflight_per_stream = 0;
+  int64_t max_batch_inflight_total = 0;
+  int64_t max_batch_size = 0;        // messages of an atomic batch; 0: 1,000
+  int64_t max_batch_timeout_ns = 0;  // between two messages of a batch; 0: 10 s
   bool operator==(const JetStreamOptions&) const = default;
 };
 
@@ -273,6 +279,7 @@ struct Options {
   // The file that keeps bans and logouts (RoomOptions::moderators). Empty: one in the `store_dir` of
   // JetStream.
   std::string bans_file = {};
+  WriteTimeout write_timeout = WriteTimeout::standard;  // of clients, at write_deadline_ns
 };
 
 // Reads the text of a nats-server configuration. Errc::invalid_config: the text of the error has

@@ -15,6 +15,13 @@ enum class SlowConsumer : uint8_t {
   keep_newest,  // the newest message of each subject waits, older ones are dropped
 };
 
+// What happens to a connection whose waiting bytes are not all written within the write deadline.
+enum class WriteTimeout : uint8_t {
+  standard,  // `close` for clients of NATS and HTTP, `retry` for MQTT clients and leaf nodes
+  close,     // it is closed as a slow consumer
+  retry,     // it stays open if it has taken any bytes in that time; max_pending still applies
+};
+
 // A list of these is searched for the first one whose subject matches that of the message; without one, the client is
 // disconnected. Never dropped are: replies to requests, which have subjects that begin with "_INBOX."; messages that a
 // consumer of a stream delivers; messages for queue groups. The reply subjects of the client's last 1,024 requests count

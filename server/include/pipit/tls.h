@@ -43,6 +43,8 @@ struct TlsOptions {
   // With `verify`, for the client port and WebSockets: the certificate names the user of the client
   // (by a mail address, DNS name, URI, or its subject). User and password in CONNECT are ignored.
   bool verify_and_map = false;
+  // Handshakes that may begin in one second; further connections are closed. 0: no limit.
+  int64_t connection_rate_limit = 0;
 
   bool enabled() const { return !certificates.empty(); }
   int64_t handshake_timeout_ns() const { return timeout_ns > 0 ? timeout_ns : 2'000'000'000; }

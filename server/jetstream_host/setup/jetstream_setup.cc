@@ -115,6 +115,11 @@ js::Settings jetstream_settings(const Broker& broker) {
   return s;
 }
 
+js::BatchLimits batch_limits(const JetStreamOptions& o) {
+  return {o.max_batch_inflight_per_stream, o.max_batch_inflight_total, o.max_batch_size,
+          o.max_batch_timeout_ns};
+}
+
 // As nats-server writes it: 1024-based, two decimals.
 std::string told(int64_t bytes) {
   constexpr const char* kUnits[] = {"B", "KB", "MB", "GB", "TB", "PB", "EB"};
@@ -177,6 +182,7 @@ void take_jetstream_options(Broker& broker, js::JetStream& jetstream) {
   max.batch = settings->options.max_pending;
   if (now.max_memory_store >= 0) max.memory = now.max_memory_store;
   if (now.max_file_store >= 0) max.file = now.max_file_store;
+  jetstream.set_batch_limits(batch_limits(now));
   jetstream.take_limits();
   change_jetstream_accounts(broker, jetstream);
 }
@@ -216,6 +222,7 @@ Result<JetStreamOwner> open_jetstream(Broker& broker) {
   };
   if (!opened) return failed(opened.take_error());
   JetStreamOwner jetstream(std::move(opened).value().release());
+  jetstream->set_batch_limits(batch_limits(said));
   if (auto added = open_jetstream_accounts(broker, *jetstream); !added)
     return failed(added.take_error());
   PIPIT_TRY(open_configured_streams(broker, *jetstream));

@@ -6,7 +6,8 @@
 namespace pipit::static_files {
 
 std::vector<std::string> private_files(const Options& options, const std::string& store_folder) {
-  std::vector<std::string> paths = {options.config_file, options.operators.resolver.dir};
+  std::vector<std::string> paths = {options.config_file, options.operators.resolver.dir,
+                                    options.operators.resolver.key_file};
   if (options.origins != nullptr)
     paths.insert(paths.end(), options.origins->files.begin(), options.origins->files.end());
   const auto add_keys = [&paths](const TlsOptions& tls) {
