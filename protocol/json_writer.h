@@ -31,7 +31,7 @@ class JsonWriter final : public DocumentWriter {
   JsonWriter& value(const std::vector<std::string>& texts);  // as an array
   JsonWriter& null();
   // Inserts `json` unchecked: a value after key(), else members of the open object, separated by commas.
-  JsonWriter& raw(std::string_view json);
+  JsonWriter& raw(std::string_view json) override;
   // A text of base64 with padding, as Go's encoder writes a []byte.
   JsonWriter& base64(std::string_view bytes);
 

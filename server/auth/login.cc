@@ -4,6 +4,15 @@
 
 namespace pipit {
 
+LoginGrant grant_of(const Login& login) {
+  LoginGrant grant{login.user, login.account, login.rights};
+  grant.by_settings = true;
+  grant.identity = login.identity;
+  grant.sender = login.sender;
+  grant.proxy_required = login.proxy_required;
+  return grant;
+}
+
 void LoginAnswers::post(Mailbox& reactor, std::function<void()> task) {
   const std::lock_guard lock(mutex_);
   if (!closed_) reactor.post(std::move(task));
@@ -20,6 +29,7 @@ bool LoginDecision::answer(AuthResult verdict) const {
     const std::lock_guard lock(state_->mutex);
     if (state_->later == nullptr) return false;
     later.swap(state_->later);
+    if (!state_->callout_account.empty()) verdict.callout_account = state_->callout_account;
     if (state_->early) {
       state_->verdict = std::move(verdict);
       return true;
@@ -27,6 +37,11 @@ bool LoginDecision::answer(AuthResult verdict) const {
   }
   later(std::move(verdict));
   return true;
+}
+
+void LoginDecision::note_callout(const std::string& account) const {
+  const std::lock_guard lock(state_->mutex);
+  state_->callout_account = account;
 }
 
 bool LoginDecision::over() const {

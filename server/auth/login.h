@@ -101,6 +101,9 @@ struct LoginGrant {
   SenderSettings sender = {};
 };
 
+// The grant of a client whose credentials match those that `login` asks for.
+LoginGrant grant_of(const Login& login);
+
 struct AuthResult {
   enum class Kind : uint8_t {
     denied,
@@ -110,13 +113,14 @@ struct AuthResult {
     proxy_not_trusted,
   };
   Kind kind = Kind::denied;
-  // Rights of an accepted login; a denied one has only the user, if he exists, and whether he needs a proxy.
+  // The rights of an accepted login. If a configured user's password or signature was wrong: that user's.
   LoginGrant grant = {};
   std::string reason = {};  // of denied and undecided; only for the log
   std::string proxy = {};   // of proxy_trusted: its key
   // Of denied: the client may have guessed, which counts towards max_failed_logins_per_minute. A
   // token that has expired is no guess.
   bool guess = true;
+  std::string callout_account = {};  // where a service was asked; empty: none was
 };
 
 // Posts late answers to the client's reactor. One for each server, which it outlives.
@@ -156,6 +160,8 @@ class LoginDecision {
   bool over() const;
   // The authenticator sees to it that the answer comes in time: no timer closes the client from now on.
   void keep_time() const { state_->timed = false; }
+  // Sets AuthResult::callout_account of the answer.
+  void note_callout(const std::string& account) const;
 
   // For who asked, once the authenticators have returned. True: `verdict` is there; false: it comes by `later`.
   bool settle(AuthResult& verdict) const;
@@ -169,6 +175,7 @@ class LoginDecision {
     std::mutex mutex;
     Answer later;  // null: answered, or abandoned
     AuthResult verdict;
+    std::string callout_account;
     bool early = true;  // settle() was not called yet
     std::atomic<bool> timed = true;
   };

@@ -4,6 +4,7 @@
 
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/broker/reactor.h"
+#include "transport/platform/clock.h"
 
 namespace pipit {
 
@@ -63,6 +64,11 @@ std::optional<std::string> Logins::name_in_jwt(const std::string& account) const
   const jwt::ClaimAccounts::Account known = claims == nullptr ? nullptr : claims->known(account);
   if (known == nullptr) return std::nullopt;
   return known->claims.name;
+}
+
+bool Logins::has_expired(const std::string& account) const {
+  const jwt::ClaimAccounts::Account known = claims == nullptr ? nullptr : claims->known(account);
+  return known != nullptr && jwt::has_ended(known->claims, net::unix_clock_ns() / kNsPerSecond);
 }
 
 }  // namespace pipit

@@ -5,7 +5,9 @@
 // The program's on_login decides about all clients if it is set. An auth callout asks the other authenticators first.
 // Passwords come last. If `leafnodes` has users, only their passwords and nkeys decide about leaf nodes.
 #pragma once
+#include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -46,6 +48,8 @@ class Logins final : public LoginService {
   void stop();
 
   std::optional<std::string> name_in_jwt(const std::string& account) const override;
+  // True if the account is known by a JWT that has expired.
+  bool has_expired(const std::string& account) const;
 
  private:
   Broker& broker_;
@@ -54,7 +58,8 @@ class Logins final : public LoginService {
   AuthWorker worker;
   AbuseGuard abuse{broker_.memory};
   const std::shared_ptr<LoginAnswers> answers = std::make_shared<LoginAnswers>();
-  std::shared_ptr<jwt::ClaimAccounts> claims;  // the accounts of operator mode; null without it
+  std::shared_ptr<jwt::ClaimAccounts> claims;     // the accounts of operator mode; null without it
+  std::atomic<uint64_t> pinned_account_fails{0};  // logins refused by resolver_pinned_accounts
 
  private:
   Authenticators authenticators_;

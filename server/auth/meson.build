@@ -3,7 +3,7 @@ sources = files('abuse_guard.cc', 'auth_worker.cc', 'authenticators.cc', 'histor
   'program_authenticator.cc', 'proxy_authenticator.cc')
 if sodium.found()
   sources += files('callout/callout.cc', 'callout/callout_authenticator.cc', 'callout/callout_client.cc',
-    'jwt/claim_accounts.cc', 'jwt/claims_requests.cc', 'jwt/hub_accounts.cc', 'jwt/jwt_authenticator.cc',
+    'jwt/account_faults.cc', 'jwt/claim_accounts.cc', 'jwt/claims_requests.cc', 'jwt/hub_accounts.cc', 'jwt/jwt_authenticator.cc',
     'jwt/key_logins.cc', 'jwt/nkey_authenticator.cc', 'jwt/operator_mode.cc', 'jwt/recent_refusals.cc',
     'jwt/resolver.cc', 'jwt/url_resolver.cc', 'jwt/user_terms.cc')
 else

@@ -10,38 +10,31 @@ bool PasswordAuthenticator::authenticate(const Settings& now,
                                          const std::shared_ptr<const LoginRequest>& request,
                                          const LoginDecision& decision) {
   Credentials given = request->credentials();
-  Login login = now.login(request->way, given, request->certificate);
+  const Login login = now.login(request->way, given, request->certificate);
   if (now.mapped(request->way)) given.user = login.user;
   if (!login.known || (!request->connected && login.secret)) {
     const bool by_certificate = !login.known && now.mapped(request->way);
     decision.deny(by_certificate ? "its certificate names no user" : "");
     return true;
   }
-  LoginGrant grant{std::move(login.user), std::move(login.account), std::move(login.rights)};
-  grant.by_settings = true;
-  grant.identity = std::move(login.identity);
-  grant.sender = login.sender;
-  grant.proxy_required = login.proxy_required;
+  LoginGrant grant = grant_of(login);
   if (!login.secret) {
     decision.accept(std::move(grant));
     return true;
   }
-  LoginGrant denied{grant.user};
-  denied.proxy_required = grant.proxy_required;
   const Secret& secret = *login.secret;
   if (!is_hashed(secret)) {
     if (credentials_match(secret, given))
       decision.accept(std::move(grant));
     else
-      decision.answer({AuthResult::Kind::denied, std::move(denied)});
+      decision.answer({AuthResult::Kind::denied, std::move(grant)});
     return true;
   }
-  const auto answer = [this, decision, grant = std::move(grant), denied = std::move(denied),
-                       given](AuthVerdict verdict) {
+  const auto answer = [this, decision, grant = std::move(grant), given](AuthVerdict verdict) {
     if (verdict == AuthVerdict::late)
       return decision.give_up("too many passwords wait for a check");
     if (verdict == AuthVerdict::denied) {
-      decision.answer({AuthResult::Kind::denied, denied});
+      decision.answer({AuthResult::Kind::denied, grant});
       return;
     }
     LoginGrant accepted = grant;

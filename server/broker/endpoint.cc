@@ -357,7 +357,9 @@ void Endpoint::notify_system(ConnectionEvent::Kind kind) {
   if (!(is_client() || is_leaf()) || !broker_.system->wanted()) return;
   ConnectionSnapshot client = snapshot(false);
   if (!accepted_) client.account = Accounts::kGlobal;  // it only said that it was another's
-  broker_.system->client_changed(kind, std::move(client));
+  const LoginProof* const proof = accepted_ ? details().proof.get() : nullptr;
+  broker_.system->client_changed(kind, std::move(client),
+                                 proof == nullptr ? nullptr : proof->jwt_facts());
 }
 
 void Endpoint::note(ConnectionEvent::Kind kind, std::string_view reason) {

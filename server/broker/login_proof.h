@@ -1,13 +1,22 @@
 // LoginProof: the part of a login that others can revoke while the client is connected.
 #pragma once
 #include <cstdint>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "protocol/errors.h"
 
 namespace pipit {
 
 struct Settings;
+
+// What events of the system account say about the JWT of a user.
+struct UserJwtFacts {
+  std::string jwt;  // empty for a bearer JWT, which is a secret, and for the answer of a callout
+  std::string issuer_key;
+  std::vector<std::string> tags;
+};
 
 class LoginProof {
  public:
@@ -27,6 +36,8 @@ class LoginProof {
   virtual std::string_view user_name() const { return {}; }
   // What presence shows of the user beside its name: a JSON object, or empty.
   virtual std::string_view presence_data() const { return {}; }
+  // Null: the login rests on no JWT of a user.
+  virtual const UserJwtFacts* jwt_facts() const { return nullptr; }
   // [any reactor] After a reload: whether the new settings would accept the client with the same
   // rights.
   virtual bool holds_with(const Settings&) const { return true; }

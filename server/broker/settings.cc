@@ -97,7 +97,7 @@ std::shared_ptr<const PermissionSet> Settings::rights_of(const User& user,
   // The service that decides about logins is asked, and does not ask.
   const AuthCalloutOptions& callout = options.auth_callout;
   if (callout.enabled() &&
-      std::ranges::find(callout.auth_users, user.name) != callout.auth_users.end() &&
+      std::ranges::find(callout.auth_users, login_name(user)) != callout.auth_users.end() &&
       (user.account.empty() ? Accounts::kGlobal : user.account) == callout.account)
     rules.publish.deny.emplace_back("$SYS.REQ.USER.AUTH");
   return sets->get(rules);
@@ -182,6 +182,8 @@ bool Settings::same_logins(const Settings& other) const {
   std::vector<WayIn> ways = open_ways(options);
   ways.insert(ways.end(), {kNatsTcp, kNatsWebsocket});  // a program may hand such sockets over
   return std::ranges::all_of(ways, same_way) && options.accounts == theirs.accounts &&
+         // The service of an auth callout is told the tags, and may decide by them.
+         (!options.auth_callout.enabled() || options.server_tags == theirs.server_tags) &&
          options.operators.pinned_accounts == theirs.operators.pinned_accounts &&
          options.authorization == theirs.authorization &&
          options.websocket.authorization == theirs.websocket.authorization &&

@@ -1,9 +1,12 @@
 // SystemEvents: whom endpoints tell of clients that come and go, for messages in the system account. Any
 // reactor calls.
 #pragma once
+#include <string>
+
 #include "pipit/options.h"
 #include "protocol/json_writer.h"
 #include "server/accounts/account.h"
+#include "server/broker/login_proof.h"
 #include "server/broker/stats.h"
 
 namespace pipit {
@@ -13,7 +16,12 @@ class SystemEvents {
   virtual ~SystemEvents() = default;
   // Does anybody listen there? Else nobody need be told, and nothing be gathered for it.
   virtual bool wanted() const = 0;
-  virtual void client_changed(ConnectionEvent::Kind kind, ConnectionSnapshot client) = 0;
+  // `jwt` may be null.
+  virtual void client_changed(ConnectionEvent::Kind kind, ConnectionSnapshot client,
+                              const UserJwtFacts* jwt) = 0;
+  // The auth callout in `account` was asked about a client that is refused. Call it whatever wanted() says.
+  virtual void callout_refused(const std::string& account, ConnectionSnapshot client,
+                               std::string reason) = 0;
   // [reactor 0] The "server" of a message that tells of something.
   virtual void write_stamp(proto::JsonWriter& json) = 0;
   // It has a client more, or one less.

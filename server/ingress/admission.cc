@@ -25,6 +25,7 @@ using proto::CloseReason;
 namespace {
 
 constexpr std::string_view kProxyNotTrusted = "proxy is not trusted";
+constexpr std::string_view kProxyRequired = "proxy connection required";
 
 // While the authenticators decide about it.
 size_t bytes_of_request(const LoginRequest& request) {
@@ -100,8 +101,13 @@ bool Admission::charge_login() {
        {&details.name, &details.lang, &details.version, &details.user, &details.identity})
     login.text_bytes += string_bytes(text->size());
   login.text_bytes += string_bytes(client_.peer_info().certificate.size());
-  if (details.proof != nullptr)
+  if (details.proof != nullptr) {
     login.text_bytes += string_bytes(details.proof->presence_data().size());
+    if (const UserJwtFacts* const facts = details.proof->jwt_facts()) {
+      login.text_bytes += string_bytes(facts->jwt.size());
+      for (const std::string& tag : facts->tags) login.text_bytes += string_bytes(tag.size());
+    }
+  }
   if (const auto& given = details.given)
     login.text_bytes +=
         sizeof *given + given->user.size() + given->password.size() + given->token.size();
@@ -302,6 +308,7 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
   decision_.reset();
   if (result.kind == Kind::undecided) {
     log_denial(result.reason);
+    announce_refusal(result, result.reason);
     return client_.reject(CloseReason::auth_timeout, {});
   }
   if (result.kind == Kind::proxy_trusted) {
@@ -320,9 +327,14 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
       broker.incidents.login_failed(request.host, client_.details().user,
                                     broker.wall_ns(reactor().now_ns()));
     }
-    return lacks_proxy ? deny("proxy connection required", CloseReason::proxy_required)
-                       : deny(result.reason);
+    const std::string_view why = lacks_proxy ? kProxyRequired : result.reason;
+    announce_refusal(result, why);
+    return deny(why, lacks_proxy ? CloseReason::proxy_required : CloseReason::auth_violation);
   }
+  // A JWT or nkey that no authenticator has looked at does not name the client, so it stays only while no_auth_user does.
+  if (result.grant.by_settings && nobody(request.credentials()) &&
+      (request.connect.nkey.empty() || result.grant.user != request.connect.nkey))
+    unnamed_ = true;
   // A client also becomes no_auth_user if it sends that name, or an unknown JWT or nkey. Only a password rules that out.
   if (client_.way_ == kPageClient && result.grant.by_settings && !settings().users.empty() &&
       (request.connect.password.empty() || !request.connect.nkey.empty()))
@@ -332,6 +344,12 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
   client_.on_logged_in(request.connected);
   check_proof();  // it may have changed while the answer was on its way
   client_.pauses().resume(Pause::login);
+}
+
+void Admission::announce_refusal(const AuthResult& result, std::string_view why) {
+  SystemEvents* const events = client_.broker_.system;
+  if (events != nullptr && !result.callout_account.empty())
+    events->callout_refused(result.callout_account, client_.snapshot(false), std::string(why));
 }
 
 void Admission::apply_grant(const LoginRequest& request, LoginGrant grant) {
@@ -573,7 +591,9 @@ void Admission::check_login_again(const Settings& before) {
   if (!login.known || (login.key && !former.key) ||
       (login.proxy_required && client_.peer_info().proxy.empty()))
     return turn_away();
-  if (&client_.broker_.accounts.get(login.account) != client_.account_)
+  // The auth callout may have to be asked about the user that no_auth_user names now.
+  if (&client_.broker_.accounts.get(login.account) != client_.account_ ||
+      (now.options.auth_callout.enabled() && login.identity != details.identity))
     return client_.reject(CloseReason::client_closed, {});
   if (login.secret && !secret_still_matches(*login.secret, former.secret)) return turn_away();
   // no_auth_user may name another user now.

@@ -142,6 +142,7 @@ class Admission final : private net::Timer {
   // True if the login was refused, or waits until the bans of the hub are known.
   bool is_stopped_by_bans(const LoginRequest& request, const AuthResult& accepted);
   void finish_login(const LoginRequest& request, AuthResult result);
+  void announce_refusal(const AuthResult& result, std::string_view why);
   void apply_grant(const LoginRequest& request, LoginGrant grant);
   void apply_rights(std::shared_ptr<const PermissionSet> rights);
   bool filters_subscriptions(const Settings& rules) const;

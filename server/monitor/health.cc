@@ -6,6 +6,7 @@
 #include "protocol/errors.h"
 #include "protocol/json_writer.h"
 #include "protocol/quote.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/monitor/health_reasons.h"
@@ -101,6 +102,9 @@ Health health_of(const StatusSources& sources, const MonitorQuery& query) {
   // A server whose disk is full has to be reached by those who make room.
   if (broker.jetstream == nullptr || query.server_only) return ok;
 
+  if (!query.account.empty() && Logins::of(broker).has_expired(query.account))
+    return answer(
+        503, {"ACCOUNT", "JetStream account '" + query.account + "' is expired", query.account});
   if (!query.account.empty() && !has_jetstream(broker, query.account))
     return answer(
         404, {"ACCOUNT", "JetStream account \"" + query.account + "\" not found", query.account});

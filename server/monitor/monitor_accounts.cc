@@ -34,7 +34,7 @@ std::vector<const Account*> accounts_of(const Broker& broker) {
 void write_claims(proto::JsonWriter& w, const Broker& broker, const Account& account) {
   if (claims_of(broker) == nullptr) return;
   const jwt::ClaimAccounts::Account known = claims_of(broker)->known(account.name);
-  if (known == nullptr) return;
+  if (known == nullptr || known->token.empty()) return;
   w.field("jwt", known->token).field("issuer_key", known->claims.issuer);
   if (known->claims.tags.empty()) return;
   w.key("tags").begin_array();
@@ -67,7 +67,7 @@ void write_account_detail(proto::JsonWriter& w, const Broker& broker, const Acco
   w.field("account_name", account.name);
   w.field("update_time", proto::format_unix_ns(broker.settings()->since_wall_ns));
   if (account.name == broker.settings()->system_account()) w.field("is_system", true);
-  w.field("expired", false).field("complete", true);
+  w.field("expired", Logins::of(broker).has_expired(account.name)).field("complete", true);
   w.field("jetstream_enabled", has_jetstream(broker, account.name));
   w.field("leafnode_connections", account.leaf_links.load(std::memory_order_relaxed))
       .field("client_connections", connections_of(account));

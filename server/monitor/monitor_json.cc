@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "pipit_config.h"
+#include "protocol/base64.h"
 #include "protocol/document_writer.h"
 #include "protocol/go_duration.h"
 #include "protocol/json_writer.h"
@@ -359,6 +360,8 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
   write_jetstream_varz(w, in);
   w.field("tls_timeout", static_cast<double>(o.tls.handshake_timeout_ns()) / 1e9);
   w.field("write_deadline", o.write_deadline_ns);
+  if (o.write_timeout != WriteTimeout::standard)
+    w.field("write_timeout", o.write_timeout == WriteTimeout::close ? "close" : "retry");
   w.field("start", proto::format_unix_ns(broker.start_wall_ns))
       .field("now", proto::format_unix_ns(in.now_ns));
   w.field("uptime", uptime_text(uptime)).field("mem", resident_bytes());
@@ -398,8 +401,15 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
   if (!o.operators.jwts.empty()) {
     w.key("trusted_operators_jwt").begin_array();
     for (const std::string& jwt : o.operators.jwts) w.value(jwt);
+    w.end_array().key("trusted_operators_claim").begin_array();
+    for (const std::string_view jwt : o.operators.jwts) {
+      const size_t begin = jwt.find('.') + 1;
+      w.raw(proto::base64url_decode(jwt.substr(begin, jwt.rfind('.') - begin)).value_or("null"));
+    }
     w.end_array();
   }
+  if (const uint64_t fails = Logins::of(broker).pinned_account_fails; fails > 0)
+    w.field("pinned_account_fails", fails);
   write_by_kind(w.key("slow_consumer_stats"), t.slow, t.slow_links);
   write_by_kind(w.key("stale_connection_stats"), t.stale, 0);
   w.key("disk_io_wait_stats").begin_object().field("waiters", t.disk_waits.waiting);

@@ -112,7 +112,9 @@ void Connection::on_connect() {
   wants_.no_responders = c.no_responders;
   protocol_ = static_cast<uint8_t>(c.protocol < 0 || c.protocol > 1 ? 0xff : c.protocol);
   ClientDetails& given_details = edit_details();
-  const bool by_token = !reactor_.settings().authorization(way_).token.empty();
+  // Only beside the configured token is a user name mere decoration, which the client may change.
+  const bool by_token = !reactor_.settings().authorization(way_).token.empty() &&
+                        admission_.by_settings() && given_details.identity.empty();
   const bool same_user = c.user == given_details.user && c.password.empty() && c.nkey.empty() &&
                          (admission_.by_settings() || (c.auth_token.empty() && c.jwt.empty()));
   const bool same_login =

@@ -197,6 +197,7 @@ rows(as_if_started, BASE, lambda server: see.info("nonce")(server) is None, prox
 rows(happens, {**BASE, "ping_interval": NEVER}, see.goes_stale, ping_interval=SOON)
 rows(happens, {**BASE, "ping_interval": SOON, "ping_max": 10**6}, see.goes_stale, ping_max=1)
 rows(happens, {**BASE, "write_deadline": NEVER}, see.stops_reading, write_deadline=SOON)
+rows(as_if_started, BASE, see.varz("write_timeout"), write_timeout="retry")
 rows(happens, {**BASE, "lame_duck_duration": "2h", "lame_duck_grace_period": NEVER}, see.lame_duck,
      lame_duck_grace_period=Keys(lame_duck_grace_period=SOON, lame_duck_duration="30s"))
 rows(accepted, BASE, no_fast_producer_stall=True, lame_duck_duration=NEVER, slow_consumer="keep_newest")
@@ -329,6 +330,9 @@ rows(refused, changed(JS, {"jetstream.sync_interval": "2m"}), None, "jetstream."
 rows(as_if_started, JS, see.store_limits, "jetstream.", max_memory_store=2 * 10**8, max_file_store=2 * 10**9)
 rows(as_if_started, JS, see.jetstream_errors, "jetstream.", "jetstream.limits.",
      duplicate_window_max=Keys(duplicate_window="5s"), max_ack_pending=5, max_request_batch=5, default_max_consumers=1)
+rows(accepted, JS, None, "jetstream.", "jetstream.limits.batch.", max_batch_size=Keys(max_msgs=1),
+     max_batch_inflight_per_stream=Keys(max_inflight_per_stream=1), max_batch_inflight_total=Keys(max_inflight_total=1),
+     max_batch_timeout=Keys(timeout=NEVER))
 rows(refused, changed(MQTT, {"jetstream.domain": "x"}), None, "mqtt.", js_api_timeout=NEVER, js_domain="x")
 rows(as_if_started, MQTT, see.mqtt_rules, "mqtt.", downgrade_qos2_subscribe=True, allow_system_topics=True,
      max_retained_messages=2, max_retained_bytes=150)
@@ -361,6 +365,7 @@ for slow, fast in (({"ping_interval": NEVER}, {"ping_interval": SOON}),
          lambda server: see.until_closed(Client(server.port("leafnode connections"), name="deaf").socket), "leafnodes.",
          **fast)
 rows(accepted, HUB, None, "leafnodes.", reconnect=NEVER, dial_timeout=NEVER, isolate=True, write_deadline=NEVER)
+rows(accepted, HUB, None, "leafnodes.", write_timeout="close")
 rows(as_if_started, HUB, see.info("compression", "leafnode connections"), "leafnodes.", compression__mode="s2_fast")
 rows(accepted, HUB, None, "leafnodes.", compression__rtt_thresholds=["20ms"])
 rows(refused, BASE, default_js_domain={"$G": "hub"})
@@ -403,6 +408,12 @@ POLICY = {"min_version": "1.3", "cipher_suites": ["TLS_ECDHE_ECDSA_WITH_CHACHA20
 # fmt: on
 
 
+def meets_the_rate(observe, server):
+    check(any(None in observe(server) for _ in attempts()), "no handshake is refused")
+    server.wait_log(r"Rejected \d+ connections due to TLS rate limiting")
+    check(any(observe(server)[0] for _ in attempts()), "no handshake is accepted any more")
+
+
 def tls_rows(at, under, base, connect, greeting):
     """`at` and `under` are the paths of the block that has `tls`, by fields and by keys."""
     has_info, field, tls = greeting is see.greet_nats, at + "tls.", under + "tls."
@@ -412,6 +423,7 @@ def tls_rows(at, under, base, connect, greeting):
         return changed(base, {under + "tls": {**FILES, **keys}})
 
     rows(refused, base, None, at, under, tls=FILES)
+    rows(happens, having(), partial(meets_the_rate, observe), field, tls, connection_rate_limit=1)
     rows(as_if_started, having(), observe, field, tls, certificates__cert_file=Keys(OTHER_FILES), **POLICY)
     rows(as_if_started, having(), observe, field, tls, certificates__key_file=Keys(OTHER_FILES))
     rows(as_if_started, having(verify=True, ca_file=AUTHORITY.file), observe, field, tls, ca_file=STRANGER.file)
@@ -488,7 +500,8 @@ RESERVED.bind(("127.0.0.1", 0))
 NOBODY = f"https://127.0.0.1:{RESERVED.getsockname()[1]}"
 rows(refused, changed(OPERATORS, {"resolver": f"URL({NOBODY}/a)", "resolver_preload": None,
      "resolver_tls.ca_file": AUTHORITY.file}), None, "operators.resolver.", "", url=Keys(resolver=f"URL({NOBODY}/b)"),
-     ca_file=Keys({"resolver_tls.ca_file": STRANGER.file}))
+     ca_file=Keys({"resolver_tls.ca_file": STRANGER.file}), cert_file=Keys(resolver_tls=FILES),
+     key_file=Keys(resolver_tls=OTHER_FILES))
 FETCHED = changed(OPENID, {"authorization.openid": {"issuer": "i", "audience": "a", "keys_url": NOBODY,
      "keys_ca_file": AUTHORITY.file}})
 rows(happens, FETCHED, lambda server: server.wait_log("/other-keys"), "authorization.openid.",

@@ -310,6 +310,7 @@ TEST_CASE("times of the day, in a zone") {
   CHECK(jwt::allowed_until(terms, kDay + 9 * 3600) == kDay + 17 * 3600 + 1800);
   CHECK(jwt::allowed_until(terms, kDay + 23 * 3600) == kDay + 30 * 3600);
   CHECK(jwt::allowed_until(terms, kDay + 5 * 3600) == kDay + 6 * 3600);
+  CHECK(jwt::allowed_until(terms, kDay + 22 * 3600) == kDay + 30 * 3600);
   CHECK_FALSE(jwt::allowed_until(terms, kDay + 7 * 3600));
   CHECK_FALSE(jwt::allowed_until(terms, kDay + 20 * 3600));
   for (const char* wrong : {"", "8", "24:00:00", "08:60:00", "08:00", "08:00:00:00", "x"}) {

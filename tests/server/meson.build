@@ -98,6 +98,10 @@ foreach name, kind : {
     'message traces': ['message_trace_test.py', 'genuine'],
     'keys': ['keys_test.py', 'genuine'],
     'jwt_trust': ['jwt_trust_test.py', 'process'],
+    'jwt_push': ['jwt_push_test.py', 'genuine'],
+    'unchecked fields': ['unchecked_fields_test.py', 'genuine'],
+    'batch limits': ['batch_limits_test.py', 'genuine'],
+    'write timeout': ['write_timeout_test.py', 'process'],
     'logins': ['logins_test.py', 'genuine'],
     'password hashes': ['password_hashes_test.py', 'process'],
     'proxies': ['proxies_test.py', 'genuine'],
@@ -111,7 +115,7 @@ foreach name, kind : {
     'config samples': ['config_samples_test.py', 'genuine'],
     'monitoring': ['monitor_genuine_test.py', 'genuine'],
   }
-  if (name not in ['large values', 'openid', 'password hashes', 'tls'] or tls_found) and (name not in ['advisories', 'callout', 'jwt_trust', 'keys', 'openid', 'proxies'] or sodium.found())
+  if (name not in ['large values', 'openid', 'password hashes', 'tls'] or tls_found) and (name not in ['advisories', 'callout', 'jwt_push', 'jwt_trust', 'keys', 'openid', 'proxies', 'unchecked fields'] or sodium.found())
     test(name, python, args: [files(kind[0]), pipit], env: python_env, suite: kind[1],
       protocol: 'tap', timeout: 120)
   endif

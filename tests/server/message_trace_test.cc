@@ -22,7 +22,8 @@ namespace {
 // Without it no traces are sent.
 struct NoEvents final : SystemEvents {
   bool wanted() const override { return false; }
-  void client_changed(ConnectionEvent::Kind, ConnectionSnapshot) override {}
+  void client_changed(ConnectionEvent::Kind, ConnectionSnapshot, const UserJwtFacts*) override {}
+  void callout_refused(const std::string&, ConnectionSnapshot, std::string) override {}
   void write_stamp(proto::JsonWriter& json) override { json.null(); }
   void account_changed(const Account&) override {}
 };

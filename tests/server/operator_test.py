@@ -9,6 +9,7 @@ import json
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -192,6 +193,15 @@ def trusted_keys_without_a_resolver():
         server.wait_log(r"\[WRN\] \S+:2:1: trusted_keys without a resolver: no account is known")
 
 
+def health_of_remotes_by_request():
+    with socket.create_server(("127.0.0.1", 0)) as silent_hub, configured(
+            "accounts { $SYS { users: [ { user: admin } ] } }\n"
+            f'leafnodes {{ remotes: [ {{ url: "nats://127.0.0.1:{silent_hub.getsockname()[1]}" }} ] }}') as server:
+        admin = NatsClient(server.port(), user="admin")
+        answers = [admin.request("$SYS.REQ.SERVER.PING.HEALTHZ", body) for body in ("", '{"leaf-remotes-connected":true}')]
+        equal([json.loads(each.data)["data"]["status_code"] for each in answers], [200, 503])
+
+
 def a_callout_that_names_nobody():
     """Both start; whoever has that name cannot log in."""
     issuer = "ADN2CJCISMA3MIQGY3GGQNARJIXSQ6OHBV4QVWWFK2Q3RHZAUDK5V23F"
@@ -216,5 +226,6 @@ if __name__ == "__main__":
         ("an include with a leading slash is found beside its file", an_include_with_a_leading_slash),
         ("accounts that claim more storage than there is are refused", accounts_that_claim_too_much),
         ("trusted keys without a resolver start", trusted_keys_without_a_resolver),
+        ("a request for HEALTHZ may ask about remotes", health_of_remotes_by_request),
         ("an auth callout that names an unknown user starts", a_callout_that_names_nobody),
     ])

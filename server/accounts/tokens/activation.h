@@ -8,6 +8,10 @@
 
 namespace pipit::jwt {
 
+// Errc::invalid_argument: `token` can never let `importer` import `subject` of `exporter`, whatever the exporter's JWT says.
+Result<Claims> decode_activation(std::string_view token, std::string_view exporter,
+                                 std::string_view importer, std::string_view subject, bool stream);
+
 // When the first of the tokens by which `account` imports expires, of those that have not yet; 0: none does.
 int64_t next_expiry(const AccountClaims& account, int64_t now);
 

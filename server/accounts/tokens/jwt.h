@@ -59,6 +59,13 @@ std::string encode(const Claims& claims, const nkey::KeyPair& issuer, int64_t no
 int64_t unix_seconds();
 // Whether it holds at `now`, as for its times.
 bool holds_at(const Claims& claims, int64_t now);
+// Accounts and activations end when the second of `expires` begins: their clients are closed, and their imports removed.
+inline bool has_ended(const Claims& claims, int64_t now) {
+  return claims.expires != 0 && now >= claims.expires;
+}
+inline bool is_in_force(const Claims& claims, int64_t now) {
+  return !has_ended(claims, now) && claims.not_before <= now;
+}
 
 // The token in a file of credentials or keys, which puts lines of dashes around it; without those the
 // whole text. The seed of such a file, empty if it has none.

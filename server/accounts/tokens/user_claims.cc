@@ -278,11 +278,11 @@ std::optional<int64_t> allowed_until(const UserTerms& terms, int64_t now) {
     const int64_t time = local - today;
     int64_t end = today + *to;
     if (*from > *to) {
-      if (time > *from)
+      if (time >= *from)
         end += kDay;
       else if (time >= *to)
         continue;
-    } else if (time <= *from || time >= *to) {
+    } else if (time < *from || time >= *to) {
       continue;
     }
     // The clocks may change until then.

@@ -60,6 +60,7 @@ struct Callout::Asked {
 
 void Callout::ask(Question question, const LoginDecision& decision, Weigh weigh) {
   Mailbox& reactor = broker_.reactors[question.request->reactor]->mailbox();
+  decision.note_callout(question.account);
   const auto asked = std::make_shared<Asked>(
       Asked{std::move(question), decision, std::move(weigh), Logins::of(broker_).answers, reactor});
   thread_.post([this, asked] { compose(asked); });
@@ -120,13 +121,21 @@ void Callout::compose(const AskedRef& asked) {
   if (!given.signature.empty()) field_unless_empty(w, "nonce", request.nonce);
   w.end_object();
 
+  // MQTT has one field for a password, a token and a JWT.
+  const bool is_mqtt = request.way.protocol == Protocol::mqtt;
+  const std::string& password =
+      is_mqtt && given.password.empty() ? given.auth_token : given.password;
+  const std::string& token = is_mqtt ? password : given.auth_token;
+  const std::string& user_jwt = !question.jwt.empty()                   ? question.jwt
+                                : is_mqtt && jwt::decode_user(password) ? password
+                                                                        : given.jwt;
   w.key("connect_opts").begin_object();
   for (const auto& [name, text] :
-       {std::pair("jwt", question.jwt.empty() ? &given.jwt : &question.jwt),
-        std::pair("nkey", &given.nkey), std::pair("sig", &given.signature),
-        std::pair("auth_token", &given.auth_token), std::pair("user", &given.user),
-        std::pair("pass", &given.password), std::pair("name", &given.name),
-        std::pair("lang", &given.lang), std::pair("version", &given.version)})
+       {std::pair("jwt", &user_jwt), std::pair("nkey", &given.nkey),
+        std::pair("sig", &given.signature), std::pair("auth_token", &token),
+        std::pair("user", &given.user), std::pair("pass", &password),
+        std::pair("name", &given.name), std::pair("lang", &given.lang),
+        std::pair("version", &given.version)})
     field_unless_empty(w, name, *text);
   w.field("protocol", given.protocol).end_object();
 
@@ -191,9 +200,13 @@ Result<Callout::Answer> Callout::open(const Asked& asked, std::string_view answe
   const Result<jwt::Claims> signed_answer = jwt::decode(answer, jwt::kAuthorizationResponse);
   if (!signed_answer) return violation(signed_answer.error().text);
   const jwt::Claims& claims = signed_answer.value();
-  if (!jwt::holds_at(claims, jwt::unix_seconds())) return violation("the answer has expired");
-  if (claims.subject != asked.user_key) return violation("the answer is for another client");
-  if (claims.audience != broker_.server_id) return violation("the answer is for another server");
+  // These texts appear in events, so they contain the words of nats-server.
+  if (!jwt::holds_at(claims, jwt::unix_seconds()))
+    return violation("the answer's claim is expired");
+  if (claims.subject != asked.user_key)
+    return violation("the auth callout response is not for expected user");
+  if (claims.audience != broker_.server_id)
+    return violation("the response is not for server " + broker_.server_id);
   ServiceSays says;
   proto::JsonReader json(claims.nats, false);
   json.read(says, kServiceSays);

@@ -1,6 +1,6 @@
-// CalloutAuthenticator: logins that a service decides (`auth_callout`). It asks the authenticators behind it first: who is one
-// of the service's own users needs no more, and an account may be left to them. About everybody else the
-// service is asked. With operators it is an account that has a service: see JwtAuthenticator.
+// CalloutAuthenticator: logins that a service decides (`auth_callout`). It asks the later authenticators first. Their verdict
+// is final for the service's own users, and for users that they accept into an account outside `allowed_accounts`. The
+// service is asked about all other clients. With operators it is an account that has a service: see JwtAuthenticator.
 #pragma once
 #include <memory>
 
@@ -22,8 +22,9 @@ class CalloutAuthenticator final : public Authenticator {
   struct Case;  // a client that waits
 
   void consider(std::shared_ptr<const Case> waiting, const AuthResult& verdict);
-  // The grant, or why not.
-  Result<LoginGrant> weigh(const Case& waiting, const Callout::Answer& answer) const;
+  // The grant, or why not. `first` is the verdict of the other authenticators.
+  Result<LoginGrant> weigh(const Case& waiting, const AuthResult& first,
+                           const Callout::Answer& answer) const;
 
   Broker& broker_;
   Callout callout_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "server/accounts/tokens/activation.h"
+#include "transport/platform/clock.h"
 
 namespace pipit::jwt {
 namespace {
@@ -46,7 +47,10 @@ ClaimAccounts::ClaimAccounts(const Options& options, std::unique_ptr<Resolver> r
                       options.operators.resolver.type == ResolverOptions::Type::none),
       resolver_(std::move(resolver)),
       changed_(std::move(changed)),
-      warn_(std::move(warn)) {
+      warn_(std::move(warn)),
+      assumed_account_(options.operators.resolver.type == ResolverOptions::Type::full
+                           ? options.system_account
+                           : "") {
   apply_preload(options.operators.preload);
 }
 
@@ -82,12 +86,28 @@ bool ClaimAccounts::has_newer(const Claims& claims) {
   const auto is_newer = [&claims](const Account& other) {
     return other != nullptr && other->claims.issued_at > claims.issued_at;
   };
-  if (is_newer(known(claims.subject))) return true;
-  if (resolver_->remote() || !nkey::is_public(claims.subject, nkey::Kind::account)) return false;
-  const Result<std::string> token = resolver_->fetch(claims.subject);
-  if (!token) return false;
-  const Result<Account> stored = judge(token.value(), claims.subject);
-  return stored && is_newer(stored.value());
+  return is_newer(known(claims.subject)) || is_newer(stored(claims.subject));
+}
+
+// Null: the resolver has no valid JWT of it, or is on another machine.
+ClaimAccounts::Account ClaimAccounts::stored(const std::string& account) {
+  if (resolver_->remote() || !nkey::is_public(account, nkey::Kind::account)) return nullptr;
+  const Result<std::string> token = resolver_->fetch(account);
+  if (!token) return nullptr;
+  const Result<Account> judged = judge(token.value(), account);
+  return judged ? judged.value() : nullptr;
+}
+
+// The first JWTs have to be pushed by a user of the system account. The configuration names that account's key, so users
+// that this key itself has signed are let in until the account's JWT arrives. A cache assumes nothing: it may have dropped
+// a JWT with revocations.
+ClaimAccounts::Account ClaimAccounts::assume_system_account() {
+  if (const Account present = known(assumed_account_))
+    return present->token.empty() ? present : nullptr;
+  const auto assumed = std::make_shared<AccountClaims>();
+  assumed->claims.subject = assumed->options.name = assumed_account_;
+  install(assumed);
+  return assumed;
 }
 
 ClaimAccounts::Account ClaimAccounts::known(const std::string& account) const {
@@ -96,10 +116,11 @@ ClaimAccounts::Account ClaimAccounts::known(const std::string& account) const {
   return found == known_.end() ? nullptr : found->second;
 }
 
-// One that has expired may have a newer JWT.
+// One that has expired, or is only assumed, may have a newer JWT.
 ClaimAccounts::Account ClaimAccounts::unexpired(const std::string& account) const {
   const Account found = known(account);
-  return found && holds_at(found->claims, unix_seconds()) ? found : nullptr;
+  return found && !found->token.empty() && is_in_force(found->claims, unix_seconds()) ? found
+                                                                                      : nullptr;
 }
 
 std::set<std::string> ClaimAccounts::held() const {
@@ -146,19 +167,24 @@ void ClaimAccounts::find(const std::string& account, std::function<void(Result<A
   });
 }
 
-bool ClaimAccounts::is_jetstream_starting(const AccountClaims& account) const {
-  if (wait_ == nullptr || !account.options.jetstream.enabled) return false;
+bool ClaimAccounts::is_starting(const AccountClaims& account) const {
+  const bool needs_jetstream = wait_for_jetstream_ != nullptr && account.options.jetstream.enabled;
   const std::lock_guard lock(mutex_);
-  return !with_jetstream_.contains(account.claims.subject);
+  const auto found = started_.find(account.claims.subject);
+  return found == started_.end() || (needs_jetstream && !found->second);
 }
 
 // By way of the resolver's thread, because an account is known before that has applied it.
-void ClaimAccounts::await_jetstream(const std::string& account, std::function<void()> then) {
+void ClaimAccounts::await_start(const std::string& account, std::function<void()> then) {
   thread_.post([this, account, then = std::move(then)] {
-    wait_([this, account, then] {
+    const Account now = known(account);
+    const bool with_jetstream =
+        wait_for_jetstream_ != nullptr && now != nullptr && now->options.jetstream.enabled;
+    (with_jetstream ? wait_for_jetstream_
+                    : wait_for_services_)([this, account, with_jetstream, then] {
       {
         const std::lock_guard lock(mutex_);
-        with_jetstream_.insert(account);
+        started_[account] |= with_jetstream;
       }
       then();
     });
@@ -182,18 +208,20 @@ void ClaimAccounts::gather(const std::shared_ptr<Search>& search, const std::str
 // False: the resolver has no valid JWT of `account`.
 bool ClaimAccounts::gather_sources(const std::shared_ptr<Search>& search,
                                    const std::string& account) {
-  const Result<std::string> token = resolver_->fetch(account);
-  if (!token) return false;
-  const Result<Account> judged = judge(token.value(), account);
-  if (!judged || !holds_at(judged.value()->claims, unix_seconds())) return false;
-  for (const std::string& source : sources_of(*judged.value())) gather(search, source);
+  const Account found = stored(account);
+  if (found == nullptr || !is_in_force(found->claims, unix_seconds())) return false;
+  for (const std::string& source : sources_of(*found)) gather(search, source);
   return true;
 }
 
 void ClaimAccounts::end_step(Search& search) {
   if (--search.open_steps > 0) return;
   if (const Account found = unexpired(search.account)) return search.done(found);
-  search.done(search.error ? Result<Account>(Error(*search.error)) : fetch(search.account));
+  Result<Account> found =
+      search.error ? Result<Account>(Error(*search.error)) : fetch(search.account);
+  if (!found && found.error().code == Errc::not_found && search.account == assumed_account_)
+    if (const Account assumed = assume_system_account()) return search.done(assumed);
+  search.done(std::move(found));
 }
 
 // Many accounts at a time, so that those which nobody has do not delay the others.
@@ -248,7 +276,7 @@ Result<ClaimAccounts::Account> ClaimAccounts::take(const Result<std::string>& to
   if (!token) return Error(token.error());
   Result<Account> judged = judge(token.value(), account);
   if (!judged) return judged;
-  if (!holds_at(judged.value()->claims, unix_seconds()))
+  if (!is_in_force(judged.value()->claims, unix_seconds()))
     return bad_account("the account has expired");
   if (const Account current = known(account);
       current != nullptr && current->claims.issued_at > judged.value()->claims.issued_at)
@@ -261,7 +289,8 @@ void ClaimAccounts::install(const Account& account) {
   {
     const std::lock_guard lock(mutex_);
     known_[account->claims.subject] = account;
-    if (!account->options.jetstream.enabled) with_jetstream_.erase(account->claims.subject);
+    if (const auto found = started_.find(account->claims.subject); found != started_.end())
+      found->second &= account->options.jetstream.enabled;
   }
   load_sources(*account);
   apply(account);
@@ -290,11 +319,11 @@ void ClaimAccounts::load_sources(const AccountClaims& account) {
 
 // And again when an activation expires, unless there is a newer JWT by then.
 void ClaimAccounts::apply(const Account& account) {
-  changed_(account->options);
   const int64_t now = unix_seconds(), end = next_expiry(*account, now);
+  changed_(account->options);
   if (end == 0) return;
-  const std::chrono::seconds delay(std::min<int64_t>(end - now + 1, kLongestWaitS));
-  post_after(std::chrono::nanoseconds(delay).count(), [this, account] {
+  const int64_t due_ns = std::min(end, now + kLongestWaitS) * kNsPerSecond;
+  post_after(std::max<int64_t>(due_ns - net::unix_clock_ns(), 0), [this, account] {
     if (known(account->claims.subject) == account) apply(account);
   });
 }
@@ -320,6 +349,21 @@ Result<ClaimAccounts::Account> ClaimAccounts::store(const std::string& token,
   return judged;
 }
 
+Result<ClaimAccounts::Account> ClaimAccounts::push(const std::string& token,
+                                                   ServerStorage storage) {
+  Result<Account> judged = judge(token, {});
+  if (!judged) return judged;
+  const std::string& name = judged.value()->claims.subject;
+  std::set<std::string> accepted;
+  for (const Account& present : {known(name), stored(name)})
+    if (present != nullptr)
+      for (std::string& fault : faults_of(present->options, storage))
+        accepted.insert(std::move(fault));
+  for (const std::string& fault : faults_of(judged.value()->options, storage))
+    if (!accepted.contains(fault)) return bad_account(fault.c_str());
+  return store(token);
+}
+
 Result<void> ClaimAccounts::remove(const std::string& account) {
   PIPIT_TRY(resolver_->remove(account));
   AccountOptions nothing;
@@ -327,7 +371,7 @@ Result<void> ClaimAccounts::remove(const std::string& account) {
   {
     const std::lock_guard lock(mutex_);
     if (known_.erase(account) == 0) return {};
-    with_jetstream_.erase(account);
+    started_.erase(account);
   }
   changed_(nothing);
   return {};

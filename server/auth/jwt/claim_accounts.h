@@ -1,6 +1,6 @@
 // ClaimAccounts: the accounts of operator mode, by their newest JWTs. Asks the resolver for one when a user
 // of it comes, or another account imports from it, and keeps it from then on. Only
-// accounts that a trusted operator has signed exist.
+// accounts that a trusted operator has signed exist, and the system account of a `full` resolver that lacks its JWT.
 //
 // The resolver is asked on a thread of its own, so a slow one holds up only those who need it.
 #pragma once
@@ -20,6 +20,7 @@
 #include "server/accounts/tokens/account_claims.h"
 #include "server/accounts/tokens/jwt.h"
 #include "server/accounts/tokens/operator_claims.h"
+#include "server/auth/jwt/account_faults.h"
 #include "server/auth/jwt/recent_refusals.h"
 #include "server/auth/jwt/resolver.h"
 #include "transport/worker_pool.h"
@@ -67,7 +68,7 @@ class ClaimAccounts {
   // [any thread] A link to the hub has begun, so changes of JWTs may have been missed.
   void catch_up();
 
-  // [any thread] Null: not heard of yet, or deleted.
+  // [any thread] Null: not heard of yet, or deleted. Its `token` is empty for a system account without a JWT.
   Account known(const std::string& account) const;
   // [any thread] `done` is called with it, at once if it is known, else on the resolver's thread.
   // Errc::not_found, and others with the reason. Never, if its turn comes when `over` says that nobody waits
@@ -75,14 +76,15 @@ class ClaimAccounts {
   void find(const std::string& account, std::function<void(Result<Account>)> done,
             std::function<bool()> over = nullptr);
 
-  // [before the first login] `wait` calls its argument, on any thread, when JetStream has followed all calls of `changed`.
-  void await_jetstream_by(std::function<void(std::function<void()>)> wait) {
-    wait_ = std::move(wait);
-  }
-  // [any thread] Whether the account is to have JetStream, which may not answer yet.
-  bool is_jetstream_starting(const AccountClaims& account) const;
-  // [any thread] If it is starting: calls `then`, on any thread, when it answers, unless the server stops first.
-  void await_jetstream(const std::string& account, std::function<void()> then);
+  // Calls its argument, on any thread, when a part of the server has followed all calls of `changed`.
+  using Wait = std::function<void(std::function<void()>)>;
+  // [before the first login] For the server's services in each account, and for JetStream, which includes those.
+  void await_services_by(Wait wait) { wait_for_services_ = std::move(wait); }
+  void await_jetstream_by(Wait wait) { wait_for_jetstream_ = std::move(wait); }
+  // [any thread] Whether the account's limits, imports, services or JetStream may not be in effect yet.
+  bool is_starting(const AccountClaims& account) const;
+  // [any thread] If it is starting: calls `then`, on any thread, when they are, unless the server stops first.
+  void await_start(const std::string& account, std::function<void()> then);
 
   // [any thread] Runs `task` on the resolver's thread, where the following may be called.
   void post(std::function<void()> task) { thread_.post(std::move(task)); }
@@ -90,6 +92,9 @@ class ClaimAccounts {
   // Stores and applies a new JWT of `account`; empty: of any account. Errc::invalid_argument: it is not valid, not trusted,
   // or older than the present one. Other errors are those of the resolver.
   Result<Account> store(const std::string& token, const std::string& account = {});
+  // Like store(), but refuses a JWT with a part that cannot be applied. A fault that the present JWT has, too, is accepted,
+  // so that it never holds up a revocation.
+  Result<Account> push(const std::string& token, ServerStorage storage);
   Result<void> remove(const std::string& account);
   Resolver& resolver() { return *resolver_; }
   // The accounts that are known, and those that the resolver lists.
@@ -121,7 +126,9 @@ class ClaimAccounts {
   void ask(const std::string& account, std::function<void(Result<Account>)> done,
            std::function<bool()> over);
   void apply_preload(const std::map<std::string, std::string>& tokens);
+  Account stored(const std::string& account);
   bool has_newer(const Claims& claims);
+  Account assume_system_account();
   Result<Account> judge(std::string_view token, const std::string& account) const;
   Result<Account> fetch(const std::string& account);
   Result<Account> take(const Result<std::string>& token, const std::string& account);
@@ -134,14 +141,16 @@ class ClaimAccounts {
   const std::unique_ptr<Resolver> resolver_;
   const Changed changed_;
   const Warn warn_;
-  std::function<void(std::function<void()>)> wait_;  // null: the server has no JetStream
-  RecentRefusals refused_;  // by another machine
+  const std::string assumed_account_;  // see assume_system_account(); empty: none
+  Wait wait_for_services_;
+  Wait wait_for_jetstream_;  // null: the server has no JetStream
+  RecentRefusals refused_;   // by another machine
   // These two are used on the resolver's thread.
   Hub* hub_ = nullptr;
   std::set<std::string> preloaded_;
   mutable std::mutex mutex_;
   std::map<std::string, Account> known_;  // null: being fetched, or deleted
-  std::set<std::string> with_jetstream_;  // that has started
+  std::map<std::string, bool> started_;   // true: with JetStream
   net::WorkerPool thread_;                // last: its task may use everything above
 };
 

@@ -39,9 +39,14 @@ Reply failed(std::string_view account, std::string_view message, std::string_vie
 
 struct Deletion {
   std::vector<std::string> accounts;
+  bool has_list = false;  // it may be empty
 };
 constexpr proto::JsonField<Deletion> kDeletionFields[] = {
-    {"accounts", [](proto::JsonReader& json, Deletion& d) { json.read(d.accounts); }},
+    {"accounts",
+     [](proto::JsonReader& json, Deletion& d) {
+       json.read(d.accounts);
+       d.has_list = true;
+     }},
 };
 constexpr proto::JsonShape<Deletion> kDeletion{"GenericClaims", kDeletionFields};
 
@@ -89,12 +94,13 @@ bool ClaimsRequests::takes(std::string_view subject, bool from_hub) const {
   return subject == kUpdate || subject == kList || subject == kDelete;
 }
 
-void ClaimsRequests::answer(std::string_view subject, const std::string& body, const Send& send) {
-  if (subject == kUpdate) return send(update({}, body));
+void ClaimsRequests::answer(std::string_view subject, const std::string& body,
+                            ServerStorage storage, const Send& send) {
+  if (subject == kUpdate) return send(update({}, body, storage));
   if (subject == kDelete) return send(remove(body));
   if (subject == kPackSubject) return pack(body, send);
   if (const std::string_view account = account_in(subject, kUpdateOf); !account.empty())
-    return send(update(account, body));
+    return send(update(account, body, storage));
   if (const std::string account(account_in(subject, kLookupOf)); !account.empty()) {
     Result<std::string> token = std::string();
     if (nkey::is_public(account, nkey::Kind::account)) token = accounts_.resolver().fetch(account);
@@ -111,7 +117,8 @@ void ClaimsRequests::answer(std::string_view subject, const std::string& body, c
   send(std::move(list));
 }
 
-Reply ClaimsRequests::update(std::string_view account, const std::string& token) {
+Reply ClaimsRequests::update(std::string_view account, const std::string& token,
+                             ServerStorage storage) {
   const bool cache = is_cache();
   const std::string_view wrong =
       cache ? "jwt update cache resulted in error" : "jwt update resulted in error";
@@ -126,7 +133,7 @@ Reply ClaimsRequests::update(std::string_view account, const std::string& token)
       !(cache && nkey::is_public(subject, nkey::Kind::account) &&
         accounts_.resolver().fetch(subject)))
     return done(subject, cache ? "jwt update cache skipped" : "jwt update skipped");
-  const Result<ClaimAccounts::Account> stored = accounts_.store(token);
+  const Result<ClaimAccounts::Account> stored = accounts_.push(token, storage);
   if (!stored) return failed(subject, wrong, stored.error().text);
   return done(subject, cache ? "jwt updated cache" : "jwt updated");
 }
@@ -145,8 +152,7 @@ Reply ClaimsRequests::remove(const std::string& token) {
   Deletion deletion;
   proto::JsonReader json(claims.value().nats, false);
   json.read(deletion, kDeletion);
-  if (!json.fault().empty() || deletion.accounts.empty())
-    return failed({}, wrong, "malformed request");
+  if (!json.fault().empty() || !deletion.has_list) return failed({}, wrong, "malformed request");
   for (const std::string& account : deletion.accounts) {
     if (!nkey::is_public(account, nkey::Kind::account))
       return failed({}, wrong, "malformed request");

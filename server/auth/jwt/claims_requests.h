@@ -43,12 +43,13 @@ class ClaimsRequests {
 
   // [any thread] Is this one of the above? A cache gives no JWTs to a hub, which would get deleted accounts back that way.
   bool takes(std::string_view subject, bool from_hub) const;
-  // [the resolver's thread] Any number of answers.
-  void answer(std::string_view subject, const std::string& body, const Send& send);
+  // [the resolver's thread] Any number of answers. A pushed JWT has to fit into `storage`.
+  void answer(std::string_view subject, const std::string& body, ServerStorage storage,
+              const Send& send);
 
  private:
   bool is_cache() const { return options_.resolver.type == ResolverOptions::Type::cache; }
-  Reply update(std::string_view account, const std::string& token);
+  Reply update(std::string_view account, const std::string& token, ServerStorage storage);
   Reply remove(const std::string& token);
   void pack(const std::string& their_hash, const Send& send);
 

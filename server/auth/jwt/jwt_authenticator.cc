@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <iterator>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -65,33 +67,37 @@ bool left_to_service(const jwt::AccountClaims& account, const std::string& user)
 class JwtProof final : public LoginProof {
  public:
   JwtProof(const jwt::ClaimAccounts& accounts, const jwt::ClaimAccounts::Account& account,
-           const jwt::UserClaims& user, int64_t ends_ns)
+           const jwt::UserClaims& user, std::string_view token, int64_t ends_ns)
       : accounts_(accounts),
         account_(account->claims.subject),
         user_(user.claims.subject),
         name_(user.claims.name),
-        signer_(user.claims.issuer),
+        facts_{std::string(user.terms.bearer ? "" : token), user.claims.issuer, user.claims.tags},
         issued_at_(user.claims.issued_at),
         ends_ns_(ends_ns),
         bearer_(user.terms.bearer),
+        has_defaults_(!user.terms.permissions()),
         asked_(left_to_service(*account, user_)) {
-    if (const auto key = account->signing_keys.find(signer_); key != account->signing_keys.end())
+    if (const auto key = account->signing_keys.find(facts_.issuer_key);
+        key != account->signing_keys.end())
       terms_ = key->second;
+    if (has_defaults_) defaults_ = account->default_permissions;
   }
 
   State now(int64_t unix_ns) const override {
     using proto::CloseReason;
     const jwt::ClaimAccounts::Account account = accounts_.known(account_);
-    if (account == nullptr || !jwt::holds_at(account->claims, unix_ns / kNsPerSecond))
+    if (account == nullptr || !jwt::is_in_force(account->claims, unix_ns / kNsPerSecond))
       return {false, proto::err::kAccountExpired, CloseReason::auth_expired, 0};
     if (jwt::is_revoked(account->revocations, user_, issued_at_))
       return {false, proto::err::kAuthRevoked, CloseReason::auth_revoked, 0};
     const std::optional<jwt::UserTerms>* terms = nullptr;
-    if (!accounts_.may_sign(*account, signer_, &terms) ||
+    if (!accounts_.may_sign(*account, facts_.issuer_key, &terms) ||
         (terms == nullptr ? std::nullopt : *terms) != terms_)
       return {false, {}, CloseReason::auth_violation, 0};
-    // The service has not been asked yet. The client comes back, and is judged anew.
-    if (!asked_ && left_to_service(*account, user_))
+    // The service has not been asked yet, or the user has other rights. The client comes back, and is judged anew.
+    if ((!asked_ && left_to_service(*account, user_)) ||
+        (has_defaults_ && account->default_permissions != defaults_))
       return {false, {}, CloseReason::client_closed, 0};
     if (bearer_ && account->disallow_bearer)
       return {false, proto::err::kAuthorization, CloseReason::auth_violation, 0};
@@ -107,13 +113,16 @@ class JwtProof final : public LoginProof {
     return passes_pinned_accounts(settings, account_);
   }
   std::string_view user_name() const override { return name_; }
+  const UserJwtFacts* jwt_facts() const override { return &facts_; }
 
  private:
   const jwt::ClaimAccounts& accounts_;
-  const std::string account_, user_, name_, signer_;
+  const std::string account_, user_, name_;
+  const UserJwtFacts facts_;
+  std::optional<Permissions> defaults_;  // of the account, if the user has them
   std::optional<jwt::UserTerms> terms_;  // of all users of the signer
   const int64_t issued_at_, ends_ns_;
-  const bool bearer_, asked_;
+  const bool bearer_, has_defaults_, asked_;
 };
 
 }  // namespace
@@ -154,7 +163,7 @@ void JwtAuthenticator::check(const RequestRef& request, const LoginDecision& dec
                 decision](const AccountRef& account) {
                  LoginGrant grant;
                  std::string fault = signature_of(*account, user, *request);
-                 if (fault.empty()) fault = admit(account, user, *request, grant);
+                 if (fault.empty()) fault = admit(account, user, token, *request, grant);
                  if (!fault.empty()) return decision.deny(std::move(fault));
                  if (!left_to_service(*account, user.claims.subject))
                    return accept(*account, std::move(grant), decision);
@@ -174,8 +183,10 @@ void JwtAuthenticator::check(const RequestRef& request, const LoginDecision& dec
 void JwtAuthenticator::find_account(const jwt::UserClaims& user, const LoginDecision& decision,
                                     std::function<void(const AccountRef&)> found) {
   const std::string& name = user.account();
-  if (!passes_pinned_accounts(*broker_.settings(), name))
+  if (!passes_pinned_accounts(*broker_.settings(), name)) {
+    Logins::of(broker_).pinned_account_fails.fetch_add(1, std::memory_order_relaxed);
     return decision.deny("the account is none of resolver_pinned_accounts");
+  }
   claims_of(broker_)->find(
       name,
       [decision, found = std::move(found)](const Result<AccountRef>& account) {
@@ -204,9 +215,11 @@ std::string JwtAuthenticator::signature_of(const jwt::AccountClaims& account,
   return signature_fault(*key, request.nonce, request.connect.signature);
 }
 
-// Whom the JWT of a user makes a client, whoever showed it: the client, or the service of its account.
+// Whom the JWT of a user makes a client, whoever showed it: the client, or the service of its account. `token` is empty
+// for the service's.
 std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims user,
-                                    const LoginRequest& request, LoginGrant& grant) {
+                                    std::string_view token, const LoginRequest& request,
+                                    LoginGrant& grant) {
   const std::optional<jwt::UserTerms>* scope = nullptr;
   if (!claims_of(broker_)->may_sign(*account, user.claims.issuer, &scope))
     return "the JWT of the user is signed by no key of the account";
@@ -237,18 +250,19 @@ std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims u
   grant.identity = identity_of({}, user.claims.subject);
   grant.account = account->claims.subject;
   if (permissions) grant.rights = broker_.permission_sets->get(*permissions);
-  grant.proof = std::make_shared<JwtProof>(*claims_of(broker_), account, user, grant.expires_ns);
+  grant.proof =
+      std::make_shared<JwtProof>(*claims_of(broker_), account, user, token, grant.expires_ns);
   grant.expires_ns = jwt::earlier_end(grant.expires_ns, jwt::end_ns(account->claims.expires));
   return {};
 }
 
-// The first login of an account starts its JetStream, and the first request of the client may be for that.
+// The first login of an account starts its services and its JetStream, which the client's first request may need.
 void JwtAuthenticator::accept(const jwt::AccountClaims& account, LoginGrant grant,
                               const LoginDecision& decision) {
-  if (!claims_of(broker_)->is_jetstream_starting(account)) return decision.accept(std::move(grant));
+  if (!claims_of(broker_)->is_starting(account)) return decision.accept(std::move(grant));
   decision.keep_time();  // the client has done its part, however long the stored streams take
-  claims_of(broker_)->await_jetstream(
-      account.claims.subject, [decision, grant = std::move(grant)] { decision.accept(grant); });
+  claims_of(broker_)->await_start(account.claims.subject,
+                                  [decision, grant = std::move(grant)] { decision.accept(grant); });
 }
 
 // [the callout's thread] What the service of `asker` says of a client: whose user it is may be up to it.
@@ -268,7 +282,7 @@ void JwtAuthenticator::weigh(const AccountRef& asker, const Callout::Answer& ans
   find_account(answer.user, decision,
                [this, user = answer.user, by_proxy, request, decision](const AccountRef& account) {
                  LoginGrant grant;
-                 if (std::string fault = admit(account, user, *request, grant); !fault.empty())
+                 if (std::string fault = admit(account, user, {}, *request, grant); !fault.empty())
                    return decision.deny("auth callout: " + fault);
                  // The service cannot waive what the client's own JWT says.
                  grant.proxy_required |= by_proxy;

@@ -13,6 +13,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "server/accounts/tokens/account_claims.h"
 #include "server/accounts/tokens/user_claims.h"
@@ -41,8 +42,8 @@ class JwtAuthenticator final : public Authenticator {
   // Both: empty, or why not.
   std::string signature_of(const jwt::AccountClaims& account, const jwt::UserClaims& user,
                            const LoginRequest& request) const;
-  std::string admit(const AccountRef& account, jwt::UserClaims user, const LoginRequest& request,
-                    LoginGrant& grant);
+  std::string admit(const AccountRef& account, jwt::UserClaims user, std::string_view token,
+                    const LoginRequest& request, LoginGrant& grant);
   void accept(const jwt::AccountClaims& account, LoginGrant grant, const LoginDecision& decision);
   void weigh(const AccountRef& asker, const Callout::Answer& answer, bool by_proxy,
              const RequestRef& request, const LoginDecision& decision);

@@ -22,26 +22,22 @@ bool NkeyAuthenticator::authenticate(const Settings& now,
                                      const std::shared_ptr<const LoginRequest>& request,
                                      const LoginDecision& decision) {
   if (request->connect.nkey.empty() || !now.users_of(request->way).has_keys()) return false;
-  Login login = now.login(request->way, {{}, {}, {}, request->connect.nkey});
-  if (!login.known) {
+  const Login login = now.login(request->way, {{}, {}, {}, request->connect.nkey});
+  // An unknown key must not lead to no_auth_user, whom a listener that maps certificates does not have.
+  if (!login.known || login.user != request->connect.nkey) {
     decision.deny();
     return true;
   }
-  LoginGrant grant{std::move(login.user), std::move(login.account), std::move(login.rights)};
-  grant.by_settings = true;
-  grant.identity = std::move(login.identity);
-  grant.sender = login.sender;
-  grant.proxy_required = login.proxy_required;
+  LoginGrant grant = grant_of(login);
   if (!login.key) {
     decision.accept(std::move(grant));
     return true;
   }
   thread_.post([request, decision, grant = std::move(grant), key = *login.key] {
     if (decision.over()) return;
-    if (std::string fault = signature_fault(key, request->nonce, request->connect.signature);
-        !fault.empty())
-      return decision.deny(std::move(fault));
-    decision.accept(grant);
+    const std::string fault = signature_fault(key, request->nonce, request->connect.signature);
+    using Kind = AuthResult::Kind;
+    decision.answer({fault.empty() ? Kind::accepted : Kind::denied, grant, fault});
   });
   return true;
 }

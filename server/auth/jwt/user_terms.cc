@@ -29,7 +29,8 @@ std::string apply_user_terms(const UserClaims& user, const LoginRequest& request
   if (!source_allowed(terms, request.host)) return "the user may not connect from there";
   const int64_t now = unix_seconds();
   const std::optional<int64_t> until = allowed_until(terms, now);
-  if (!until || !holds_at(user.claims, now)) return "the user may not connect at this time";
+  if (!holds_at(user.claims, now)) return "the user's claim is expired, or not valid yet";
+  if (!until) return "the user may not connect at this time";
   grant.issued_ns = end_ns(user.claims.issued_at);
   grant.limits = terms.limits();
   grant.proxy_required = terms.proxy_required;

@@ -14,10 +14,11 @@ void AccountService::listen(std::string_view subject) {
   ++subscriptions_;
 }
 
-void AccountService::publish(std::string_view subject, std::string_view payload) {
+void AccountService::publish_in(Account& account, std::string_view subject,
+                                std::string_view payload) {
   // The name of an account may have a blank, which no subject has.
   if (subscriber_ != nullptr && subject.find_first_of(" \t\r\n") == subject.npos)
-    reactor_.delivery().publish_in(account_, subject, payload);
+    reactor_.delivery().publish_in(account, subject, payload);
 }
 
 bool AccountService::has_interest(std::string_view subject) {

@@ -31,7 +31,10 @@ class AccountService {
   // The subscriber hears what is published to `subject`, a static text, from now on. Once is enough.
   void listen(std::string_view subject);
   // Nothing, once the reactor closes. Not inside a delivery.
-  void publish(std::string_view subject, std::string_view payload);
+  void publish(std::string_view subject, std::string_view payload) {
+    publish_in(account_, subject, payload);
+  }
+  void publish_in(Account& account, std::string_view subject, std::string_view payload);
   bool has_interest(std::string_view subject);
   // [any thread] How many subscriptions it has.
   size_t subscriptions() const { return subscriptions_.load(std::memory_order_relaxed); }

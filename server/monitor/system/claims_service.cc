@@ -60,11 +60,17 @@ bool ClaimsService::receive(const js::HostMessage& message) {
     return true;
   }
   const bool is_own = message.reply.starts_with(hub_.inbox());
-  if (is_own || !requests_.takes(message.subject, (message.from & kOfHub) != 0)) return false;
-  claims_of(broker_)->post([this, subject = std::string(message.subject),
+  const bool from_hub = (message.from & kOfHub) != 0;
+  if (is_own || !requests_.takes(message.subject, from_hub)) return false;
+  // The limits in a JWT that comes from a hub are meant for the hub, which may have far more storage.
+  jwt::ServerStorage storage;
+  if (const auto settings = broker_.settings(); !from_hub && settings->options.jetstream.enabled)
+    storage = {settings->options.jetstream.max_memory_store,
+               settings->options.jetstream.max_file_store};
+  claims_of(broker_)->post([this, storage, subject = std::string(message.subject),
                             reply = std::string(message.reply),
                             body = std::string(message.payload)] {
-    requests_.answer(subject, body, [this, &reply](jwt::ClaimsRequests::Reply answer) {
+    requests_.answer(subject, body, storage, [this, &reply](jwt::ClaimsRequests::Reply answer) {
       if (reply.empty()) return;
       Logins::of(broker_).answers->post(
           broker_.reactors[0]->mailbox(),

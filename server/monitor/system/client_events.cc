@@ -16,6 +16,7 @@
 #include "server/monitor/monitor_page.h"
 #include "server/monitor/status_sources.h"
 #include "server/monitor/system/account_service.h"
+#include "transport/platform/clock.h"
 
 namespace pipit {
 namespace {
@@ -26,7 +27,8 @@ using Kind = ConnectionEvent::Kind;
 constexpr int64_t kFirstStatsNs = 250 * kNsPerMs, kStatsNs = 10 * kNsPerSecond;
 constexpr int64_t kAccountsNs = 30 * kNsPerSecond;
 
-void write_client(proto::JsonWriter& json, const Broker& broker, const ConnectionSnapshot& client) {
+void write_client(proto::JsonWriter& json, const Broker& broker, const ConnectionSnapshot& client,
+                  const UserJwtFacts& jwt) {
   const auto text = [&json](std::string_view name, std::string_view value) {
     if (!value.empty()) json.field(name, value);
   };
@@ -41,6 +43,9 @@ void write_client(proto::JsonWriter& json, const Broker& broker, const Connectio
     if (client.rtt_ns > 0) json.field("rtt", client.rtt_ns);
     json.field("stop", proto::format_unix_ns(client.stop_ns));
   }
+  text("jwt", jwt.jwt);
+  text("issuer_key", jwt.issuer_key);
+  if (!jwt.tags.empty()) json.key("tags").value(jwt.tags);
   json.field("name_tag", broker.name_tag(client.account));
   json.field("kind", client.way.protocol == Protocol::leaf ? "Leafnode" : "Client");
   if (client.way.protocol != Protocol::leaf) json.field("client_type", client_type(client.way));
@@ -71,10 +76,24 @@ bool ClientEvents::wanted() const {
          responder->account().interest.stats().subscriptions > responder->subscriptions();
 }
 
-void ClientEvents::client_changed(Kind kind, ConnectionSnapshot client) {
+void ClientEvents::client_changed(Kind kind, ConnectionSnapshot client, const UserJwtFacts* jwt) {
   if (kind == Kind::connected) return;  // who it is will be known later
   broker_.reactors[0]->mailbox().post(
-      [this, kind, client = std::move(client)] { tell_client(kind, client); });
+      [this, kind, client = std::move(client), facts = jwt == nullptr ? UserJwtFacts() : *jwt] {
+        tell_client(kind, client, facts);
+      });
+}
+
+void ClientEvents::callout_refused(const std::string& account, ConnectionSnapshot client,
+                                   std::string reason) {
+  Account& home = broker_.accounts.get(account);
+  client.account = home.name;
+  client.stop_ns = net::unix_clock_ns();
+  broker_.reactors[0]->mailbox().post([this, &home, client = std::move(client),
+                                       reason = std::move(reason)]() mutable {
+    client.reason = reason;
+    system_.load()->publish_in(home, "$SYS.ACCOUNT.CLIENT.AUTH.ERR", event_of(client, {}, true));
+  });
 }
 
 void ClientEvents::account_changed(const Account& account) {
@@ -114,17 +133,22 @@ void ClientEvents::tell_stats_soon() {
   home.timers().arm(timer_, home.after(kFirstStatsNs));
 }
 
-void ClientEvents::tell_client(Kind kind, const ConnectionSnapshot& client) {
+void ClientEvents::tell_client(Kind kind, const ConnectionSnapshot& client,
+                               const UserJwtFacts& jwt) {
   const bool ended = kind != Kind::authenticated;
   const std::string subject =
       kind == Kind::auth_failed
           ? "$SYS.SERVER." + broker_.server_id + ".CLIENT.AUTH.ERR"
           : "$SYS.ACCOUNT." + std::string(client.account) + (ended ? ".DISCONNECT" : ".CONNECT");
   AccountService& responder = *system_;
-  if (!responder.has_interest(subject)) return;
+  if (responder.has_interest(subject)) responder.publish(subject, event_of(client, jwt, ended));
+}
+
+std::string ClientEvents::event_of(const ConnectionSnapshot& client, const UserJwtFacts& jwt,
+                                   bool ended) {
   std::string text;
   proto::JsonWriter json(text);
-  write_client(json.begin_object().key("client"), broker_, client);
+  write_client(json.begin_object().key("client"), broker_, client, jwt);
   if (ended) {
     const Traffic& traffic = client.traffic;
     json.key("sent").begin_object().field("msgs", traffic.in_msgs);
@@ -135,7 +159,7 @@ void ClientEvents::tell_client(Kind kind, const ConnectionSnapshot& client) {
   }
   json.end_object();
   const std::string_view type = ended ? "client_disconnect" : "client_connect";
-  responder.publish(subject, stamp_.begin_event(type) + text.substr(1));
+  return stamp_.begin_event(type) + text.substr(1);
 }
 
 // One snapshot serves all accounts, because each snapshot has the traffic of all of them. For the same reason only one

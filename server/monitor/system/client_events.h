@@ -31,12 +31,17 @@ class ClientEvents final : public SystemEvents {
 
   // SystemEvents [any reactor]
   bool wanted() const override;
-  void client_changed(ConnectionEvent::Kind kind, ConnectionSnapshot client) override;
+  void client_changed(ConnectionEvent::Kind kind, ConnectionSnapshot client,
+                      const UserJwtFacts* jwt) override;
+  void callout_refused(const std::string& account, ConnectionSnapshot client,
+                       std::string reason) override;
   void account_changed(const Account& account) override;
   void write_stamp(proto::JsonWriter& json) override { stamp_.write(json); }
 
  private:
-  void tell_client(ConnectionEvent::Kind kind, const ConnectionSnapshot& client);
+  void tell_client(ConnectionEvent::Kind kind, const ConnectionSnapshot& client,
+                   const UserJwtFacts& jwt);
+  std::string event_of(const ConnectionSnapshot& client, const UserJwtFacts& jwt, bool ended);
   void tell_accounts();
   void tell_stats();
   void tell_stats_soon();

@@ -65,6 +65,7 @@ constexpr Field kOfHealthz[] = {
     {"account", [](Json& json, O& o) { json.read(o.query.account); }, kHealthz},
     {"stream", [](Json& json, O& o) { json.read(o.query.stream); }, kHealthz},
     {"consumer", [](Json& json, O& o) { json.read(o.query.consumer); }, kHealthz},
+    {"leaf-remotes-connected", [](Json& json, O& o) { json.read(o.query.leaf_remotes); }, kHealthz},
     {"details", [](Json& json, O& o) { json.read(o.query.details); }, kHealthz}};
 
 constexpr Field kOfAccountz[] = {
@@ -121,7 +122,8 @@ bool RequestOptions::means(const Settings& settings) const {
   };
   const std::vector<std::string>& own = settings.options.server_tags;
   return fits(server_name, settings.tcp_info.server_name) && fits(host, settings.tcp_info.host) &&
-         fits(cluster, settings.tcp_info.cluster) && (domain.empty() || domain == settings.tcp_info.domain) &&
+         fits(cluster, settings.tcp_info.cluster) &&
+         (domain.empty() || domain == settings.tcp_info.domain) &&
          std::ranges::all_of(tags, [&own](const std::string& tag) {
            return std::ranges::find(own, tag) != own.end();
          });

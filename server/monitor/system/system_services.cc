@@ -142,8 +142,9 @@ SystemServices::Route SystemServices::find(const AccountService& responder, bool
     return {Table::find(Table::kOfServer, rest), {}};
   }
   if (kind != "ACCOUNT") return {};
-  if (is_system && !all) return {Table::find(Table::kOfAccount, rest), std::string(whom)};
-  if (!all || (rest != "STATZ" && (is_system || rest != "CONNZ"))) return {};
+  if (is_system && (!all || rest == "CONNZ"))
+    return {Table::find(Table::kOfAccount, rest), std::string(whom)};
+  if (!all || (rest != "STATZ" && rest != "CONNZ")) return {};
   return {Table::find(Table::kOfAccount, rest), is_system ? std::string() : own};
 }
 
