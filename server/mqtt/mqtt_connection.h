@@ -113,6 +113,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   void end_session();
   // Updates Session::readable. True if that has changed.
   bool note_readable();
+  bool must_write_all() const;
   void begin_write_deadline();
   // Sets the time of the window's next tick, or none if nothing may have to be repeated.
   void plan_tick();

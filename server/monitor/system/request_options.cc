@@ -67,6 +67,7 @@ constexpr Field kOfHealthz[] = {
     {"account", [](Json& json, O& o) { json.read(o.query.account); }, kHealthz},
     {"stream", [](Json& json, O& o) { json.read(o.query.stream); }, kHealthz},
     {"consumer", [](Json& json, O& o) { json.read(o.query.consumer); }, kHealthz},
+    {"leaf-remotes-connected", [](Json& json, O& o) { json.read(o.query.leaf_remotes); }, kHealthz},
     {"details", [](Json& json, O& o) { json.read(o.query.details); }, kHealthz}};
 
 constexpr std::string_view kLeafz = "LeafzOptions";
