@@ -254,7 +254,7 @@ Result<void> Manager::remove_messages(const SetupRef& stream,
   }
   if (!has_removed) return {};
   PIPIT_TRY(commits_.wait(ticket, stream->ack_when));
-  consumers_->messages_went(stream, false);
+  consumers_->messages_went(stream);
   return {};
 }
 

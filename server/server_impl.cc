@@ -327,9 +327,11 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   ConfigFaults faults;
   validate(options, faults);
   PIPIT_TRY(faults.result(kWhere));
-  if (std::string fault = unreloadable(broker_.options, options); !fault.empty())
-    return Error{Errc::invalid_argument, 0, kWhere, std::move(fault)};
   const std::lock_guard lock(reload_mutex_);
+  std::string fault = unreloadable(broker_.options, options);
+  // An earlier reload may have raised a limit that cannot be lowered.
+  if (fault.empty()) fault = unreloadable(broker_.settings()->options, options);
+  if (!fault.empty()) return Error{Errc::invalid_argument, 0, kWhere, std::move(fault)};
   {
     const std::lock_guard open(jetstream_mutex_);
     PIPIT_TRY(check_reloaded_streams(broker_, options, jetstream_.get()));

@@ -73,11 +73,14 @@ ApiOutcome Api::restore_checked(std::string_view name, StreamConfig config, Setu
   if (config.name != name) return api_error(JsErr::stream_mismatch);
   if (name.find_first_of("\\/") != name.npos)
     return api_error(JsErr::name_contains_path_separators);
-  set_static_metadata(config);
+  if (!config.metadata.empty()) set_static_metadata(config);
   if (ApiOutcome refused = check_config(context, config)) return refused;
   config.num_replicas = 1;  // it may come from a cluster
   if (context.streams.find(name) != nullptr || catalogue_.find_set_aside(name) != nullptr)
     return api_error(JsErr::name_exists_restore_failed);
+  // Streams that move from nats-server keep what they had reserved there.
+  if (!settings_.is_importing())
+    if (ApiOutcome refused = check_account(context, config)) return refused;
   if (ApiOutcome taken = check_overlap(context.streams, config.subjects, name)) return taken;
   if (ApiOutcome refused = check_memory(catalogue_, config.name)) return refused;
   return catalogue_.begin_restore(std::move(config), clock_.wall_ns(), out);

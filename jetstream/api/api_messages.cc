@@ -15,7 +15,7 @@ ApiOutcome Api::message_get(ApiCall& call) {
     return api_error(JsErr::bad_request);
   SetupRef stream;
   if (ApiOutcome missing = find(call, stream)) return missing;
-  catalogue_.homes().catch_up(stream->name());
+  catalogue_.homes().catch_up_with_acks(*stream);
   auto found = look_up(*stream, request);
   if (!is_latest(*stream, request, found)) {
     settle(*stream);
@@ -61,7 +61,7 @@ ApiOutcome Api::message_delete(ApiCall& call) {
   if (!removed) return stream_error(JsErr::msg_delete_failed, removed.error());
   if (auto safe = commits_.wait(removed.value().ticket, stream->ack_when); !safe)
     return stream_error(JsErr::msg_delete_failed, safe.error());
-  consumers_.messages_went(stream, false);
+  consumers_.messages_went(stream, request.seq);
   call.json.field("success", true);
   return {};
 }

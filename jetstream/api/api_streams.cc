@@ -102,7 +102,7 @@ ApiOutcome Api::stream_info(ApiCall& call) {
       return invalid_json(fault);
   SetupRef stream;
   if (ApiOutcome missing = find(call, stream)) return missing;
-  catalogue_.homes().catch_up(stream->name());
+  catalogue_.homes().catch_up_with_acks(*stream);
   settle(*stream);
   StateDetails details;
   details.deleted = request.deleted_details;
@@ -195,6 +195,7 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
     return api_error(JsErr::purge_failed, "stream purge not permitted");
   const store::SubjectFilter filter = filter_of(request.filter);
   catalogue_.homes().catch_up(stream->name());
+  const auto before = stream->store->state(stream->id);
   commits_.begin();
   const auto purged = stream->store->purge(stream->id, filter, request.seq, request.keep);
   if (!purged) return stream_error(JsErr::purge_failed, purged.error());
@@ -211,7 +212,7 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
       ticket = skipped.value().ticket;
   if (auto safe = commits_.wait(ticket, stream->ack_when); !safe)
     return stream_error(JsErr::purge_failed, safe.error());
-  consumers_.messages_went(stream, true);
+  consumers_.purged(stream, request.filter, before ? before.value().committed_seq : 0);
   call.json.field("success", true).field("purged", purged.value().seq);
   return {};
 }

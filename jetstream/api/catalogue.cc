@@ -6,6 +6,7 @@
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/follow/source_notes.h"
 #include "jetstream/schedule/schedules.h"
+#include "jetstream/stream/backfill.h"
 #include "jetstream/stream/expiry.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/go_duration.h"
@@ -293,6 +294,8 @@ std::optional<ApiError> Catalogue::update(const StreamSetup& old, StreamConfig c
   // A crash or an earlier release may have left the note of a source that is now added again.
   if (!setup->config.sources.empty()) SourceNotes(old).keep_only(old.config.sources);
   commits_.begin();
+  if (auto marked = Backfill::request(old, setup->config); !marked)
+    return stream_error(JsErr::stream_update, marked.error());
   auto changed = setup->store->update_stream(setup->id, settings);
   if (!changed) return stream_error(JsErr::stream_update, changed.error());
   const store::Receipt& receipt = changed.value();

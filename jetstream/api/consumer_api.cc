@@ -10,6 +10,7 @@
 #include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/message_search.h"
 #include "jetstream/consumer/replays.h"
+#include "jetstream/setup/pattern_set.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
@@ -251,17 +252,30 @@ std::optional<ApiError> ConsumerApi::replay(const SetupRef& stream, const Consum
   return {};
 }
 
-void ConsumerApi::messages_went(const SetupRef& stream, bool purged) {
+void ConsumerApi::messages_went(const SetupRef& stream, uint64_t seq) {
   if (stream->consumers->count() == 0) return;
-  const auto state = stream->store->state(stream->id);
-  const uint64_t below = purged && state ? state.value().first_seq : 0;
-  homes_.run(homes_.of(stream->name()), [stream, below](Shard& shard) {
+  homes_.run(homes_.of(stream->name()), [stream, seq](Shard& shard) {
     Stream* const there = shard.find(stream->name());
     if (there == nullptr) return;
-    if (below > 0)
-      there->consumers().purged(below);
-    else
-      there->consumers().messages_went();
+    if (seq != 0) there->consumers().deleted(seq);
+    there->consumers().messages_went();
+  });
+}
+
+void ConsumerApi::purged(const SetupRef& stream, const std::string& pattern,
+                         uint64_t committed_seq) {
+  if (stream->consumers->count() == 0) return;
+  const auto state = stream->store->state(stream->id);
+  if (!state) return;
+  const uint64_t below = state.value().first_seq;
+  uint64_t matching_below = 0;
+  if (proto::is_valid_subject(pattern))
+    if (const auto left = stream->store->list(stream->id, filter_of(pattern), below, 1))
+      matching_below = left.value().empty() ? committed_seq + 1
+                                            : std::min(left.value().front(), committed_seq + 1);
+  homes_.run(homes_.of(stream->name()), [stream, below, pattern, matching_below](Shard& shard) {
+    if (Stream* const there = shard.find(stream->name()); there != nullptr && below > 0)
+      there->consumers().purged(below, pattern, matching_below);
   });
 }
 

@@ -49,8 +49,10 @@ class ConsumerApi {
   // Lets a new push consumer deliver, behind what was posted to the first reactor before: a program
   // expects the answer to its request before the first message.
   void begin(const SetupRef& stream, const ConsumerRef& consumer);
-  // Messages of the stream were deleted, or purged.
-  void messages_went(const SetupRef& stream, bool purged);
+  // Messages of the stream were deleted. `seq`: the one that a client has deleted; 0: the server has deleted them.
+  void messages_went(const SetupRef& stream, uint64_t seq = 0);
+  // A purge of `pattern` (empty: of all subjects) is committed. `committed_seq`: of the stream before the purge.
+  void purged(const SetupRef& stream, const std::string& pattern, uint64_t committed_seq);
   std::optional<ApiError> unpin(const SetupRef& stream, const ConsumerRef& consumer,
                                 const std::string& group);
   // False: it has gone.

@@ -348,13 +348,6 @@ Fault check_room(const CheckContext& context, const StreamConfig& config, int64_
   return std::nullopt;
 }
 
-Fault check_account(const CheckContext& context, const StreamConfig& config) {
-  const Reserved reserved = reserved_by_others(context.streams, config);
-  if (context.account.max_streams > 0 && reserved.streams >= to_size(context.account.max_streams))
-    return api_error(JsErr::maximum_streams_limit);
-  return check_room(context, config, config.max_bytes, reserved);
-}
-
 // What may not change, or only in one direction.
 Fault check_changes(const StreamConfig& old, const StreamConfig& config) {
   if (config.storage != old.storage)
@@ -411,6 +404,13 @@ std::optional<ApiError> check_config(const CheckContext& context, StreamConfig& 
   if (auto fault = check_transform(config)) return fault;
   if (auto fault = check_republish(context, config)) return fault;
   return check_placement(config);
+}
+
+std::optional<ApiError> check_account(const CheckContext& context, const StreamConfig& config) {
+  const Reserved reserved = reserved_by_others(context.streams, config);
+  if (context.account.max_streams > 0 && reserved.streams >= to_size(context.account.max_streams))
+    return api_error(JsErr::maximum_streams_limit);
+  return check_room(context, config, config.max_bytes, reserved);
 }
 
 std::optional<ApiError> check_overlap(const StandingStreams& streams,

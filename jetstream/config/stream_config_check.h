@@ -54,6 +54,9 @@ std::optional<ApiError> check_update(const CheckContext& context, std::string_vi
 // Rules that need no other request: also for a config that comes from a backup.
 std::optional<ApiError> check_config(const CheckContext& context, StreamConfig& config);
 
+// Checks that the limits of the account and the server allow this stream beside the others.
+std::optional<ApiError> check_account(const CheckContext& context, const StreamConfig& config);
+
 // Does a subject of `subjects` collide with one of another stream than `except`?
 std::optional<ApiError> check_overlap(const StandingStreams& streams,
                                       const std::vector<std::string>& subjects,

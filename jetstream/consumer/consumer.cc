@@ -150,6 +150,15 @@ size_t Consumer::messages_went() {
   return looked;
 }
 
+void Consumer::deleted(uint64_t seq) {
+  if (searching_ || seq < feed_.next_seq()) return;
+  // With a filter, counting a long backlog is expensive, so a series of deletions must not repeat it each time.
+  constexpr uint64_t kShortBacklog = 4096;
+  if (filter().takes_all() || world_.now_ns() >= recount_ns_ ||
+      stream_end() - feed_.next_seq() < kShortBacklog)
+    feed_.want_recount();
+}
+
 // As with nats-server, nobody is told of single messages.
 void Consumer::purged(uint64_t below) {
   const size_t before = state_.pending().size();

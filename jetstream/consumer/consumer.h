@@ -157,6 +157,8 @@ class Consumer final : private PullQueue::Wire {
   bool forget(const std::vector<store::SequenceRange>& gone);
   // The first message from `seq` on that was delivered more than once, or has reached max_deliver; 0: none.
   uint64_t next_counted(uint64_t seq) const { return state_.next_counted(seq); }
+  // A client has deleted this message, which may have been counted as pending.
+  void deleted(uint64_t seq);
   // A purge took messages, and all before `below`.
   void purged(uint64_t below);
   // Whoever is pinned is not any more. `group` is told, also if nobody was.

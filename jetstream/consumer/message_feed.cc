@@ -94,6 +94,11 @@ bool MessageFeed::count_near(const StreamSetup& stream, const ConsumerFilter& fi
 
 bool MessageFeed::count_new(const StreamSetup& stream, const ConsumerFilter& filter,
                             RecentMessages& recent) {
+  if (wants_recount_) [[unlikely]] {
+    wants_recount_ = false;
+    rest();
+    recount(stream, filter, recent);
+  }
   const auto state = stream.store->state(stream.id);
   if (!state) return true;
   const uint64_t committed = state.value().committed_seq;

@@ -85,6 +85,8 @@ class MessageFeed {
   // Messages that were read and are not delivered yet.
   size_t ahead() const { return ahead_.size() - ahead_at_; }
   void recount(const StreamSetup& stream, const ConsumerFilter& filter, RecentMessages& recent);
+  // The next count_new() drops what is read ahead, and calls recount().
+  void want_recount() { wants_recount_ = true; }
   // A purge may have taken some of last_per_subject: the next ones are looked for.
   void drop_lasts(const StreamSetup& stream, RecentMessages& recent);
 
@@ -126,6 +128,7 @@ class MessageFeed {
   bool ahead_lasts_ = false;  // the messages in ahead_ are of lasts_
   bool is_counted_ = false;
   bool missed_ = false;
+  bool wants_recount_ = false;
 };
 
 }  // namespace pipit::js

@@ -9,6 +9,7 @@
 #include "protocol/headers.h"
 #include "protocol/rfc3339.h"
 #include "protocol/sender_headers.h"
+#include "protocol/subject.h"
 
 namespace pipit::js {
 namespace {
@@ -28,6 +29,20 @@ std::string next_text(const ScheduleTime& next, const proto::TimeZone* zone) {
   proto::Timestamp time = proto::timestamp_utc(next.at_ns);
   if (zone != nullptr) time.utc_offset_s = zone->at(time.seconds).utc_offset_s;
   return proto::format_rfc3339(time);
+}
+
+// True if the schedule `seq` was deleted or rolled up, or if a client's message is the newest on its subject. Messages that
+// other schedules have sent there do not end it.
+Result<bool> has_ended(const StreamSetup& setup, std::string_view subject, uint64_t seq) {
+  const auto oldest = setup.store->find_first(setup.id, subject);
+  if (!oldest) return oldest.error();
+  if (oldest.value() == 0 || oldest.value() > seq) return true;
+  const auto newest = setup.store->find_last(setup.id, subject);
+  if (!newest) return newest.error();
+  if (newest.value() <= seq) return newest.value() < seq;
+  const auto last = setup.store->last(setup.id, subject);
+  return last && last.value().seq > seq &&
+         PublishHeaders(last.value().headers)[Header::scheduler].empty();
 }
 
 }  // namespace
@@ -80,13 +95,40 @@ uint64_t Schedules::replaced(const StreamSetup& setup, std::string_view subject)
   return schedule ? schedule.value() : 0;
 }
 
+void Schedules::replay(const StreamSetup& setup, const store::MessageView& message,
+                       int64_t now_ns) {
+  // A schedule that was published meanwhile has rolled up its subject, and an older message does not affect it.
+  const auto affects = [&](std::string_view subject) {
+    const auto oldest = setup.store->find_first(setup.id, subject);
+    return oldest && oldest.value() != 0 && oldest.value() <= message.seq;
+  };
+  const PublishHeaders asks(message.headers);
+  const std::string_view pattern = asks[Header::schedule], scheduler = asks[Header::scheduler];
+  if (asks[Header::schedule_next] == "purge" && !scheduler.empty() && affects(scheduler))
+    replaced(setup, scheduler);
+  if (pattern.empty()) {
+    const bool has_any = next_ns_ != 0;
+    if (has_any && scheduler.empty() && affects(message.subject)) replaced(setup, message.subject);
+    return;
+  }
+  const proto::TimeZone* zone = nullptr;
+  if (asks.has(Header::schedule_time_zone))
+    zone = zones_.find(asks[Header::schedule_time_zone], now_ns);
+  const auto next = next_schedule(pattern, zone, message.ts_ns, now_ns);
+  if (next && proto::is_valid_literal(asks[Header::schedule_target]) && affects(message.subject))
+    stored(setup, message.subject, message.seq, next->at_ns);
+}
+
 // If the store cannot answer, the message is kept.
 bool Schedules::is_active(const StreamSetup& setup, uint64_t seq, std::string_view subject) const {
   if (std::ranges::find(waiting_, seq, &Entry::seq) != waiting_.end()) return true;
   const auto entry = setup.store->find_last(setup.schedules, subject);
   if (entry && entry.value() == 0) return false;
   const auto schedule = setup.store->find_first(setup.id, subject);
-  return !schedule || schedule.value() == seq;
+  if (schedule && schedule.value() != seq) return false;
+  // The entry of a deleted schedule stays until it is due, and another schedule may send to its subject.
+  const auto message = setup.store->read_now(setup.id, seq);
+  return !message || !PublishHeaders(message.value().headers)[Header::schedule].empty();
 }
 
 void Schedules::look_again(const StreamSetup& setup, int64_t at_ns) {
@@ -125,9 +167,8 @@ bool Schedules::finish_last(const StreamSetup& setup) {
 // False: some still wait.
 bool Schedules::note_waiting(const StreamSetup& setup) {
   for (const Entry& entry : std::exchange(waiting_, {})) {
-    const auto newest = setup.store->find_last(setup.id, entry.subject);
-    if (!newest || newest.value() == entry.seq)
-      stored(setup, entry.subject, entry.seq, entry.due_ns);
+    const auto ended = has_ended(setup, entry.subject, entry.seq);
+    if (!ended || !ended.value()) stored(setup, entry.subject, entry.seq, entry.due_ns);
   }
   return waiting_.empty();
 }
@@ -147,8 +188,8 @@ void Schedules::run(const StreamSetup& setup, int64_t now_ns, Sink& sink) {
       entries.push_back(Entry::of(kept.value()));
     } else if (kept.error().code == Errc::io) {
       // Damaged: it is due, and whose it is the index says.
-      const auto newest = setup.store->find_last(setup.id, each.subject);
-      entries.push_back({each.seq, each.subject, newest ? newest.value() : 0, now_ns});
+      const auto oldest = setup.store->find_first(setup.id, each.subject);
+      entries.push_back({each.seq, each.subject, oldest ? oldest.value() : 0, now_ns});
     } else {
       all = false;  // under way
     }
@@ -172,11 +213,15 @@ bool Schedules::fire(const StreamSetup& setup, const Entry& entry, int64_t now_n
     sink.ended(entry.seq);
     return true;
   };
-  const auto newest = setup.store->find_last(setup.id, entry.subject);
-  if (!newest) return false;
-  if (newest.value() != entry.seq) return done();
+  const auto ended = has_ended(setup, entry.subject, entry.seq);
+  if (ended && ended.value()) return done();
+  const auto state = setup.store->state(setup.id);
+  if (!ended || !state || state.value().committed_seq < entry.seq) return false;
   const auto schedule = setup.store->read(setup.id, entry.seq);
-  if (!schedule) return schedule.error().code == Errc::io ? done() : false;
+  if (!schedule) {
+    const Errc why = schedule.error().code;
+    return (why == Errc::io || why == Errc::invalid_argument) && done();
+  }
   const PublishHeaders asks(schedule.value().headers);
   const proto::TimeZone* zone = nullptr;
   if (asks.has(Header::schedule_time_zone)) {

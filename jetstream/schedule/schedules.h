@@ -18,6 +18,7 @@
 #include "jetstream/schedule/schedule.h"
 #include "jetstream/schedule/time_zones.h"
 #include "jetstream/setup/stream_setup.h"
+#include "jetstream/store/message_block.h"
 #include "protocol/permit.h"
 
 namespace pipit::js {
@@ -56,9 +57,12 @@ class Schedules {
   // the store has no room for it just now, it is noted later.
   store::Ticket stored(const StreamSetup& setup, std::string_view subject, uint64_t seq,
                        int64_t at_ns);
-  // A message that is no schedule was stored on `subject`, which ends the schedule there. Returns the sequence of that
+  // A client's message that is no schedule was stored on `subject`, which ends the schedule there. Returns the sequence of that
   // schedule; 0: there was none.
   uint64_t replaced(const StreamSetup& setup, std::string_view subject);
+  // Starts or ends schedules for a message that the stream has stored without acting on it: one from a backup, or a copy.
+  // Call it for each such message in the order of their sequences, and run() only after the last one.
+  void replay(const StreamSetup& setup, const store::MessageView& message, int64_t now_ns);
   // True if the message `seq` on `subject` is a schedule that has still to run.
   bool is_active(const StreamSetup& setup, uint64_t seq, std::string_view subject) const;
   // At the start, after a change of the stream, and when the store took back what was under way.

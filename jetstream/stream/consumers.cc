@@ -4,6 +4,7 @@
 
 #include "jetstream/consumer/consumer_log.h"
 #include "jetstream/consumer/narrowed_patterns.h"
+#include "jetstream/formats/required_level.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
@@ -41,6 +42,13 @@ std::string_view token_before_end(std::string_view subject, int behind) {
 
 bool is_foreign(const Consumer& consumer, const HostMessage& message) {
   return !message.headers.empty() && !consumer.setup().may_be_used_by(message.headers);
+}
+
+// The headers of the answer; empty: the consumer gets the request.
+std::string_view refusal_of_pull(const Consumer& consumer, const HostMessage& message) {
+  if (is_foreign(consumer, message)) return kForeignStatus;
+  if (message.headers.empty() || consumer.setup().rules().is_push()) return {};
+  return requires_higher_level(message.headers) ? "NATS/1.0 412 Required Api Level\r\n\r\n" : "";
 }
 
 std::vector<std::string> filters_of(const Consumer& consumer) {
@@ -401,14 +409,6 @@ void Consumers::look_for_gone() {
   want_gaps();
 }
 
-void Consumers::purged(uint64_t below) {
-  recent_.forget();
-  for (const auto& [name, consumer] : all_) {
-    rouse(*consumer);
-    consumer->purged(below);
-  }
-}
-
 std::optional<std::string> Consumers::state_of(std::string_view name) {
   const Consumer* const one = find(name);
   if (one == nullptr) return {};
@@ -436,10 +436,11 @@ bool Consumers::receive(const HostMessage& message) {
   if (message.subject.starts_with(kNext)) {
     Consumer* const one = find(token_before_end(message.subject, 0));
     if (one == nullptr) return false;
-    if (!is_foreign(*one, message))
+    const std::string_view refusal = refusal_of_pull(*one, message);
+    if (refusal.empty())
       one->pull(message.reply, message.payload, message.headers);
     else if (!message.reply.empty())
-      publish({message.reply, {}, kForeignStatus, {}});
+      publish({message.reply, {}, refusal, {}});
     return true;
   }
   if (message.subject.starts_with(kFlow)) {

@@ -71,8 +71,13 @@ class Consumers final : public Receiver, public Consumer::World {
   // Called after a commit with the new state of the stream. If messages were removed, schedules a
   // check of the unacknowledged ones. `all`: no further change of the stream is uncommitted.
   void have_gone(const store::StreamState& state, bool all);
-  // A purge took some, and all before `below`.
-  void purged(uint64_t below);
+  // A client has deleted this message.
+  void deleted(uint64_t seq);
+  // A purge took some messages: all before `below`, and all before `matching_below` that match `pattern`.
+  void purged(uint64_t below, std::string_view pattern = {}, uint64_t matching_below = 0);
+  // Calls `then` when the messages that were acknowledged so far have been examined and deleted. Of a large backlog it awaits
+  // only the next part.
+  void after_clean_up(std::function<void()> then);
   // True if some consumers remember single messages: then call have_gone().
   bool remember_messages() const { return !remembering_.empty(); }
   // How far it is, as DeliveryState encodes it. Nothing: there is none of that name.

@@ -1,5 +1,9 @@
-// This part of Consumers searches for deleted messages in the middle of the stream, among those that consumers remember.
+// This part of Consumers follows deletions: those by clients, and those in the middle of the stream, which it has to search for
+// among the messages that consumers remember.
 #include <algorithm>
+#include <functional>
+#include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -7,6 +11,7 @@
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
+#include "protocol/subject.h"
 
 namespace pipit::js {
 namespace {
@@ -14,7 +19,34 @@ namespace {
 constexpr size_t kSearchedAtOnce = 8192;
 constexpr int64_t kSearchRestNs = 10'000'000;
 
+bool takes_only(const ConsumerFilter& filter, std::string_view pattern) {
+  return !filter.takes_all() && !filter.is_narrowed() &&
+         std::ranges::all_of(filter.patterns(), [pattern](const std::string& each) {
+           return proto::is_subset(each, pattern);
+         });
+}
+
 }  // namespace
+
+void Consumers::deleted(uint64_t seq) {
+  for (const auto& [name, consumer] : all_) consumer->deleted(seq);
+}
+
+void Consumers::purged(uint64_t below, std::string_view pattern, uint64_t matching_below) {
+  recent_.forget();
+  for (const auto& [name, consumer] : all_) {
+    rouse(*consumer);
+    const bool moves = matching_below > below && takes_only(consumer->setup().filter(), pattern);
+    consumer->purged(moves ? matching_below : below);
+  }
+}
+
+void Consumers::after_clean_up(std::function<void()> then) {
+  if (stream_.delivers_soon()) stream_.deliver();
+  if (far_reads_ == 0) return then();
+  // The reader keeps the order of its readings, so the results of clean_up() arrive first.
+  shard_.reader().read(shard_.home(), [then = std::move(then)] { return then; });
+}
 
 // Those before the stream's first message need no search.
 void Consumers::want_gaps() {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "jetstream/formats/message_ttl.h"
 #include "jetstream/formats/publish_headers.h"
 #include "protocol/go_duration.h"
 #include "protocol/headers.h"
@@ -61,31 +62,39 @@ bool wants_marker(const StreamSetup& setup, const store::Due& due) {
   return message && !is_marker(message.value().headers);
 }
 
-// One by one, as what is the last of its subject depends on what went before. A marker comes with a
-// rollup, which takes the message away. Where the stream has no room for it there is some behind
-// the message.
+// One by one, as what is the last of its subject depends on what went before.
 Outcome replace_due(const StreamSetup& setup, int64_t now_ns, const Expiry::Append& append) {
   const auto due = setup.store->due(setup.id, now_ns, kPerTurnRead);
   if (!due) return {false, false};
   const auto state = setup.store->state(setup.id);
   if (!state) return {false, false};
-  const std::string headers = marker_headers(setup.config);
   bool early = false;  // some cannot be read yet
   for (const store::Due& each : due.value()) {
     if (each.seq > state.value().committed_seq) {
       early = true;
       continue;
     }
-    const bool marker = wants_marker(setup, each);
-    if (marker && append(each.subject, headers)) continue;
-    const auto removed = setup.store->remove(setup.id, {each.seq, each.seq}, false);
-    if (!removed && removed.error().code != Errc::invalid_argument) return {false, false};
-    if (marker) append(each.subject, headers);
+    if (!expire_message(setup, each, append)) return {false, false};
   }
   return {true, due.value().size() == kPerTurnRead && !early};
 }
 
 }  // namespace
+
+bool heeds_ttl(const StreamConfig& config, int64_t ttl_ns) {
+  return (config.allow_msg_ttl || ttl_ns == kTtlNever) && !config.metadata.contains(kOutboxKey);
+}
+
+// A marker comes with a rollup, which takes the message away. If the stream has no room for the marker, the message makes some.
+bool expire_message(const StreamSetup& setup, const store::Due& due, const Expiry::Append& append) {
+  const bool marker = setup.config.subject_delete_marker_ttl_ns > 0 && wants_marker(setup, due);
+  const std::string headers = marker ? marker_headers(setup.config) : std::string();
+  if (marker && append(due.subject, headers)) return true;
+  const auto removed = setup.store->remove(setup.id, {due.seq, due.seq}, false);
+  if (!removed && removed.error().code != Errc::invalid_argument) return false;
+  if (marker) append(due.subject, headers);
+  return true;
+}
 
 void Expiry::run(const StreamSetup& setup, int64_t now_ns, const Append& append) {
   next_ns_ = 0;  // what is appended meanwhile counts

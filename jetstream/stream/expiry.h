@@ -43,6 +43,13 @@ class Expiry {
   int64_t next_ns_ = 0;
 };
 
+// True if a stream acts on this Nats-TTL (message_ttl.h). A copy with "never" outlives max_age even without allow_msg_ttl, as
+// on nats-server. An outbox only stores the header for the hub.
+bool heeds_ttl(const StreamConfig& config, int64_t ttl_ns);
+
+// Removes one committed message whose time is over, or replaces it by a delete marker. False: the store has refused.
+bool expire_message(const StreamSetup& setup, const store::Due& due, const Expiry::Append& append);
+
 // Before the stream opens: everything that ran out while nobody looked. A stream with delete
 // markers keeps it for its first turn.
 void expire_all(const StreamSetup& setup, int64_t now_ns);

@@ -48,6 +48,18 @@ void Homes::catch_up(std::string_view name) {
   });
 }
 
+void Homes::catch_up_with_acks(const StreamSetup& stream) {
+  catch_up(stream.name());
+  if (!running_ || stream.config.retention == Retention::limits || stream.consumers->count() == 0)
+    return;
+  wait(of(stream.name()), Behind::no, [name = stream.name()](Shard& shard, const Done& done) {
+    if (Stream* const there = shard.find(name))
+      there->consumers().after_clean_up(done);
+    else
+      done();
+  });
+}
+
 void Homes::catch_up() {
   // What the first reactor has shown to one, it has shown to all.
   for (size_t home = 1; running_ && home < count(); ++home)

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "jetstream/runtime/host.h"
+#include "jetstream/setup/stream_setup.h"
 #include "jetstream/stream/shard.h"
 
 namespace pipit::js {
@@ -40,6 +41,8 @@ class Homes {
   void catch_up(std::string_view name);
   // By all streams.
   void catch_up();
+  // Like catch_up(), and an interest stream or work queue has also deleted what was acknowledged before the request.
+  void catch_up_with_acks(const StreamSetup& stream);
   // From now on run() waits for its reactor; before, it calls at once.
   void running() { running_ = true; }
   // Nobody waits any more.

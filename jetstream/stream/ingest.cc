@@ -7,6 +7,7 @@
 #include "jetstream/setup/pattern_set.h"
 #include "jetstream/stream/batch_checks.h"
 #include "jetstream/stream/deletions.h"
+#include "jetstream/stream/expiry.h"
 #include "protocol/ascii.h"
 #include "protocol/go_duration.h"
 #include "protocol/header_edit.h"
@@ -164,7 +165,7 @@ Verdict apply_ttl(const StreamConfig& config, Publish& publish) {
     proto::append_header(publish.own_headers, "Nats-TTL", std::to_string(marker_s));
     publish.headers = publish.own_headers;
   }
-  if (config.allow_msg_ttl) publish.expires_ns = expires_at(publish.ts_ns, *ttl_ns);
+  if (heeds_ttl(config, *ttl_ns)) publish.expires_ns = expires_at(publish.ts_ns, *ttl_ns);
   return {};
 }
 
@@ -368,6 +369,10 @@ Verdict Ingest::check_copy(const StreamSetup& setup, Publish& publish, Copy copy
     if (Verdict verdict = find_duplicate(setup, publish); verdict.kind != Verdict::Kind::store)
       return verdict;
   if (Verdict verdict = check_rollup(setup, publish, true); is_refused(verdict)) return verdict;
+  // A schedule that has ended in the origin leaves the copy too, if that lets headers delete messages.
+  if (publish.asks[Header::schedule_next] == "purge" && config.allow_rollup && !config.deny_purge &&
+      !is_outbox(config))
+    publish.schedule.purges = publish.asks[Header::scheduler];
   if (config.allow_msg_counter)
     if (Verdict verdict = check_counter(setup, publish, failures); is_refused(verdict))
       return verdict;

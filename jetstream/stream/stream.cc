@@ -8,6 +8,7 @@
 #include "jetstream/setup/pattern_set.h"
 #include "jetstream/store/memory_store.h"
 #include "jetstream/store/refusals.h"
+#include "jetstream/stream/backfill.h"
 #include "jetstream/stream/letter_post.h"
 #include "jetstream/stream/room.h"
 #include "jetstream/stream/shard.h"
@@ -265,7 +266,7 @@ void Stream::follow_up(const Publish& publish, store::Receipt& receipt) {
                            shard_.progress().failures());
     shard_.tend_at(*this, excess_markers_.next_ns());
   }
-  if (setup_->schedules != 0) mind_schedules(publish, receipt);
+  if (setup_->schedules != 0 || !publish.schedule.purges.empty()) mind_schedules(publish, receipt);
   last_ticket_ = receipt.through;
   if (setup_->config.max_age_ns > 0 || publish.expires_ns != 0) {
     expiry_.appended(*setup_, publish.ts_ns, publish.expires_ns);
@@ -335,7 +336,7 @@ void Stream::mind_schedules(const Publish& publish, store::Receipt& receipt) {
     receipt.through =
         std::max(receipt.through, schedules_.stored(*setup_, publish.subject, receipt.seq, at_ns));
     shard_.tend_at(*this, schedules_wanted());
-  } else if (!publish.asks.has(PublishHeader::scheduler)) {
+  } else if (publish.asks[PublishHeader::scheduler].empty()) {
     if (const uint64_t schedule = schedules_.replaced(*setup_, publish.subject)) ended(schedule);
   }
   if (request.purges.empty()) return;
@@ -365,6 +366,12 @@ Schedules::Sent Stream::send(std::string_view subject, std::string_view headers,
 
 void Stream::look_again(int64_t at_ns) {
   expiry_.look_again(at_ns);
+  if (const store::StreamId entries = Backfill::find(*setup_); entries != 0) {
+    if (backfill_ == nullptr) backfill_ = std::make_unique<Backfill>(shard_);
+    backfill_->look_again(*setup_, entries);
+  } else {
+    backfill_.reset();
+  }
   if (setup_->schedules != 0)
     schedules_.look_again(*setup_, shard_.clock().system_ns() + at_ns - shard_.clock().wall_ns());
 }
@@ -435,11 +442,16 @@ void Stream::answer_when_safe(store::Ticket ticket, std::string_view reply) {
 int64_t Stream::tend(int64_t now_ns) {
   do_deferred();
   if (consumers_.next_ns() != 0 && consumers_.next_ns() <= now_ns) shard_.deliver_soon(*this);
+  const auto append_marker = [this](std::string_view subject, std::string_view headers) {
+    return send(subject, headers, {}) == Schedules::Sent::stored;
+  };
   if (expiry_.next_ns() != 0 && expiry_.next_ns() <= now_ns) {
-    expiry_.run(*setup_, now_ns, [this](std::string_view subject, std::string_view headers) {
-      return send(subject, headers, {}) == Schedules::Sent::stored;
-    });
+    expiry_.run(*setup_, now_ns, append_marker);
     expect_removals();
+  }
+  if (backfill_ != nullptr && backfill_->run(setup_, now_ns, schedules_, append_marker)) {
+    expect_removals();
+    if (backfill_->is_finished()) backfill_.reset();
   }
   if (excess_markers_.next_ns() != 0 && excess_markers_.next_ns() <= now_ns) {
     excess_markers_.remove_due(*setup_, now_ns, shard_.progress().failures());
@@ -456,7 +468,9 @@ int64_t Stream::tend(int64_t now_ns) {
                             earlier(batches_.next_ns(), fast_.next_ns()));
   next_ns = earlier(earlier(next_ns, excess_markers_.next_ns()), forget_ids_ns_);
   if (consumers_.next_ns() > now_ns) next_ns = earlier(next_ns, consumers_.next_ns());
-  if (setup_->schedules == 0) return next_ns;
+  if (backfill_ != nullptr) next_ns = earlier(next_ns, backfill_->next_ns());
+  if (setup_->schedules == 0 || (backfill_ != nullptr && backfill_->holds_schedules()))
+    return next_ns;
   const int64_t system_ns = shard_.clock().system_ns();
   if (schedules_.next_ns() != 0 && schedules_.next_ns() <= system_ns)
     schedules_.run(*setup_, system_ns, *this);
@@ -553,8 +567,18 @@ void Stream::refuse(std::string_view reply, const ApiError& error) {
 
 void Stream::too_many(std::string_view reply) {
   const ApiError error = api_error(JsErr::too_many_requests);
-  if (refusal_ != nullptr) *refusal_ = error;
+  refuse({}, error);
   if (reply.empty() || shard_.host() == nullptr) return;
+  // The text begins as nats-server's, because programs that read logs search for it.
+  const Settings& settings = shard_.settings();
+  if (const int64_t now_ns = shard_.clock().wall_ns(); now_ns >= log_too_many_ns_ && settings.log) {
+    constexpr int64_t kLogEveryNs = 5'000'000'000;
+    log_too_many_ns_ = now_ns + kLogEveryNs;
+    settings.log(Settings::Say::warning,
+                 "Dropping messages due to excessive stream ingest rate on '" + settings.account +
+                     "' > '" + setup_->name() +
+                     "': publishers get status 429 while too many messages wait to be stored");
+  }
   shard_.host()->publish({reply, {}, "NATS/1.0 429 Too Many Requests\r\n\r\n", acks_.error(error)});
 }
 

@@ -36,6 +36,7 @@
 
 namespace pipit::js {
 
+class Backfill;
 class Shard;
 
 class Stream final : public Receiver, private Schedules::Sink {
@@ -212,6 +213,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   Expiry expiry_;
   ExcessMarkers excess_markers_;
   Schedules schedules_;
+  std::unique_ptr<Backfill> backfill_;  // null: it has nothing to do
   AtomicBatches batches_;
   FastBatches fast_;
   DirectGet direct_;
@@ -225,8 +227,9 @@ class Stream final : public Receiver, private Schedules::Sink {
   uint64_t dropped_ = 0;
   std::string dropped_why_;
   int64_t tell_dropped_ns_ = 0;
-  int64_t forget_ids_ns_ = 0;  // when a memory stream frees old message ids; 0: it has none
-  bool near_origin_ = false;   // of a mirror
+  int64_t log_too_many_ns_ = 0;  // too_many() logs nothing before this time
+  int64_t forget_ids_ns_ = 0;    // when a memory stream frees old message ids; 0: it has none
+  bool near_origin_ = false;     // of a mirror
   struct Deferred {
     std::function<void()> run;  // empty: it is being run
     size_t bytes = 0;

@@ -109,6 +109,8 @@ Receiver::Outcome Stream::foresee(const HostMessage& message) {
     outcome.error = traced_text(verdict.error, publish.asks);
   } else if (verdict.kind == Verdict::Kind::duplicate) {
     outcome.error = "msgid is duplicate";
+  } else if (const auto full = find_full(publish)) {
+    outcome.error = traced_text(api_error(*full), publish.asks);
   } else {
     outcome.subject = publish.subject;
     outcome.no_interest = !is_kept(verdict, publish.subject);

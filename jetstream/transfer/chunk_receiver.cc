@@ -18,7 +18,7 @@ constexpr int kLooksForChunk = 20;  // 5 s
 
 bool ChunkReceiver::receive(const HostMessage& message) {
   const std::lock_guard lock(mutex_);
-  if (closed_) return false;
+  if (closed_ || without_reply_) return false;
   if (message.reply.empty()) without_reply_ = true;
   if (!waiting_.empty() &&
       waiting_bytes_ + message.payload.size() >
@@ -48,7 +48,8 @@ Result<bool> ChunkReceiver::next() {
                    "chunks came faster than they were answered"};
     if (looks == kLooksForChunk)
       return Error{Errc::timeout, 0, "restore", "it is stalled: the client sends nothing"};
-    if (arrived_.wait_for(lock, kLookForEnd, [this] { return !waiting_.empty(); })) break;
+    const auto has_news = [this] { return !waiting_.empty() || without_reply_; };
+    if (arrived_.wait_for(lock, kLookForEnd, has_news)) continue;
     lock.unlock();
     if (!transfers_.rest()) return Error{Errc::closed, 0, "restore", "the server stops"};
     lock.lock();

@@ -6,6 +6,8 @@
 
 #include "jetstream/archive/byte_stream.h"
 #include "jetstream/formats/message_ttl.h"
+#include "jetstream/formats/publish_headers.h"
+#include "jetstream/stream/expiry.h"
 #include "jetstream/stream/room.h"
 #include "protocol/jetstream/api_errors.h"
 #include "protocol/jetstream/dead_letter.h"
@@ -64,8 +66,8 @@ Result<void> NewStream::message(const ArchivedMessage& message) {
   std::string key;
   if (config.duplicate_window_ns > 0)
     stored.id = id_key(message.headers, asks[PublishHeader::msg_id], key);
-  if (config.allow_msg_ttl && !asks[PublishHeader::ttl].empty()) {
-    const auto ttl_ns = parse_message_ttl(asks[PublishHeader::ttl]);
+  const auto ttl_ns = parse_message_ttl(asks[PublishHeader::ttl]);
+  if (!asks[PublishHeader::ttl].empty() && heeds_ttl(config, ttl_ns.value_or(0))) {
     if (!ttl_ns) return archive_fault(at() + " has an invalid time to live");
     stored.expires_ns = expires_at(stored.ts_ns, *ttl_ns);
     if (*ttl_ns > 0 && stored.expires_ns <= now_ns_) return {};
@@ -75,19 +77,10 @@ Result<void> NewStream::message(const ArchivedMessage& message) {
   const auto appended = stream_->store->append_at(stream_->id, last_seq_, message.seq, stored);
   if (!appended) return appended.error();
   last_seq_ = message.seq;
-  if (stream_->schedules != 0) note_schedule(asks, message);
+  if (stream_->schedules != 0)
+    schedules_.replay(*stream_, {message.seq, message.ts_ns, message.subject, message.headers, {}},
+                      now_ns_);
   return {};
-}
-
-// A schedule that was replaced is found out when it is due.
-void NewStream::note_schedule(const PublishHeaders& asks, const ArchivedMessage& message) {
-  const std::string_view pattern = asks[PublishHeader::schedule];
-  if (pattern.empty()) return;
-  const proto::TimeZone* zone = nullptr;
-  if (asks.has(PublishHeader::schedule_time_zone))
-    zone = zones_.find(asks[PublishHeader::schedule_time_zone], now_ns_);
-  if (const auto next = next_schedule(pattern, zone, message.ts_ns, now_ns_))
-    schedules_.stored(*stream_, message.subject, message.seq, next->at_ns);
 }
 
 Result<void> NewStream::removed(store::SequenceRange range) {

@@ -9,7 +9,6 @@
 #include <functional>
 #include <vector>
 
-#include "jetstream/formats/publish_headers.h"
 #include "jetstream/schedule/schedules.h"
 #include "jetstream/schedule/time_zones.h"
 #include "jetstream/setup/stream_setup.h"
@@ -40,7 +39,6 @@ class NewStream final : public RestoreSink {
 
  private:
   Result<void> wait_for_disk();
-  void note_schedule(const PublishHeaders& asks, const ArchivedMessage& message);
 
   const SetupRef stream_;
   TimeZones zones_;

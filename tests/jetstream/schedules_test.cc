@@ -165,6 +165,22 @@ TEST_CASE_FIXTURE(Fixture, "what was replaced, deleted or ended by a plain messa
   CHECK(entries() == 0);
 }
 
+TEST_CASE_FIXTURE(Fixture, "a message of another schedule neither ends a schedule nor revives it") {
+  constexpr std::string_view kScheduled = "NATS/1.0\r\nNats-Scheduler: other\r\n\r\n";
+  schedule("kept", "@at 2026-09-21T14:13:25Z");
+  put("kept", kScheduled, "");
+  schedule("deleted", "@at 2026-09-21T14:13:25Z");
+  REQUIRE(store.purge(setup.id, {"deleted", {}}, 0, 0));
+  CHECK_FALSE(schedules->is_active(setup, put("deleted", kScheduled, ""), "deleted"));
+  CHECK(schedules->is_active(setup, 1, "kept"));
+  schedule("ended before a crash", "@at 2026-09-21T14:13:25Z");
+  put("ended before a crash", {}, "plain");
+  advance(6 * kSecond);
+  REQUIRE(sent.size() == 1);
+  CHECK(PublishHeaders(sent[0].headers)[PublishHeader::scheduler] == "kept");
+  CHECK(entries() == 0);
+}
+
 TEST_CASE_FIXTURE(Fixture, "the store alone remembers: what was missed meanwhile comes once") {
   schedule("once", "@at 2026-09-21T14:13:25Z");
   schedule("often", "@every 1s");

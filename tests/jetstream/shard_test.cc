@@ -4,6 +4,8 @@
 
 #include <doctest/doctest.h>
 
+#include <atomic>
+
 #include "jetstream/store/file_store.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/stream.h"
@@ -74,6 +76,19 @@ struct Fixture : store::StoreListener {
     return host.subjects;
   }
 };
+
+TEST_CASE_FIXTURE(Fixture, "a message that is only traced learns that the server has no room") {
+  const std::atomic<int64_t> limit{10};
+  setup->store_limit = &limit;
+  REQUIRE(files->count_bytes(setup->id, nullptr).ok());
+  REQUIRE(shard.open(setup));
+  CHECK(shard.find("S")->receive({"s", "", "", "fills the store"}));
+  Receiver::Outcome told;
+  CHECK(shard.find("S")->receive_traced({"s", "", "", "x"}, true,
+                                        [&told](const Receiver::Outcome& each) { told = each; }));
+  CHECK(told.error == "insufficient resources (10023)");
+  CHECK(told.subject.empty());
+}
 
 TEST_CASE_FIXTURE(Fixture, "what a stream publishes by itself is sent on when it is on the disk") {
   std::string fault;

@@ -199,6 +199,20 @@ def while_restored(pipit):
         equal(api(client, "STREAM.NAMES")["total"], 0)
 
 
+def chunk_without_reply(pipit):
+    """It ends the restore at once, and the name is free again. A configuration without metadata gets none."""
+    with ServerProcess(pipit, CONFIG) as server, NatsClient(server.ready().port()) as client:
+        fill(client)
+        backup = take_backup(client, "S")
+        api(client, "STREAM.DELETE.S")
+        subject = api(client, "STREAM.RESTORE.S", {"config": backup.config})["deliver_subject"]
+        client.publish(subject, backup.data[:500])
+        equal(client.request(subject, backup.data[500:]).status, b"503")
+        server.wait_log("a chunk came without a reply subject")
+        answer = restore_backup(client, {**backup.config, "metadata": {}}, backup.data)
+        equal(sorted(answer["config"]["metadata"]), ["_nats.level", "_nats.ver"])
+
+
 def killed(pipit):
     """What was restored survives the end of the process; what was not yet complete leaves nothing."""
     with ServerProcess(pipit, CONFIG) as server:
@@ -311,6 +325,7 @@ def main():
                     ("with a stream that has it as a source", partial(with_its_source, pipit)),
                     ("what is no whole backup", partial(refused, pipit)),
                     ("while a stream is restored", partial(while_restored, pipit)),
+                    ("a chunk without a reply subject", partial(chunk_without_reply, pipit)),
                     ("the process is killed", partial(killed, pipit)),
                     ("message schedules", partial(schedules, pipit)),
                     ("advisories", partial(advisories, pipit)),

@@ -6,6 +6,7 @@ while it is written.
     ordinary_use_test.py PIPIT
 """
 import json
+import signal
 import socket
 import sys
 import threading
@@ -180,7 +181,49 @@ def a_message_arrives_before_the_answer_that_counts_it():
                 check(first.data == b"x" or json.loads(first.data)["delivered"]["consumer_seq"] < number, first)
 
 
+def a_confirmed_acknowledgement_has_deleted_its_message():
+    """The server reads a message of this size on another thread before it deletes it."""
+    with broker() as server:
+        client = NatsClient(server.ready().port())
+        make(client, "S", retention="interest")
+        ask(client, "CONSUMER.CREATE.S.c", stream_name="S",
+            config={"durable_name": "c", "ack_policy": "explicit", "mem_storage": True})
+        for _ in range(30):
+            client.request(b"S", bytes(500_000))
+            client.publish(b"$JS.API.CONSUMER.MSG.NEXT.S.c", reply=client.new_inbox())
+            ack, info = client.new_inbox(), client.new_inbox()
+            client.send(client.frame(client.next().reply, reply=ack) + client.frame(b"$JS.API.STREAM.INFO.S", reply=info))
+            client.answer(ack)
+            equal(json.loads(client.answer(info).data)["state"]["messages"], 0)
+
+
+def publishes_that_get_429_are_logged_and_counted():
+    config = 'listen: "127.0.0.1:-1"\nhttp: "127.0.0.1:-1"\njetstream { store_dir: "@DIR@/store", max_buffered_msgs: 1 }'
+    with ServerProcess(PIPIT, config=config) as server:
+        client = NatsClient(server.ready().port())
+        make(client, "S")
+        inboxes = [client.new_inbox() for _ in range(20)]
+        client.send(b"".join(client.frame(b"S", reply=inbox) for inbox in inboxes))
+        refused = sum(client.answer(inbox).status.startswith(b"429") for inbox in inboxes)
+        check(refused > 0)
+        server.wait_log(r"excessive stream ingest rate on '\$G' > 'S'")
+        wait_until(lambda: f'reason="other"}} {refused}\n' in server.get("/metrics")[2])
+
+
+def a_reload_cannot_lower_a_limit_that_it_has_raised():
+    with broker() as server:
+        text = server.ready().config.read_text()
+        for size, outcome in (128, "Reloaded server configuration"), (100, "cannot change jetstream"):
+            server.config.write_text(text.replace(str(64 * MB), str(size * MB)))
+            server.send(signal.SIGHUP)
+            server.wait_log(outcome)
+        make(NatsClient(server.port()), "S", max_bytes=120 * MB)
+
+
 tap([
+    ("a confirmed acknowledgement has deleted its message", a_confirmed_acknowledgement_has_deleted_its_message),
+    ("publishes that get 429 are logged and counted", publishes_that_get_429_are_logged_and_counted),
+    ("a reload cannot lower a limit that it has raised", a_reload_cannot_lower_a_limit_that_it_has_raised),
     ("a message arrives before the answer that counts it", a_message_arrives_before_the_answer_that_counts_it),
     ("requests see what their client has published before", requests_see_what_was_published_before),
     ("answers about a consumer keep the order of the requests", answers_about_a_consumer_keep_their_order),

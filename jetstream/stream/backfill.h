@@ -1,0 +1,65 @@
+// Backfill: applies `allow_msg_ttl` and `allow_msg_schedules` to the messages that a stream had stored before an update enabled
+// them. Mirrors and sources store the headers of both features without acting on them.
+//
+// The update leaves a mark in an internal stream. As long as the mark exists, also after a restart, the stream's messages are
+// read in pieces on another thread. Schedules go to Schedules::replay(). The expiry of a stored record cannot change, so each
+// TTL becomes an entry of the internal stream, which expires in place of its message.
+//
+// Owned by the Stream, on its reactor. Times are those of the shard's clock.
+#pragma once
+#include <cstdint>
+#include <memory>
+
+#include "jetstream/schedule/schedules.h"
+#include "jetstream/setup/stream_setup.h"
+#include "jetstream/stream/expiry.h"
+
+namespace pipit::js {
+
+class Shard;
+
+class Backfill {
+ public:
+  // [worker] Stores the marks for what `config` enables. Call it before the update is stored.
+  static Result<void> request(const StreamSetup& old, const StreamConfig& config);
+  // The internal stream; 0: no update has requested a backfill.
+  static store::StreamId find(const StreamSetup& setup);
+
+  explicit Backfill(Shard& shard) : shard_(shard) {}
+
+  // At the start, after an update, and when the store took back what was under way. `entries`: what find() returns.
+  void look_again(const StreamSetup& setup, store::StreamId entries);
+  // Does a bounded part of what is due. False: nothing was due.
+  bool run(const SetupRef& setup, int64_t now_ns, Schedules& schedules,
+           const Expiry::Append& append);
+  // When to run(); 0: nothing is planned. It makes the shard tend the stream when a piece is read.
+  int64_t next_ns() const { return next_ns_; }
+  // True while schedules must not run, because a message that is still to be read may end one.
+  bool holds_schedules() const { return marks_.schedules != 0 && has_schedules_; }
+  bool is_finished() const { return next_ns_ == 0 && piece_ == nullptr; }
+
+ private:
+  // Their sequences in the internal stream; 0: there is none.
+  struct Marks {
+    uint64_t ttls = 0, schedules = 0;
+    friend bool operator==(const Marks&, const Marks&) = default;
+  };
+  struct Piece;
+
+  // These return when they want to run again; 0: not by time.
+  int64_t scan(const SetupRef& setup, int64_t now_ns, Schedules& schedules);
+  int64_t expire(const StreamSetup& setup, int64_t now_ns, const Expiry::Append& append) const;
+
+  bool note_ttl(const StreamSetup& setup, const store::StoredMessage& message) const;
+
+  Shard& shard_;
+  store::StreamId entries_ = 0;
+  Marks marks_;
+  uint64_t from_ = 1, through_ = 0;  // the sequences that are still to be read
+  uint64_t failures_ = 0;            // of the store, when the scan began
+  std::shared_ptr<Piece> piece_;     // is being read, or waits for run()
+  int64_t next_ns_ = 0;
+  bool has_schedules_ = false;
+};
+
+}  // namespace pipit::js
