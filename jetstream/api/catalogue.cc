@@ -305,6 +305,8 @@ std::optional<ApiError> Catalogue::update(const StreamSetup& old, StreamConfig c
     return stream_error(JsErr::stream_update, opened.error());
   if (!homes_.run(homes_.of(setup->name()), [setup](Shard& shard) { shard.update(setup); }))
     return api_error(JsErr::stream_update, "the server stops");
+  if (setup->config.allow_msg_ttl && !old.config.allow_msg_ttl)
+    homes_.await_backfill(setup->name());
   keep(setup);
   if (!old.config.sources.empty() || (old.config.mirror && !setup->config.mirror))
     SourceNotes(*setup).keep_only(setup->config.sources);

@@ -105,13 +105,14 @@ void Backfill::look_again(const StreamSetup& setup, store::StreamId entries) {
 bool Backfill::run(const SetupRef& setup, int64_t now_ns, Schedules& schedules,
                    const Expiry::Append& append) {
   if ((next_ns_ == 0 || next_ns_ > now_ns) && (piece_ == nullptr || !piece_->is_read)) return false;
-  const int64_t scan_ns = marks_ == Marks{} ? 0 : scan(setup, now_ns, schedules);
+  const int64_t scan_ns = marks_ == Marks{} ? 0 : scan(setup, now_ns, schedules, append);
   next_ns_ = expire(*setup, now_ns, append);
   if (scan_ns != 0 && (next_ns_ == 0 || scan_ns < next_ns_)) next_ns_ = scan_ns;
   return true;
 }
 
-int64_t Backfill::scan(const SetupRef& setup, int64_t now_ns, Schedules& schedules) {
+int64_t Backfill::scan(const SetupRef& setup, int64_t now_ns, Schedules& schedules,
+                       const Expiry::Append& append) {
   const int64_t later_ns = now_ns + kBackfillRestNs;
   if (piece_ != nullptr) {
     if (!piece_->is_read) return 0;
@@ -120,7 +121,7 @@ int64_t Backfill::scan(const SetupRef& setup, int64_t now_ns, Schedules& schedul
     const int64_t system_ns = shard_.clock().system_ns();
     for (const store::StoredMessage& message : piece->messages) {
       from_ = message.seq;
-      if (marks_.ttls != 0 && !note_ttl(*setup, message)) return later_ns;
+      if (marks_.ttls != 0 && !apply_ttl(*setup, message, now_ns, append)) return later_ns;
       if (marks_.schedules != 0)
         schedules.replay(*setup, {from_, message.ts_ns, message.subject, message.headers, {}},
                          system_ns);
@@ -151,8 +152,9 @@ int64_t Backfill::scan(const SetupRef& setup, int64_t now_ns, Schedules& schedul
   return 0;
 }
 
-// False: the store has refused the entry.
-bool Backfill::note_ttl(const StreamSetup& setup, const store::StoredMessage& message) const {
+// False: the store has refused.
+bool Backfill::apply_ttl(const StreamSetup& setup, const store::StoredMessage& message,
+                         int64_t now_ns, const Expiry::Append& append) const {
   const int64_t ttl_ns =
       parse_message_ttl(PublishHeaders(message.headers)[PublishHeader::ttl]).value_or(0);
   if (ttl_ns <= 0 || !heeds_ttl(setup.config, ttl_ns)) return true;
@@ -161,6 +163,8 @@ bool Backfill::note_ttl(const StreamSetup& setup, const store::StoredMessage& me
   entry.subject = message.subject;
   entry.payload = seq;
   entry.expires_ns = expires_at(message.ts_ns, ttl_ns);
+  if (entry.expires_ns <= now_ns)
+    return expire_message(setup, {message.seq, message.subject}, append);
   return setup.store->append(entries_, entry).ok();
 }
 

@@ -3,7 +3,7 @@
 //
 // The update leaves a mark in an internal stream. As long as the mark exists, also after a restart, the stream's messages are
 // read in pieces on another thread. Schedules go to Schedules::replay(). The expiry of a stored record cannot change, so each
-// TTL becomes an entry of the internal stream, which expires in place of its message.
+// TTL that is not over yet becomes an entry of the internal stream, which expires in place of its message.
 //
 // Owned by the Stream, on its reactor. Times are those of the shard's clock.
 #pragma once
@@ -47,10 +47,12 @@ class Backfill {
   struct Piece;
 
   // These return when they want to run again; 0: not by time.
-  int64_t scan(const SetupRef& setup, int64_t now_ns, Schedules& schedules);
+  int64_t scan(const SetupRef& setup, int64_t now_ns, Schedules& schedules,
+               const Expiry::Append& append);
   int64_t expire(const StreamSetup& setup, int64_t now_ns, const Expiry::Append& append) const;
 
-  bool note_ttl(const StreamSetup& setup, const store::StoredMessage& message) const;
+  bool apply_ttl(const StreamSetup& setup, const store::StoredMessage& message, int64_t now_ns,
+                 const Expiry::Append& append) const;
 
   Shard& shard_;
   store::StreamId entries_ = 0;

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/stream.h"
 
 namespace pipit::js {
@@ -57,6 +58,24 @@ void Homes::catch_up_with_acks(const StreamSetup& stream) {
       there->consumers().after_clean_up(done);
     else
       done();
+  });
+}
+
+void Homes::await_backfill(std::string_view name) {
+  if (!running_) return;
+  wait(of(name), Behind::no, [name = std::string(name)](Shard& shard, const Done& done) {
+    const auto tend = [&shard, name] {
+      if (Stream* const stream = shard.find(name))
+        shard.tend_at(*stream, stream->tend(shard.clock().wall_ns()));
+    };
+    tend();
+    // The reader keeps the order of its readings, so the piece arrives first.
+    shard.reader().read(shard.home(), [tend, done] {
+      return [tend, done] {
+        tend();
+        done();
+      };
+    });
   });
 }
 

@@ -43,6 +43,8 @@ class Homes {
   void catch_up();
   // Like catch_up(), and an interest stream or work queue has also deleted what was acknowledged before the request.
   void catch_up_with_acks(const StreamSetup& stream);
+  // Waits until the stream of this name has dealt with one more piece of its Backfill, which is all of a short stream.
+  void await_backfill(std::string_view name);
   // From now on run() waits for its reactor; before, it calls at once.
   void running() { running_ = true; }
   // Nobody waits any more.

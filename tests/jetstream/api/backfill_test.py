@@ -55,6 +55,20 @@ def ttls(is_killed):
             check("message" in ask(client, "STREAM.MSG.GET.M", seq=seq), seq)
 
 
+def expired_before_the_answer():
+    with ServerProcess(PIPIT, config=CONFIG) as server:
+        client = NatsClient(server.ready().port())
+        configure(client, "CREATE", "S", metadata={"pipit.outbox": "test"})
+        client.request("S", b"x", header_block([(b"Nats-TTL", b"1s")]))
+        for name in "M", "CLOCK":
+            configure(client, "CREATE", name, mirror={"name": "S"}, allow_msg_ttl=name == "CLOCK")
+            wait_until(lambda name=name: state(client, name)["last_seq"] == 1)
+        wait_until(lambda: state(client, "CLOCK")["messages"] == 0)
+        equal(state(client, "M")["messages"], 1)
+        configure(client, "UPDATE", "M", mirror={"name": "S"}, allow_msg_ttl=True)
+        equal(state(client, "M")["messages"], 0)
+
+
 def schedules(is_killed):
     """The message that ends a schedule lies far beyond it."""
     def schedule(name, when):
@@ -88,4 +102,5 @@ def schedules(is_killed):
 
 
 tap([(f"{case.__name__}{', and a kill' * is_killed}", partial(case, is_killed))
-     for case in (ttls, schedules) for is_killed in (False, True)], at_once=4)
+     for case in (ttls, schedules) for is_killed in (False, True)]
+    + [("an expired copy is deleted before the update is answered", expired_before_the_answer)], at_once=4)
