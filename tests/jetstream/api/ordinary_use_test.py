@@ -197,6 +197,19 @@ def a_confirmed_acknowledgement_has_deleted_its_message():
             equal(json.loads(client.answer(info).data)["state"]["messages"], 0)
 
 
+def a_deleted_message_far_ahead_is_not_pending():
+    with broker() as server:
+        client = NatsClient(server.ready().port())
+        make(client, "S", retention="workqueue")
+        for _ in range(200):
+            client.publish(b"S")
+        ask(client, "CONSUMER.CREATE.S.c", stream_name="S", config={"durable_name": "c", "ack_policy": "explicit"})
+        for deleted, pending in (150, b"199"), (1, b"197"), (160, b"196"), (170, b"194"):
+            client.publish(b"$JS.API.CONSUMER.MSG.NEXT.S.c", reply=client.new_inbox())
+            equal(client.next().reply.split(b".")[-1], pending)
+            check(ask(client, "STREAM.MSG.DELETE.S", seq=deleted)["success"])
+
+
 def publishes_that_get_429_are_logged_and_counted():
     config = 'listen: "127.0.0.1:-1"\nhttp: "127.0.0.1:-1"\njetstream { store_dir: "@DIR@/store", max_buffered_msgs: 1 }'
     with ServerProcess(PIPIT, config=config) as server:
@@ -222,6 +235,7 @@ def a_reload_cannot_lower_a_limit_that_it_has_raised():
 
 tap([
     ("a confirmed acknowledgement has deleted its message", a_confirmed_acknowledgement_has_deleted_its_message),
+    ("a deleted message far ahead is not pending", a_deleted_message_far_ahead_is_not_pending),
     ("publishes that get 429 are logged and counted", publishes_that_get_429_are_logged_and_counted),
     ("a reload cannot lower a limit that it has raised", a_reload_cannot_lower_a_limit_that_it_has_raised),
     ("a message arrives before the answer that counts it", a_message_arrives_before_the_answer_that_counts_it),
