@@ -6,6 +6,7 @@
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/follow/source_notes.h"
 #include "jetstream/schedule/schedules.h"
+#include "jetstream/stream/backfill.h"
 #include "jetstream/stream/expiry.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/go_duration.h"
@@ -293,6 +294,8 @@ std::optional<ApiError> Catalogue::update(const StreamSetup& old, StreamConfig c
   // A crash or an earlier release may have left the note of a source that is now added again.
   if (!setup->config.sources.empty()) SourceNotes(old).keep_only(old.config.sources);
   commits_.begin();
+  if (auto marked = Backfill::request(old, setup->config); !marked)
+    return stream_error(JsErr::stream_update, marked.error());
   auto changed = setup->store->update_stream(setup->id, settings);
   if (!changed) return stream_error(JsErr::stream_update, changed.error());
   const store::Receipt& receipt = changed.value();
@@ -302,6 +305,8 @@ std::optional<ApiError> Catalogue::update(const StreamSetup& old, StreamConfig c
     return stream_error(JsErr::stream_update, opened.error());
   if (!homes_.run(homes_.of(setup->name()), [setup](Shard& shard) { shard.update(setup); }))
     return api_error(JsErr::stream_update, "the server stops");
+  if (setup->config.allow_msg_ttl && !old.config.allow_msg_ttl)
+    homes_.await_backfill(setup->name());
   keep(setup);
   if (!old.config.sources.empty() || (old.config.mirror && !setup->config.mirror))
     SourceNotes(*setup).keep_only(setup->config.sources);
