@@ -32,14 +32,25 @@ ApiOutcome Api::replay(ApiCall& call) {
   tokens.split(call.endpoint);
   call.stream = tokens[3];
   if (ApiOutcome missing = find(call, origin, consumer)) return missing;
-  if (catalogue_.job_streams().receivers.find(*origin, *consumer) != receiver)
+  const LetterStreams listing = catalogue_.job_streams().receivers.find(*origin, *consumer);
+  if (receiver != listing.receiver && receiver != listing.shadowed)
     return bad_replay(proto::quoted(receiver->name()) +
                       " does not receive the dead letters of this consumer");
   auto order = choose_letters(*receiver, *origin, consumer->name(), request);
   if (!order && order.error().code == Errc::invalid_argument) return bad_replay(order.error().text);
   if (!order) return stream_error(JsErr::stream_general, order.error());
   if (ApiOutcome failed = consumers_.replay(origin, consumer, order.value())) return failed;
-  call.json.field("replayed", order.value().replayed).field("skipped", order.value().skipped);
+  const auto& [missing, foreign, replaying, queued] = order.value().skipped;
+  const uint64_t skipped = missing + foreign + replaying + queued;
+  call.json.field("replayed", order.value().replayed).field("skipped", skipped);
+  if (skipped > 0) {
+    call.json.key("skipped_because").begin_object();
+    for (const auto& [why, count] :
+         {std::pair("no_such_letter", missing), std::pair("not_of_this_consumer", foreign),
+          std::pair("already_replaying", replaying), std::pair("job_still_queued", queued)})
+      if (count > 0) call.json.field(why, count);
+    call.json.end_object();
+  }
   call.json.field("next_seq", order.value().next_seq);
   return {};
 }

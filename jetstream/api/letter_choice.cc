@@ -6,6 +6,7 @@
 
 #include "jetstream/setup/pattern_set.h"
 #include "protocol/jetstream/dead_letter.h"
+#include "protocol/rfc3339.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -48,10 +49,8 @@ Result<ReplayOrder> choose_letters(const StreamSetup& receiver, const StreamSetu
                                    std::string_view consumer, const ReplayRequest& request) {
   const auto seqs = list_candidates(receiver, request);
   if (!seqs) return seqs.error();
-  const auto state = origin.store->state(origin.id);
-  if (!state) return state.error();
-  const std::string life = std::to_string(origin.created_ns) + '.';
   ReplayOrder order;
+  order.home_ns = receiver.life_ns();
   uint64_t examined = 0, bytes = 0, subject_bytes = 0;
   for (const uint64_t seq : seqs.value()) {
     if (order.letters.size() == ReplayOrder::kMost || examined++ == kExaminedLetters ||
@@ -64,14 +63,17 @@ Result<ReplayOrder> choose_letters(const StreamSetup& receiver, const StreamSetu
     if (message) bytes += message.value().headers.size() + message.value().payload.size();
     const auto fields = message ? letter::read(message.value().headers) : std::nullopt;
     const bool is_own = fields && fields->stream == origin.name() && fields->consumer == consumer;
-    // A stream from an older backup will give the sequences behind its end to other jobs.
-    if (!is_own || !fields->id.starts_with(life) || fields->seq > state.value().committed_seq) {
-      if (is_own || request.seqs) ++order.skipped;
+    if (!is_own) {
+      if (request.seqs) ++(message ? order.skipped.foreign : order.skipped.missing);
       continue;
     }
     const auto job = origin.store->read(origin.id, fields->seq);
     if (!job && job.error().code != Errc::invalid_argument) return job.error();
-    order.letters.push_back({seq, fields->seq, job ? job.value().subject : std::string()});
+    // In a stream that was created again or restored, another job may have this sequence.
+    const bool is_same = job && job.value().subject == message.value().subject &&
+                         proto::format_unix_ns(job.value().ts_ns) == fields->time;
+    order.letters.push_back(
+        {seq, fields->seq, message.value().ts_ns, is_same ? job.value().subject : std::string()});
     subject_bytes += order.letters.back().subject.size();
   }
   return order;

@@ -65,6 +65,8 @@ struct Settings {
   std::function<int64_t()> duplicate_window_max_ns = [] { return int64_t{0}; };
   // [any thread] The same for consumers.
   std::function<ConsumerServerLimits()> consumer_limits = [] { return ConsumerServerLimits{}; };
+  // [any thread] The server's limit in bytes; a reload changes it.
+  std::function<uint64_t()> max_payload = [] { return UINT64_MAX; };
   int64_t request_queue_limit = 0;
   int64_t max_buffered_msgs = 0, max_buffered_bytes = 0;  // under way, of one stream
   // [any thread] A name that nobody else has: 22 letters and digits.

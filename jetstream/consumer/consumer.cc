@@ -56,6 +56,7 @@ void Consumer::update(ConsumerRef setup) {
   const bool filters = setup->filter().patterns() != filter().patterns() ||
                        setup->filter().is_narrowed() || filter().is_narrowed();
   const bool target = setup->rules().deliver_subject != config().deliver_subject;
+  const auto delays = jobs_ ? jobs_->running_delays() : std::vector<std::pair<uint64_t, int64_t>>();
   setup_ = std::move(setup);
   rules_ = &setup_->rules();
   has_permit_ = !setup_->permit().empty();
@@ -67,6 +68,8 @@ void Consumer::update(ConsumerRef setup) {
   }
   set_keys();
   if (target) state_.expire_all();
+  // The state measures a delay against ack_wait or the backoff, which may have changed.
+  for (const auto& [seq, left_ns] : delays) state_.nak(seq, left_ns, config(), world_.now_ns());
   state_.look_anew();
   if (extras_ && config().priority_policy != PriorityPolicy::pinned_client) extras_->pin.reset();
   set_pace();
@@ -164,6 +167,11 @@ void Consumer::purged(uint64_t below) {
   world_.wake(*this);
 }
 
+void Consumer::note(ConsumerEvent event) {
+  if (jobs_) event.stream_seq = jobs_->shown(event.stream_seq);
+  transient_.make().events.push_back(std::move(event));
+}
+
 // Publishes the advisories that were noted. Requires: `transient_` exists.
 void Consumer::tell() {
   if (transient_->events.empty()) return;
@@ -187,8 +195,8 @@ void Consumer::set_pace() {
 }
 
 void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
-  state_.reset(seq);
   if (jobs_) jobs_->reset();
+  state_.reset(seq);
   extras_.make().reset_ns = world_.now_ns();
   feed_ = MessageFeed(start);
   proven_from_ = start.first_seq;
@@ -256,7 +264,7 @@ Consumer::Then Consumer::run() {
   // One message is always allowed, so a consumer whose client acknowledges keeps delivering.
   if (memory_.owner() != nullptr)
     ack_window_ = static_cast<uint32_t>(std::clamp<uint64_t>(
-        state_.pending().size() + memory_.owner()->room() / bytes_of_each, 1, UINT32_MAX));
+        unanswered() + memory_.owner()->room() / bytes_of_each, 1, UINT32_MAX));
   // Without its owner's right it is unused, and so expires.
   const bool lacks_right = has_permit_ && is_revoked(setup_->permit());
   if (lacks_right) end(PullQueue::kRevoked);
@@ -276,7 +284,7 @@ Consumer::Then Consumer::run() {
       plan(now + std::clamp((now - waiting_.active_ns()) / 8, kFirstLookNs, kLastLookNs));
   }
   if (transient_) tell();
-  if (jobs_) jobs_->prepare();
+  if (jobs_) jobs_->prepare(!searching_);
   const Stop stop = deliver();
   // For those who wait and take none of what there is, or may not, it is as if there were none.
   const bool at_end =
@@ -296,7 +304,7 @@ Consumer::Then Consumer::run() {
   plan(expire_ns_);
   if (transient_) tell();
   await_advisories();
-  if (jobs_) jobs_->run(stop == Stop::budget);
+  if (jobs_) plan(jobs_->run(stop == Stop::budget));
   count_memory();
   if (is_unused()) return Then::expire;
   if (stop == Stop::budget) return Then::go_on;
@@ -424,11 +432,12 @@ ConsumerReport Consumer::report() {
   const auto state = world_.stream().store->state(world_.stream().id);
   if (state) state_.removed_below(state.value().first_seq);
   if (jobs_) jobs_->settle();
-  // That may have freed a key, of which messages_went() then knows nothing.
-  if (jobs_ && jobs_->has_due()) world_.wake(*this);
+  // That may have freed a key or begun its time, of which messages_went() then knows nothing.
+  if (jobs_ && (jobs_->has_due() || (jobs_->keys() && jobs_->keys()->first_linger_ns() != 0)))
+    world_.wake(*this);
   ConsumerReport report;
   report.delivered = state_.delivered();
-  report.ack_floor = state_.exact_floor(jobs_ ? jobs_->first_held() : 0);
+  report.ack_floor = state_.exact_floor();
   report.delivered_ns = delivered_ns_;
   report.acked_ns = acked_ns_;
   report.ack_pending = state_.pending().size();
@@ -441,10 +450,11 @@ ConsumerReport Consumer::report() {
     report.pinned_ns = pin()->since_ns;
   }
   report.next_seq = feed_.next_seq();
-  report.lasts = feed_.lasts_left() + (jobs_ ? jobs_->undelivered() : 0);
+  report.lasts = feed_.lasts_left();
   report.given_up = state_.given_up();
   report.jobs = job_figures();
   report.filter = filter_ref();
+  if (jobs_) jobs_->correct(report);
   return report;
 }
 
@@ -466,7 +476,7 @@ ConsumerStats Consumer::stats() const {
   stats.filter = filter_ref();
   stats.delivered = state_.delivered().consumer;
   stats.next_seq = feed_.next_seq();
-  stats.lasts = feed_.lasts_left() + (jobs_ ? jobs_->undelivered() : 0);
+  stats.lasts = feed_.lasts_left();
   stats.jobs = job_figures();
   stats.ack_pending = state_.pending().size();
   stats.redelivered = config().max_deliver == 1 ? 0 : state_.redelivered();
@@ -484,6 +494,7 @@ ConsumerStats Consumer::stats() const {
     stats.readers = waiting_.readers(ConsumerStats::kReaders);
   else if (heard_)
     stats.readers.push_back(config().deliver_subject);
+  if (jobs_) jobs_->correct(stats);
   return stats;
 }
 

@@ -40,7 +40,9 @@
 
 namespace pipit::js {
 
+class Jobs;
 struct LetterOrder;
+struct LetterStreams;
 struct ReplayOrder;
 
 // What a ConsumerInfo says of one that is at work.
@@ -52,7 +54,7 @@ struct ConsumerReport {
   std::string pinned;  // the client that a priority group is for; empty: none
   int64_t pinned_ns = 0;
   uint64_t next_seq = 0;  // what it has still to deliver begins there,
-  uint64_t lasts = 0;     // behind so many others: of last_per_subject, or of Consumer::Jobs
+  uint64_t lasts = 0;     // behind so many others: of last_per_subject, or of Jobs
   std::shared_ptr<const ConsumerFilter> filter;
   uint64_t given_up = 0;
   std::shared_ptr<const JobFigures> jobs;  // null: no key of job queues applies
@@ -181,12 +183,12 @@ class Consumer final : private PullQueue::Wire {
     if (proven_from != 0 && proven_from < proven_from_) proven_from_ = proven_from;
   }
   void restore_jobs(std::string_view records);
-  // The stream that gets its dead letters; null: none. True: the caller has to wake it.
-  bool set_receiver(SetupRef receiver);
+  // True: the caller has to wake it.
+  bool set_receivers(LetterStreams streams);
   void letters_sent(const LetterOrder& order);
   // It was deleted. Its dying jobs still get their letters, unless the receiver refuses them.
   void abandon_letters();
-  // False: it has no receiver. The caller has to wake and save it.
+  // False: the stream of the letters does not list it. The caller has to wake and save it.
   bool replay(ReplayOrder& order);
 
   // [Consumers] Is it on the list of those to run?
@@ -198,7 +200,7 @@ class Consumer final : private PullQueue::Wire {
 
  private:
   friend class TimerQueue<Consumer>;
-  class Jobs;
+  class JobsOwner;
 
   struct Arrived {
     std::string reply, body, permit;
@@ -247,7 +249,7 @@ class Consumer final : private PullQueue::Wire {
   PushWindow* window() { return extras_ && extras_->window ? &*extras_->window : nullptr; }
   Pace* pace() { return extras_ && extras_->pace ? &*extras_->pace : nullptr; }
   Pin* pin() { return extras_ && extras_->pin ? &*extras_->pin : nullptr; }
-  void note(ConsumerEvent event) { transient_.make().events.push_back(std::move(event)); }
+  void note(ConsumerEvent event);
   bool has_arrived() const { return transient_ && !transient_->arrived.empty(); }
   std::vector<Arrived> take_arrived();
   void free_transient();
@@ -271,6 +273,7 @@ class Consumer final : private PullQueue::Wire {
   void tell();
   void accept_all();
   bool accept(const Arrived& request, bool may_search);
+  size_t unanswered() const;
   bool is_full() const;
   void refuse(std::string_view reply, std::string_view status);
   size_t wanted();

@@ -94,9 +94,10 @@ Consumer::Stop Consumer::deliver() {
                                                                 : From::feed;
     const bool is_new = from == From::feed;
     if (!is_new && waits_for_count()) return Stop::searching;
-    const Stop stop = is_new  ? next_new(most)
-                      : again ? next_again(*again, held)
-                              : jobs_->next(held);
+    const Stop stop = is_new                                   ? next_new(most)
+                      : again                                  ? next_again(*again, held)
+                      : !searching_ && jobs_->next(most, held) ? Stop::budget
+                                                               : Stop::searching;
     if (stop != Stop::budget) return stop;
     if (!is_new && !held) continue;
     const store::MessageView* const message = is_new ? feed_.front().get() : held.get();
@@ -154,7 +155,8 @@ bool Consumer::waits_for_count() {
 }
 
 Consumer::Stop Consumer::next_again(uint64_t seq, MessageRef& message) {
-  if (jobs_ && jobs_->is_replay(seq)) return jobs_->load_again(seq, message);
+  if (jobs_ && jobs_->replay_of(seq) != nullptr)
+    return jobs_->load_again(seq, message) ? Stop::budget : Stop::searching;
   if (transient_) {
     std::vector<MessageRef>& again = transient_->again;
     const auto read = std::find_if(again.begin(), again.end(),
@@ -182,10 +184,16 @@ Consumer::Stop Consumer::next_again(uint64_t seq, MessageRef& message) {
   return Stop::searching;
 }
 
+// The pending messages without the dying jobs.
+size_t Consumer::unanswered() const {
+  const size_t pending = state_.pending().size();
+  return jobs_ ? pending - std::min(pending, jobs_->parked()) : pending;
+}
+
 // Too many messages are not acknowledged: no new one may be delivered.
 bool Consumer::is_full() const {
   const int64_t most = config().max_ack_pending;
-  const size_t pending = state_.pending().size();
+  const size_t pending = unanswered();
   return pending >= ack_window_ || (most > 0 && pending >= static_cast<uint64_t>(most));
 }
 
@@ -193,8 +201,7 @@ bool Consumer::is_full() const {
 Consumer::Stop Consumer::next_new(size_t wanted) {
   if (is_full()) {
     const int64_t most = config().max_ack_pending;
-    if (memory_.owner() == nullptr ||
-        (most > 0 && state_.pending().size() >= static_cast<uint64_t>(most)))
+    if (memory_.owner() == nullptr || (most > 0 && unanswered() >= static_cast<uint64_t>(most)))
       return Stop::stalled;
     // Nothing wakes this consumer when others release memory.
     constexpr int64_t kLookAgainNs = 1'000'000'000;
@@ -204,7 +211,7 @@ Consumer::Stop Consumer::next_new(size_t wanted) {
       (void)memory_.owner()->refuse(DeliveryState::kBytesOfPending);
     return Stop::stalled;
   }
-  if (state_.pending().size() < ack_window_ / 2) lacks_memory_ = false;
+  if (unanswered() < ack_window_ / 2) lacks_memory_ = false;
   if (searching_) return Stop::searching;
   if (jobs_) wanted = std::max(wanted, jobs_->held_in_a_row());
   if (feed_.is_empty()) turn_ns_ = world_.now_ns();
@@ -309,8 +316,13 @@ bool Consumer::send(const store::MessageView& message, From from) {
   place.consumer_seq = state_.delivered().consumer + 1;
   place.ts_ns = message.ts_ns;
   place.pending = from == From::feed ? feed_.pending() : feed_.waiting();
-  if (jobs_) place.pending += jobs_->undelivered() - (from == From::jobs ? 1 : 0);
+  if (jobs_) {
+    place.pending += jobs_->undelivered() - (from == From::jobs ? 1 : 0);
+    if (const Replay* const replay = jobs_->replay_of(message.seq); replay && replay->ts_ns != 0)
+      place.stream_seq = replay->job, place.ts_ns = replay->ts_ns;
+  }
   write_ack_subject(world_.ack_subject_, world_.stream().name(), name(), place);
+  if (place.stream_seq != message.seq) mark_replay_ack(world_.ack_subject_);
   HostMessage out{message.subject, world_.ack_subject_, message.headers, message.payload};
   std::string headers;
   if (config().headers_only) {
@@ -347,7 +359,7 @@ bool Consumer::send(const store::MessageView& message, From from) {
       out.headers = headers;
       out.only_by_links = world_.settings().is_revoked(*parsed);
     }
-    if (const int64_t wait_ns = may_repeat ? charge(*parsed, message.seq, size, again) : 0)
+    if (const int64_t wait_ns = may_repeat ? charge(*parsed, place.stream_seq, size, again) : 0)
       (has_permit_ ? extras_.make().repeats_ns : *taker->repeats_ns) = later(now, wait_ns);
   }
   if (again)

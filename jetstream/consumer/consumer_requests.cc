@@ -133,10 +133,17 @@ bool Consumer::accept(const Arrived& arrived, bool may_search) {
 }
 
 void Consumer::ack(const HostMessage& message) {
-  const auto place = parse_ack_subject(message.subject);
+  auto place = parse_ack_subject(message.subject);
   if (!place) return;
   const AckWord word = read_ack(message.payload);
-  const Jobs::Ack by_jobs = jobs_ ? jobs_->take_ack(*place, word) : Jobs::Ack::usual;
+  const uint64_t shown_seq = place->stream_seq;
+  // Without Jobs no replay is in work, and the sequence in a late answer to one may be that of another message.
+  const Jobs::Ack by_jobs = jobs_              ? jobs_->take_ack(*place, word)
+                            : place->is_replay ? Jobs::Ack::taken
+                                               : Jobs::Ack::usual;
+  if (by_jobs == Jobs::Ack::terminated)
+    note({ConsumerEvent::Kind::terminated, shown_seq, place->consumer_seq, place->deliveries,
+          std::string(word.rest), 0});
   // An acknowledgement of a message that is still to be delivered is not confirmed.
   bool ahead = by_jobs == Jobs::Ack::ignored;
   if (by_jobs == Jobs::Ack::usual) {
@@ -195,11 +202,13 @@ void Consumer::take_ack(const AckPlace& place, const AckWord& word, int64_t now)
 
 // False: the message does not wait for an acknowledgement.
 bool Consumer::nak(uint64_t seq, std::optional<int64_t> delay_ns, int64_t now) {
-  if (!delay_ns)
-    if (const std::vector<int64_t> delays = nak_delays_of(config()); !delays.empty())
-      delay_ns =
-          delays[to_size(std::clamp<uint64_t>(state_.deliveries(seq), 1, delays.size())) - 1];
-  return delay_ns ? state_.nak(seq, *delay_ns, config(), now) : state_.nak(seq);
+  const std::vector<int64_t> delays = nak_delays_of(config());
+  if (!delay_ns && !delays.empty())
+    delay_ns = delays[to_size(std::clamp<uint64_t>(state_.deliveries(seq), 1, delays.size())) - 1];
+  if (!delay_ns) return state_.nak(seq);
+  if (!state_.nak(seq, *delay_ns, config(), now)) return false;
+  if (jobs_ || !delays.empty()) make_jobs().delay(seq);
+  return true;
 }
 
 void Consumer::acknowledge(const AckPlace& place, bool sampled, int64_t now) {

@@ -31,6 +31,9 @@ struct JobFigures {
   uint64_t held = 0;         // jobs that wait for an earlier one of their key
   uint64_t first_held = 0;   // none of them lies below this sequence; 0: there is none
   uint64_t active_keys = 0;  // keys with pending or held jobs
+  uint64_t first_dying = 0;  // the lowest sequence of a dying job in the stream; 0: there is none
+  // It had a receiver. Its given-up jobs, which include terminated ones, wait for another.
+  bool lacks_receiver = false;
   // The pending job that has held others for the longest time.
   struct Blocker {
     std::string key{};

@@ -156,9 +156,12 @@ void DeliveryState::dequeue(Pending& pending) {
 }
 
 void DeliveryState::erase(PendingMap::iterator found) {
-  dequeue(found->second);
-  if (repeats_) repeats_->unseen.erase(found->first);
-  if (tracks_ended_) open_->ended.push_back(found->first);
+  auto& [seq, pending] = *found;
+  if (tracks_ended_)
+    open_->ended.push_back(
+        {seq, deliveries(seq), pending.queued != 0 || pending.is_parked ? 0 : pending.at_ns});
+  dequeue(pending);
+  if (repeats_) repeats_->unseen.erase(seq);
   open_->pending.erase(found);
   if (open_->pending.empty()) open_->is_unordered = false;
 }
@@ -193,15 +196,14 @@ bool DeliveryState::ack(uint64_t seq, uint64_t consumer_seq) {
 
 bool DeliveryState::removed(uint64_t seq) {
   const auto found = find(seq);
-  const bool waited = found.has_value();
+  if (found) {
+    const uint64_t first = (*found)->second.consumer_seq;
+    erase(*found);
+    move_floor(first, seq);
+  }
   const bool was_counted = repeats_ && repeats_->erase({seq, seq}) > 0;
-  if (!was_counted && !waited) return false;
-  note(kAcked, seq);
-  if (!waited) return false;
-  const uint64_t first = (*found)->second.consumer_seq;
-  erase(*found);
-  move_floor(first, seq);
-  return true;
+  if (found || was_counted) note(kAcked, seq);
+  return found.has_value();
 }
 
 void DeliveryState::ack_through(uint64_t seq, uint64_t consumer_seq) {
@@ -312,7 +314,7 @@ void DeliveryState::exceed(uint64_t seq) {
   if (!found) return;
   note(kExceeded, seq);
   const uint64_t first = (*found)->second.consumer_seq;
-  const uint64_t times = deliveries(seq);
+  const uint64_t times = std::max<uint64_t>(deliveries(seq), 1);
   repeats_.make().erase({seq, seq});
   repeats_->given_up.insert({seq, seq, times});
   erase(*found);
@@ -320,9 +322,13 @@ void DeliveryState::exceed(uint64_t seq) {
 }
 
 int64_t DeliveryState::wait_of(const ConsumerRules& config, uint64_t seq) const {
+  return config.backoff_ns.empty() ? config.ack_wait_ns : wait_after(config, deliveries(seq));
+}
+
+int64_t DeliveryState::wait_after(const ConsumerRules& config, uint64_t deliveries) {
   if (config.backoff_ns.empty()) return config.ack_wait_ns;
-  const size_t times = std::clamp<size_t>(to_size(deliveries(seq)), 1, config.backoff_ns.size());
-  return config.backoff_ns[times - 1];
+  return config
+      .backoff_ns[std::clamp<size_t>(to_size(deliveries), 1, config.backoff_ns.size()) - 1];
 }
 
 bool DeliveryState::is_last_delivery(const ConsumerRules& config, uint64_t seq) const {

@@ -61,6 +61,12 @@ class DeliveryState {
     uint64_t stream_seq = 0, deliveries = 0;
   };
 
+  // A message that has stopped being pending.
+  struct Ended {
+    uint64_t seq = 0, deliveries = 0;
+    int64_t at_ns = 0;  // as in Pending; 0: it was queued or parked
+  };
+
   // `policy` cannot change. Delivers from `first_seq` on.
   DeliveryState(AckPolicy policy, uint64_t first_seq);
 
@@ -80,10 +86,14 @@ class DeliveryState {
   std::optional<GivenUpMessages::Run> next_given_up(uint64_t seq) const {
     return repeats_ ? repeats_->given_up.next(seq) : std::nullopt;
   }
+  uint64_t given_up_after(uint64_t times) const {
+    return repeats_ ? repeats_->given_up.count_of(times) : 0;
+  }
   // How often a message was delivered; 0: its only delivery was returned by give_back().
   uint64_t deliveries(uint64_t seq) const;
   // How long after Pending::at_ns a message is due again: ack_wait, or the backoff of its latest delivery.
   int64_t wait_of(const ConsumerRules& config, uint64_t seq) const;
+  static int64_t wait_after(const ConsumerRules& config, uint64_t deliveries);
 
   // It was told to begin here; what lies below was skipped, not done. 0: nobody has told it so.
   uint64_t begins_at() const { return begins_at_; }
@@ -150,8 +160,8 @@ class DeliveryState {
 
   // From now on take_ended() returns the messages that have stopped being pending. Call it before take_changes().
   void track_ended() { tracks_ended_ = true; }
-  std::vector<uint64_t> take_ended() {
-    return open_ ? std::exchange(open_->ended, {}) : std::vector<uint64_t>();
+  std::vector<Ended> take_ended() {
+    return open_ ? std::exchange(open_->ended, {}) : std::vector<Ended>();
   }
 
   // Begins anew at `seq`. Not among the changes.
@@ -191,7 +201,7 @@ class DeliveryState {
   struct Open {
     PendingMap pending;
     std::string changes;
-    std::vector<uint64_t> ended;
+    std::vector<Ended> ended;
     bool is_unordered =
         false;  // pending messages were not first delivered in the order of the stream
   };

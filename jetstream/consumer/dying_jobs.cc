@@ -43,11 +43,25 @@ void DyingJobs::erase(uint64_t seq) {
   if (remove(seq)) write_death(changes_, {.seq = seq});
 }
 
+void DyingJobs::mark(uint64_t seq, bool is_replay, bool is_parked) {
+  Death death = *find(seq);
+  death.is_replay = is_replay;
+  death.is_parked = is_parked;
+  put(std::move(death));
+}
+
+uint64_t DyingJobs::first_job() const {
+  for (const auto& [seq, place] : places_)
+    if (place.first == Death::Kind::first_letter) return seq;
+  return 0;
+}
+
 void DyingJobs::put(Death death) {
   remove(death.seq);
-  const Place place(death.reason != Death::Reason::acknowledged, death.number);
+  const Place place(death.kind(), death.number);
   last_number_ = std::max(last_number_, death.number);
   bytes_ += kBytesOfDeath + death.text.size();
+  parked_ += death.is_parked ? 1 : 0;
   places_[death.seq] = place;
   deaths_[place] = std::move(death);
 }
@@ -55,7 +69,9 @@ void DyingJobs::put(Death death) {
 bool DyingJobs::remove(uint64_t seq) {
   const auto found = places_.find(seq);
   if (found == places_.end()) return false;
-  bytes_ -= kBytesOfDeath + deaths_.extract(found->second).mapped().text.size();
+  const auto death = deaths_.extract(found->second);
+  bytes_ -= kBytesOfDeath + death.mapped().text.size();
+  parked_ -= death.mapped().is_parked ? 1 : 0;
   places_.erase(found);
   return true;
 }

@@ -23,17 +23,23 @@ class DyingJobs {
   bool empty() const { return places_.empty(); }
   // Null: this job is not dying.
   const Death* find(uint64_t seq) const;
-  // Deletions of letters come first, because they may make room. Then the jobs follow in the order of their deaths.
+  // By their kinds, and then in the order of their deaths.
   std::vector<Death> first(size_t most) const;
   // How many only wait for the deletion of their letters.
   size_t deletions() const {
-    return static_cast<size_t>(std::distance(deaths_.begin(), deaths_.lower_bound({true, 0})));
+    return static_cast<size_t>(
+        std::distance(deaths_.begin(), deaths_.lower_bound({Death::Kind::replacement, 0})));
   }
+  size_t parked() const { return parked_; }
+  // The lowest sequence of the jobs that are not replayed; 0: there is none.
+  uint64_t first_job() const;
   size_t memory_bytes() const { return bytes_; }
 
   // Gives the death its number, and replaces an earlier one of that job.
   void add(Death death, int64_t now_ns);
   void erase(uint64_t seq);
+  // Sets these two fields of a job's Death.
+  void mark(uint64_t seq, bool is_replay, bool is_parked);
 
   // Both append records: of all jobs, or of what has changed since the last call.
   void encode(std::string& out) const;
@@ -42,7 +48,7 @@ class DyingJobs {
   void apply(VarintReader& reader);
 
  private:
-  using Place = std::pair<bool, uint64_t>;  // whether it gets a letter, and its number
+  using Place = std::pair<Death::Kind, uint64_t>;  // the second is its number
 
   void put(Death death);
   bool remove(uint64_t seq);
@@ -50,7 +56,7 @@ class DyingJobs {
   std::map<Place, Death> deaths_;
   std::map<uint64_t, Place> places_;  // by the sequence of the job
   uint64_t last_number_ = 0;
-  size_t bytes_ = 0;
+  size_t bytes_ = 0, parked_ = 0;
   std::string changes_;
 };
 

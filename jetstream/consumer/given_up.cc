@@ -32,6 +32,13 @@ std::optional<GivenUpMessages::Run> GivenUpMessages::next(uint64_t seq) const {
   return run;
 }
 
+uint64_t GivenUpMessages::count_of(uint64_t times) const {
+  uint64_t count = 0;
+  for (const auto& [place, block] : blocks_)
+    if (place.second == times) count += block.size;
+  return count;
+}
+
 uint64_t GivenUpMessages::most_runs() const {
   uint64_t count = 0;
   for (const auto& [place, block] : blocks_)

@@ -27,6 +27,8 @@ class GivenUpMessages {
   std::optional<uint64_t> times(uint64_t seq) const;
   // The first messages at or after `seq`. The next run may continue this one.
   std::optional<Run> next(uint64_t seq) const;
+  // How many have this number of deliveries.
+  uint64_t count_of(uint64_t times) const;
   // An upper bound of the number of runs.
   uint64_t most_runs() const;
   size_t memory_bytes() const { return bytes_; }

@@ -1,24 +1,29 @@
-// Consumer::Jobs: what a consumer does besides, if it has a receiver of dead letters or orders its jobs by keys
-// (key_order.h). Other consumers have no such object.
+// Jobs: what a consumer does besides, if it has a receiver of dead letters, orders its jobs by keys (key_order.h) or delays
+// their retries. Other consumers have no such object.
 //
 // A job that fails becomes exactly one letter, in these steps. One LetterOrder is under way at a time.
-// 1. The consumer notes the job as dying, and syncs. The job stays pending, and later acknowledgements change nothing.
+// 1. The consumer notes the job's Death, and syncs. Later acknowledgements change nothing.
 // 2. The receiver appends the letter and syncs, unless its store knows the letter's id already (stream/letter_post.h).
 // 3. The consumer notes the job as acknowledged, so it may leave its stream.
 // After a start or a refusal, dying jobs begin with step 1 again.
 //
-// A replayed job is pending under its old sequence, and is read from its letter. Its acknowledgement takes the same steps,
-// in which step 2 deletes the letter. If it fails again, they run twice: for the new letter, then for the old one.
+// As many jobs as fit into one order stay pending while they die. Further ones, and all while there is no receiver, wait among
+// the given-up messages of the DeliveryState, which take little memory. TerminatedJobs keeps their reasons.
 //
-// Owned by the Consumer, on its reactor.
+// A replayed job is pending under an id of its own (replays.h), and is read from its letter. Its acknowledgement takes the same
+// steps, in which step 2 deletes the letter. If it fails again, they run twice: for the new letter, then for the old one.
+//
+// Owned by the Consumer, on its reactor. It uses the consumer's World and DeliveryState, and otherwise only Jobs::Owner.
 #pragma once
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "jetstream/consumer/consumer.h"
@@ -26,72 +31,114 @@
 #include "jetstream/consumer/key_order.h"
 #include "jetstream/consumer/letter_order.h"
 #include "jetstream/consumer/replays.h"
+#include "jetstream/consumer/terminated_jobs.h"
 
 namespace pipit::js {
 
-class Consumer::Jobs {
+class Jobs {
  public:
-  explicit Jobs(Consumer& consumer);
+  // Runs on another thread. What it returns runs on the reactor, and returns false after a failure.
+  using Read = std::function<std::function<bool(Jobs&)>(const StreamSetup& stream)>;
 
-  // -- jobs.cc: the stored state, and dead letters
-  // [start] Continues from the records that were written with the consumer's DeliveryState.
-  void restore(std::string_view records);
-  // Null: it has none any more.
-  void set_receiver(SetupRef receiver);
-  bool has_receiver() const { return receiver_ != nullptr; }
-  // Nothing: it does not order its jobs by keys.
-  void set_keys(const std::optional<KeyTokens>& tokens);
-  const KeyOrder* keys() const { return keys_ ? &*keys_ : nullptr; }
-  // The consumer is deleted or reset. The letters of its dying jobs go on without it.
-  void abandon();
-  // Call it when a client resets the consumer.
-  void reset();
-
-  enum class Ack : uint8_t {
-    usual,    // the consumer deals with it
-    taken,    // it is dealt with, and may be confirmed
-    ignored,  // it is for a job that is still to be delivered, so it must not be confirmed
+  // The consumer, as far as its Jobs need it.
+  class Owner {
+   public:
+    virtual ~Owner() = default;
+    virtual const ConsumerRef& setup() const = 0;
+    // The bytes by which the consumer may grow; UINT64_MAX without memory_limit.
+    virtual uint64_t memory_room() const = 0;
+    // The consumer has one search at a time, so this does nothing during another one. It runs when the read has ended.
+    virtual void read_far(Read read) = 0;
+    // As in Consumer::World.
+    virtual void send_letters(store::Ticket ticket, const LetterOrderRef& order) = 0;
   };
-  Ack take_ack(const AckPlace& place, const AckWord& word);
-  // False: there is no receiver.
-  bool die(uint64_t seq, Death::Reason reason, std::string_view text = {});
-  bool is_dying(uint64_t seq) const { return dying_.find(seq) != nullptr; }
+
+  // `world` and `state` outlive this.
+  Jobs(std::unique_ptr<Owner> owner, Consumer::World& world, DeliveryState& state);
+
+  // -- jobs.cc: what each delivery and answer may need
+  enum class Ack : uint8_t {
+    usual,       // the consumer deals with it
+    taken,       // it is dealt with, and may be confirmed
+    terminated,  // the same, and the consumer has to publish the advisory
+    ignored,     // it is for a job that is still to be delivered, so it must not be confirmed
+  };
+  // For a replayed job, place.stream_seq becomes the id of the replay.
+  Ack take_ack(AckSubject& place, const AckWord& word);
+  // The latest delivery of this pending job got a NAK with a delay.
+  void delay(uint64_t seq);
+  bool is_dying(uint64_t seq) const;
+  // The pending jobs that are dying. They do not count towards max_ack_pending.
+  size_t parked() const { return dying_.parked(); }
   // Forgets the jobs that are not pending any more.
   void settle();
-
-  // At the end of Consumer::run(). If wants_sync() afterwards, saved() has to follow with the result of a synced note.
-  void run(bool goes_on);
+  // At the end of Consumer::run(). Returns when it has to run again; 0: no time. If wants_sync() afterwards, saved() has to
+  // follow with the result of a synced note.
+  int64_t run(bool goes_on);
   bool wants_sync() const { return wants_sync_; }
-  void saved(const Result<store::Ticket>& ticket);
-  void finished(const LetterOrder& order);
-
   // True if encode() has no records.
-  bool is_empty() const { return dying_.empty() && replays_.all().empty() && held() == 0; }
-  std::string encode() const;
+  bool is_empty() const;
   std::string take_changes();
   size_t memory_bytes() const;
-  void describe(JobFigures& figures) const;
+
+  // -- jobs_state.cc: the stored state, settings and reports
+  // [start] Continues from the records that were written with the consumer's DeliveryState.
+  void restore(std::string_view records);
+  std::string encode() const;
+  // The DeliveryState for a backup, which has no records of Jobs.
+  DeliveryState plain_state() const;
+  // Nothing: it does not order its jobs by keys. True: a running read is not wanted any more.
+  bool set_keys(const std::optional<KeyTokens>& tokens);
+  const KeyOrder* keys() const { return keys_ ? &*keys_ : nullptr; }
+  // The jobs that wait for the delay of a NAK, and the nanoseconds that are left of each.
+  std::vector<std::pair<uint64_t, int64_t>> running_delays() const;
+  // Call it when a client resets the consumer, before the DeliveryState is reset.
+  void reset();
+  // Null: no feature of job queues applies now.
+  std::shared_ptr<const JobFigures> figures() const;
+  // Corrects the figures that the DeliveryState has given. Dying jobs count as pending, and not as given up.
+  void correct(ConsumerReport& report) const;
+  void correct(ConsumerStats& stats) const;
+
+  // -- jobs_letters.cc: dead letters
+  // True: a running read is not wanted any more.
+  bool set_receivers(LetterStreams streams);
+  bool has_receiver() const { return streams_.receiver != nullptr; }
+  // False: the job gets no letter, so the consumer has to give it up or to finish it.
+  bool die(uint64_t seq, Death::Reason reason, std::string_view text = {});
+  void saved(const Result<store::Ticket>& ticket);
+  // True: some jobs are done.
+  bool finished(const LetterOrder& order);
+  // The consumer is deleted or reset. The letters of its dying jobs go on without it.
+  void abandon();
+  // False: the stream of these letters does not list the consumer any more.
+  bool replay(ReplayOrder& order);
 
   // -- jobs_delivery.cc: jobs that come before the new messages of the stream
-  void replay(ReplayOrder& order);
-  bool is_replay(uint64_t seq) const { return replays_.letter_of(seq) != 0; }
+  // Null: this is not the id of a replayed job.
+  const Replay* replay_of(uint64_t seq) const { return replays_.find(seq); }
+  // The sequence that clients know a pending job by.
+  uint64_t shown(uint64_t seq) const {
+    const Replay* const replay = replay_of(seq);
+    return replay == nullptr ? seq : replay->job;
+  }
   // How many jobs it has still to deliver, and whether next() has something to do.
   uint64_t undelivered() const { return replays_.undelivered() + held(); }
   bool has_due() const {
     return replays_.has_queued() || !unknown_.empty() || (keys_ && keys_->has_due());
   }
   uint64_t held() const { return keys_ ? keys_->held() : 0; }
-  uint64_t first_held() const { return keys_ ? keys_->first_held() : 0; }
   // Held jobs below this sequence may have left the stream.
   void invalidate(uint64_t below) {
     if (keys_) keys_->invalidate(below);
   }
-  // Starts the reads of the store that update the keys, also while no pull request waits.
-  void prepare();
-  // Stop::budget: `message` is to be delivered, or is null and the caller asks again.
-  Stop next(MessageRef& message);
+  // Frees the keys whose time is over, and starts the reads that update the keys, also while no pull request waits.
+  void prepare(bool may_read);
+  // Not while the consumer searches. `wanted` messages may be sent now. False: the store has to be read first. Otherwise
+  // `message` is to be delivered, or is null and the caller asks again.
+  bool next(size_t wanted, MessageRef& message);
   // Like next(), for the redelivery of a replayed job. `message` is null if its letter was deleted.
-  Stop load_again(uint64_t seq, MessageRef& message);
+  bool load_again(uint64_t seq, MessageRef& message);
   // Notes the delivery of what next() has returned.
   void deliver(const store::MessageView& job, int64_t now_ns);
   // For the next message of the stream. False: it may be delivered, and begin() follows then.
@@ -103,31 +150,54 @@ class Consumer::Jobs {
   size_t held_in_a_row() const { return held_in_a_row_; }
 
  private:
-  // Runs on another thread. What it returns runs on the reactor, and returns false after a failure.
-  using Read = std::function<std::function<bool(Jobs&)>(const StreamSetup& stream)>;
+  // The first bytes of its own records.
+  static constexpr char kDelayRecord = 'w', kReceiverRecord = 'e';
 
-  LetterOrderRef order_of(std::vector<Death> deaths) const;
-  void finish(uint64_t seq);
-  void drop_replay(uint64_t seq);
-  void adopt_given_up();
-  void release_dying();
+  const ConsumerRules& rules() const { return owner_->setup()->rules(); }
   bool is_pending(uint64_t seq) const;
   bool is_given_up(uint64_t seq) const;
+  bool is_delayed(uint64_t seq, uint64_t deliveries) const;
+  bool is_in_work(uint64_t seq) const;
   bool may_be_held(uint64_t seq) const;
-  Stop next_replay(MessageRef& message);
-  Stop next_of_keys(MessageRef& message);
+  void answer_key(const AckPlace& place, AckKind kind);
+  static void write_delay(std::string& out, uint64_t seq, uint64_t deliveries);
+  // True if the next start would not find the receiver that the consumer's jobs wait for.
+  bool stores_expectation() const;
+  void write_expectation(std::string& out) const;
+  // The dying jobs that the DeliveryState has as given up.
+  uint64_t backlog() const { return has_receiver() ? state_.given_up() : 0; }
+  uint64_t redelivered() const;
+
+  void log(const std::string& text) const;
+  void tend_letters();
+  void adopt_given_up(size_t most);
+  void release_dying();
+  SetupRef home_of(uint64_t id) const;
+  LetterOrderRef first_order(size_t most) const;
+  void finish(uint64_t seq);
+  void drop_replay(uint64_t id);
+
+  bool next_replay(size_t wanted, MessageRef& message);
+  bool next_of_keys(size_t wanted, MessageRef& message);
   bool load_now(KeyOrder::Due job, MessageRef& message);
-  void load_far(const std::vector<uint64_t>& seqs, bool are_replays);
+  void load_far(std::vector<uint64_t> seqs, bool are_replays);
+  MessageRef as_job(uint64_t id, const store::MessageView& letter) const;
   void learn_keys();
   void list_keys(bool counts);
-  void read_far(Read read);
 
-  Consumer& consumer_;
+  const std::unique_ptr<Owner> owner_;
+  Consumer::World& world_;
   DeliveryState& state_;
-  SetupRef receiver_;
+  LetterStreams streams_;
+  // It has a receiver, or had one that was deleted. Terminated jobs then wait for their letters.
+  bool expects_receiver_ = false;
   DyingJobs dying_;
+  TerminatedJobs terminated_;
   Replays replays_;
   std::optional<KeyOrder> keys_;
+  // Pending jobs that got a NAK with a delay, and the number of their deliveries at that time.
+  std::map<uint64_t, uint64_t> delayed_;
+  std::string changes_;            // its own records
   std::vector<uint64_t> unknown_;  // pending jobs whose keys have still to be read
   size_t held_in_a_row_ = 0;
   int64_t recount_ns_ = 0;  // invalid keys are not counted before

@@ -1,17 +1,16 @@
 #include "jetstream/consumer/key_order.h"
 
 #include <algorithm>
-#include <memory>
-
-#include "protocol/to_size.h"
 
 namespace pipit::js {
 namespace {
 
-constexpr uint64_t kNextHeld = 64;
-constexpr size_t kKeysListedAtOnce = 256, kShownKeyBytes = 128;
+constexpr size_t kKeysListedAtOnce = 256, kKeysScannedAtOnce = 16'384, kShownKeyBytes = 128;
+constexpr char kKeyRecord = 'k', kLingerRecord = 'l';
+constexpr size_t kBytesOfLingering = 128;
 
-// Writes the key into `key`, and returns that. A missing token counts as empty.
+}  // namespace
+
 const std::string& key_of(const KeyTokens& tokens, std::string_view subject, std::string& key) {
   if (tokens.empty()) return key.assign(subject);
   key.clear();
@@ -23,57 +22,6 @@ const std::string& key_of(const KeyTokens& tokens, std::string_view subject, std
     key += subject.substr(0, subject.find('.'));
   }
   return key;
-}
-
-// A count must never be too low, or jobs would be skipped. So it is of the same moment as the list.
-Result<void> count_held(store::Snapshot& moment, const store::SubjectFilter& wanted,
-                        HeldListing& listing) {
-  auto seqs = moment.list_range(wanted, listing.range, kNextHeld);
-  if (!seqs) return seqs.take_error();
-  listing.seqs = std::move(seqs).value();
-  listing.held = listing.seqs.size();
-  if (listing.held < kNextHeld) return {};
-  const auto all = moment.count(wanted, listing.range.first);
-  const auto later = moment.count(wanted, listing.range.last + 1);
-  if (!all || !later) return all ? later.error() : all.error();
-  listing.held = all.value() - later.value();
-  return {};
-}
-
-}  // namespace
-
-Result<void> list_held(const StreamSetup& stream, const ConsumerFilter& filter,
-                       const KeyTokens& tokens, std::vector<HeldListing>& listings) {
-  std::unique_ptr<store::Snapshot> moment;
-  std::string text;
-  for (HeldListing& listing : listings) {
-    store::SubjectFilter wanted;
-    if (listing.is_literal) {
-      wanted.literal = listing.prefix;
-    } else {
-      wanted.prefix = listing.prefix;
-      wanted.matches = [&](std::string_view subject) {
-        return subject.starts_with(listing.prefix) &&
-               key_of(tokens, subject, text) == listing.key && filter.takes(subject);
-      };
-    }
-    if (listing.counts) {
-      if (!moment) {
-        auto taken = stream.store->snapshot(stream.id);
-        if (!taken) return taken.take_error();
-        moment = std::move(taken).value();
-      }
-      PIPIT_TRY(count_held(*moment, wanted, listing));
-      continue;
-    }
-    const size_t most = to_size(std::min(listing.held, kNextHeld));
-    auto seqs = stream.store->list(stream.id, wanted, listing.range.first, most);
-    if (!seqs) return seqs.take_error();
-    listing.seqs = std::move(seqs).value();
-    std::erase_if(listing.seqs, [&listing](uint64_t seq) { return seq > listing.range.last; });
-    if (listing.seqs.size() < most) listing.held = listing.seqs.size();
-  }
-  return {};
 }
 
 uint64_t KeyOrder::first_held() const {
@@ -121,10 +69,23 @@ void KeyOrder::set_prefix(Key& key, std::string_view prefix, bool is_literal) {
   key.is_literal = is_literal;
 }
 
+bool KeyOrder::is_narrow(const Key& key) const {
+  return key.is_literal || tokens_.empty() ||
+         static_cast<uint64_t>(std::ranges::count(key.prefix, '.')) >= tokens_.back();
+}
+
 // Sorts a key without pending jobs into free_, or erases it if it is not active, which invalidates `entry`.
 void KeyOrder::update(Entry& entry) {
   Key& key = entry.second;
   if (key.place) free_.erase(*std::exchange(key.place, std::nullopt));
+  const bool is_short =
+      key.held > key.next.size() && key.next.size() <= kNextHeld / 2 && !is_narrow(key);
+  if (std::exchange(key.is_short, is_short) != is_short) {
+    if (is_short)
+      short_.insert(&entry);
+    else
+      short_.erase(&entry);
+  }
   if (key.pending > 0) return;
   if (key.is_active()) {
     key.place = free_.emplace(
@@ -163,8 +124,10 @@ bool KeyOrder::hold_replay(uint64_t seq, std::string_view subject) {
 }
 
 void KeyOrder::begin(uint64_t seq, std::string_view subject, int64_t now_ns) {
-  if (pending_.contains(seq)) return;
-  Entry& entry = entry_of(key_of(tokens_, subject, text_));
+  if (!pending_.contains(seq)) begin(seq, entry_of(key_of(tokens_, subject, text_)), now_ns);
+}
+
+void KeyOrder::begin(uint64_t seq, Entry& entry, int64_t now_ns) {
   pending_.emplace(seq, &entry);
   ++entry.second.pending;
   entry.second.job = seq;
@@ -175,8 +138,40 @@ void KeyOrder::begin(uint64_t seq, std::string_view subject, int64_t now_ns) {
 void KeyOrder::end(uint64_t seq) {
   const auto node = pending_.extract(seq);
   if (!node) return;
+  if (lingering_.contains(seq)) set_lingering(seq, 0);
   --node.mapped()->second.pending;
   update(*node.mapped());
+}
+
+void KeyOrder::linger(uint64_t seq, int64_t until_ns) {
+  if (pending_.contains(seq)) set_lingering(seq, std::max<int64_t>(until_ns, 1));
+}
+
+void KeyOrder::end_lingering(int64_t now_ns) {
+  while (!by_end_.empty() && by_end_.begin()->first <= now_ns) end(by_end_.begin()->second);
+}
+
+// The time 0 ends it.
+void KeyOrder::set_lingering(uint64_t seq, int64_t until_ns) {
+  if (const auto old = lingering_.extract(seq)) {
+    by_end_.erase({old.mapped(), seq});
+    bytes_ -= kBytesOfLingering;
+  }
+  write_lingering(linger_changes_, seq, until_ns);
+  if (until_ns == 0) return;
+  lingering_.emplace(seq, until_ns);
+  by_end_.emplace(until_ns, seq);
+  bytes_ += kBytesOfLingering;
+}
+
+void KeyOrder::write_lingering(std::string& out, uint64_t seq, int64_t until_ns) const {
+  out += kLingerRecord;
+  put_varint(out, seq);
+  put_signed(out, until_ns);
+  if (until_ns == 0) return;
+  const Entry& entry = *pending_.find(seq)->second;
+  put_text(out, entry.first);
+  put_signed(out, entry.second.since_ns);
 }
 
 KeyOrder::Due KeyOrder::due_of(const Key& key) {
@@ -216,25 +211,43 @@ void KeyOrder::invalidate(uint64_t below) {
   }
 }
 
+HeldListing KeyOrder::listing_of(const Entry& entry, bool counts) const {
+  const Key& key = entry.second;
+  HeldListing listing{entry.first,         key.prefix, key.is_literal,        is_narrow(key),
+                      {key.from, passed_}, key.held,   counts && key.held > 0};
+  if (!counts) listing.seqs = key.next;
+  if (!listing.seqs.empty()) listing.range.first = listing.seqs.back() + 1;
+  return listing;
+}
+
 std::vector<HeldListing> KeyOrder::wanted_listings(bool counts) const {
   std::vector<HeldListing> listings;
-  const auto add = [&](const Entry& entry) {
-    const Key& key = entry.second;
-    listings.push_back({entry.first,
-                        key.prefix,
-                        key.is_literal,
-                        {key.from, passed_},
-                        key.held,
-                        counts && key.held > 0});
-  };
   if (counts) {
-    for (size_t left = invalid_.size(); left > 0 && listings.size() < kKeysListedAtOnce; --left)
-      add(*invalid_[left - 1]);
+    size_t narrow = 0;
+    for (auto at = invalid_.rbegin(); at != invalid_.rend() && narrow < kKeysListedAtOnce &&
+                                      listings.size() < kKeysScannedAtOnce;
+         ++at) {
+      listings.push_back(listing_of(**at, true));
+      narrow += listings.back().is_narrow ? 1 : 0;
+    }
     return listings;
   }
-  size_t looked = 0;
-  for (auto at = free_.begin(); at != free_.end() && looked < kKeysListedAtOnce; ++at, ++looked)
-    if (due_of(at->second->second).seq == 0) add(*at->second);
+  const Entry& first = *free_.begin()->second;
+  if (is_narrow(first.second)) {
+    size_t looked = 0;
+    for (auto at = free_.begin(); at != free_.end() && looked < kKeysListedAtOnce; ++at, ++looked)
+      if (const Key& key = at->second->second; due_of(key).seq == 0 && is_narrow(key))
+        listings.push_back(listing_of(*at->second, false));
+    return listings;
+  }
+  // The scan for the first key also fills the lists of the keys that will soon need one.
+  listings.push_back(listing_of(first, false));
+  for (auto at = short_.begin(); at != short_.end() && listings.size() < kKeysScannedAtOnce; ++at) {
+    const Key& key = (*at)->second;
+    if (*at != &first && (key.next.empty() ? key.from : key.next.back()) >= first.second.from)
+      listings.push_back(listing_of(**at, false));
+  }
+  if (listings.size() < kScannedKeysLeast) listings.resize(1);
   return listings;
 }
 
@@ -244,7 +257,7 @@ void KeyOrder::listed(const std::vector<HeldListing>& listings) {
     Key& key = entry.second;
     if (listing.counts || listing.held == 0) key.is_invalid = false;
     key.next = listing.seqs;
-    if (!key.next.empty()) key.from = key.next.front();
+    key.from = key.next.empty() ? listing.range.first : key.next.front();
     set_held(entry, listing.held);  // so update() keeps the entry
     update(entry);
   }
@@ -262,7 +275,7 @@ void KeyOrder::roll_back(uint64_t last_seq) {
 // The count 0 says that the key holds no job any more.
 void KeyOrder::write(std::string& out, const Entry& entry) const {
   const Key& key = entry.second;
-  out += kRecord;
+  out += kKeyRecord;
   put_text(out, entry.first);
   put_varint(out, key.held);
   if (key.held == 0) return;
@@ -275,6 +288,7 @@ void KeyOrder::write(std::string& out, const Entry& entry) const {
 void KeyOrder::encode(std::string& out) const {
   for (const Entry& entry : keys_)
     if (entry.second.held > 0) write(out, entry);
+  for (const auto& [seq, until_ns] : lingering_) write_lingering(out, seq, until_ns);
 }
 
 void KeyOrder::take_changes(std::string& out) {
@@ -284,9 +298,22 @@ void KeyOrder::take_changes(std::string& out) {
     if (!entry->second.is_active()) update(*entry);
   }
   changed_.clear();
+  out += std::exchange(linger_changes_, {});
 }
 
-void KeyOrder::apply(VarintReader& reader) {
+void KeyOrder::apply_lingering(VarintReader& reader) {
+  const uint64_t seq = reader.number();
+  const int64_t until_ns = reader.signed_number();
+  end(seq);
+  if (until_ns == 0) return;
+  Entry& entry = entry_of(std::string(reader.text()));
+  begin(seq, entry, reader.signed_number());
+  linger(seq, until_ns);
+}
+
+bool KeyOrder::apply(char kind, VarintReader& reader) {
+  if (kind == kLingerRecord) apply_lingering(reader);
+  if (kind != kKeyRecord) return kind == kLingerRecord;
   Entry& entry = entry_of(std::string(reader.text()));
   Key& key = entry.second;
   held_ -= key.held;
@@ -298,6 +325,7 @@ void KeyOrder::apply(VarintReader& reader) {
     set_prefix(key, reader.text(), is_literal);
   }
   update(entry);
+  return true;
 }
 
 }  // namespace pipit::js

@@ -1,45 +1,36 @@
 // KeyOrder: which jobs of a consumer with pipit.parallel_keys wait for an earlier job of their key. A key is busy while one of
-// its jobs is pending. Its later jobs are held, and the consumer reads past them.
+// its jobs is in work or waits for a retry. Its later jobs are held, and the consumer reads past them.
 //
 // Held jobs are not listed: they are all jobs of their key from its sequence `from` up to passed(). A key knows the next few
 // of them, and the store lists more. So a key takes the same memory however many jobs it holds.
 //
-// Busy keys are not stored: a start derives them from the pending messages. Only list_held() does I/O. One thread.
+// Busy keys are not stored: a start derives them from the pending messages. The exception is a job that *lingers*: its message
+// was removed while a worker had it. No I/O. One thread.
 #pragma once
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
 #include "jetstream/config/job_keys.h"
 #include "jetstream/consumer/consumer_stats.h"
-#include "jetstream/setup/stream_setup.h"
+#include "jetstream/consumer/held_listing.h"
 #include "jetstream/store/varint.h"
 
 namespace pipit::js {
 
-// The question for the next held jobs of one key, and its answer.
-struct HeldListing {
-  std::string key, prefix;
-  bool is_literal = false;  // `prefix` is the subject of all of them
-  store::SequenceRange range = {};
-  uint64_t held = 0;    // an upper bound, which the answer may lower
-  bool counts = false;  // make `held` exact
-  std::vector<uint64_t> seqs = {};
-};
-// Answers them. It may wait for the disk; any thread.
-Result<void> list_held(const StreamSetup& stream, const ConsumerFilter& filter,
-                       const KeyTokens& tokens, std::vector<HeldListing>& listings);
+// Writes the key of a subject into `key`, and returns that. A missing token counts as empty.
+const std::string& key_of(const KeyTokens& tokens, std::string_view subject, std::string& key);
 
 class KeyOrder {
  public:
-  // The first byte of its records.
-  static constexpr char kRecord = 'k';
   // What an active key counts for, besides its texts. It includes the next held jobs, which cannot be refused.
   static constexpr size_t kBytesOfKey = 896;
 
@@ -63,6 +54,11 @@ class KeyOrder {
   // The job has become pending, and has stopped being so.
   void begin(uint64_t seq, std::string_view subject, int64_t now_ns);
   void end(uint64_t seq);
+  // If the job has begun and not ended, it keeps its key until end(), or until end_lingering() has reached that time.
+  void linger(uint64_t seq, int64_t until_ns);
+  void end_lingering(int64_t now_ns);
+  // The earliest of these times; 0: no job lingers.
+  int64_t first_linger_ns() const { return by_end_.empty() ? 0 : by_end_.begin()->first; }
 
   // The next job of a free key.
   struct Due {
@@ -85,10 +81,10 @@ class KeyOrder {
   // Damage has taken the messages after this one.
   void roll_back(uint64_t last_seq);
 
-  // As in DyingJobs.
+  // As in DyingJobs. apply() returns false for a kind of record that is not its own.
   void encode(std::string& out) const;
   void take_changes(std::string& out);
-  void apply(VarintReader& reader);
+  bool apply(char kind, VarintReader& reader);
 
  private:
   struct Key;
@@ -104,6 +100,7 @@ class KeyOrder {
     std::vector<uint64_t> replays;
     std::string prefix;  // of the subjects of all held jobs, which speeds up the search for them
     bool is_literal = false, is_invalid = false, has_changed = false;
+    bool is_short = false;  // it is in `short_`
     std::optional<FreeKeys::iterator> place;
 
     bool is_active() const { return pending > 0 || held > 0 || !replays.empty(); }
@@ -113,7 +110,13 @@ class KeyOrder {
   Entry& entry_of(const std::string& text);
   void set_held(Entry& entry, uint64_t held);
   void set_prefix(Key& key, std::string_view prefix, bool is_literal);
+  bool is_narrow(const Key& key) const;
   void update(Entry& entry);
+  void begin(uint64_t seq, Entry& entry, int64_t now_ns);
+  HeldListing listing_of(const Entry& entry, bool counts) const;
+  void set_lingering(uint64_t seq, int64_t until_ns);
+  void write_lingering(std::string& out, uint64_t seq, int64_t until_ns) const;
+  void apply_lingering(VarintReader& reader);
   void write(std::string& out, const Entry& entry) const;
 
   const KeyTokens tokens_;
@@ -121,6 +124,10 @@ class KeyOrder {
   std::unordered_map<uint64_t, Entry*> pending_;
   FreeKeys free_;  // they have jobs to deliver, and none pending
   std::vector<Entry*> changed_, invalid_;
+  std::unordered_set<Entry*> short_;       // they are not narrow, and know few of their held jobs
+  std::map<uint64_t, int64_t> lingering_;  // until when
+  std::set<std::pair<int64_t, uint64_t>> by_end_;  // the same, by that time
+  std::string linger_changes_;
   uint64_t held_ = 0, passed_ = 0;
   size_t bytes_ = 0;
   mutable std::string text_;  // the key that is looked up; it saves an allocation

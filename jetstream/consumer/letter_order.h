@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "jetstream/setup/consumer_setup.h"
@@ -24,32 +25,68 @@ struct Death {
     acknowledged,  // of a replayed job: nothing is left to do but to delete its letter
   };
 
-  uint64_t seq = 0;     // of the job in its stream
+  // In the order in which they are carried out. The first two need no room, and the first one makes room.
+  enum class Kind : uint8_t { deletion, replacement, first_letter };
+
+  uint64_t seq = 0;     // of the job in its stream, or the id of its replay
   uint64_t number = 0;  // the Unix time in nanoseconds, or a little more; unique in the consumer
   Reason reason = Reason::max_deliver;
   uint64_t deliveries = 0;
   std::string text = {};  // what followed +TERM
+  // These two are not stored. A job that is not parked in the DeliveryState is given up there.
+  bool is_replay = false, is_parked = false;
+
+  Kind kind() const {
+    if (reason == Reason::acknowledged) return Kind::deletion;
+    return is_replay ? Kind::replacement : Kind::first_letter;
+  }
 };
+
+// The streams that list one consumer in pipit.dead_letters_of.
+struct LetterStreams {
+  SetupRef receiver = {};  // null: none does
+  // Lists the whole queue, while `receiver` names the consumer. It may have older letters, which can be replayed.
+  SetupRef shadowed = {};
+  bool is_deleted =
+      true;  // false: if a former receiver is missing here, an update has taken the entry out
+
+  // By StreamSetup::life_ns(); null: it is neither.
+  SetupRef find(int64_t life_ns) const {
+    if (receiver && receiver->life_ns() == life_ns) return receiver;
+    return shadowed && shadowed->life_ns() == life_ns ? shadowed : nullptr;
+  }
+};
+
+// Why a receiver can never take the letters of a queue; empty: it can.
+inline std::string_view why_no_letters(const StreamSetup& receiver, const StreamSetup& queue) {
+  if (receiver.config.sealed) return "it is sealed";
+  const bool would_forget =
+      receiver.config.storage == StorageKind::memory && queue.config.storage != StorageKind::memory;
+  return would_forget ? "it is in memory, and the jobs are on the disk" : "";
+}
 
 struct LetterOrder {
   enum class Fate : uint8_t {
     open,      // to be tried again
     lettered,  // its letter is safe
-    gone,      // the job, or the letter that was to be deleted, is not stored any more
+    gone,  // nothing is left to do: the job or its old letter is not stored any more, or that letter stays
   };
   struct Item {
     Death death;
-    uint64_t old_letter = 0;  // of a replayed job: its sequence in the receiver
+    uint64_t old_letter = 0;  // of a replayed job: its sequence in `old_home`
     Fate fate = Fate::open;
     std::string id = {};  // for the store; empty: the letter was not written yet
     store::StoredMessage letter = {};
+    size_t old_bytes = 0;  // of the headers that `letter` was made from
   };
 
   SetupRef receiver;
   ConsumerRef consumer;
+  SetupRef old_home = {};  // of the letters of replayed jobs; null: no item is one, else all are
   std::vector<Item> items = {};
   std::string refusal = {};         // why some are still open
   store::MemoryCharge memory = {};  // of the letters
+  bool frees_room = false;          // each job leaves the receiver's store when it has its letter
   // Its consumer was deleted or reset. Only that consumer's reactor uses this, at any time.
   bool is_abandoned = false;
 

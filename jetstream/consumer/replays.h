@@ -1,5 +1,11 @@
-// Replays: the dead letters that one consumer has got back, from the request until their letters are deleted. Jobs are named
-// by their sequences in the consumer's stream, letters by theirs in the receiver. No I/O. One thread.
+// Replays: the dead letters that one consumer has got back, from the request until their letters are deleted.
+//
+// The queue may have been created again or restored, so a job's sequence may belong to another job now or later. So a replay is
+// pending under an id that lies far from the sequences of the stream. Clients see the job's own sequence, and a mark in the ack
+// subject (AckSubject::is_replay) tells their answers from those to the other job. Replays that 63a3ef68 has stored have the job's sequence as their id,
+// and no mark.
+//
+// No I/O. One thread.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -19,50 +25,72 @@ struct ReplayOrder {
 
   struct Letter {
     uint64_t letter = 0, job = 0;
+    int64_t ts_ns = 0;         // of the letter
     std::string subject = {};  // empty: the job is not in its stream any more
   };
   std::vector<Letter> letters = {};
-  uint64_t replayed = 0, skipped = 0;
+  int64_t home_ns = 0;  // StreamSetup::life_ns() of the stream that has them
+  uint64_t replayed = 0;
+  struct Skipped {
+    uint64_t missing = 0;    // there is no such message
+    uint64_t foreign = 0;    // it is no letter of this consumer
+    uint64_t replaying = 0;  // it was replayed before, and is not done yet
+    uint64_t queued = 0;     // the consumer has still to deal with the job in its stream
+  } skipped = {};
   uint64_t next_seq = 0;  // the letter with which another request has to continue; 0: none
+};
+
+struct Replay {
+  uint64_t letter = 0;  // its sequence
+  int64_t home_ns = 0;  // as in ReplayOrder
+  // What the ack subjects of its deliveries say. No two replays agree in both.
+  uint64_t job = 0;
+  int64_t ts_ns = 0;
 };
 
 class Replays {
  public:
-  // The first byte of its records.
-  static constexpr char kRecord = 'r';
-  static constexpr size_t kBytesOfEach = 144;
+  static constexpr size_t kBytesOfEach = 272;
 
-  // The letter of each job.
-  const std::map<uint64_t, uint64_t>& all() const { return letters_; }
-  // 0: this job is not replayed.
-  uint64_t letter_of(uint64_t job) const;
-  // StreamSetup::life_ns() of the receiver that has the letters.
-  int64_t receiver_ns() const { return receiver_ns_; }
-  // The first jobs that were not dequeued, in the order of their letters.
+  // By their ids.
+  const std::map<uint64_t, Replay>& all() const { return all_; }
+  // Null: there is none.
+  const Replay* find(uint64_t id) const {
+    const auto found = all_.find(id);
+    return found == all_.end() ? nullptr : &found->second;
+  }
+  // 0: there is none.
+  uint64_t id_of(uint64_t job, int64_t ts_ns) const;
+  bool has_letter(int64_t home_ns, uint64_t letter) const {
+    return letters_.contains({home_ns, letter});
+  }
+  // The ids of the first ones that were not dequeued, in the order of their letters.
   std::vector<uint64_t> queued(size_t most) const;
   bool has_queued() const { return !queue_.empty(); }
   // The jobs that were not delivered yet.
-  size_t undelivered() const { return letters_.size() - delivered_.size(); }
+  size_t undelivered() const { return all_.size() - delivered_.size(); }
 
-  void add(uint64_t job, uint64_t letter, int64_t receiver_ns);
+  // `position`: the last sequence of the stream that the consumer has delivered.
+  void add(Replay replay, uint64_t position);
   // These two are not among the changes: the DeliveryState says which jobs were delivered.
-  void dequeue(uint64_t job) { queue_.erase({letter_of(job), job}); }
-  void deliver(uint64_t job) { dequeue(job), delivered_.insert(job); }
-  void erase(uint64_t job);
+  void dequeue(uint64_t id);
+  void deliver(uint64_t id) { dequeue(id), delivered_.insert(id); }
+  void erase(uint64_t id);
 
-  // As in DyingJobs.
+  // As in DyingJobs. apply() returns false for a kind of record that is not its own.
   void encode(std::string& out) const;
   void take_changes(std::string& out) { out += std::exchange(changes_, {}); }
-  void apply(VarintReader& reader);
+  bool apply(char kind, VarintReader& reader);
 
  private:
-  void put(uint64_t job, uint64_t letter);
-  void write(std::string& out, uint64_t job, uint64_t letter) const;
+  void put(uint64_t id, const Replay& replay);
 
-  std::map<uint64_t, uint64_t> letters_;
-  std::set<std::pair<uint64_t, uint64_t>> queue_;  // letter and job
+  std::map<uint64_t, Replay> all_;
+  std::map<std::pair<int64_t, uint64_t>, uint64_t> ids_;  // by time and job
+  std::set<std::pair<int64_t, uint64_t>> letters_;        // home and letter
+  std::set<std::pair<uint64_t, uint64_t>> queue_;         // letter and id
   std::set<uint64_t> delivered_;
-  int64_t receiver_ns_ = 0;
+  uint64_t added_ = 0;
   std::string changes_;
 };
 

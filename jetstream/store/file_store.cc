@@ -232,6 +232,11 @@ Result<std::vector<SequenceRange>> FileStore::lost(StreamId id) {
 Result<FileStore::Verdict> FileStore::judge(Stream& stream, const NewMessage& message,
                                             Patience patience) {
   PIPIT_TRY(check_subject(message.subject));
+  if (message.replaces != 0) [[unlikely]] {
+    auto old = state_.locate(stream, message.replaces, View::under_way, patience);
+    if (!old) return old.take_error();
+    if (old.value()) return Verdict{message.replaces, false};
+  }
   const StreamSettings& limits = stream.settings;
   const uint64_t bytes =
       counted_bytes(message.subject.size(), message.headers.size(), message.payload.size());

@@ -194,6 +194,15 @@ class PatternSearch {
   uint64_t left_ = 0;  // its messages, at most
 };
 
+Result<void> visit_entry(Index& index, const IndexEntry& entry, const SubjectFilter::Visit& visit) {
+  auto row = index.row(entry.subject);
+  if (!row) return row.take_error();
+  auto text = index.text(row.value());
+  if (!text) return text.take_error();
+  visit(entry.seq, text.value());
+  return {};
+}
+
 }  // namespace
 
 Result<std::optional<IndexEntry>> State::first(Stream& stream, Patience patience) {
@@ -380,6 +389,8 @@ Result<uint64_t> State::search(const Part& part, Index& index, const Search& sea
       taken = verdicts[subject] == 2;
     }
     if (!taken) continue;
+    if (filter.visit != nullptr && subject != kNone) [[unlikely]]
+      PIPIT_TRY(visit_entry(index, entry, *filter.visit));
     found.push_back(entry);
     if (found.size() == search.most) return entry.seq + 1;
   }

@@ -86,7 +86,8 @@ Result<void> MemoryStream::check_limits(std::span<const NewMessage> group) const
   for (const NewMessage& message : group) {
     if (message.absent) continue;
     PIPIT_TRY(check_subject(message.subject));
-    if (!settings.discard_new) continue;
+    if (!settings.discard_new || (message.replaces != 0 && messages.contains(message.replaces)))
+      continue;
     const uint64_t more =
         counted_as(message.subject.size(), message.headers.size(), message.payload.size());
     if (most > 0) {
@@ -153,7 +154,9 @@ void MemoryStream::append(const NewMessage& message, int64_t now_ns) {
   if (!outlived_.empty()) forget_ids(last_ts_ns);
 
   const int64_t most = settings.max_msgs_per_subject;
-  if (most > 0 && chain.count > static_cast<uint64_t>(most))
+  if (message.replaces != 0 && messages.contains(message.replaces)) [[unlikely]]
+    remove(messages.find(message.replaces));
+  else if (most > 0 && chain.count > static_cast<uint64_t>(most))
     remove(messages.find(chain.first));
   else if (!settings.discard_new && too_many(settings, messages.size()))
     remove(messages.begin());
@@ -273,6 +276,7 @@ bool MemoryStream::list_more(const SubjectFilter& filter, Listing& listing) cons
       if (is_new) verdict->second = filter.matches(at->second.subject->first);
       if (!verdict->second) continue;
     }
+    if (filter.visit != nullptr) (*filter.visit)(at->first, at->second.subject->first);
     if (!add(at->first)) return false;
   }
   if (listing.found.size() > before || !filter.subjects.empty()) return true;

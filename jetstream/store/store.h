@@ -89,6 +89,9 @@ struct NewMessage {
   bool beyond_limits = false;  // with discard_new: stored although max_msgs or max_bytes is reached
   bool absent = false;         // only in a group: uses up a sequence, and no message is stored
   bool synced = false;         // as `awaited`, also in a store that is synced by an interval
+  // An older message of this subject, which is deleted in the same step and makes room in place of those that max_msgs or
+  // max_msgs_per_subject would remove. 0, or one that is gone: none.
+  uint64_t replaces = 0;
 };
 
 struct StoredMessage {
@@ -132,6 +135,9 @@ struct SubjectFilter {
   std::span<const std::string_view> subjects = {};
   // If not empty, `matches` is true only for subjects that match one of these, so the store may skip others. One in each line.
   std::string_view patterns = {};
+  // Only for Store::list() with a filter that takes all: called with each listed message, perhaps under the store's lock.
+  using Visit = std::function<void(uint64_t seq, std::string_view subject)>;
+  const Visit* visit = nullptr;
 };
 
 class StoreListener {

@@ -267,6 +267,7 @@ Result<store::Ticket> Consumers::add(ConsumerRef consumer, const ConsumerStart& 
   DeliveryState state(consumer->rules().ack_policy, start.told_seq);
   auto one =
       std::make_shared<Consumer>(*this, std::move(consumer), std::move(state), MessageFeed(start));
+  find_receiver(*one);  // its first note may have to say that it has one
   auto kept = save(*one, Consumer::Save::awaited);
   if (!kept) return kept;
   const ConsumerPlace place{settings(), stream().name(), one->name()};

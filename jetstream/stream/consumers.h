@@ -62,8 +62,8 @@ class Consumers final : public Receiver, public Consumer::World {
   std::optional<Result<store::Ticket>> remove(std::string_view name);
   // Gives these letters of its receiver back to a consumer.
   Result<store::Ticket> replay(std::string_view name, ReplayOrder& order);
-  // The entries of a receiver of dead letters have changed.
-  void find_receivers();
+  // The entries of a receiver of dead letters have changed, or it is about to be deleted.
+  void find_receivers(bool is_deleted);
   // False: there is none of that name.
   bool unpin(std::string_view name, std::string_view group);
   // Some were deleted.
@@ -133,7 +133,7 @@ class Consumers final : public Receiver, public Consumer::World {
   void read_far(Consumer& consumer, const FarRead& read) override;
   void send_letters(Consumer& consumer, store::Ticket ticket,
                     const std::shared_ptr<LetterOrder>& order) override;
-  void find_receiver(Consumer& consumer);
+  void find_receiver(Consumer& consumer, bool is_deleted = true);
   void log_ignored_key(const ConsumerSetup& consumer) const;
   SetupRef advisory_stream(const Consumer& consumer) const;
 

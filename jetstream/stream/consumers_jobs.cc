@@ -13,16 +13,21 @@
 namespace pipit::js {
 namespace {
 
-// Step 3 of an abandoned order. Keeps the items that have still to be carried out.
-void finish_abandoned(Consumers& consumers, LetterOrder& order) {
+// Step 3 of an abandoned order. Keeps the items that have still to be carried out, and returns the order that deletes the
+// letters which were replaced.
+LetterOrderRef finish_abandoned(Consumers& consumers, LetterOrder& order) {
+  auto deletions =
+      std::make_shared<LetterOrder>(LetterOrder{order.old_home, order.consumer, order.old_home});
+  deletions->is_abandoned = true;
   for (LetterOrder::Item& item : std::exchange(order.items, {})) {
     if (item.fate == LetterOrder::Fate::open)
       order.items.push_back({std::move(item.death), item.old_letter});
     else if (item.fate == LetterOrder::Fate::lettered && item.old_letter != 0)
-      order.items.push_back({{.reason = Death::Reason::acknowledged}, item.old_letter});
+      deletions->items.push_back({{.reason = Death::Reason::acknowledged}, item.old_letter});
     else if (item.fate == LetterOrder::Fate::lettered)
       consumers.consumed(item.death.seq);
   }
+  return deletions;
 }
 
 // `shard` is that of the origin. An order that has a refusal already only returns.
@@ -32,8 +37,8 @@ void carry_out(Shard& shard, const SetupRef& origin, const std::weak_ptr<Consume
     if (!order->is_abandoned) {
       if (const auto one = who.lock()) one->letters_sent(*order);
     } else if (Stream* const same = shard.find_same(*origin)) {
-      finish_abandoned(same->consumers(), *order);
-      if (order->refusal.empty() && !order->items.empty()) carry_out(shard, origin, who, order);
+      for (const LetterOrderRef& next : {finish_abandoned(same->consumers(), *order), order})
+        if (next->refusal.empty() && !next->items.empty()) carry_out(shard, origin, who, next);
     }
   };
   Homes& homes = shard.job_streams()->homes;
@@ -89,13 +94,20 @@ bool Consumers::await_advisories(Consumer& consumer, const std::vector<uint64_t>
   return true;
 }
 
-void Consumers::find_receiver(Consumer& consumer) {
-  if (const JobStreams* const others = shard_.job_streams())
-    if (consumer.set_receiver(others->receivers.find(stream(), consumer.setup()))) wake(consumer);
+void Consumers::find_receiver(Consumer& consumer, bool is_deleted) {
+  const JobStreams* const others = shard_.job_streams();
+  if (others == nullptr) return;
+  LetterStreams streams = others->receivers.find(stream(), consumer.setup());
+  streams.is_deleted = is_deleted;
+  if (consumer.set_receivers(std::move(streams))) wake(consumer);
 }
 
-void Consumers::find_receivers() {
-  for (const auto& [name, consumer] : all_) find_receiver(*consumer);
+// The notes precede the deletion of a receiver in the store's log, so no start finds a consumer that does not expect one.
+void Consumers::find_receivers(bool is_deleted) {
+  for (const auto& [name, consumer] : all_) {
+    find_receiver(*consumer, is_deleted);
+    (void)save(*consumer, Consumer::Save::changes);
+  }
 }
 
 Result<store::Ticket> Consumers::replay(std::string_view name, ReplayOrder& order) {

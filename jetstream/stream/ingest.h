@@ -44,6 +44,7 @@ struct Publish {
   std::optional<CounterState> counter;                // what it brings about
   std::string extra;                                  // of the ack's JSON, from a comma on
   bool is_synced = false;                             // as in store::NewMessage
+  uint64_t replaces = 0;                              // as in store::NewMessage
   bool in_batch = false;  // of one of either kind, whose headers are checked in another order
   // For messages that are stored together: the effects of the earlier ones. Null: this one is stored alone.
   const BatchSoFar* batch = nullptr;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "jetstream/consumer/consumer_memory.h"
+#include "jetstream/stream/room.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/ascii.h"
 #include "protocol/header_edit.h"
@@ -58,7 +59,7 @@ std::string letter_headers(const StreamSetup& origin, const ConsumerSetup& consu
   };
   add(letter::kStream, origin.name());
   add(letter::kConsumer, consumer.name());
-  add(letter::kSequence, std::to_string(death.seq));
+  add(letter::kSequence, std::to_string(old ? old->seq : death.seq));
   add(letter::kTime, old ? std::string(old->time) : proto::format_unix_ns(job.ts_ns));
   add(letter::kDeliveries, std::to_string(death.deliveries));
   add(letter::kReason,
@@ -69,6 +70,10 @@ std::string letter_headers(const StreamSetup& origin, const ConsumerSetup& consu
   add(letter::kMsgId, msg_id.substr(0, msg_id.find('\r')));
   add(letter::kId, id);
   return headers;
+}
+
+bool keeps_letters(const StreamSetup& home) {
+  return home.config.deny_delete || home.config.sealed;
 }
 
 // Writes the letter of one job into `item`, or finds out that it needs none.
@@ -89,25 +94,35 @@ Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order,
     item.fate = Fate::lettered;
     return {};
   }
-  auto job = item.old_letter != 0 ? receiver.store->read(receiver.id, item.old_letter)
-                                  : origin.store->read(origin.id, death.seq);
+  const StreamSetup& home = order.old_home ? *order.old_home : origin;
+  auto job = home.store->read(home.id, order.old_home ? item.old_letter : death.seq);
   if (!job && job.error().code != Errc::invalid_argument) return job.take_error();
-  if (!job) {
+  // An old letter that cannot be deleted stays the only one of its job.
+  if (!job || (order.old_home && keeps_letters(home))) {
     item.fate = Fate::gone;
     return {};
   }
+  if (const std::string_view why = why_no_letters(receiver, origin); !why.empty()) {
+    if (!order.old_home) return Error{Errc::denied, 0, "JetStream", std::string(why)};
+    item.fate = Fate::gone;
+    return {};
+  }
+  item.old_bytes = job.value().headers.size();
   job.value().headers = letter_headers(origin, *order.consumer, item, id, job.value());
   item.letter = std::move(job).value();
   item.id = std::move(key);
   return {};
 }
 
+// Without a wait for the disk, so false may be wrong.
+bool is_deleted(const StreamSetup& home, uint64_t seq) {
+  const auto message = home.store->read_now(home.id, seq);
+  return !message && message.error().code == Errc::invalid_argument;
+}
+
 void write_letters(const StreamSetup& origin, LetterOrder& order) {
-  if (order.receiver->config.storage == StorageKind::memory &&
-      origin.config.storage != StorageKind::memory) {
-    order.refusal = "it is in memory, and the jobs are on the disk";
-    return;
-  }
+  order.frees_room =
+      origin.config.retention != Retention::limits && origin.store == order.receiver->store;
   order.memory = store::MemoryCharge(origin.owner, store::MemoryKind::read_ahead, 0);
   const size_t most = lacks_room_to_read_ahead(origin.memory()) ? kShortOrderBytes : kOrderBytes;
   for (LetterOrder::Item& item : first_items(order)) {
@@ -153,10 +168,15 @@ void Stream::store_letters(const LetterOrderRef& order, const std::function<void
   std::deque<Publish> publishes;
   std::vector<Grouped> group;
   std::vector<LetterOrder::Item*> appended;
+  const bool replaces = order->old_home && order->old_home->is_same(*setup_);
+  const auto state = setup_->store->state(setup_->id);
+  uint64_t spare_bytes =
+      config.max_bytes > 0 ? static_cast<uint64_t>(config.max_bytes) : UINT64_MAX;
+  if (state) spare_bytes -= std::min(spare_bytes, state.value().bytes);
   for (LetterOrder::Item& item : first_items(*order)) {
     if (item.death.reason == Death::Reason::acknowledged) {
       const auto removed =
-          config.deny_delete || config.sealed
+          keeps_letters(*setup_)
               ? Result<store::Receipt>(store::Receipt())
               : setup_->store->remove(setup_->id, {item.old_letter, item.old_letter}, false);
       if (removed) ticket = std::max(ticket, removed.value().ticket);
@@ -165,6 +185,15 @@ void Stream::store_letters(const LetterOrderRef& order, const std::function<void
       else
         order->refusal = removed.error().text;
     } else if (!item.id.empty()) {
+      // The old letter stays if the new one is larger, and max_bytes has no room for the difference.
+      const size_t growth =
+          item.letter.headers.size() - std::min(item.letter.headers.size(), item.old_bytes);
+      if (replaces && (growth > spare_bytes || is_deleted(*setup_, item.old_letter))) {
+        item.fate = Fate::gone;
+        item.letter = {};
+        continue;
+      }
+      if (replaces) spare_bytes -= growth;
       Publish& publish = publishes.emplace_back();
       publish.subject = item.letter.subject;
       publish.headers = item.letter.headers;
@@ -172,11 +201,20 @@ void Stream::store_letters(const LetterOrderRef& order, const std::function<void
       publish.ts_ns = shard_.clock().wall_ns();
       publish.is_synced = when != AckWhen::at_once;
       if (publish.is_synced) publish.id = item.id;
-      // The letter that it replaces is deleted next.
-      publish.beyond_limits = item.old_letter != 0 && !config.deny_delete;
+      publish.replaces = replaces ? item.old_letter : 0;
+      publish.beyond_limits = replaces;
       group.push_back({&publish, group.size() + 1, true, 0});
       group.back().last_on_subject = last_before(group);
       appended.push_back(&item);
+    }
+  }
+  // If failed jobs fill the store, only a replay can make room. So an empty receiver takes one letter beyond the store's limit.
+  if (!group.empty() && order->frees_room && state && state.value().messages == 0) {
+    Publish& first = publishes.front();
+    if (find_full(first) &&
+        counted_size(*setup_, first.subject, first.headers, first.payload) <= spare_bytes) {
+      first.beyond_limits = true;
+      group.resize(1);
     }
   }
   expect_removals();

@@ -1,5 +1,6 @@
 #include "jetstream/stream/receivers.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -60,13 +61,28 @@ Receivers::Origins Receivers::erase(std::string_view name) {
   return std::move(origins_.extract(found).mapped());
 }
 
-SetupRef Receivers::find(const StreamSetup& stream, const ConsumerSetup& consumer) const {
-  if (consumer.rules().ack_policy != AckPolicy::explicitly) return nullptr;
+LetterStreams Receivers::find(const StreamSetup& stream, const ConsumerSetup& consumer) const {
+  if (consumer.rules().ack_policy != AckPolicy::explicitly) return {};
   const std::lock_guard lock(mutex_);
-  if (by_entry_.empty() || is_servers_own(stream.config)) return nullptr;
-  auto found = by_entry_.find(stream.name() + '.' + consumer.name());
-  if (found == by_entry_.end() && consumer.is_durable()) found = by_entry_.find(stream.name());
-  return found == by_entry_.end() ? nullptr : found->second;
+  if (by_entry_.empty() || is_servers_own(stream.config)) return {};
+  const auto receiver_of = [this](const std::string& entry) {
+    const auto found = by_entry_.find(entry);
+    return found == by_entry_.end() ? nullptr : found->second;
+  };
+  const SetupRef of_all = consumer.is_durable() ? receiver_of(stream.name()) : nullptr;
+  const SetupRef own = receiver_of(stream.name() + '.' + consumer.name());
+  return own ? LetterStreams{own, of_all} : LetterStreams{of_all};
+}
+
+std::vector<SetupRef> Receivers::of(const std::string& origin) const {
+  const std::lock_guard lock(mutex_);
+  std::vector<SetupRef> found;
+  for (auto at = by_entry_.lower_bound(origin);
+       at != by_entry_.end() && at->first.starts_with(origin); ++at)
+    if (at->first.substr(0, at->first.find('.')) == origin &&
+        std::ranges::find(found, at->second) == found.end())
+      found.push_back(at->second);
+  return found;
 }
 
 }  // namespace pipit::js

@@ -7,7 +7,9 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "jetstream/consumer/letter_order.h"
 #include "jetstream/setup/consumer_setup.h"
 #include "jetstream/setup/stream_setup.h"
 
@@ -23,8 +25,9 @@ class Receivers {
   // Any stream that is new or has changed. One with a conflict receives nothing.
   Origins put(const SetupRef& stream);
   Origins remove(std::string_view name);
-  // Null: the consumer has no receiver.
-  SetupRef find(const StreamSetup& stream, const ConsumerSetup& consumer) const;
+  LetterStreams find(const StreamSetup& stream, const ConsumerSetup& consumer) const;
+  // The receivers that list this stream, or one of its consumers.
+  std::vector<SetupRef> of(const std::string& origin) const;
 
  private:
   // These two need the lock.

@@ -238,6 +238,7 @@ store::NewMessage Stream::new_message(const Publish& publish) const {
   message.beyond_limits = publish.beyond_limits;
   message.more_comes = true;
   message.synced = publish.is_synced;
+  message.replaces = publish.replaces;
   return message;
 }
 

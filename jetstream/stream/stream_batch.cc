@@ -43,7 +43,10 @@ void Stream::abandoned(std::string_view id, std::string_view reason) {
 Result<store::Receipt> Stream::append_all(std::span<const store::NewMessage> messages,
                                           std::optional<JsErr>& full) {
   const std::lock_guard lock(shard_.batches().storing);
-  full = find_limit_reached(*setup_, messages);
+  // See store_letters().
+  if (!setup_->receives_letters ||
+      !std::ranges::all_of(messages, &store::NewMessage::beyond_limits))
+    full = find_limit_reached(*setup_, messages);
   if (full) return limit_error(*full);
   return setup_->store->append_all(setup_->id, messages);
 }

@@ -50,6 +50,7 @@ std::optional<AckSubject> parse_from_stream(std::string_view rest, bool allows_m
   if (dot != std::string_view::npos && !allows_more) return {};
   // An acknowledgement is valid whatever these two tokens contain.
   read_number(time, ack.ts_ns);
+  ack.is_replay = ack.ts_ns != 0 && time.front() == '0';
   read_number(rest.substr(0, dot), ack.pending);
   return ack;
 }
@@ -89,6 +90,10 @@ void write_ack_subject(std::string& out, std::string_view stream, std::string_vi
   out.resize(kAckPrefix.size() + stream.size() + 1 + consumer.size() + tail.size());
   char* const at = proto::put_short(proto::put_short(out.data(), kAckPrefix), stream);
   proto::put_short(proto::put_short(proto::put_literal(at, "."), consumer), tail);
+}
+
+void mark_replay_ack(std::string& subject) {
+  subject.insert(subject.rfind('.', subject.rfind('.') - 1) + 1, 1, '0');
 }
 
 std::optional<AckSubject> parse_ack_subject(std::string_view subject) {

@@ -25,9 +25,12 @@ inline constexpr std::string_view kAckPrefix = "$JS.ACK.";
 // Replaces what is in `out` by the prefix "$JS.ACK.<stream>.<consumer>." and the rest.
 void write_ack_subject(std::string& out, std::string_view stream, std::string_view consumer,
                        const AckPlace& place);
+// Marks the ack subject of a replayed dead letter by a zero before the digits of its time, so all its numbers stay as they are.
+void mark_replay_ack(std::string& subject);
 // The names are views into the subject.
 struct AckSubject : AckPlace {
   std::string_view stream, consumer;
+  bool is_replay = false;  // see mark_replay_ack()
 };
 // Also accepts the longer form of other servers, which has a domain and the hash of an account before the stream, and may
 // have more tokens at the end. Nothing: the subject has neither form.

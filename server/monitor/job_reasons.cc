@@ -26,7 +26,10 @@ void judge_jobs(const ConsumerFigures& consumer, int64_t now_ns,
               count_text(seq);
     add(Kind::gave_up, name + " gave up messages of " + stream,
         name + " gave up " + count_text(consumer.given_up, "message", "messages"),
-        "They were delivered as often as they may be (max_deliver), and never acknowledged.",
+        consumer.jobs && consumer.jobs->lacks_receiver
+            ? "They were terminated or have reached max_deliver, and wait for a receiver of dead "
+              "letters."
+            : "They were delivered as often as they may be (max_deliver), and never acknowledged.",
         "Look into why it fails on them: " + seqs + " of " + stream +
             ". Then delete them, or let a stream with pipit.dead_letters_of take them.");
   }
@@ -37,8 +40,12 @@ void judge_jobs(const ConsumerFigures& consumer, int64_t now_ns,
     const std::string text = receiver + " refuses the dead letters of " + name;
     add(Kind::dead_letters_refused, text, text,
         "The cause: " + jobs.refusal + ". " + count_text(jobs.dying, "job waits", "jobs wait") +
-            " in " + stream + ". Such jobs count towards max_ack_pending.",
-        "Make room in " + receiver + ", or change its settings.");
+            " in " + stream + ".",
+        "Make room in " + receiver + ", change its settings, or create it again." +
+            (jobs.first_dying == 0
+                 ? ""
+                 : " To drop a job instead, delete its message: the first is number " +
+                       count_text(jobs.first_dying) + " of " + stream + "."));
   }
   if (jobs.has_new_letters)
     add(Kind::dead_letters, "Jobs of " + name + " have become dead letters",

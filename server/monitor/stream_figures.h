@@ -24,6 +24,8 @@ struct JobQueueFigures {
   std::string receiver, refusal;
   uint64_t dying = 0, replaying = 0, held = 0, active_keys = 0;
   uint64_t max_deliver_letters = 0, terminated_letters = 0;
+  uint64_t first_dying = 0;
+  bool lacks_receiver = false;
   bool has_new_letters = false;  // of the last ten minutes
   // A job that has held others of its key for five minutes. `stuck_seq` 0: there is none.
   std::string stuck_key;

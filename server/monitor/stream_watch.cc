@@ -97,7 +97,9 @@ JobQueueFigures figures_of(const js::JobFigures& jobs, int64_t now_ns, int64_t m
                     jobs.held,
                     jobs.active_keys,
                     jobs.max_deliver_letters,
-                    jobs.terminated_letters};
+                    jobs.terminated_letters,
+                    jobs.first_dying,
+                    jobs.lacks_receiver};
   f.has_new_letters = jobs.letter_ns != 0 && now_ns - jobs.letter_ns < 10 * minute_ns;
   if (jobs.blocker.seq == 0 || now_ns - jobs.blocker.since_ns < 5 * minute_ns) return f;
   f.stuck_key = jobs.blocker.key;
@@ -108,8 +110,9 @@ JobQueueFigures figures_of(const js::JobFigures& jobs, int64_t now_ns, int64_t m
 }
 
 bool holds_all_it_may(const ConsumerFigures& consumer) {
+  const uint64_t dying = consumer.jobs ? consumer.jobs->dying : 0;
   return consumer.max_ack_pending > 0 &&
-         consumer.ack_pending >= static_cast<uint64_t>(consumer.max_ack_pending);
+         consumer.ack_pending >= dying + static_cast<uint64_t>(consumer.max_ack_pending);
 }
 
 // True if new messages make the stream remove its oldest ones, or will soon.
@@ -337,6 +340,7 @@ void StreamWatch::look_at(js::StreamStats& seen, StreamFigures& stream,
     candidate.active_ns = std::max(
         {now.start_ns, f.delivered_ns, f.acked_ns, candidate.stats.consumer->created_ns()});
     f.gave_up = f.given_up > 0 && (seen.stream->config.retention != js::Retention::limits ||
+                                   (candidate.stats.jobs && candidate.stats.jobs->lacks_receiver) ||
                                    now.ns - candidate.stats.given_up.last_ns < 10 * minute_ns_);
     if (candidate.stats.jobs) f.jobs = figures_of(*candidate.stats.jobs, now.ns, minute_ns_);
     stream.waiting += waiting;

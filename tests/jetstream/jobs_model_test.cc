@@ -58,7 +58,8 @@ class Episode {
     bool is_acked = false;  // its latest delivery
     bool is_acked_in_time = false;
     bool is_done = false;      // and that was confirmed
-    bool has_ended = false;    // once, by an acknowledgement or a letter
+    bool has_ended = false;    // once, by an acknowledgement or a failure for good
+    bool is_last = false;      // it has had as many deliveries as it may
     uint64_t letter = 0;       // the latest one
     bool is_replayed = false;  // that letter may be
   };
@@ -141,7 +142,8 @@ class Episode {
     const bool is_ack = word == "+ACK";
     job.is_acked = is_ack;
     job.is_acked_in_time = is_ack && clock_.wall < job.due_ns;
-    job.has_ended |= is_ack;
+    // A dying job holds no key.
+    job.has_ended |= word != "-NAK";
     server_->consumers().receive({std::exchange(job.reply, {}),
                                   wants_confirmation && is_ack ? "confirmed." + name : "",
                                   {},
@@ -199,9 +201,11 @@ class Episode {
       if (other.key != job.key) continue;
       check(other.reply.empty() || clock_.wall >= other.due_ns, name,
             "it is in work together with " + other_name);
-      check(is_replay || other.seq == 0 || other.seq >= seq || other.has_ended, name,
-            "it has overtaken " + other_name);
+      check(is_replay || other.seq == 0 || other.seq >= seq || other.has_ended || other.is_last,
+            name, "it has overtaken " + other_name);
     }
+    job.is_last |= parse_ack_subject(heard.reply).value().deliveries ==
+                   static_cast<uint64_t>(plan_.consumer.max_deliver);
     job.reply = heard.reply;
     job.due_ns = clock_.wall + plan_.consumer.ack_wait_ns - kMillisecondNs;
     job.is_acked = job.is_acked_in_time = false;
@@ -264,12 +268,7 @@ class Episode {
 };
 
 TEST_CASE("job queues keep their promises over kills, power cuts and a full store") {
-  uint64_t first = 1, count = 60;
-  if (const char* const chosen = std::getenv("PIPIT_JOB_SEEDS")) {
-    char* colon = nullptr;
-    first = std::strtoull(chosen, &colon, 10);
-    count = *colon == ':' ? std::strtoull(colon + 1, nullptr, 10) : 1;
-  }
+  const auto [first, count] = chosen_seeds(60);
   for (uint64_t seed = first; seed < first + count; ++seed) {
     CAPTURE(seed);
     CHECK(Episode(seed, Planted::none).run() == "");

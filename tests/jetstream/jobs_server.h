@@ -1,9 +1,10 @@
 // A server without threads for tests of job queues: the stream Q, the receiver D of its dead letters on another reactor,
-// and the file store over a simulated disk. The test says which of them takes the next step.
+// the file store over a simulated disk, and a memory store. The test says which of them takes the next step.
 #pragma once
 #include <doctest/doctest.h>
 
 #include <array>
+#include <cstdlib>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -14,6 +15,7 @@
 #include "jetstream/api/catalogue.h"
 #include "jetstream/config/job_keys.h"
 #include "jetstream/store/file_store.h"
+#include "jetstream/store/memory_store.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/job_streams.h"
 #include "jetstream/stream/stream.h"
@@ -68,6 +70,15 @@ class FaultyStore final : public store::StoreProxy {
   const Planted planted_;
 };
 
+// The first seed and their number, which PIPIT_JOB_SEEDS=FIRST:COUNT may choose.
+inline std::pair<uint64_t, uint64_t> chosen_seeds(uint64_t usual_count) {
+  const char* const chosen = std::getenv("PIPIT_JOB_SEEDS");
+  if (chosen == nullptr) return {1, usual_count};
+  char* colon = nullptr;
+  const uint64_t first = std::strtoull(chosen, &colon, 10);
+  return {first, *colon == ':' ? std::strtoull(colon + 1, nullptr, 10) : 1};
+}
+
 struct Heard {
   std::string to, reply, headers, payload;
 };
@@ -91,6 +102,8 @@ struct Plan {
   ConsumerConfig consumer;
   Planted planted = Planted::none;
   bool sync_always = true;
+  bool has_receiver = true;
+  int64_t queue_ns = 1, receiver_ns = 1;  // when they were created
 
   Plan() {
     for (StreamConfig* const each : {&queue, &receiver}) {
@@ -115,7 +128,8 @@ class Server final : store::StoreListener {
  public:
   static constexpr uint64_t kParts = 6;
 
-  Server(store::Vfs& vfs, store::Clock& system, const Plan& plan) : clock_(system) {
+  Server(store::Vfs& vfs, store::Clock& system, const Plan& plan)
+      : sync_always_(plan.sync_always), clock_(system) {
     settings_.max_buffered_msgs = settings_.max_buffered_bytes = 1 << 20;
     settings_.new_id = [] { return std::string("id"); };
     settings_.log = [](Settings::Say, const std::string&) {};
@@ -137,17 +151,54 @@ class Server final : store::StoreListener {
     files = std::move(opened).value();
     store_ = std::make_unique<FaultyStore>(*files, plan.planted);
     internal_ = std::make_unique<InternalStreams>(*files);
-    queue = define(plan.queue, plan.sync_always);
-    receiver = define(plan.receiver, plan.sync_always);
+    queue = define(plan.queue, plan.queue_ns);
+    if (plan.has_receiver) receiver = define(plan.receiver, plan.receiver_ns);
     store_->queue = queue->id;
     for (const SetupRef& each : {queue, receiver})
-      REQUIRE(homes_.shard(homes_.of(each->name())).open(each));
-    if (queue->consumers->count() > 0) return;
-    const ConsumerRef consumer =
-        queue->consumers->make(plan.consumer, 1, ConsumerLog::open(*queue).value());
-    REQUIRE(consumers().add(consumer, find_start(*queue, plan.consumer).value()).ok());
+      if (each) REQUIRE(shard_of(each).open(each));
+    if (queue->consumers->count() == 0) add_consumer(plan.consumer, 1);
+  }
+
+  // These do what the API does for an operator, and need a disk that works.
+  void commit() {
     while (files->turn()) {
     }
+  }
+  void add_consumer(const ConsumerConfig& config, int64_t created_ns) {
+    const ConsumerRef consumer =
+        queue->consumers->make(config, created_ns, ConsumerLog::open(*queue).value());
+    REQUIRE(consumers().add(consumer, find_start(*queue, config).value()).ok());
+    commit();
+  }
+  void update_consumer(const ConsumerConfig& config) {
+    const ConsumerRef old = queue->consumers->find("c");
+    REQUIRE(
+        consumers().update(queue->consumers->make(config, old->created_ns(), old->notes())).ok());
+    commit();
+  }
+  SetupRef create(const StreamConfig& config, int64_t created_ns) {
+    SetupRef stream = define(config, created_ns);
+    commit();
+    REQUIRE(shard_of(stream).open(stream));
+    return stream;
+  }
+  void update(SetupRef& stream, const StreamConfig& config) {
+    const auto setup = std::make_shared<StreamSetup>(*stream);
+    setup->config = config;
+    setup->receives_letters = !letter_origins_of(config).empty();
+    REQUIRE(setup->store->update_stream(setup->id, Catalogue::settings_of(config, {})).ok());
+    commit();
+    stream = setup;
+    shard_of(stream).update(stream);
+    others_.put(stream);
+  }
+  void remove(SetupRef& stream) {
+    others_.remove(stream->name());
+    shard_of(stream).close(stream->name());
+    REQUIRE(stream->store->delete_stream(stream->id).ok());
+    stream->internal->drop(stream->id);
+    commit();
+    stream = nullptr;
   }
 
   // One step of a reactor, of the store or of the reader.
@@ -172,7 +223,7 @@ class Server final : store::StoreListener {
                          {},
                          "{\"batch\":" + std::to_string(batch) + ',' + std::string(more) + '}'});
   }
-  uint64_t count(const SetupRef& of) { return files->state(of->id).value().messages; }
+  uint64_t count(const SetupRef& of) { return of->store->state(of->id).value().messages; }
 
   Clients clients;
   std::atomic<int64_t> store_limit{INT64_MAX};
@@ -180,21 +231,30 @@ class Server final : store::StoreListener {
   SetupRef queue, receiver;
 
  private:
-  SetupRef define(const StreamConfig& config, bool sync_always) {
+  Shard& shard_of(const SetupRef& stream) { return homes_.shard(homes_.of(stream->name())); }
+  SetupRef define(const StreamConfig& config, int64_t created_ns) {
     const auto setup = std::make_shared<StreamSetup>();
     setup->config = config;
-    setup->created_ns = 1;
-    setup->store = store_.get();
-    setup->internal = internal_.get();
-    setup->store_limit = &store_limit;
-    if (!sync_always || config.persist_mode == PersistMode::async)
-      setup->ack_when = AckWhen::written;
-    for (const auto& [id, name] : files->streams())
+    setup->created_ns = created_ns;
+    setup->receives_letters = !letter_origins_of(config).empty();
+    if (config.storage == StorageKind::memory) {
+      setup->store = setup->memory_store = &memory_;
+      setup->internal = &memory_internal_;
+      setup->ack_when = AckWhen::at_once;
+    } else {
+      setup->store = store_.get();
+      setup->internal = internal_.get();
+      setup->store_limit = &store_limit;
+      if (!sync_always_ || config.persist_mode == PersistMode::async)
+        setup->ack_when = AckWhen::written;
+    }
+    store::Store& kept = *setup->store;
+    for (const auto& [id, name] : kept.streams())
       if (name == config.name) setup->id = id;
     if (setup->id == 0)
       REQUIRE(
-          files->create_stream(config.name, Catalogue::settings_of(config, {}), 1, setup->id).ok());
-    REQUIRE(files->count_bytes(setup->id, nullptr).ok());
+          kept.create_stream(config.name, Catalogue::settings_of(config, {}), 1, setup->id).ok());
+    REQUIRE(kept.count_bytes(setup->id, nullptr).ok());
     others_.put(setup);
     return setup;
   }
@@ -209,8 +269,11 @@ class Server final : store::StoreListener {
   }
   void lost(store::StreamId, store::SequenceRange) override {}
 
+  const bool sync_always_;
   Settings settings_;
   JsClock clock_;
+  store::MemoryStore memory_{clock_};
+  InternalStreams memory_internal_{memory_};
   Homes homes_;
   DirectReader reader_{homes_};
   JobStreams others_{homes_};

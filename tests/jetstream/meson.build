@@ -49,6 +49,7 @@ if not only_threads
     'memory_stream_room_test.cc',
     'message_search_test.cc',
     'jobs_model_test.cc',
+    'jobs_outage_test.cc',
     'js_clock_test.cc',
     'message_ttl_test.cc',
     'pace_test.cc',

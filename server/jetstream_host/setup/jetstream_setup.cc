@@ -88,6 +88,9 @@ js::Settings jetstream_settings(const Broker& broker) {
     return js::ConsumerServerLimits{now.max_ack_pending, now.max_request_batch,
                                     now.default_max_consumers};
   };
+  s.max_payload = [&broker] {
+    return static_cast<uint64_t>(broker.settings()->options.max_payload);
+  };
   s.request_queue_limit = o.request_queue_limit;
   s.max_buffered_msgs = o.max_buffered_msgs;
   s.max_buffered_bytes = o.max_buffered_size;

@@ -247,7 +247,7 @@ def a_replay_reaches_its_consumer_alone(server, client):
     client.api("STREAM.DELETE.Q")
     client.queue()
     client.consumer()
-    equal(client.replay(), (0, 2, 0))
+    equal(client.replay(), (2, 0, 0))
 
 
 def a_receiver_that_refuses_loses_nothing(_, client):
@@ -263,8 +263,7 @@ def a_receiver_that_refuses_loses_nothing(_, client):
     client.await_counts(D=1, Q=3)
     client.replay()
     client.receiver("", "UPDATE")
-    client.await_counts(Q=2)  # without a receiver, a terminated job is deleted, and one after max_deliver stays
-    equal(names(client.fetch()), ["e"])
+    equal((names(client.fetch()), client.count("Q"), client.state()["pipit"]["given_up"]), (["e"], 3, 2))
     client.receiver(name="M", storage="memory")
     wait_until(lambda: "in memory" in client.state()["pipit"].get("refusal", ""))
 
@@ -314,11 +313,15 @@ def letters_and_replays_survive_restores(_, client):
     client.await_counts(D=2, Q=0)
     restore(client, take_backup(client, "D"))
     restore(client, earlier)
-    equal(client.replay(), (0, 2, 0))  # "a" comes anyway, and the sequence of "b" goes to the next job
-    client.fill("c")
-    client.end(client.fetch())
-    equal(client.replay(), (2, 0, 0))
-    equal(names(client.fetch()), ["a", "b"])
+    answer = client.api("PIPIT.REPLAY.D.Q.c", {})
+    equal((answer["replayed"], answer["skipped_because"]), (1, {"job_still_queued": 1}))
+    client.fill("c")  # it gets the sequence of "b"
+    jobs = client.fetch()
+    equal(names(jobs), ["b", "a", "c"])
+    client.end(jobs[1:])
+    client.await_counts(D=2, Q=0)
+    equal(client.replay(), (1, 1, 0))
+    equal(names(client.fetch()), ["a"])
 
 
 def a_new_consumer_keeps_its_replays_over_a_restart(server, client):
@@ -434,10 +437,13 @@ def limits_take_the_front_of_a_backlog(server, client):
     client.queue(retention="limits", max_msgs=200)
     client.consumer(metadata={KEYS: "2"})
     client.fill(*(f"a.{n}" for n in range(200)))
-    equal(names(client.fetch()), ["a.0"])
+    jobs = client.fetch()
+    equal(names(jobs), ["a.0"])
     for first in (70, 140):
         client.fill(*(f"a.{n}" for n in range(first + 130, first + 200)))
         wait_until(lambda: client.state()["num_ack_pending"] == 0)
+        equal(client.fetch(), [])
+        client.end(jobs)
         jobs = client.fetch()
         equal(names(jobs), [f"a.{first}"])
         wait_until(lambda: client.state()["pipit"]["held"] == 199)

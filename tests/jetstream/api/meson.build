@@ -37,6 +37,8 @@ test('JetStream with full storage', python, args: [files('full_storage_test.py')
   suite: 'jetstream', protocol: 'tap', timeout: 60)
 test('JetStream gives workers their jobs', python, args: [files('workers_test.py'), pipit], env: api_test_env,
   suite: 'jetstream', protocol: 'tap', timeout: 60)
+test('JetStream job queues in an outage', python, args: [files('outage_test.py'), pipit],
+  env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 120)
 test('JetStream job queues', python, args: [files('jobs_test.py'), pipit, sanitized ? '--sanitized' : []],
   env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 120)
 test('JetStream differences are documented', python,
