@@ -222,7 +222,8 @@ Result<void> Takeover::copy_streams(Server& server, const Options& options) {
   };
   const std::string advice =
       "give its key in the environment variable " + std::string(kSecretVariable);
-  StreamCopier copier(server, options, {std::move(secrets).value(), advice}, on_read);
+  StreamCopier copier(server, *Server::Impl::broker_of(server).jetstream, options,
+                      {std::move(secrets).value(), advice}, on_read);
   const auto fault = [](const NatsStream& stream, const Error& error) {
     return "stream " + stream.full_name() + ": " + error.text;
   };
@@ -234,10 +235,7 @@ Result<void> Takeover::copy_streams(Server& server, const Options& options) {
   size_t number = 0;
   for (const NatsStream& stream : streams_) {
     const auto copied = copier.copy(stream);
-    // JetStream refuses a stream for a limit or a full disk.
-    if (!copied)
-      return import_error(fault(stream, copied.error()) +
-                          (copied.error().api_error == 0 ? "" : room_text(server)));
+    if (!copied) return import_error(fault(stream, copied.error()) + room_text(server));
     log(copied.value().damaged ? LogLevel::warning : LogLevel::info,
         "Imported stream " + stream.full_name() + " (" + count_text(++number) + " of " +
             count_text(streams_.size()) + "): " + copied.value().text);
@@ -245,13 +243,11 @@ Result<void> Takeover::copy_streams(Server& server, const Options& options) {
   return {};
 }
 
+// Empty unless the disk is full or fails. The other refusals name their causes themselves.
 std::string Takeover::room_text(Server& server) const {
-  const js::JetStream& jetstream = *Server::Impl::broker_of(server).jetstream;
-  const int64_t limit = jetstream.settings().max->file;
-  std::string text = " (";
-  if (const auto fault = jetstream.storage().fault()) text += fault->text + "; ";
-  text += "the copy needs about " + size_text(source_bytes()) + ", max_file_store is " +
-          size_text(static_cast<uint64_t>(limit));
+  const auto fault = Server::Impl::broker_of(server).jetstream->storage().fault();
+  if (!fault) return {};
+  std::string text = " (" + fault->text + "; the copy needs about " + size_text(source_bytes());
   if (const auto disk = net::disk_size(store_))
     text += ", and the disk has " + size_text(disk->available) + " left";
   return text + ')';

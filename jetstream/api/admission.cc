@@ -74,7 +74,11 @@ ApiOutcome Api::restore_checked(std::string_view name, StreamConfig config, Setu
   if (name.find_first_of("\\/") != name.npos)
     return api_error(JsErr::name_contains_path_separators);
   set_static_metadata(config);
-  if (ApiOutcome refused = check_config(context, config)) return refused;
+  // An imported stream exists already, so it need not fit limits or origins that have changed since.
+  const StandingStreams none;
+  if (ApiOutcome refused =
+          check_config(settings_.is_importing() ? CheckContext{none, {}, {}} : context, config))
+    return refused;
   config.num_replicas = 1;  // it may come from a cluster
   if (context.streams.find(name) != nullptr || catalogue_.find_set_aside(name) != nullptr)
     return api_error(JsErr::name_exists_restore_failed);

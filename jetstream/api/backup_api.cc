@@ -126,7 +126,7 @@ std::optional<ApiError> BackupApi::restore(const SetupRef& stream, std::string& 
 void BackupApi::receive(const SetupRef& stream, const std::shared_ptr<ChunkReceiver>& chunks,
                         Host::Subscription subscription) {
   const int64_t start = clock_.wall_ns();
-  NewStream filled(stream, settings_.read_time_zone, start, [this] { return transfers_.rest(); });
+  NewStream filled(stream, settings_, start, [this] { return transfers_.rest(); });
   Result<void> outcome = read_backup(*chunks, filled);
   if (outcome) outcome = chunks->read_to_end();
   std::string answer;
@@ -176,7 +176,8 @@ std::optional<ApiError> BackupApi::finish(const SetupRef& stream, const NewStrea
       continue;
     ConsumerConfig config = each.config;
     set_static_metadata(config);
-    if (const auto fault = check_consumer(context, config))
+    if (const auto fault = settings_.is_importing() ? check_stored_consumer(stream->config, config)
+                                                    : check_consumer(context, config))
       return api_error(JsErr::restore_failed,
                        "consumer " + each.config.name + ": " + fault->description);
     DeliveryState state(each.config.ack_policy, 1);

@@ -64,7 +64,7 @@ Result<BlockIndex> read_block_index(std::string_view bytes) {
   index.first_seq = numbers.varint() & ~kNoSequence;
   (void)numbers.signed_varint();
   index.last_seq = numbers.varint() & ~kNoSequence;
-  (void)numbers.signed_varint();
+  index.last_ts_ns = numbers.signed_varint();
   const uint64_t deleted = numbers.varint();
   (void)numbers.take(kLastChecksum);
   if (version == 2 && deleted > 0) {
@@ -90,7 +90,8 @@ Result<std::vector<BlockIndex>> read_stream_index(std::string_view bytes, std::s
   NumberReader numbers(bytes.substr(0, bytes.size() - kHash));
   const bool known = numbers.fixed(1) == kStateMagic;
   const uint64_t version = numbers.fixed(1);
-  for (int i = 0; i < 6; ++i) (void)numbers.varint();  // the state of the stream
+  for (int i = 0; i < 5; ++i) (void)numbers.varint();  // the state of the stream
+  const int64_t last_ts_ns = numbers.signed_varint();
   skip_subjects(numbers, version);
   std::vector<BlockIndex> blocks;
   for (uint64_t left = numbers.varint(); left > 0 && numbers.ok(); --left) {
@@ -107,7 +108,24 @@ Result<std::vector<BlockIndex>> read_stream_index(std::string_view bytes, std::s
     if (deleted > 0) read_set(numbers, block);
   }
   if (!known || !numbers.ok() || version > 4) return damaged();
+  if (!blocks.empty()) blocks.back().last_ts_ns = last_ts_ns;
   return blocks;
+}
+
+Result<SourcesIndex> read_sources_index(std::string_view bytes) {
+  NumberReader numbers(bytes);
+  const bool known = numbers.fixed(1) == 1;
+  uint64_t left = numbers.fixed(8);
+  SourcesIndex index;
+  index.next_seq = numbers.fixed(8);
+  for (; left > 0 && numbers.ok(); --left) {
+    SourcesIndex::Source& source = index.sources.emplace_back();
+    source.key = numbers.take(to_size(numbers.varint()));
+    source.seq = numbers.varint();
+    source.identity = numbers.take(to_size(numbers.varint()));
+  }
+  if (!known || !numbers.ok()) return archive_fault("the index of the sources is damaged");
+  return index;
 }
 
 }  // namespace pipit::js::archive

@@ -311,6 +311,15 @@ std::optional<ApiError> not_updatable(std::string_view what) {
 
 }  // namespace
 
+std::optional<ApiError> check_stored_consumer(const StreamConfig& stream, ConsumerConfig& config) {
+  StreamConfig unlimited;
+  unlimited.subjects = stream.subjects;
+  unlimited.num_replicas = 1;
+  config.num_replicas = std::min<decltype(config.num_replicas)>(config.num_replicas,
+                                                                1);  // it may come from a cluster
+  return check_consumer({unlimited, {}, {}}, config);
+}
+
 std::optional<ApiError> check_consumer(const ConsumerContext& context, ConsumerConfig& config) {
   if (Fault fault = complete(context, config)) return fault;
   if (Fault fault = check_names(context, config)) return fault;

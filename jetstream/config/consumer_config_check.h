@@ -26,6 +26,8 @@ struct ConsumerContext {
 
 // Fills in the defaults, then checks all that needs no other consumer.
 std::optional<ApiError> check_consumer(const ConsumerContext& context, ConsumerConfig& config);
+// The same for a consumer that exists already: limits apply only to new ones.
+std::optional<ApiError> check_stored_consumer(const StreamConfig& stream, ConsumerConfig& config);
 
 // How many consumers that are counted a stream may have; 0: any number.
 int64_t max_consumers(const ConsumerContext& context);

@@ -56,14 +56,10 @@ std::optional<SourceNotes::Note> EarlierCopies::find(const StreamSetup& stream,
   return newest && newest->stream_seq > after ? newest : std::nullopt;
 }
 
-// A header and a key both begin with the name of the origin, and a blank.
 void EarlierCopies::examine(const store::StoredMessage& message) {
-  const std::string_view header = source_header_of(message);
-  const std::string_view name = header.substr(0, header.find(' ') + 1);
-  if (name.empty()) return;
-  for (auto at = newest_.lower_bound(name); at != newest_.end() && at->first.starts_with(name);
-       ++at)
-    if (!at->second) at->second = position_of(message, at->first);
+  visit_sources_of(message, newest_, [&message](const std::string& key, auto& newest) {
+    if (!newest) newest = position_of(message, key);
+  });
 }
 
 }  // namespace pipit::js

@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 
+#include "jetstream/follow/origin.h"
 #include "jetstream/follow/source_notes.h"
 #include "jetstream/setup/stream_setup.h"
 #include "jetstream/store/store.h"
@@ -22,6 +23,16 @@ std::optional<store::StoredMessage> message_before(const StreamSetup& stream, ui
 // The position that `message` proves, if it is a copy that the source with this source_key() has made.
 std::optional<SourceNotes::Note> position_of(const store::StoredMessage& message,
                                              std::string_view key);
+// Calls `visit` with each key and value of a map by source_key() whose source may have made `message`. A header and a key both
+// begin with the name of the origin, and a blank.
+template <class Map, class Visit>
+void visit_sources_of(const store::StoredMessage& message, Map& by_key, const Visit& visit) {
+  const std::string_view header = source_header_of(message);
+  const std::string_view name = header.substr(0, header.find(' ') + 1);
+  if (name.empty()) return;
+  for (auto at = by_key.lower_bound(name); at != by_key.end() && at->first.starts_with(name); ++at)
+    visit(at->first, at->second);
+}
 
 class EarlierCopies {
  public:

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "jetstream/follow/earlier_copies.h"
+#include "jetstream/follow/mirror.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
 
@@ -29,6 +30,8 @@ FollowReport Follower::report() const {
 void Follower::tell(std::optional<ApiError> error) {
   const std::lock_guard lock(mutex_);
   report_.error = std::move(error);
+  report_.leftover = leftover_;
+  report_.may_repeat = may_repeat_;
 }
 
 // Is nothing under way any more?
@@ -81,6 +84,8 @@ bool Follower::rest() {
 bool Follower::step(const Progress::News& news) {
   is_idle_ = false;
   if (!started_.load(std::memory_order_relaxed) || stopped_ || !settled(news)) return false;
+  // An import writes the positions after the messages, and its streams come one by one.
+  if (!begun_ && world_.settings.is_importing()) return false;
   const int64_t now = world_.clock.monotonic_ns();
   // While the disk is behind, the batches of many followers would add up in memory.
   if (now < retry_at_ns_ || stream_->store->is_behind()) return false;
@@ -88,6 +93,7 @@ bool Follower::step(const Progress::News& news) {
   const SetupRef origin = world_.find(source_.name);
   if (!origin) {
     met_.reset();
+    leftover_.clear();
     tell(api_error(JsErr::stream_not_found));
     return false;
   }
@@ -98,6 +104,7 @@ bool Follower::step(const Progress::News& news) {
   read(*origin, copies);
   see(copies.messages.size());
   at_rest(next_, copies.messages.size() + beyond_);
+  tend_inherited(origin);
   prepare(copies);
   if (copies.messages.empty() && copies.skip_to == 0) {
     is_idle_ = at_end_;
@@ -140,9 +147,19 @@ bool Follower::meet(const SetupRef& origin) {
   if (!state) return false;
   begun_ = can_begin();
   if (!begun_) return false;
-  next_ = begin(*origin, state.value());
+  const auto former = inherited_.find(world_.homes, origin, origin_);
+  // A restore has taken the consumer back in time, or put it ahead of other copies.
+  continues_ = former && former->fits && origin->restored_ns == 0 && inherited_.is_marked();
+  next_ = std::max(begin(*origin, state.value()), continues_ ? former->next : 0);
   safe_next_ = next_;
-  from_ = origin->config.retention == Retention::workqueue ? brought_from(*origin) : next_;
+  from_ =
+      former || origin->config.retention == Retention::workqueue ? brought_from(*origin) : next_;
+  replaces_ = false;
+  leftover_.clear();
+  if (former)
+    succeed(*former, *origin, state.value());
+  else
+    inherited_.unmark();
   tell({});
   // A mirror's origin was made anew, perhaps. Its sequences are taken for those of the old one.
   if (next_ > std::max(state.value().last_seq + 1, source_.opt_start_seq))
@@ -152,6 +169,28 @@ bool Follower::meet(const SetupRef& origin) {
                             std::to_string(state.value().last_seq) +
                             ": messages are copied again from there on");
   return true;
+}
+
+// Decides whether nats-server's consumer may be deleted. Each message that it holds below next_ has to be copied.
+void Follower::succeed(const InheritedConsumer::Found& former, const StreamSetup& origin,
+                       const store::StreamState& state) {
+  const auto own = stream_->store->state(stream_->id);
+  const auto passed = message_before(origin, next_);
+  // nats-server has copied these and not acknowledged them yet, unless a mirror has its sequences from another life of the origin.
+  if (continues_ && own && next_ <= state.last_seq + 1 &&
+      (!passed || passed->ts_ns <= own.value().last_ts_ns))
+    from_ = std::min(from_, std::max(former.next, configured_start(source_, origin, state)));
+  const auto held = origin.store->list(origin.id, origin_.filter(), former.next, 1);
+  replaces_ = former.fits && held && (held.value().empty() || held.value().front() >= from_);
+  if (!replaces_) leftover_ = inherited_.name();
+}
+
+// After the position is noted, and before publish_position() lets the origin delete what was copied.
+void Follower::tend_inherited(const SetupRef& origin) {
+  if (std::exchange(replaces_, false)) inherited_.remove(world_.homes, origin);
+  if (leftover_.empty() || origin->consumers->find(leftover_) != nullptr) return;
+  leftover_.clear();
+  tell({});
 }
 
 // Where to begin is read from the stream, so what one before this has brought has to be committed.

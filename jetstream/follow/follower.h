@@ -15,6 +15,7 @@
 
 #include "jetstream/config/settings.h"
 #include "jetstream/consumer/interest.h"
+#include "jetstream/follow/inherited_consumer.h"
 #include "jetstream/follow/origin.h"
 #include "jetstream/follow/remote_origin.h"
 #include "jetstream/setup/stream_setup.h"
@@ -44,6 +45,10 @@ struct FollowReport {
   uint64_t seq = 0;        // the last message of it that was stored here; 0: none
   int64_t active_ns = -1;  // since it was last seen; -1: never
   std::optional<ApiError> error;
+  // What the import of an earlier release has left, and only the operator can mend:
+  std::string leftover =
+      {};  // the name of an InheritedConsumer that the origin still has; empty: none
+  bool may_repeat = false;  // the position is lost, and the origin was not reached yet
 };
 
 class Follower : public std::enable_shared_from_this<Follower> {
@@ -106,7 +111,9 @@ class Follower : public std::enable_shared_from_this<Follower> {
 
   LastRead last_read() const { return remote_ ? remote_->last_read() : LastRead(); }
 
-  uint64_t copied_ = 0;  // as FollowReport::seq; begin() sets it
+  uint64_t copied_ = 0;      // as FollowReport::seq; begin() sets it
+  bool continues_ = false;   // for begin(): an InheritedConsumer knows the position
+  bool may_repeat_ = false;  // as in FollowReport; begin_remote() sets it
   FollowerWorld& world_;
   const SetupRef stream_;  // as it was when this was made: its identity holds
   const StreamSource source_;
@@ -124,6 +131,9 @@ class Follower : public std::enable_shared_from_this<Follower> {
   bool hand_over_remote(std::vector<store::StoredMessage>& messages);
   bool meet(const SetupRef& origin);
   bool can_begin();
+  void succeed(const InheritedConsumer::Found& former, const StreamSetup& origin,
+               const store::StreamState& state);
+  void tend_inherited(const SetupRef& origin);
   uint64_t brought_from(const StreamSetup& origin) const;
   void read(const StreamSetup& origin, Copies& copies);
   bool deliver(const std::shared_ptr<Work>& work);
@@ -132,6 +142,9 @@ class Follower : public std::enable_shared_from_this<Follower> {
   void see(size_t left);
 
   std::atomic<bool> started_ = false;
+  const InheritedConsumer inherited_{world_.settings, *stream_, source_};
+  bool replaces_ = false;  // that consumer holds no message that this would not hold
+  std::string leftover_;   // as in FollowReport
   const std::unique_ptr<RemoteOrigin> remote_;  // null: the origin is in the same account
   std::vector<store::StoredMessage> left_;      // read from there, and not stored yet
   SetupRef met_;                                // the origin as it was met; null: not yet

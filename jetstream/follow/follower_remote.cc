@@ -33,6 +33,8 @@ bool Follower::step_remote() {
       at_rest(remote_->next(), beyond_);
     }
   }
+  may_repeat_ = may_repeat_ && !is_open;
+  leftover_ = remote_->leftover();
   tell(remote_->error());
   return hand_over_remote(left_);
 }

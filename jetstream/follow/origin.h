@@ -19,6 +19,7 @@ class Origin {
 
   // Views and references into this.
   store::SubjectFilter filter() const;
+  const std::vector<std::string>& filters() const { return filters_; }  // empty: everything
   bool takes(std::string_view subject) const;
   // Renames `subject` by the first transform that matches it.
   void rename(std::string& subject);

@@ -82,7 +82,8 @@ RemoteOrigin::RemoteOrigin(FollowerWorld& world, const StreamSetup& stream,
       is_mirror_(stream.config.mirror.has_value()),
       wire_(std::make_shared<RemoteWire>(
           world.homes, world.homes.of(stream.name()), world.wake,
-          store::sizes::kRemoteArrivals.within(stream.memory().limit, RemoteWire::kMostBytes))) {}
+          store::sizes::kRemoteArrivals.within(stream.memory().limit, RemoteWire::kMostBytes))),
+      inherited_(world.settings, stream, source_) {}
 
 std::string RemoteOrigin::subject_of(const api::Request& request) const {
   if (!source_.external) return request.subject();
@@ -133,9 +134,25 @@ bool RemoteOrigin::is_lost() {
     reopen("the line was cut");
     return true;
   }
+  if (leftover_at_ns_ != 0) look_for_leftover(now);
   if (now - heard_ns_ < kSilenceNs) return false;
   reopen(is_cut ? "the line is cut" : "its consumer is silent");
   return true;
+}
+
+// It is only reported: nothing here proves that its messages were copied, or that it is not another server's.
+void RemoteOrigin::look_for_leftover(int64_t now_ns) {
+  if (const auto answer = wire_->take_answer()) {
+    Reply reply;
+    JsonReader(answer->body, false).read(reply, JsonShape<Reply>{"ConsumerInfo", Reply::kFields});
+    leftover_ = reply.config && reply.config->sourcing ? reply.config->durable : std::string();
+    if (leftover_.empty()) leftover_at_ns_ = 0;
+  } else if (now_ns >= leftover_at_ns_) {
+    wire_->ask(subject_of(api::consumer_info(source_.name, inherited_.name())),
+               "$JSC.R." + world_.settings.new_id().substr(0, 8), {}, {});
+    // An origin may not allow this request. Then it is not repeated.
+    leftover_at_ns_ = leftover_.empty() ? INT64_MAX : now_ns + kAnswerNs;
+  }
 }
 
 bool RemoteOrigin::tend(const std::function<void(const Opened&)>& opened,
@@ -238,8 +255,9 @@ void RemoteOrigin::ask() {
   const auto name = [this] { return world_.settings.new_id().substr(0, 8); };
   api::Request request;
   std::string headers;
+  continues_ = !simple_ && !source_.consumer && inherited_.is_marked();
   if (!simple_) {
-    proto::append_header(headers, kRequiredLevelHeader, is_mirror_ ? "4" : "5");
+    proto::append_header(headers, kRequiredLevelHeader, is_mirror_ || continues_ ? "4" : "5");
     // Also an empty one: the answer to a reset has the identity only if the request has this header.
     if (!is_mirror_) proto::append_header(headers, kStreamIdentity, start_.identity);
   }
@@ -251,7 +269,8 @@ void RemoteOrigin::ask() {
                   : prefix.ends_with('.') ? prefix.substr(0, prefix.size() - 1)
                                           : prefix;
     deliver_to_ += (is_mirror_ ? ".M." : ".S.") + name();
-    std::string consumer = (is_mirror_ ? "JS_MIRROR_" : "JS_SRC_") + id_;
+    std::string consumer =
+        continues_ ? inherited_.name() : (is_mirror_ ? "JS_MIRROR_" : "JS_SRC_") + id_;
     // A work queue has one consumer for a message, and the last one may still be there.
     if (is_queue()) wire_->send(subject_of(api::delete_consumer(source_.name, consumer)), {});
     if (simple_ && !is_queue()) consumer += '_' + name();
@@ -263,7 +282,8 @@ void RemoteOrigin::ask() {
     request = api::create_consumer({.stream = source_.name,
                                     .name = filter.empty() ? std::string_view() : consumer,
                                     .filter = filter,
-                                    .config = consumer_config(consumer)});
+                                    .config = consumer_config(consumer),
+                                    .action = continues_ ? "update" : ""});
   }
   const std::string subject = subject_of(request);
   if (wire_->ask(subject, "$JSC.R." + name(), headers, request.body)) {
@@ -313,6 +333,8 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   pending_ = reply.pending;
   consumed_ = consumed_seq_ = 0;
   acknowledges_ = reply.config->acks != "none";
+  leftover_.clear();
+  leftover_at_ns_ = acknowledges_ && !continues_ && !source_.consumer ? asked_ns_ : 0;
   consumer_ns_ = source_.consumer && reply.created ? reply.created->unix_ns() : 0;
   // Without a note: a consumer that is older than the last message has delivered it. INT64_MAX is no real time.
   if (LastRead& last = start_.last_read;
@@ -337,6 +359,11 @@ void RemoteOrigin::refuse(const ApiError& error, const std::function<Start()>& a
     begin(anew());
     is_new_stream_ = true;
     try_at_ns_ = 0;
+    return;
+  }
+  if (continues_ && error.is(JsErr::consumer_does_not_exist)) {
+    inherited_.unmark();
+    try_at_ns_ = inherited_.is_marked() ? try_at_ns_ : 0;  // a full disk keeps the mark
     return;
   }
   // Older servers do not know all that was asked for, and the last consumer may still have the name.

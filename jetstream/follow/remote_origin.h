@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "jetstream/config/settings.h"
+#include "jetstream/follow/inherited_consumer.h"
 #include "jetstream/follow/origin.h"
 #include "jetstream/follow/remote_wire.h"
 #include "jetstream/setup/stream_setup.h"
@@ -69,6 +70,7 @@ class RemoteOrigin {
   uint64_t pending() const { return pending_; }  // messages behind the last one that was read
   uint64_t next() const { return last_ + 1; }    // the first sequence that was not read yet
   LastRead last_read() const { return start_.last_read; }
+  const std::string& leftover() const { return leftover_; }  // as in FollowReport
 
  private:
   enum class State : uint8_t { closed, asked, open };
@@ -86,6 +88,7 @@ class RemoteOrigin {
   void refuse(const ApiError& error, const std::function<Start()>& anew);
   void reopen(const char* why);
   bool is_lost();
+  void look_for_leftover(int64_t now_ns);
   bool may_discard(const store::StoredMessage& message) const;
   void keep_at_origin(uint64_t seq);
   void report(const ApiError& error);
@@ -98,6 +101,11 @@ class RemoteOrigin {
   const std::string id_;       // the same after each start
   const bool is_mirror_;
   const std::shared_ptr<RemoteWire> wire_;
+  const InheritedConsumer inherited_;
+  bool continues_ = false;  // that consumer was asked for
+  std::string leftover_;
+  int64_t leftover_at_ns_ =
+      0;  // when to ask whether the origin has it beside the open one; 0: never
 
   State state_ = State::closed;
   Start start_;

@@ -78,7 +78,7 @@ uint64_t Source::begin(const StreamSetup& origin, const store::StreamState& stat
   const uint64_t start = configured_start(source_, origin, state);
   const std::optional<Note> position = find_position();
   if (!position) {
-    if (has_begun || start_.seq > 0 || since_ns() == 0) return start;
+    if (has_begun || continues_ || start_.seq > 0 || since_ns() == 0) return start;
     const auto first = origin.store->first_since(origin.id, since_ns());
     return clamped_start(state, first ? first.value() : 0);
   }
@@ -125,6 +125,10 @@ RemoteOrigin::Start Source::begin_remote(bool anew) {
   const std::optional<Note> position = find_position();
   if (!position) {
     if (since_ns() > 0) start.time = proto::timestamp_utc(since_ns());
+    // Earlier releases have imported an emptied stream without its last time.
+    may_repeat_ = before_.last_seq >= std::max<uint64_t>(stream_->config.first_seq, 1) &&
+                  before_.last_ts_ns == 0 && stream_->restored_ns == 0 &&
+                  start_ == SourceNotes::Start();
     return start;
   }
   copied_ = position->copied;

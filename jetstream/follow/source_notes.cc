@@ -87,7 +87,8 @@ void SourceNotes::keep_only(const std::vector<StreamSource>& sources) const {
   const store::StreamId notes = find_notes();
   if (notes == 0) return;
   std::set<std::string, std::less<>> kept;
-  for (const StreamSource& source : sources) kept.insert(subject_of(source_key(source)));
+  for (const StreamSource& source : sources)
+    kept.insert({subject_of(source_key(source)), subject_of(key_of_mark(source))});
   const std::string prefix = subject_of({});
   store::SubjectFilter filter;
   filter.prefix = prefix;

@@ -23,19 +23,21 @@ class SourceNotes {
     bool operator==(const Start&) const = default;
   };
   struct Note {
-    uint64_t stream_seq = 0;  // up to this sequence of the stream ...
-    uint64_t next = 0;        // ... the source has passed all below this sequence of the origin
-    uint64_t copied = 0;      // the last message of the origin that was stored; 0: none
-    std::string identity;     // stream_identity() of the origin; empty: not known
+    uint64_t stream_seq = 0;    // up to this sequence of the stream ...
+    uint64_t next = 0;          // ... the source has passed all below this sequence of the origin
+    uint64_t copied = 0;        // the last message of the origin that was stored; 0: none
+    std::string identity = {};  // stream_identity() of the origin; empty: not known
     // A time at which the origin existed; 0: it is on another server. Earlier releases read it as that of its creation.
     int64_t origin_ns = 0;
-    Start start;  // as it was configured
+    Start start = {};  // as it was configured
     LastRead last_read = {};
   };
 
   // `stream` outlives this.
   explicit SourceNotes(const StreamSetup& stream) : stream_(stream) {}
 
+  // Of the note in which InheritedConsumer keeps its mark. No stream's name has a '*'.
+  static std::string key_of_mark(const StreamSource& source) { return "* " + source_key(source); }
   // `key`: source_key().
   std::optional<Note> find(std::string_view key) const;
   void write(std::string_view key, const Note& note) const;

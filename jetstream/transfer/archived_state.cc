@@ -14,6 +14,12 @@ using proto::JsonField;
 using proto::JsonReader;
 using proto::JsonShape;
 
+void read_unix_ns(JsonReader& json, int64_t& out) {
+  std::optional<proto::Timestamp> time;
+  read_timestamp(json, time);
+  if (time && time->seconds > 0) out = time->unix_ns();
+}
+
 constexpr JsonField<ArchivedState> kStateFields[] = {
     {"messages", [](JsonReader& json, ArchivedState& s) { json.read(s.messages); }},
     {"bytes", [](JsonReader& json, ArchivedState& s) { json.read(s.bytes); }},
@@ -21,12 +27,8 @@ constexpr JsonField<ArchivedState> kStateFields[] = {
     {"last_seq", [](JsonReader& json, ArchivedState& s) { json.read(s.last_seq); }},
     {"consumer_count", [](JsonReader& json, ArchivedState& s) { json.read(s.consumers); }},
     {"moved", [](JsonReader& json, ArchivedState& s) { json.read(s.is_moved); }},
-    {"created",
-     [](JsonReader& json, ArchivedState& s) {
-       std::optional<proto::Timestamp> created;
-       read_timestamp(json, created);
-       if (created) s.created_ns = created->unix_ns();
-     }},
+    {"last_ts", [](JsonReader& json, ArchivedState& s) { read_unix_ns(json, s.last_ts_ns); }},
+    {"created", [](JsonReader& json, ArchivedState& s) { read_unix_ns(json, s.created_ns); }},
 };
 constexpr JsonShape<ArchivedState> kState{"StreamState", kStateFields};
 

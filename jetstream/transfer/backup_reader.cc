@@ -51,6 +51,10 @@ class EntriesOfBackup {
     if (!state) return state.error();
     if (state.value().created_ns != 0) to_.created(state.value().created_ns);
     if (state.value().is_moved) to_.moved();
+    // A source without a position continues at this time. Pipit's own backups, which say when the stream was created, lack
+    // the positions that it had, so their sources copy again.
+    if (state.value().is_moved || state.value().created_ns == 0)
+      to_.ended(state.value().last_seq, state.value().last_ts_ns);
     // The first sequence of a stream that has no message.
     if (state.value().first_seq > 1) PIPIT_TRY(to_.reaches(state.value().first_seq - 1));
     for (uint64_t left = state.value().consumers; left > 0; --left) PIPIT_TRY(read_consumer());

@@ -15,21 +15,25 @@ namespace {
 
 // The first time: all but the messages.
 struct Survey final : RestoreSink {
-  FilesSurvey found;
+  FilesSurvey result;
   const uint64_t asked;
+  const std::function<void(const ArchivedMessage&)>& on_message;
   store::SequenceSet messages;
   store::SequenceRange run{1, 0};  // of messages, not in the set yet
   // Some of the newest, with their times: later files may say that the last ones were deleted.
   std::deque<std::pair<uint64_t, int64_t>> newest;
 
-  explicit Survey(uint64_t seq) : asked(seq) {}
+  Survey(uint64_t seq, const std::function<void(const ArchivedMessage&)>& each)
+      : asked(seq), on_message(each) {}
+  void found(const ArchivedMessage& message) override { on_message(message); }
+  void ended(uint64_t /*last_seq*/, int64_t ts_ns) override { result.last_ts_ns = ts_ns; }
   Result<void> message(const ArchivedMessage& message) override {
     if (message.seq != run.last + 1 || run.last < run.first) {
       end_run();
       run.first = message.seq;
     }
     run.last = message.seq;
-    if (message.seq == asked) found.asked_ns = message.ts_ns;
+    if (message.seq == asked) result.asked_ns = message.ts_ns;
     constexpr size_t kNewestMost = 1000;
     newest.emplace_back(message.seq, message.ts_ns);
     if (newest.size() > kNewestMost) newest.pop_front();
@@ -40,16 +44,16 @@ struct Survey final : RestoreSink {
     run = {1, 0};
   }
   Result<void> removed(store::SequenceRange range) override {
-    found.deleted.insert(range);
+    result.deleted.insert(range);
     return {};
   }
   Result<void> consumer(ArchivedConsumer consumer) override {
-    if (!consumer.config.direct) found.consumers.push_back(std::move(consumer));
+    if (!consumer.config.direct) result.consumers.push_back(std::move(consumer));
     return {};
   }
   void created(int64_t) override {}
   Result<void> reaches(uint64_t seq) override {
-    found.last_seq = seq;
+    result.last_seq = seq;
     return {};
   }
 };
@@ -101,12 +105,13 @@ Result<void> read_all_files(FileFolder& folder, StreamFiles& files, bool message
 
 }  // namespace
 
-Result<FilesSurvey> survey_files(FileFolder& folder, const std::string& stream, uint64_t asked) {
-  Survey survey(asked);
+Result<FilesSurvey> survey_files(FileFolder& folder, const std::string& stream, uint64_t asked,
+                                 const std::function<void(const ArchivedMessage&)>& on_message) {
+  Survey survey(asked, on_message);
   StreamFiles files(survey, stream, StreamFiles::Damage::pass_over);
   PIPIT_TRY(read_all_files(folder, files, false));
   survey.end_run();
-  FilesSurvey& found = survey.found;
+  FilesSurvey& found = survey.result;
   const store::SequenceSet& there = survey.messages;
   constexpr uint64_t kNone = ~uint64_t{0};
   for (uint64_t seq = there.next_present(0); seq != kNone;) {
@@ -133,6 +138,7 @@ Result<void> write_files_as_backup(FileFolder& folder, const std::string& stream
   ArchivedState state;
   state.first_seq = survey.messages > 0 ? 1 : survey.last_seq + 1;
   state.last_seq = survey.last_seq;
+  state.last_ts_ns = survey.last_ts_ns;
   state.consumers = survey.consumers.size();
   state.created_ns = created_ns;
   state.is_moved = true;

@@ -2,6 +2,7 @@
 // deletions lie behind what they delete; no more than a block of them is in memory.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -9,6 +10,7 @@
 #include "jetstream/archive/byte_stream.h"
 #include "jetstream/store/sequence_set.h"
 #include "jetstream/transfer/archived_consumer.h"
+#include "jetstream/transfer/restore_sink.h"
 
 namespace pipit::js {
 
@@ -24,6 +26,7 @@ class FileFolder {
 struct FilesSurvey {
   uint64_t messages = 0;  // the number of readable messages
   uint64_t last_seq = 0;
+  int64_t last_ts_ns = 0;  // of that sequence; 0: not known
   store::SequenceSet deleted;
   std::vector<ArchivedConsumer> consumers;
   // Damage: sequences of lost messages, and a sentence for each consumer that cannot be read.
@@ -35,8 +38,9 @@ struct FilesSurvey {
 };
 
 // The first pass over the files. `asked`: the sequence whose time is returned in `asked_ns`, which may be
-// that of a deleted message.
-Result<FilesSurvey> survey_files(FileFolder& folder, const std::string& stream, uint64_t asked = 0);
+// that of a deleted message. `on_message`: as RestoreSink::found().
+Result<FilesSurvey> survey_files(FileFolder& folder, const std::string& stream, uint64_t asked,
+                                 const std::function<void(const ArchivedMessage&)>& on_message);
 // The second pass: writes the backup. `created_ns`: when the stream was created.
 Result<void> write_files_as_backup(FileFolder& folder, const std::string& stream,
                                    int64_t created_ns, const FilesSurvey& survey,

@@ -28,12 +28,13 @@ Error no_room(const StreamSetup& stream) {
 
 }  // namespace
 
-NewStream::NewStream(SetupRef stream, TimeZones::Read read_time_zone, int64_t now_ns, Rest rest)
+NewStream::NewStream(SetupRef stream, const Settings& settings, int64_t now_ns, Rest rest)
     : stream_(std::move(stream)),
-      zones_(std::move(read_time_zone)),
+      zones_(settings.read_time_zone),
       schedules_(zones_),
       now_ns_(now_ns),
-      rest_(std::move(rest)) {
+      rest_(std::move(rest)),
+      is_import_(settings.is_importing()) {
   if (const auto state = stream_->store->state(stream_->id)) last_seq_ = state.value().last_seq;
 }
 
@@ -46,8 +47,8 @@ Result<void> NewStream::wait_for_disk() {
 Result<void> NewStream::message(const ArchivedMessage& message) {
   const auto at = [&] { return "message " + std::to_string(message.seq); };
   if (message.seq <= last_seq_) return archive_fault(at() + " is out of order");
-  // Others get it as it is, in the lines of the protocol.
-  if (!proto::is_valid_literal(message.subject))
+  // Others get it as it is, in the lines of the protocol. nats-server also stores what is published with a wildcard.
+  if (!(is_import_ ? proto::is_valid_subject : proto::is_valid_literal)(message.subject))
     return archive_fault(at() + " has an invalid subject");
   const StreamConfig& config = stream_->config;
   // A stream that moves keeps what it had stored before its limit was lowered. Dead letters have no such limit.
@@ -66,11 +67,12 @@ Result<void> NewStream::message(const ArchivedMessage& message) {
     stored.id = id_key(message.headers, asks[PublishHeader::msg_id], key);
   if (config.allow_msg_ttl && !asks[PublishHeader::ttl].empty()) {
     const auto ttl_ns = parse_message_ttl(asks[PublishHeader::ttl]);
-    if (!ttl_ns) return archive_fault(at() + " has an invalid time to live");
-    stored.expires_ns = expires_at(stored.ts_ns, *ttl_ns);
-    if (*ttl_ns > 0 && stored.expires_ns <= now_ns_) return {};
+    // Before 2.11 the header had no meaning.
+    if (!ttl_ns && !is_import_) return archive_fault(at() + " has an invalid time to live");
+    if (ttl_ns) stored.expires_ns = expires_at(stored.ts_ns, *ttl_ns);
+    if (ttl_ns > 0 && stored.expires_ns <= now_ns_) return {};
   }
-  if (find_limit_reached(*stream_, {&stored, 1})) return no_room(*stream_);
+  if (!is_import_ && find_limit_reached(*stream_, {&stored, 1})) return no_room(*stream_);
   PIPIT_TRY(wait_for_disk());
   const auto appended = stream_->store->append_at(stream_->id, last_seq_, message.seq, stored);
   if (!appended) return appended.error();
@@ -107,7 +109,8 @@ Result<void> NewStream::consumer(ArchivedConsumer consumer) {
 
 Result<void> NewStream::reaches(uint64_t last_seq) {
   if (last_seq <= last_seq_) return {};
-  const auto skipped = stream_->store->skip(stream_->id, last_seq, 0);
+  const auto skipped =
+      stream_->store->skip(stream_->id, last_seq, last_seq == end_seq_ ? end_ns_ : 0);
   if (!skipped) return skipped.error();
   last_seq_ = last_seq;
   return {};

@@ -9,6 +9,7 @@
 #include <functional>
 #include <vector>
 
+#include "jetstream/config/settings.h"
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/schedule/schedules.h"
 #include "jetstream/schedule/time_zones.h"
@@ -22,14 +23,16 @@ class NewStream final : public RestoreSink {
   // Waits a moment, for the disk; false: it is to end.
   using Rest = std::function<bool()>;
 
-  // `now_ns`: what has expired by then is left out.
-  NewStream(SetupRef stream, TimeZones::Read read_time_zone, int64_t now_ns, Rest rest);
+  // `now_ns`: what has expired by then is left out. An import keeps what nats-server has stored, whatever the limits of the
+  // server and the account are now.
+  NewStream(SetupRef stream, const Settings& settings, int64_t now_ns, Rest rest);
 
   Result<void> message(const ArchivedMessage& message) override;
   Result<void> removed(store::SequenceRange range) override;
   Result<void> consumer(ArchivedConsumer consumer) override;
   void created(int64_t ts_ns) override { created_ns_ = ts_ns; }
   void moved() override { is_moved_ = true; }
+  void ended(uint64_t last_seq, int64_t ts_ns) override { end_seq_ = last_seq, end_ns_ = ts_ns; }
   Result<void> reaches(uint64_t last_seq) override;
 
   const std::vector<ArchivedConsumer>& consumers() const { return consumers_; }
@@ -47,8 +50,9 @@ class NewStream final : public RestoreSink {
   Schedules schedules_;
   const int64_t now_ns_;
   const Rest rest_;
-  uint64_t last_seq_ = 0;
-  int64_t created_ns_ = 0;
+  const bool is_import_;
+  uint64_t last_seq_ = 0, end_seq_ = 0;
+  int64_t created_ns_ = 0, end_ns_ = 0;
   bool is_moved_ = false;
   std::vector<ArchivedConsumer> consumers_;
 };

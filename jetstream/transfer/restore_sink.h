@@ -27,6 +27,10 @@ class RestoreSink {
   virtual void created(int64_t ts_ns) = 0;
   // See ArchivedState::is_moved.
   virtual void moved() {}
+  // Each message that nats-server's files still have, also a deleted one. Sequences rise.
+  virtual void found(const ArchivedMessage& /*message*/) {}
+  // The stream's last sequence, and when it was given out. Comes before reaches() of that sequence, if at all.
+  virtual void ended(uint64_t /*last_seq*/, int64_t /*ts_ns*/) {}
   // The stream's last sequence is at least this.
   virtual Result<void> reaches(uint64_t last_seq) = 0;
 };

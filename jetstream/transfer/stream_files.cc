@@ -115,25 +115,34 @@ void StreamFiles::pass_gap(uint64_t next) {
   seen_ = next;
 }
 
+void StreamFiles::reach(uint64_t seq, int64_t ts_ns) {
+  if (seq < reaches_) return;
+  reaches_ = seq;
+  if (ts_ns > 0) last_ts_ns_ = ts_ns;
+}
+
 Result<void> StreamFiles::take_record(const archive::BlockRecord& record) {
   using RecordKind = archive::BlockRecord::Kind;
-  reaches_ = std::max(reaches_, record.seq);
+  reach(record.seq, record.ts_ns);
   if (record.kind == RecordKind::deletion) return remove({record.seq, record.seq});
   pass_gap(record.seq);
   // A block that was written anew may repeat what came before.
   if (record.kind == RecordKind::hole || record.seq <= last_) return {};
   last_ = record.seq;
+  const ArchivedMessage message{record.seq, record.ts_ns, record.subject, record.headers,
+                                record.payload};
+  to_.found(message);
   while (!early_.empty() && early_.front().last < record.seq) early_.pop_front();
   if (!early_.empty() && early_.front().first <= record.seq) return {};
   ++messages_;
-  return to_.message({record.seq, record.ts_ns, record.subject, record.headers, record.payload});
+  return to_.message(message);
 }
 
 // It may come before its block or behind it.
 Result<void> StreamFiles::take_block_index(uint32_t number, std::string_view bytes) {
   const auto index = archive::read_block_index(bytes);
   if (!index) return {};  // it is made anew of the block
-  reaches_ = std::max(reaches_, index.value().last_seq);
+  reach(index.value().last_seq, index.value().last_ts_ns);
   // The index does not list messages deleted at the front of a block.
   const uint64_t first = number == block_ ? block_first_ : last_ + 1;
   if (first < index.value().first_seq) PIPIT_TRY(remove({first, index.value().first_seq - 1}));
@@ -150,8 +159,8 @@ Result<void> StreamFiles::take_index(std::string_view bytes) {
     if (before + 1 < block.first_seq) PIPIT_TRY(remove({before + 1, block.first_seq - 1}));
     for (const auto& [from, through] : block.deleted) PIPIT_TRY(remove({from, through}));
     before = std::max(before, block.last_seq);
+    reach(before, block.last_ts_ns);
   }
-  reaches_ = std::max(reaches_, before);
   return {};
 }
 
@@ -200,6 +209,7 @@ Result<void> StreamFiles::emit(const std::string& name, const ConsumerFiles& fil
 Result<void> StreamFiles::end() {
   PIPIT_TRY(flush_removals());
   if (in_gap_) pass_gap(reaches_ + 1);
+  to_.ended(reaches_, last_ts_ns_);
   PIPIT_TRY(to_.reaches(reaches_));
   for (const auto& [name, files] : consumers_) PIPIT_TRY(emit(name, files));
   return {};

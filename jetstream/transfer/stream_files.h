@@ -51,12 +51,14 @@ class StreamFiles {
   Result<void> flush_removals();
   Result<void> emit(const std::string& name, const ConsumerFiles& files);
   void pass_gap(uint64_t next);
+  void reach(uint64_t seq, int64_t ts_ns);
 
   RestoreSink& to_;
   const std::string stream_;
   const Damage damage_;
   uint64_t last_ = 0;                       // of the messages
   uint64_t reaches_ = 0;                    // sequences were given out up to here
+  int64_t last_ts_ns_ = 0;                  // the latest time that is known of them
   store::SequenceRange removals_{1, 0};     // gathered, as they follow each other
   std::deque<store::SequenceRange> early_;  // of messages that are still to come
   uint32_t block_ = 0;                      // the latest one, and its first message

@@ -12,6 +12,7 @@
 #include "server/broker/broker.h"
 #include "server/ingress/listener.h"
 #include "server/monitor/figure_text.h"
+#include "server/monitor/import_reasons.h"
 #include "server/monitor/job_reasons.h"
 #include "server/monitor/monitor_fronts.h"
 #include "server/monitor/monitor_jetstream.h"
@@ -50,6 +51,7 @@ constexpr auto kKindNames = std::to_array<std::string_view>({"store",
                                                              "failed_logins",
                                                              "certificate",
                                                              "import_outdated",
+                                                             "import_leftover",
                                                              "declared_stream",
                                                              "reload"});
 static_assert(kKindNames.size() == static_cast<size_t>(HealthKind::reload) + 1);
@@ -579,6 +581,7 @@ std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& li
   judge_fronts(broker, false, reasons);
   judge_clients(broker, figures, reasons);
   check_start(broker.incidents, reasons);
+  judge_imported_copies(broker, reasons);
   judge_configuration(listeners, figures, reasons);
   std::ranges::stable_sort(reasons, {}, &HealthReason::kind);
   return reasons;

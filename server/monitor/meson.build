@@ -9,7 +9,7 @@ sources = files('client_scan.cc', 'control_groups.cc', 'cpu_meter.cc', 'figure_t
   'monitor_json.cc', 'monitor_page.cc', 'monitor_peers.cc', 'monitor_query.cc', 'monitor_statsz.cc', 'overview.cc',
   'overview_json.cc', 'page_access.cc', 'page_text.cc', 'process_usage.cc', 'reader_names.cc')
 if get_option('jetstream')
-  sources += files('metrics_jetstream.cc', 'monitor_jetstream.cc', 'stream_watch.cc')
+  sources += files('import_reasons.cc', 'metrics_jetstream.cc', 'monitor_jetstream.cc', 'stream_watch.cc')
 else
   sources += files('monitor_jetstream_absent.cc')
 endif

@@ -3,6 +3,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
+#include "server/monitor/import_reasons.h"
 #include "server/monitor/metrics.h"
 #include "server/monitor/monitor_jetstream.h"
 #include "server/monitor/stream_survey.h"
@@ -43,6 +44,7 @@ void look_at_streams(Broker&, const std::shared_ptr<StreamWatch>&, StreamsWanted
   then({});
 }
 
+void judge_imported_copies(const Broker&, std::vector<HealthReason>&) {}
 std::optional<Error> store_fault(const Broker&) { return {}; }
 std::vector<StreamOfAccount> unopened_streams(const Broker&) { return {}; }
 

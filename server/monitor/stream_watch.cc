@@ -323,7 +323,9 @@ void StreamWatch::look_at(js::StreamStats& seen, StreamFigures& stream,
                           std::vector<Candidate>& candidates, const Now& now) const {
   const size_t first = candidates.size();
   for (js::ConsumerStats& stats : seen.consumers) {
-    if (stats.consumer->rules().direct) continue;
+    // The short-lived consumer of a copy matters only where it keeps messages.
+    if (stats.consumer->rules().direct && seen.stream->config.retention == js::Retention::limits)
+      continue;
     ++stream.consumers;
     uint64_t waiting = stats.lasts, through = stream.last_seq;
     if (stats.next_seq <= stream.last_seq)

@@ -18,14 +18,12 @@
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
 #include "server/mqtt/sessions/filters.h"
+#include "server/mqtt/sessions/nats_records.h"
 #include "server/mqtt/sessions/session_record.h"
 #include "server/mqtt/stream_queries.h"
 
 namespace pipit::mqtt {
 namespace {
-
-constexpr std::string_view kRetainedTopic = "Nmqtt-RTopic", kRetainedFlags = "Nmqtt-RFlags",
-                           kRetainedOrigin = "Nmqtt-ROrigin", kRetainedSource = "Nmqtt-RSource";
 
 // Whether the error of a deletion says that another attempt cannot change anything.
 bool is_final_for_deletion(std::string_view error) {
@@ -419,9 +417,8 @@ Retained::Kept Records::set_retained(const proto::Message& message, const MqttOp
 Retained::Kept Records::take_retained(std::string_view subject, std::string_view headers,
                                       std::string_view payload, const Retained::Limits& limits) {
   subject.remove_prefix(std::min(kRetained.size(), subject.size()));
-  const std::string_view flags =
-      proto::header_value(headers, kRetainedFlags).value_or(std::string_view());
-  if (payload.empty() || flags.starts_with('-') || subject.empty()) {
+  const auto record = read_retained_record(headers, payload);
+  if (!record || record->deletes || subject.empty()) {
     retained_.remove(subject);
     return Retained::Kept::refused;
   }
@@ -429,10 +426,9 @@ Retained::Kept Records::take_retained(std::string_view subject, std::string_view
   for (const std::string_view name :
        {kRetainedTopic, kRetainedFlags, kRetainedOrigin, kRetainedSource})
     proto::remove_header(rest, name);
-  const uint8_t qos =
-      flags.empty() ? uint8_t{0} : static_cast<uint8_t>((flags.front() - '0') >> 1 & 3);
+  if (!record->payload.empty()) payload = record->payload;
   const std::string reply = restore_headers(rest);
-  return retained_.set(subject, reply, rest, payload, std::min<uint8_t>(qos, 2), limits);
+  return retained_.set(subject, reply, rest, payload, record->qos, limits);
 }
 
 }  // namespace pipit::mqtt

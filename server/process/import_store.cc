@@ -101,7 +101,8 @@ int import_store(const std::string& program, const ImportSource& source, Options
         "name the configuration of that nats-server, which has the key, with --nats_config, or "
         "give the key in " +
         std::string(kSecretVariable);
-    StreamCopier copier(*server.value(), options, {std::move(secrets).value(), advice},
+    StreamCopier copier(*server.value(), *Server::Impl::broker_of(*server.value()).jetstream,
+                        options, {std::move(secrets).value(), advice},
                         [&progress](uint64_t read) { progress.add(read); });
     for (const NatsStream& stream : streams) {
       progress.stream(stream.name);

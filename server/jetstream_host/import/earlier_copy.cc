@@ -25,9 +25,9 @@ uint64_t consumer_seq_in(simdjson::dom::object info, std::string_view member) {
   return seq;
 }
 
-// Other consumers are deleted when nobody uses them.
+// Other consumers are deleted when nobody uses them, or when a mirror or a source takes their place.
 bool is_lasting(const js::ConsumerConfig& consumer) {
-  return consumer.is_durable() && consumer.inactive_threshold_ns == 0;
+  return consumer.is_durable() && !consumer.sourcing && consumer.inactive_threshold_ns == 0;
 }
 
 }  // namespace

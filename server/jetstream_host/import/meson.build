@@ -1,5 +1,5 @@
 if get_option('jetstream')
   sources = files('earlier_copy.cc', 'encrypted_files.cc', 'import_accounts.cc', 'import_record.cc', 'nats_store.cc',
-    'store_secrets.cc', 'stream_copier.cc')
+    'source_positions.cc', 'store_secrets.cc', 'stored_settings.cc', 'stream_copier.cc')
   server_libs += static_library('pipit_import', sources, kwargs: for_size, dependencies: [server_needs, sodium])
 endif

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "jetstream/config/stream_config_json.h"
+#include "jetstream/jetstream.h"
 #include "pipit/jetstream.h"
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/to_size.h"
@@ -13,6 +14,8 @@
 #include "server/jetstream_host/import/earlier_copy.h"
 #include "server/jetstream_host/import/encrypted_files.h"
 #include "server/jetstream_host/import/import_accounts.h"
+#include "server/jetstream_host/import/source_positions.h"
+#include "server/jetstream_host/import/stored_settings.h"
 
 namespace pipit {
 namespace {
@@ -95,9 +98,10 @@ StreamCopier::Copied with_damage(std::string text, const js::FilesSurvey& survey
 
 }  // namespace
 
-StreamCopier::StreamCopier(Server& server, const Options& options, StoreKeys keys,
-                           std::function<void(uint64_t)> on_read)
+StreamCopier::StreamCopier(Server& server, const js::JetStream& jetstream, const Options& options,
+                           StoreKeys keys, std::function<void(uint64_t)> on_read)
     : server_(server),
+      jetstream_(jetstream),
       options_(options),
       keys_(std::move(keys)),
       piece_(std::min<size_t>(to_size(options.max_payload), 512u << 10)),
@@ -133,9 +137,13 @@ Result<StreamCopier::Copied> StreamCopier::copy(const NatsStream& stream) {
   const int64_t created_ns = stored->created.unix_ns();
   const auto earlier = EarlierCopy::find(client, stream.name, created_ns);
   if (!earlier) return earlier.error();
-  const auto survey =
-      js::survey_files(folder, stream.name, earlier.value() ? earlier.value()->newest_seq() : 0);
+  mend_stored_stream(stored->config);
+  SourcePositions positions(stored->config);
+  auto survey =
+      js::survey_files(folder, stream.name, earlier.value() ? earlier.value()->newest_seq() : 0,
+                       [&positions](const js::ArchivedMessage& each) { positions.take(each); });
   if (!survey) return survey.error();
+  drop_invalid_consumers(stored->config, survey.value());
   const int64_t replicas = std::exchange(stored->config.num_replicas, 1);
   if (earlier.value()) {
     const auto verdict = earlier.value()->compare(client, stored->config, survey.value());
@@ -149,10 +157,20 @@ Result<StreamCopier::Copied> StreamCopier::copy(const NatsStream& stream) {
   BackupUpload upload(client, stored->config, piece_);
   PIPIT_TRY(js::write_files_as_backup(folder, stream.name, created_ns, survey.value(), upload));
   PIPIT_TRY(upload.end());
-  std::string text = std::to_string(survey.value().messages) + " messages, " +
+  const js::Manager* const manager = jetstream_.find(stream.account);
+  const js::SetupRef copy = manager == nullptr ? nullptr : manager->catalogue().find(stream.name);
+  if (copy == nullptr) return import_refusal("its copy has disappeared");
+  // After a kill, the files still have messages that the stream's limits had removed.
+  const auto state = copy->store->state(copy->id);
+  if (!state) return state.error();
+  std::string text = std::to_string(state.value().messages) + " messages, " +
                      std::to_string(survey.value().consumers.size()) + " consumers";
   if (earlier.value()) text += ", in place of an earlier import";
   if (replicas > 1) text += ", one replica instead of " + std::to_string(replicas);
+  for (const std::string& origin :
+       positions.write(folder, survey.value(), manager->settings(), *copy))
+    text += "; the files do not tell how far " + origin +
+            " was copied, so that source continues as on nats-server";
   return with_damage(std::move(text), survey.value());
 }
 

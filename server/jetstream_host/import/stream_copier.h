@@ -17,6 +17,9 @@
 #include "server/jetstream_host/import/nats_store.h"
 
 namespace pipit {
+namespace js {
+class JetStream;
+}
 
 class StreamCopier {
  public:
@@ -29,10 +32,10 @@ class StreamCopier {
     bool damaged = false;  // messages or consumers were left out
   };
 
-  // `options` are those of `server`; both outlive this. `on_read` gets the size of each file that was read. Most files
+  // `jetstream` and `options` are those of `server`; all outlive this. `on_read` gets the size of each file that was read. Most files
   // are read twice.
-  StreamCopier(Server& server, const Options& options, StoreKeys keys,
-               std::function<void(uint64_t)> on_read);
+  StreamCopier(Server& server, const js::JetStream& jetstream, const Options& options,
+               StoreKeys keys, std::function<void(uint64_t)> on_read);
   ~StreamCopier();
   StreamCopier(const StreamCopier&) = delete;
 
@@ -45,6 +48,7 @@ class StreamCopier {
   Result<Client*> client_of(const std::string& account);
 
   Server& server_;
+  const js::JetStream& jetstream_;
   const Options& options_;
   const StoreKeys keys_;
   const size_t piece_;

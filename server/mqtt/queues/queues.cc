@@ -48,6 +48,10 @@ bool Queues::is_name(std::string_view consumer) {
                                                              : 1 + kEarlierUniqueLetters);
 }
 
+bool Queues::is_new_name(std::string_view consumer) {
+  return is_name(consumer) && consumer.substr(kHashLetters).starts_with(kNameMark);
+}
+
 void Queues::look(JsApiClient& api, std::vector<std::string> names,
                   const std::function<void(const QueueStats&)>& then) {
   if (!is_kept())

@@ -277,8 +277,9 @@ void SessionQueue::send(Sending sending) {
   // The client has it already. flush() acknowledges it to the queue.
   if (std::ranges::find(own.releases(), seq, &Release::stream_seq) != own.releases().end()) return;
   std::vector<uint32_t> ids;
-  bool is_wanted =
-      device_.filters().match_queued(client, own, sending, ids) && !was_sent_live(sending);
+  bool is_wanted = device_.filters().match_queued(client, own, sending, ids) &&
+                   !was_sent_live(sending) &&
+                   (own.unfinished == nullptr || !own.had_before_import(seq, message.subject));
   // A message that was sent with QoS 2 ends with QoS 2, whatever has become of the subscription.
   if (own.unfinished != nullptr &&
       std::erase_if(own.unfinished->unanswered,

@@ -26,15 +26,14 @@
 #include "server/mqtt/service.h"
 #include "server/mqtt/sessions/catch_up.h"
 #include "server/mqtt/sessions/filters.h"
+#include "server/mqtt/sessions/nats_records.h"
+#include "server/mqtt/sessions/nats_streams.h"
 #include "server/mqtt/sessions/open_session.h"
 #include "server/mqtt/sessions/session_record.h"
 #include "transport/loop.h"
 
 namespace pipit::mqtt {
 namespace {
-
-// A stream without a limit of its own gets the server's default, which is less than there may be sessions.
-constexpr int64_t kMaxSessionConsumers = 1'000'000;
 
 struct StreamSettings {
   std::string_view name, subjects;
@@ -67,11 +66,11 @@ class Loader : public std::enable_shared_from_this<Loader> {
         done_(std::move(done)),
         had_streams_(missing_stream(broker_, api_.account()).empty()) {}
 
-  // A stream that nats-server has made may have other settings: it is used as it is.
   void create(size_t which) {
     if (which == std::size(kStreams)) {
       if (!had_streams_) unstored_ = realm_.retained().find(">");
-      return read(0);
+      return convert_nats_streams(api_, realm_.records(),
+                                  [self = shared_from_this()] { self->read(0); });
     }
     const StreamSettings& stream = kStreams[which];
     if (has_stream(broker_, api_.account().name, stream.name)) return create(which + 1);
@@ -87,7 +86,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   struct ReceivedRecord {
     std::string subject;
     int64_t stored_ns = 0;
-    bool is_outdated = false;  // it does not name all copies
+    bool is_outdated = false;  // it does not name all copies, or nats-server has written it
   };
 
   void not_created(std::string_view stream, const std::string& error) {
@@ -107,7 +106,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   }
 
   void read(size_t which) {
-    if (which == kReadAtStart) return find_copies();
+    if (which == kReadAtStart) return read_pubrels();
     StreamRead what;
     what.stream = kStreams[which].name;
     what.filter = kStreams[which].subjects;
@@ -122,12 +121,40 @@ class Loader : public std::enable_shared_from_this<Loader> {
         });
   }
 
+  void read_pubrels() {
+    has_pubrels_ = has_stream(broker_, api_.account().name, kPubrelStream);
+    if (!has_pubrels_) return find_copies();
+    const auto self = shared_from_this();
+    read_stream(
+        api_, {std::string(kPubrelStream)},
+        [self](const JsApiClient::Answer& message) { self->take_pubrel(message); },
+        [self](const std::string& error) {
+          if (!error.empty())
+            return self->fail(std::string(kPubrelStream) + " cannot be read: " + error);
+          self->find_copies();
+        });
+  }
+
+  void take_pubrel(const JsApiClient::Answer& message) {
+    const uint16_t packet_id = packet_id_to_release(message.headers);
+    if (packet_id == 0 || !message.subject.starts_with(kPubrelSubjects))
+      return take_unknown(message);
+    pubrels_.emplace(message.subject.substr(kPubrelSubjects.size()), packet_id);
+  }
+
+  void take_unknown(const JsApiClient::Answer& message) {
+    has_unknown_ = true;
+    log_unknown_record(api_, message.subject, message.place().stream_seq);
+  }
+
   void take(size_t which, const JsApiClient::Answer& message) {
     if (which == kSessions) return take_session(message);
     if (which == kReceivedMessages) return take_received(message);
     const Retained::Kept kept =
         realm_.records().take_retained(message.subject, message.headers, message.body,
                                        {INT64_MAX, INT64_MAX, Retained::Memory::stored});
+    if (kept == Retained::Kept::refused && !read_retained_record(message.headers, message.body))
+      return log_unknown_record(api_, message.subject, message.place().stream_seq);
     if (kept == Retained::Kept::refused) markers_.push_back(message.place().stream_seq);
     if (kept == Retained::Kept::no_memory) ++unloaded_;
   }
@@ -160,7 +187,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
       if (name == hash || !sessions_.contains(hash))
         sessions_[hash] = std::make_shared<Session>(std::move(*session));
     } else {
-      has_unknown_ = true;
+      take_unknown(message);
     }
   }
 
@@ -169,28 +196,33 @@ class Loader : public std::enable_shared_from_this<Loader> {
     const std::string_view name = message.subject.substr(Records::kReceived.size());
     const size_t dot = name.rfind('.');
     auto session = sessions_.find(name.substr(0, dot));
-    if (session == sessions_.end())
-      session = sessions_.find(proto::short_hash(name.substr(0, dot)));
+    const bool is_theirs = session == sessions_.end();
+    if (is_theirs) session = sessions_.find(proto::short_hash(name.substr(0, dot)));
     uint16_t packet_id = 0;
     if (dot != name.npos)
       std::from_chars(name.data() + dot + 1, name.data() + name.size(), packet_id);
     const uint64_t seq = message.place().stream_seq;
-    const auto subject = proto::header_value(message.headers, "Nmqtt-Subject");
-    if (session == sessions_.end() || packet_id == 0 || !subject) return unowned_.push_back(seq);
-    std::string headers(message.headers);
+    std::string headers = own_received_headers(message.headers);
+    const std::string subject(proto::header_value(headers, "Nmqtt-Subject").value_or(""));
+    if (packet_id == 0 || subject.empty()) log_unknown_record(api_, message.subject, seq);
+    if (session == sessions_.end() || packet_id == 0 || subject.empty())
+      return unowned_.push_back(seq);
+    // Its record is written again under the hash, where later ones replace it.
+    if (is_theirs) their_received_.push_back(seq);
     proto::remove_header(headers, "Nmqtt-Subject");
     ReceivedPublish received;
     take_copies(proto::header_value(headers, Records::kQueuedCopies).value_or(""), received);
     proto::remove_header(headers, Records::kQueuedCopies);
     const std::string reply = restore_headers(headers);
-    received.held = own_copy(*subject, reply, headers, message.body);
+    received.held = own_copy(subject, reply, headers, message.body);
     received.retain = is_marked_retained(headers);
     received.stored_seq = seq;
     received.count_for(realm_.absent_owner());
     session->second->make_unfinished().received.insert_or_assign(packet_id, std::move(received));
     session->second->has_side_records = true;
     unreleased_[&session->second->make_unfinished().received[packet_id]] = {
-        std::string(message.subject), message.place().ts_ns};
+        Records::received_subject(session->second->client_id, packet_id), message.place().ts_ns,
+        is_theirs};
   }
 
   static void take_copies(std::string_view names, ReceivedPublish& received) {
@@ -254,8 +286,34 @@ class Loader : public std::enable_shared_from_this<Loader> {
     api_.write(subject, Records::received_headers(message, names), message.body(),
                [self = shared_from_this(), &received](const std::string& error, uint64_t seq) {
                  if (error.empty()) received.stored_seq = seq;
+                 self->has_unsaved_ |= !error.empty();
                  if (--self->saving_ == 0) self->copy_missed();
                });
+  }
+
+  // The PUBREL packets that nats-server owes the client become releases without a message.
+  void inherit_pubrels(const std::string& hash, Session& session) {
+    const size_t known = session.releases().size();
+    for (auto at = pubrels_.lower_bound({hash, 0}); at != pubrels_.end() && at->first == hash; ++at)
+      if (std::ranges::count(session.releases(), at->second, &Release::packet_id) == 0)
+        session.make_unfinished().releases.push_back({.packet_id = at->second, .is_saved = true});
+    if (session.releases().size() == known) return;
+    session.has_side_records = true;
+    ++saving_;
+    realm_.records().save_releases(api_, session.client_id, session.unfinished->releases,
+                                   [self = shared_from_this()](const std::string& error) {
+                                     self->has_unsaved_ |= !error.empty();
+                                     if (--self->saving_ == 0) self->copy_missed();
+                                   });
+  }
+
+  // A session of nats-server has a queue already if its new record could not be written. That queue is further.
+  void adopt_queues(const std::vector<std::string>& queues) {
+    for (const std::string& queue : queues)
+      if (const auto found = sessions_.find(Queues::hash_in(queue));
+          found != sessions_.end() && !found->second->inherited().empty() &&
+          Queues::is_new_name(queue))
+        found->second->consumer = queue;
   }
 
   // Each session gets its queue back before a message can be published.
@@ -272,12 +330,14 @@ class Loader : public std::enable_shared_from_this<Loader> {
           !subject.starts_with("$SYS.broker."))
         realm_.records().rewrite_retained(api_, std::string(subject));
     const std::vector<std::string> queues = queue_names(broker_, api_.account());
+    adopt_queues(queues);
     drop_leftovers(queues);
     for (const auto& [hash, session] : sessions_) {
       if (const auto text = releases_.find(hash); text != releases_.end()) {
         session->make_unfinished().releases = Records::read_releases(text->second);
         session->has_side_records = true;
       }
+      inherit_pubrels(hash, *session);
       session->stored_changes = changed_.contains(hash) ? 1 : 0;
       QueueFilters wishes = wishes_of(*session);
       const bool is_whole =
@@ -318,11 +378,17 @@ class Loader : public std::enable_shared_from_this<Loader> {
         realm_.queues().drop(api_, queue, nullptr);
   }
 
+  // Pipit's own records have replaced those of nats-server.
+  void drop_their_records() {
+    for (const uint64_t seq : aliens_)
+      api_.call(js::api::delete_message(kSessionStream, seq, /*erase=*/true), nullptr);
+    for (const uint64_t seq : their_received_) Records::drop_received(api_, seq, nullptr);
+    if (has_pubrels_) api_.call(js::api::delete_stream(kPubrelStream), nullptr);
+  }
+
   // Before any client is served, so that what comes next comes after.
   void copy_missed() {
-    if (!has_unsaved_)
-      for (const uint64_t seq : aliens_)
-        api_.call(js::api::delete_message(kSessionStream, seq, /*erase=*/true), nullptr);
+    if (!has_unsaved_) drop_their_records();
     std::set<std::string> patterns;
     CatchUp what;
     for (const auto& [hash, session] : sessions_)
@@ -371,9 +437,11 @@ class Loader : public std::enable_shared_from_this<Loader> {
   std::set<std::string> changed_;                          // the hashes that changes name
   std::map<ReceivedPublish*, ReceivedRecord> unreleased_;  // of `sessions_`
   // Sequences of what is to be deleted: in $MQTT_rmsgs, $MQTT_qos2in and $MQTT_sess.
-  std::vector<uint64_t> markers_, unowned_, aliens_;
-  std::vector<RetainedRef> unstored_;  // set before the streams were created
-  int64_t copied_until_ns_ = 0;        // see Records::save_progress()
+  std::vector<uint64_t> markers_, unowned_, aliens_, their_received_;
+  std::set<std::pair<std::string, uint16_t>> pubrels_;  // hash and packet id
+  bool has_pubrels_ = false;                            // kPubrelStream exists
+  std::vector<RetainedRef> unstored_;                   // set before the streams were created
+  int64_t copied_until_ns_ = 0;                         // see Records::save_progress()
   size_t saving_ = 0;
   size_t unloaded_ = 0;                             // retained messages
   bool has_unknown_ = false, has_unsaved_ = false;  // records

@@ -16,6 +16,27 @@ namespace {
 
 constexpr size_t kListedFiltersMost = 256;  // in the configuration of a queue's consumer
 
+// The consumer needs no message up to this sequence.
+uint64_t done_seq_of(const QueueState& queue) {
+  return queue.unacknowledged.empty() ? queue.delivered_seq
+                                      : queue.unacknowledged.front().stream_seq - 1;
+}
+
+// Notes the places of nats-server's consumers, and forgets them once the session's own queue, at `done_seq`, has passed them.
+void update_places(Session& session, const QueueStats& look, uint64_t done_seq) {
+  if (session.unfinished == nullptr) return;
+  std::vector<InheritedPlace>& places = session.unfinished->places;
+  if (places.empty())
+    for (const QueueState& theirs : look.queues) {
+      if (theirs.name == session.consumer || theirs.patterns.size() != 1) continue;
+      places.push_back({theirs.patterns.front(), theirs.delivered_seq});
+      for (const QueueState::Sent& sent : theirs.unacknowledged)
+        places.back().unacknowledged.push_back(static_cast<int64_t>(sent.stream_seq));
+    }
+  const auto is_ahead = [&](const InheritedPlace& place) { return place.delivered_seq > done_seq; };
+  if (std::ranges::none_of(places, is_ahead)) places.clear();
+}
+
 }  // namespace
 
 JsApiClient& OpenSession::api() { return realm_.api(reactor_); }
@@ -115,6 +136,7 @@ void OpenSession::set_queue(const QueueStats& look) {
   }
   uint64_t start_seq = 0;
   if (old == nullptr) inherit(look, start_seq);
+  update_places(session, look, old != nullptr ? done_seq_of(*old) : start_seq - 1);
   const auto wishes = std::make_shared<QueueFilters>(change ? QueueFilters() : wishes_of(session));
   const bool has_queue = change ? wants_queue : !wishes->empty();
   saved_->is_other_queue = was_named && (old == nullptr || !has_queue);
@@ -154,9 +176,7 @@ void OpenSession::inherit(const QueueStats& look, uint64_t& start_seq) {
     for (const QueueFilter& wish : wishes_of(sub.filter))
       for (const QueueState& theirs : look.queues)
         if (std::ranges::find(theirs.patterns, wish.pattern) != theirs.patterns.end())
-          done_seq = std::min(done_seq, theirs.unacknowledged.empty()
-                                            ? theirs.delivered_seq
-                                            : theirs.unacknowledged.front().stream_seq - 1);
+          done_seq = std::min(done_seq, done_seq_of(theirs));
     sub.after_seq = done_seq;
     start_seq = start_seq == 0 ? done_seq + 1 : std::min(start_seq, done_seq + 1);
   }

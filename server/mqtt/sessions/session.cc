@@ -1,7 +1,9 @@
 #include "server/mqtt/sessions/session.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "protocol/subject.h"
 #include "server/mqtt/own_copy.h"
 
 namespace pipit::mqtt {
@@ -42,6 +44,18 @@ int64_t weight_of(const Session& session) {
   auto sum = static_cast<int64_t>(bytes);
   for (const SessionSubscription& sub : session.subscriptions) sum += weight_of(sub);
   return sum;
+}
+
+bool Session::had_before_import(uint64_t seq, std::string_view subject) const {
+  if (unfinished == nullptr) return false;
+  bool had = false;
+  for (const InheritedPlace& place : unfinished->places) {
+    if (!proto::matches(place.pattern, subject)) continue;
+    had = seq <= place.delivered_seq &&
+          !std::ranges::binary_search(place.unacknowledged, static_cast<int64_t>(seq));
+    if (!had) break;
+  }
+  return had;
 }
 
 }  // namespace pipit::mqtt

@@ -127,6 +127,14 @@ struct ReceivedPublish {
 };
 using ReceivedPublishes = std::map<uint16_t, ReceivedPublish>;  // by packet id
 
+// How far one of nats-server's consumers for a session was. The queue that replaces them begins with the oldest message that
+// any of them had left, so it may have later ones that the client has acknowledged.
+struct InheritedPlace {
+  std::string pattern;
+  uint64_t delivered_seq = 0;
+  std::vector<int64_t> unacknowledged = {};  // rising
+};
+
 // What a session has only with QoS 2, with messages that are not from its queue, with a will that waits, or after an import.
 struct Unfinished {
   std::vector<Release> releases;
@@ -136,6 +144,7 @@ struct Unfinished {
   ReceivedPublishes received;
   // Consumers that nats-server has made for the subscriptions. Session::consumer takes their place.
   std::vector<std::string> inherited;
+  std::vector<InheritedPlace> places;  // until the queue has passed them all
   // Of the latest connection, until its delay is over. Null: there is none.
   std::unique_ptr<WillMessage> will;
 };
@@ -164,6 +173,8 @@ struct Session {
     return *unfinished;
   }
   std::span<Release> releases() { return unfinished ? unfinished->releases : std::span<Release>(); }
+  // Whether the client has acknowledged this message of its queue to nats-server.
+  bool had_before_import(uint64_t seq, std::string_view subject) const;
   WillMessage* will() const { return unfinished ? unfinished->will.get() : nullptr; }
   std::span<const std::string> inherited() const {
     return unfinished ? unfinished->inherited : std::span<const std::string>();

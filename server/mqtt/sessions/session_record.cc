@@ -23,6 +23,7 @@ struct OwnPart {
   std::string consumer;
   int64_t expiry_s = Session::kNeverExpires;
   std::optional<WillMessage> will;
+  std::vector<InheritedPlace> places;
 };
 struct InheritedConsumer {
   std::string durable;
@@ -84,7 +85,28 @@ void write_will(proto::JsonWriter& json, const WillMessage& will) {
   json.field("due", will.due_unix_ns).end_object();
 }
 
+constexpr proto::JsonField<InheritedPlace> kPlaceFields[] = {
+    {"pattern", [](JsonReader& json, InheritedPlace& p) { json.read(p.pattern); }},
+    {"delivered", [](JsonReader& json, InheritedPlace& p) { json.read(p.delivered_seq); }},
+    {"unacknowledged",
+     [](JsonReader& json, InheritedPlace& p) { json.read(p.unacknowledged, "int64"); }},
+};
+constexpr proto::JsonShape<InheritedPlace> kPlace{"place", kPlaceFields};
+
+void write_places(proto::JsonWriter& json, const std::vector<InheritedPlace>& places) {
+  if (places.empty()) return;
+  json.key("places").begin_array();
+  for (const InheritedPlace& place : places) {
+    json.begin_object().field("pattern", place.pattern).field("delivered", place.delivered_seq);
+    json.key("unacknowledged").begin_array();
+    for (const int64_t seq : place.unacknowledged) json.value(seq);
+    json.end_array().end_object();
+  }
+  json.end_array();
+}
+
 constexpr proto::JsonField<OwnPart> kOwnFields[] = {
+    {"places", [](JsonReader& json, OwnPart& o) { json.read(o.places, kPlace, false); }},
     {"subscriptions",
      [](JsonReader& json, OwnPart& o) { json.read(o.subscriptions, kSubscription, false); }},
     {"readable", [](JsonReader& json, OwnPart& o) { json.read(o.readable); }},
@@ -161,6 +183,7 @@ std::string write_session_record(const Session& session, std::string_view origin
   json.key("pipit").begin_object().field("expiry", session.expiry_s);
   json.field("consumer", session.consumer);
   if (session.will() != nullptr) write_will(json, *session.will());
+  if (session.unfinished != nullptr) write_places(json, session.unfinished->places);
   if (!session.readable.empty()) {
     json.key("readable").begin_array();
     for (const std::string& pattern : session.readable) json.value(pattern);
@@ -187,6 +210,8 @@ std::optional<Session> read_session_record(std::string_view json) {
       put_subscription(session, std::move(sub));
     session.readable = std::move(record.own->readable);
     session.consumer = std::move(record.own->consumer);
+    if (!record.own->places.empty())
+      session.make_unfinished().places = std::move(record.own->places);
     session.expiry_s = static_cast<uint32_t>(record.own->expiry_s);
     if (std::optional<WillMessage>& will = record.own->will;
         will && proto::is_valid_literal(will->subject))

@@ -16,6 +16,10 @@ test('Streams from the store of the genuine server', python, args: [files('impor
   env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 60)
 test('Takeover of the store of the genuine server', python, args: [files('takeover_test.py'), pipit],
   env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 60)
+test('The same work after a takeover and after a restart', python, args: [files('swap_test.py'), pipit],
+  env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 120)
+test('Corners of a takeover', python, args: [files('swap_corners_test.py'), pipit], env: api_test_env,
+  suite: 'genuine', protocol: 'tap', timeout: 120)
 test('JetStream monitoring', python, args: [files('monitoring_test.py'), pipit], env: api_test_env,
   suite: 'genuine', protocol: 'tap')
 test('JetStream tells of damage', python, args: [files('damage_test.py'), pipit], env: api_test_env,

@@ -259,8 +259,6 @@ def accounts_and_keys(store):
     with_key = partial(start, PIPIT, store, env=os.environ | {"PIPIT_IMPORT_KEY": "a secret"})
     said = refusal(start(PIPIT, store, more=accounts(A=1)), store)
     check(re.search("A > S: it is encrypted; .* PIPIT_IMPORT_KEY.*B > S: there is no account B; add", said), said)
-    said = refusal(with_key(more=accounts(A=1, B=1).replace("enabled", "{ max_file: 100 }")), store)
-    check(re.search("A > T: .*insufficient storage", said), said)
     for skipping in with_key("import_nats_store: false"), with_key(args=["--import_nats_store=false"]):
         with skipping as server:
             server.wait_log(r"\[WRN\] The store directory holds 4 streams of a nats-server")
@@ -276,8 +274,9 @@ def no_room(store):
         with start(PIPIT, store) as server:
             check(re.search(r"in use by nats-server \(process \d+\)", server.end()[1]))
         old.stop()
-    said = refusal(start(PIPIT, store, "max_file_store: 1MB"), store)
-    check(re.search("stream LARGE: .*insufficient storage.* needs about 2.9 MB, max_file_store is 1.0 MB", said), said)
+    # Python ignores SIGXFSZ, so a write beyond the limit only fails.
+    said = refusal(start("prlimit", store, args=["--fsize=2000000", PIPIT], restore_signals=False), store)
+    check(re.search("File too large.* needs about 2.9 MB, and the disk has", said), said)
 
 
 def damaged(store):
@@ -333,7 +332,7 @@ if __name__ == "__main__":
         ("consumers do not expire meanwhile", idle_consumer),
         ("messages above a lowered limit are kept", large_messages),
         ("it begins again if the files change", changed_meanwhile),
-        ("it does not start without an account, a key or a limit", accounts_and_keys),
+        ("it does not start without an account or a key", accounts_and_keys),
         ("it does not start without room, or beside nats-server", no_room),
         ("damaged messages are only reported", damaged),
         ("it does not start if a folder cannot be read", unreadable),

@@ -1,0 +1,85 @@
+#include "jetstream/follow/inherited_consumer.h"
+
+#include <algorithm>
+#include <memory>
+#include <vector>
+
+#include "jetstream/consumer/delivery_state.h"
+#include "jetstream/follow/source_notes.h"
+#include "jetstream/stream/shard.h"
+#include "jetstream/stream/stream.h"
+#include "protocol/short_hash.h"
+
+namespace pipit::js {
+namespace {
+
+bool are_same_filters(std::vector<std::string> a, std::vector<std::string> b) {
+  std::erase(a, ">");
+  std::erase(b, ">");
+  return std::ranges::is_permutation(a, b);
+}
+
+}  // namespace
+
+// The name depends on the domain and on the other sources. So the mark keeps it from the first start after the import on.
+std::string InheritedConsumer::name() const {
+  const SourceNotes notes(stream_);
+  const std::string key = SourceNotes::key_of_mark(source_);
+  std::optional<SourceNotes::Note> note = notes.find(key);
+  if (note && !note->identity.empty()) return note->identity;
+  std::string id = proto::short_hash(stream_.name() + ' ' + settings_.account +
+                                     (settings_.domain.empty() ? "" : " ") + settings_.domain);
+  if (std::ranges::count(stream_.config.sources, source_.name, &StreamSource::name) > 1)
+    id += ' ' + source_key(source_);
+  id = stream_.config.mirror ? "JS_MIRROR_" + id : "JS_SRC_" + proto::short_hash(id);
+  if (!note) return id;
+  note->identity = id;
+  notes.write(key, *note);
+  return id;
+}
+
+void InheritedConsumer::mark() const {
+  SourceNotes(stream_).write(SourceNotes::key_of_mark(source_), {.next = 1});
+}
+
+void InheritedConsumer::unmark() const {
+  if (is_marked()) SourceNotes(stream_).write(SourceNotes::key_of_mark(source_), {});
+}
+
+bool InheritedConsumer::is_marked() const {
+  const auto note = SourceNotes(stream_).find(SourceNotes::key_of_mark(source_));
+  return note && note->next > 0;
+}
+
+std::optional<InheritedConsumer::Found> InheritedConsumer::find(Homes& homes,
+                                                                const SetupRef& origin,
+                                                                const Origin& wanted) const {
+  const ConsumerRef consumer = origin->consumers->find(name());
+  if (consumer == nullptr || !consumer->rules().sourcing) return std::nullopt;
+  const auto encoded = std::make_shared<std::optional<std::string>>();
+  const bool ran = homes.run(homes.of(origin->name()), [encoded, origin, consumer](Shard& shard) {
+    if (Stream* const there = shard.find_same(*origin))
+      *encoded = there->consumers().state_of(consumer->name());
+  });
+  DeliveryState state(consumer->rules().ack_policy, 1);
+  if (!ran || !*encoded || !state.decode(**encoded)) return std::nullopt;
+  return Found{
+      state.pending().empty() ? state.delivered().stream + 1 : state.pending().begin()->first,
+      consumer->created_ns() >= stream_.created_ns &&
+          are_same_filters(consumer->filter().patterns(), wanted.filters())};
+}
+
+// If the deletion does not reach the disk, the next start finds the consumer again.
+void InheritedConsumer::remove(Homes& homes, const SetupRef& origin) const {
+  const std::string consumer = name();
+  homes.run(homes.of(origin->name()), [origin, consumer](Shard& shard) {
+    if (Stream* const there = shard.find_same(*origin)) (void)there->consumers().remove(consumer);
+  });
+  unmark();
+  settings_.log(Settings::Say::info, "JetStream stream '" + settings_.account + " > " +
+                                         stream_.name() +
+                                         "' has taken the place of nats-server's consumer " +
+                                         consumer + " of '" + origin->name() + "'");
+}
+
+}  // namespace pipit::js
