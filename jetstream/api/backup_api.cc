@@ -109,7 +109,7 @@ std::optional<ApiError> BackupApi::restore(const SetupRef& stream, std::string& 
     return api_error(JsErr::restore_failed, error.text);
   };
   deliver_subject = "$JS.SNAPSHOT.RESTORE." + stream->name() + '.' + settings_.new_id();
-  const auto chunks = std::make_shared<ChunkReceiver>(transfers_);
+  const auto chunks = std::make_shared<ChunkReceiver>(transfers_, settings_.is_importing());
   const Host::Subscription subscription = transfers_.subscribe(deliver_subject, chunks);
   if (subscription == 0) return failed({Errc::closed, 0, "restore", "the server stops"});
   settings_.log(Settings::Say::info,

@@ -46,7 +46,7 @@ Result<bool> ChunkReceiver::next() {
     if (too_many_)
       return Error{Errc::invalid_argument, 0, "restore",
                    "chunks came faster than they were answered"};
-    if (looks == kLooksForChunk)
+    if (looks == kLooksForChunk && !is_patient_)
       return Error{Errc::timeout, 0, "restore", "it is stalled: the client sends nothing"};
     if (arrived_.wait_for(lock, kLookForEnd, [this] { return !waiting_.empty(); })) break;
     lock.unlock();

@@ -17,7 +17,9 @@ namespace pipit::js {
 
 class ChunkReceiver final : public archive::ByteSource, public Receiver {
  public:
-  explicit ChunkReceiver(Transfers& transfers) : transfers_(transfers) {}
+  // `is_patient`: it waits for each chunk until the server stops. An import may read files for long between two chunks.
+  ChunkReceiver(Transfers& transfers, bool is_patient)
+      : transfers_(transfers), is_patient_(is_patient) {}
 
   bool receive(const HostMessage& message) override;
 
@@ -38,6 +40,7 @@ class ChunkReceiver final : public archive::ByteSource, public Receiver {
   void answer_current();
 
   Transfers& transfers_;
+  const bool is_patient_;
   Chunk current_;  // being read; answered when that is done
   size_t at_ = 0;
   bool has_current_ = false, ended_ = false;

@@ -23,13 +23,16 @@ namespace {
 // The store may have much to write before it answers.
 constexpr std::chrono::milliseconds kAnswerWithin(600'000);
 
-// Hands a backup to the server, which answers each piece. It begins with the first one: the server gives up whoever
-// sends nothing for 5 s, and files are read for longer than that before there is anything to send.
+// Hands a backup to the server, which answers each piece.
 class BackupUpload final : public js::archive::ByteSink {
  public:
   BackupUpload(Client& client, const js::StreamConfig& config, size_t piece)
       : client_(client), config_(config), piece_(piece) {}
 
+  // The server deletes a stream whose backup ends too early.
+  void abandon() {
+    if (!subject_.empty()) (void)client_.request(subject_, "", kAnswerWithin);
+  }
   Result<void> write(std::string_view bytes) override {
     while (!bytes.empty()) {
       const std::string_view part = bytes.substr(0, piece_ - gathered_.size());
@@ -64,8 +67,9 @@ class BackupUpload final : public js::archive::ByteSink {
     const auto answer = client_.request(subject_, gathered_, kAnswerWithin);
     gathered_.clear();
     if (!answer) return answer.error();
-    return answer.value()->payload.empty() ? Result<void>()
-                                           : read_success(answer.value()->payload, "import");
+    if (answer.value()->payload.empty()) return {};
+    subject_.clear();  // the server has ended the restore
+    return read_success(answer.value()->payload, "import");
   }
 
   Client& client_;
@@ -155,7 +159,12 @@ Result<StreamCopier::Copied> StreamCopier::copy(const NatsStream& stream) {
     PIPIT_TRY(JetStream(client, kAnswerWithin).delete_stream(stream.name));
   }
   BackupUpload upload(client, stored->config, piece_);
-  PIPIT_TRY(js::write_files_as_backup(folder, stream.name, created_ns, survey.value(), upload));
+  if (auto sent =
+          js::write_files_as_backup(folder, stream.name, created_ns, survey.value(), upload);
+      !sent) {
+    upload.abandon();
+    return sent.take_error();
+  }
   PIPIT_TRY(upload.end());
   const js::Manager* const manager = jetstream_.find(stream.account);
   const js::SetupRef copy = manager == nullptr ? nullptr : manager->catalogue().find(stream.name);

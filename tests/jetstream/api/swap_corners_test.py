@@ -17,15 +17,7 @@ from pathlib import Path
 from tests.jetstream.api.takeover_test import PIPIT, reasons, start
 from tests.mqtt.device import PUBREC, PUBREL, Device, packet
 from tests.support.nats_client import NatsClient, header_block
-from tests.support.server_process import (
-    Skipped,
-    check,
-    equal,
-    genuine_server,
-    genuine_version,
-    tap,
-    wait_until,
-)
+from tests.support.server_process import Skipped, check, equal, genuine_server, genuine_version, tap, wait_until
 
 MQTT = 'server_name: one\nmqtt { listen: "127.0.0.1:-1" }\n'
 
@@ -36,9 +28,7 @@ class Home(NatsClient):
         self.server = server
 
     def api(self, what, body=None):
-        answer = json.loads(
-            self.request(f"$JS.API.{what}", json.dumps(body) if body else "").data
-        )
+        answer = json.loads(self.request(f"$JS.API.{what}", json.dumps(body) if body else "").data)
         check("error" not in answer, what, answer)
         return answer
 
@@ -47,10 +37,7 @@ class Home(NatsClient):
 
     def consumer(self, stream, name, **config):
         config = {"durable_name": name, "ack_policy": "explicit", **config}
-        self.api(
-            f"CONSUMER.DURABLE.CREATE.{stream}.{name}",
-            {"stream_name": stream, "config": config},
-        )
+        self.api(f"CONSUMER.DURABLE.CREATE.{stream}.{name}", {"stream_name": stream, "config": config})
 
     def add(self, subject, count, data=b"x"):
         for _ in range(count):
@@ -81,9 +68,7 @@ def genuine(minor=9):
 
 def short_hash(text):
     digits = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-    return "".join(
-        digits[byte % 62] for byte in hashlib.sha256(text.encode()).digest()[:8]
-    )
+    return "".join(digits[byte % 62] for byte in hashlib.sha256(text.encode()).digest()[:8])
 
 
 def emptied_copies(store):
@@ -100,34 +85,21 @@ def emptied_copies(store):
         new.add("ORDERS", 1, b"new")
         for name in ("PURGED", "MIRROR"):
             wait_until(lambda name=name: new.state(name)["messages"])
-            equal(
-                new.api(f"STREAM.MSG.GET.{name}", {"seq": 6})["message"]["data"], "bmV3"
-            )
+            equal(new.api(f"STREAM.MSG.GET.{name}", {"seq": 6})["message"]["data"], "bmV3")
 
 
 def lowered_limits(store):
     account = "no_auth_user: u\naccounts { A { jetstream { %s }, users: [{ user: u, password: p }] } }"
     with running(genuine(), store, more=account % "", end=signal.SIGKILL) as old:
         old.stream("BUCKET", max_msgs_per_subject=1)
-        old.stream(
-            "LARGE",
-            max_bytes=5_000_000,
-            subjects=["large.*", "trimmed"],
-            duplicate_window=3600 * 10**9,
-        )
+        old.stream("LARGE", max_bytes=5_000_000, subjects=["large.*", "trimmed"], duplicate_window=3600 * 10**9)
         old.consumer("LARGE", "wide", max_ack_pending=5000)
         old.add("BUCKET", 30, bytes(10_000))
         old.add("large.1", 3, bytes(100_000))
     definition = store / "jetstream/A/streams/LARGE/meta.inf"
-    definition.write_text(
-        definition.read_text().replace('"trimmed"', '" trimmed ","large.1"')
-    )
-    limits = (
-        'max_file_store: 200KB, limits { duplicate_window: "1m", max_ack_pending: 10 }'
-    )
-    with running(
-        PIPIT, store, limits, account % "max_file: 100KB, disk_max_stream_bytes: 50KB"
-    ) as new:
+    definition.write_text(definition.read_text().replace('"trimmed"', '" trimmed ","large.1"'))
+    limits = 'max_file_store: 200KB, limits { duplicate_window: "1m", max_ack_pending: 10 }'
+    with running(PIPIT, store, limits, account % "max_file: 100KB, disk_max_stream_bytes: 50KB") as new:
         new.server.wait_log(r"A > BUCKET \(1 of 2\): 1 messages")
         equal(new.state("LARGE")["messages"], 3)
         equal(new.api("CONSUMER.INFO.LARGE.wide")["config"]["max_ack_pending"], 5000)
@@ -139,14 +111,8 @@ def lowered_limits(store):
 def a_restore_has_limits(store):
     """Only the server itself imports."""
     with running(PIPIT, store, 'limits { duplicate_window: "1m" }') as home:
-        body = {
-            "config": {"name": "S", "duplicate_window": 3600 * 10**9},
-            "state": {"moved": True},
-        }
-        check(
-            b"server limit"
-            in home.request("$JS.API.STREAM.RESTORE.S", json.dumps(body)).data
-        )
+        body = {"config": {"name": "S", "duplicate_window": 3600 * 10**9}, "state": {"moved": True}}
+        check(b"server limit" in home.request("$JS.API.STREAM.RESTORE.S", json.dumps(body)).data)
 
 
 HUB = 'leafnodes { listen: "127.0.0.1:-1" }'
@@ -165,11 +131,7 @@ def across_a_link(store, hub_becomes, edge_becomes):
         with running(genuine(), store / "edge", "domain: edge", edge_of(hub)) as edge:
             edge.stream("COPY", sources=[source])
             edge.stream("MIRROR", mirror=source)
-            wait_until(
-                lambda: (
-                    len(list(store.glob("hub/jetstream/*/streams/QUEUE/obs/JS_*"))) == 3
-                )
-            )
+            wait_until(lambda: len(list(store.glob("hub/jetstream/*/streams/QUEUE/obs/JS_*"))) == 3)
             hub.add("QUEUE", 5)
             for name in ("COPY", "MIRROR"):
                 edge.wait(name, last_seq=5)
@@ -179,10 +141,8 @@ def across_a_link(store, hub_becomes, edge_becomes):
         hub.add("QUEUE", 1)
         hub.wait("COPY", messages=9)
         check(hub.state("QUEUE")["messages"] >= 4)
-        for last in (9, 10):
-            with running(
-                edge_becomes or genuine(), store / "edge", "domain: edge", edge_of(hub)
-            ) as edge:
+        for last in (9, 10) if edge_becomes else (9,):  # nats-server takes 20 s to ask again
+            with running(edge_becomes or genuine(), store / "edge", "domain: edge", edge_of(hub)) as edge:
                 hub.wait("QUEUE", messages=0)
                 for name in ("COPY", "MIRROR"):
                     edge.wait(name, last_seq=last, messages=last - 5)
@@ -191,29 +151,16 @@ def across_a_link(store, hub_becomes, edge_becomes):
 
 def leave_consumer(home, stream, name):
     """As an earlier release has left it. It names no server that could connect."""
-    home.consumer(
-        stream,
-        name,
-        ack_policy="flow_control",
-        sourcing=True,
-        deliver_subject="$JS.S.gone",
-    )
+    home.consumer(stream, name, ack_policy="flow_control", sourcing=True, deliver_subject="$JS.S.gone")
 
 
 def left_by_an_earlier_import(store):
-    names = {
-        copy: "JS_SRC_" + short_hash(short_hash(f"{copy} $G"))
-        for copy in ("KEPT", "PURGED")
-    }
+    names = {copy: "JS_SRC_" + short_hash(short_hash(f"{copy} $G")) for copy in ("KEPT", "PURGED")}
     with running(PIPIT, store) as home:
         for copy, name in names.items():
             home.stream(f"TO_{copy}", retention="workqueue")
             home.stream(copy, sources=[{"name": f"TO_{copy}"}])
-            wait_until(
-                lambda copy=copy: (
-                    home.api(f"STREAM.INFO.{copy}")["sources"][0]["active"] >= 0
-                )
-            )
+            wait_until(lambda copy=copy: home.api(f"STREAM.INFO.{copy}")["sources"][0]["active"] >= 0)
             leave_consumer(home, f"TO_{copy}", name)
             home.add(f"TO_{copy}", 4)
             home.wait(copy, messages=4)
@@ -222,10 +169,7 @@ def left_by_an_earlier_import(store):
         home.wait("TO_KEPT", messages=0, consumer_count=0)
         wait_until(lambda: "import_leftover" in reasons(home.server))
         check(names["PURGED"] in reasons(home.server)["import_leftover"]["more"])
-        equal(
-            [home.state(name)["messages"] for name in ("KEPT", "PURGED", "TO_PURGED")],
-            [4, 0, 4],
-        )
+        equal([home.state(name)["messages"] for name in ("KEPT", "PURGED", "TO_PURGED")], [4, 0, 4])
         home.api(f"CONSUMER.DELETE.TO_PURGED.{names['PURGED']}")
         wait_until(lambda: "import_leftover" not in reasons(home.server))
 
@@ -237,24 +181,15 @@ def left_on_a_hub(store):
         leave_consumer(hub, "QUEUE", name)
         hub.add("QUEUE", 2)
         with running(PIPIT, store / "edge", "domain: edge", edge_of(hub)) as edge:
-            edge.stream(
-                "COPY", sources=[{"name": "QUEUE", "external": {"api": "$JS.hub.API"}}]
-            )
-            wait_until(
-                lambda: (
-                    name
-                    in reasons(edge.server).get("import_leftover", {}).get("more", "")
-                )
-            )
+            edge.stream("COPY", sources=[{"name": "QUEUE", "external": {"api": "$JS.hub.API"}}])
+            wait_until(lambda: name in reasons(edge.server).get("import_leftover", {}).get("more", ""))
             equal(hub.state("QUEUE")["messages"], 2)
 
 
 def retained_of(home):
     device = home.device("")
     device.subscribe("#", qos=1)
-    return {
-        message.topic: (message.payload, message.qos) for message in device.waiting()
-    }
+    return {message.topic: (message.payload, message.qos) for message in device.waiting()}
 
 
 def retained_forms(store, undivided):
@@ -272,33 +207,21 @@ def retained_forms(store, undivided):
 
     with running(PIPIT, store) as home:
         layout = (
-            {"subjects": ["$MQTT.rmsgs"]}
-            if undivided
-            else {"subjects": ["$MQTT.rmsgs.>"], "max_msgs_per_subject": 1}
+            {"subjects": ["$MQTT.rmsgs"]} if undivided else {"subjects": ["$MQTT.rmsgs.>"], "max_msgs_per_subject": 1}
         )
         home.stream("$MQTT_rmsgs", **layout)
-        home.consumer(
-            "$MQTT_rmsgs",
-            "$MQTT_rmsgs_uM9nr214",
-            ack_policy="none",
-            deliver_subject="$MQTT.sub.x",
-        )
+        home.consumer("$MQTT_rmsgs", "$MQTT_rmsgs_uM9nr214", ack_policy="none", deliver_subject="$MQTT.sub.x")
         for subject, payload in (("a.b", b"old"), ("a.b", b"21.5"), ("gone", b"x")):
             add(home, subject, base64.b64encode(payload).decode())
         add(home, "odd", {"a": "later form"})
         if not undivided:
-            home.request(
-                "$MQTT.rmsgs.flags", b"x", header_block([(b"Nmqtt-RFlags", b"v2")])
-            )
+            home.request("$MQTT.rmsgs.flags", b"x", header_block([(b"Nmqtt-RFlags", b"v2")]))
     for is_first in (True, False):
         with running(PIPIT, store, more=MQTT) as home:
             device = home.device("panel")
             device.publish("gone", b"", qos=1, retain=True)
             device.publish("json", b'{"subject": "json"}', qos=1, retain=True)
-            equal(
-                retained_of(home),
-                {"a/b": (b"21.5", 1), "json": (b'{"subject": "json"}', 1)},
-            )
+            equal(retained_of(home), {"a/b": (b"21.5", 1), "json": (b'{"subject": "json"}', 1)})
             if is_first or not undivided:
                 home.server.wait_log(r"record 4 under .* has an unknown form")
             home.wait("$MQTT_rmsgs", consumer_count=0)
@@ -316,21 +239,12 @@ def acknowledged_out_of_order(store):
             hub.publish("in/x", b"%d" % number, qos=1)
             lamp.next(acknowledge=number not in (1, 3))
         wait_until(
-            lambda: (
-                sum(
-                    each["num_ack_pending"]
-                    for each in old.api("CONSUMER.LIST.$MQTT_msgs")["consumers"]
-                )
-                == 2
-            )
+            lambda: sum(each["num_ack_pending"] for each in old.api("CONSUMER.LIST.$MQTT_msgs")["consumers"]) == 2
         )
     with running(PIPIT, store, "domain: edge", MQTT) as new:
         new.device("hub").publish("in", b"5", qos=1)
     with running(PIPIT, store, "domain: edge", MQTT) as new:
-        equal(
-            [message.payload for message in new.device("lamp", clean=False).take(3)],
-            [b"1", b"3", b"5"],
-        )
+        equal([message.payload for message in new.device("lamp", clean=False).take(3)], [b"1", b"3", b"5"])
 
 
 def halves_of_qos_2(store):
@@ -369,17 +283,11 @@ if __name__ == "__main__":
         ("the edge becomes Pipit", across_a_link, None, PIPIT),
         ("the hub becomes Pipit", across_a_link, PIPIT, None),
         ("both become Pipit", across_a_link, PIPIT, PIPIT),
-        (
-            "a consumer of an earlier import is deleted or named",
-            left_by_an_earlier_import,
-        ),
+        ("a consumer of an earlier import is deleted or named", left_by_an_earlier_import),
         ("such a consumer on a hub is named", left_on_a_hub),
         ("retained messages of 2.9", retained_forms, True),
         ("retained messages of 2.10", retained_forms, False),
-        (
-            "a device does not get again what it has acknowledged",
-            acknowledged_out_of_order,
-        ),
+        ("a device does not get again what it has acknowledged", acknowledged_out_of_order),
         ("both halves of QoS 2 go on", halves_of_qos_2),
     )
     tap([(name, partial(in_a_folder, *rest)) for name, *rest in CASES], at_once=3)

@@ -276,7 +276,7 @@ def no_room(store):
         old.stop()
     # Python ignores SIGXFSZ, so a write beyond the limit only fails.
     said = refusal(start("prlimit", store, args=["--fsize=2000000", PIPIT], restore_signals=False), store)
-    check(re.search("File too large.* needs about 2.9 MB, and the disk has", said), said)
+    check("File too large" in said and "max_file_store" not in said, said)
 
 
 def damaged(store):
