@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "jetstream/config/stream_config_json.h"
+#include "jetstream/jetstream.h"
 #include "pipit/jetstream.h"
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/to_size.h"
@@ -13,6 +14,8 @@
 #include "server/jetstream_host/import/earlier_copy.h"
 #include "server/jetstream_host/import/encrypted_files.h"
 #include "server/jetstream_host/import/import_accounts.h"
+#include "server/jetstream_host/import/source_positions.h"
+#include "server/jetstream_host/import/stored_settings.h"
 
 namespace pipit {
 namespace {
@@ -20,13 +23,16 @@ namespace {
 // The store may have much to write before it answers.
 constexpr std::chrono::milliseconds kAnswerWithin(600'000);
 
-// Hands a backup to the server, which answers each piece. It begins with the first one: the server gives up whoever
-// sends nothing for 5 s, and files are read for longer than that before there is anything to send.
+// Hands a backup to the server, which answers each piece.
 class BackupUpload final : public js::archive::ByteSink {
  public:
   BackupUpload(Client& client, const js::StreamConfig& config, size_t piece)
       : client_(client), config_(config), piece_(piece) {}
 
+  // The server deletes a stream whose backup ends too early.
+  void abandon() {
+    if (!subject_.empty()) (void)client_.request(subject_, "", kAnswerWithin);
+  }
   Result<void> write(std::string_view bytes) override {
     while (!bytes.empty()) {
       const std::string_view part = bytes.substr(0, piece_ - gathered_.size());
@@ -61,8 +67,9 @@ class BackupUpload final : public js::archive::ByteSink {
     const auto answer = client_.request(subject_, gathered_, kAnswerWithin);
     gathered_.clear();
     if (!answer) return answer.error();
-    return answer.value()->payload.empty() ? Result<void>()
-                                           : read_success(answer.value()->payload, "import");
+    if (answer.value()->payload.empty()) return {};
+    subject_.clear();  // the server has ended the restore
+    return read_success(answer.value()->payload, "import");
   }
 
   Client& client_;
@@ -95,9 +102,10 @@ StreamCopier::Copied with_damage(std::string text, const js::FilesSurvey& survey
 
 }  // namespace
 
-StreamCopier::StreamCopier(Server& server, const Options& options, StoreKeys keys,
-                           std::function<void(uint64_t)> on_read)
+StreamCopier::StreamCopier(Server& server, const js::JetStream& jetstream, const Options& options,
+                           StoreKeys keys, std::function<void(uint64_t)> on_read)
     : server_(server),
+      jetstream_(jetstream),
       options_(options),
       keys_(std::move(keys)),
       piece_(std::min<size_t>(to_size(options.max_payload), 512u << 10)),
@@ -133,9 +141,13 @@ Result<StreamCopier::Copied> StreamCopier::copy(const NatsStream& stream) {
   const int64_t created_ns = stored->created.unix_ns();
   const auto earlier = EarlierCopy::find(client, stream.name, created_ns);
   if (!earlier) return earlier.error();
-  const auto survey =
-      js::survey_files(folder, stream.name, earlier.value() ? earlier.value()->newest_seq() : 0);
+  mend_stored_stream(stored->config);
+  SourcePositions positions(stored->config);
+  auto survey =
+      js::survey_files(folder, stream.name, earlier.value() ? earlier.value()->newest_seq() : 0,
+                       [&positions](const js::ArchivedMessage& each) { positions.take(each); });
   if (!survey) return survey.error();
+  drop_invalid_consumers(stored->config, survey.value());
   const int64_t replicas = std::exchange(stored->config.num_replicas, 1);
   if (earlier.value()) {
     const auto verdict = earlier.value()->compare(client, stored->config, survey.value());
@@ -147,12 +159,27 @@ Result<StreamCopier::Copied> StreamCopier::copy(const NatsStream& stream) {
     PIPIT_TRY(JetStream(client, kAnswerWithin).delete_stream(stream.name));
   }
   BackupUpload upload(client, stored->config, piece_);
-  PIPIT_TRY(js::write_files_as_backup(folder, stream.name, created_ns, survey.value(), upload));
+  if (auto sent =
+          js::write_files_as_backup(folder, stream.name, created_ns, survey.value(), upload);
+      !sent) {
+    upload.abandon();
+    return sent.take_error();
+  }
   PIPIT_TRY(upload.end());
-  std::string text = std::to_string(survey.value().messages) + " messages, " +
+  const js::Manager* const manager = jetstream_.find(stream.account);
+  const js::SetupRef copy = manager == nullptr ? nullptr : manager->catalogue().find(stream.name);
+  if (copy == nullptr) return import_refusal("its copy has disappeared");
+  // After a kill, the files still have messages that the stream's limits had removed.
+  const auto state = copy->store->state(copy->id);
+  if (!state) return state.error();
+  std::string text = std::to_string(state.value().messages) + " messages, " +
                      std::to_string(survey.value().consumers.size()) + " consumers";
   if (earlier.value()) text += ", in place of an earlier import";
   if (replicas > 1) text += ", one replica instead of " + std::to_string(replicas);
+  for (const std::string& origin :
+       positions.write(folder, survey.value(), manager->settings(), *copy))
+    text += "; the files do not tell how far " + origin +
+            " was copied, so that source continues as on nats-server";
   return with_damage(std::move(text), survey.value());
 }
 
