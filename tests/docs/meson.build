@@ -6,6 +6,8 @@ if not sanitized
     protocol: 'tap', timeout: 120)
   test('manual for devices', python, args: [files('mqtt_test.py'), pipit], env: python_env, suite: 'genuine',
     protocol: 'tap', timeout: 120)
+  test('examples let no stranger in', python, args: [files('exposure_test.py'), pipit], env: python_env, suite: 'genuine',
+    protocol: 'tap', timeout: 120)
   if node.found()
     test('manual for more than one machine', python, args: [files('fronts_test.py'), pipit], env: python_env,
       suite: 'genuine', protocol: 'tap', timeout: 200)

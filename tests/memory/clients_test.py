@@ -200,7 +200,7 @@ def the_small_device_of_the_manual():
                 client.send(client.frame(name, b"x" * 4000) * 100)
                 check(b'"seq"' in client.request(name).data, "not stored")
 
-    with ServerProcess(PIPIT, config=re.sub(r"0\.0\.0\.0:\d+", "127.0.0.1:-1", block.text)) as server:
+    with ServerProcess(PIPIT, config=re.sub(r"127\.0\.0\.1:\d+", "127.0.0.1:-1", block.text)) as server:
         stays_below(server, limit, [streams_fill, *clients.SCENARIOS[: 4 if FULL else 1]])
 
 
