@@ -14,6 +14,7 @@ import tempfile
 from base64 import b64decode
 from pathlib import Path
 
+from tests.released.promises import ask, holds, without_version
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, equal, tap
 
@@ -21,12 +22,6 @@ ARCHIVE = Path(__file__).with_name("store-1-accounts.tar.gz")
 SECOND = 10**9
 # These change by themselves, or end with the server.
 PASSING = ("ts", "name", "stream_name", "cluster", "push_bound", "pause_remaining", "priority_groups")
-
-
-def ask(client, request, body=None):
-    answer = json.loads(client.request("$JS.API." + request, json.dumps(body) if body else b"").data)
-    equal(answer.get("error"), None)
-    return answer
 
 
 def short(text):
@@ -45,14 +40,8 @@ def messages(client, stream):
         at = found["seq"] + 1
 
 
-def without_version(config):
-    """Without the metadata that names the server's version."""
-    kept = {name: value for name, value in config.get("metadata", {}).items() if not name.startswith("_nats.")}
-    return config | {"metadata": kept}
-
-
 def consumers(client, stream):
-    for info in ask(client, f"CONSUMER.LIST.{stream}")["consumers"]:
+    for info in ask(client, f"$JS.API.CONSUMER.LIST.{stream}")["consumers"]:
         info["config"] = without_version(info["config"])
         for place in ("delivered", "ack_floor"):
             info[place].pop("last_active", None)
@@ -62,20 +51,11 @@ def consumers(client, stream):
 def seen(client):
     """All streams of an account, as a client sees them."""
     found = {}
-    for stream in ask(client, "STREAM.NAMES")["streams"]:
-        info = ask(client, f"STREAM.INFO.{stream}", {"deleted_details": True, "subjects_filter": ">"})
+    for stream in ask(client, "$JS.API.STREAM.NAMES")["streams"]:
+        info = ask(client, f"$JS.API.STREAM.INFO.{stream}", {"deleted_details": True, "subjects_filter": ">"})
         found[stream] = {"config": without_version(info["config"]), "created": info["created"], "state": info["state"],
                          "messages": list(messages(client, stream)), "consumers": dict(consumers(client, stream))}
     return found
-
-
-def compare(was, now, *where):
-    """A later release may add fields. Those that were there keep their values."""
-    if isinstance(was, dict) and isinstance(now, dict):
-        for key, value in was.items():
-            compare(value, now.get(key), *where, key)
-    else:
-        equal((*where, now), (*where, was))
 
 
 def next_deliveries(client, stream, consumer, count):
@@ -108,7 +88,7 @@ def opens_whole():
                     with NatsClient(port, user=account, **{"pass": account}) as client:
                         now = seen(client)
                         equal((start, account, sorted(now)), (start, account, sorted(streams)))
-                        compare(streams, now, start, account)
+                        holds(streams, now, start, account)
                         for stream, there in streams.items() if start == "second start" else ():
                             for name, consumer in there["consumers"].items():
                                 expected = following[account][name]

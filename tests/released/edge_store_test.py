@@ -17,9 +17,10 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
-from tests.mqtt.device import PINGRESP, PUBLISH, PUBREL, Device, packet
+from tests.mqtt.device import Device
+from tests.released.devices import NEW, SUBSCRIPTION_ID, received_before_new, resumed
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
+from tests.support.server_process import ServerProcess, equal, tap, wait_until
 
 PIPIT = str(Path(sys.argv[1]).resolve())
 ARCHIVE = Path(__file__).with_name("store-1-edge.tar.gz")
@@ -27,60 +28,6 @@ EXPECTED = json.loads(ARCHIVE.with_name("store-1-edge.json").read_text())
 # The version of MQTT that each session speaks, and a topic that it is subscribed to.
 SESSIONS = {"old": (4, "plant/alarm/new"), "new": (5, "plant/alarm/new"), "halfway": (4, "plant/alarm/new"),
             "worker 1.5": (5, "jobs/new"), "auditor": (4, "jobs/new"), "idle": (5, "quiet")}
-SESSION_EXPIRY, SUBSCRIPTION_ID, USER_PROPERTY = 0x11, 0x0B, 0x26
-TEXT_PROPERTIES = {0x03: "content_type", 0x08: "response_topic", 0x09: "correlation"}
-NEW = "published after the start"
-
-
-def described(message):
-    """As in store-1-edge.json."""
-    fields = {"topic": message.topic, "qos": message.qos, "payload": message.payload.decode("latin-1")}
-    for name, value in message.properties:
-        if name == USER_PROPERTY:
-            fields.setdefault("user", []).append(list(value))
-        elif name == SUBSCRIPTION_ID:
-            fields["subscription"] = value
-        else:
-            fields[TEXT_PROPERTIES[name]] = value.decode()
-    if message.retain:
-        fields["retain"] = True
-    if message.duplicate:
-        fields["again"] = message.packet_id
-    return fields
-
-
-def received_before_new(device):
-    """Acknowledges all messages up to the one with the payload NEW, and returns the others."""
-    received, unreleased, has_new = [], set(), False
-    while not has_new or unreleased:
-        first, body = device.read()
-        if first >> 4 == PUBREL:
-            if body[:2] not in unreleased:
-                received.append({"release": int.from_bytes(body[:2], "big")})
-            unreleased.discard(body[:2])
-            device.send(packet(0x70, body[:2]))
-            continue
-        equal(first >> 4, PUBLISH)
-        message = device.message(first, body)
-        packet_id = message.packet_id.to_bytes(2, "big")
-        if message.qos:
-            device.send(packet(0x40 if message.qos == 1 else 0x50, packet_id))
-        if message.qos == 2:
-            unreleased.add(packet_id)
-        if message.payload == NEW.encode():
-            has_new = True
-        else:
-            received.append(described(message))
-    device.send(packet(0xC0))
-    equal(device.read()[0] >> 4, PINGRESP)
-    device.goodbye()
-    return received
-
-
-def resumed(port, name, version):
-    device = Device(port, name, version, clean=False, properties=[(SESSION_EXPIRY, 0xFFFFFFFF)])
-    check(device.session_present, "the session is missing:", name)
-    return device
 
 
 def check_mqtt(port, is_first_visit):

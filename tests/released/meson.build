@@ -1,5 +1,5 @@
-# What a release has offered goes on: the stores that it wrote open whole, and programs that use all of
-# its public declarations build and run unchanged.
+# What a release has offered goes on: the stores that it wrote open whole, programs that use all of
+# its public declarations build and run unchanged, and the broker keeps its keys, routes and metrics.
 test('released stores', python, args: [files('stores_test.py'), pipit], env: api_test_env,
   suite: 'jetstream', protocol: 'tap', timeout: 120)
 test('released store of accounts', python, args: [files('accounts_store_test.py'), pipit], env: api_test_env,
@@ -8,7 +8,25 @@ if get_option('mqtt').allowed()
   test('released store of an edge', python, args: [files('edge_store_test.py'), pipit], env: python_env,
     suite: 'jetstream', protocol: 'tap', timeout: 120)
 endif
-foreach program : ['api.c', 'api.cc', 'api-2.c', 'api-2.cc', 'api-3.c', 'api-3.cc']
+if get_option('mqtt').allowed() and get_option('websocket') and tls_found and not only_threads
+  foreach name : ['rooms_store', 'jobs_store', 'fronts', 'broker']
+    test('released ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), pipit], env: python_env,
+      suite: 'jetstream', protocol: 'tap', timeout: 180)
+  endforeach
+  node = find_program('node', required: false)
+  if node.found() and not sanitized
+    test('released page', python, args: [files('fronts_test.py'), pipit, node.full_path()], env: python_env,
+      suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 180)
+  endif
+endif
+
+programs = ['api.c', 'api.cc', 'api-2.c', 'api-2.cc', 'api-3.c', 'api-3.cc']
+# These take long to compile, and tests/embed runs the same calls under sanitizers.
+if not sanitized
+  programs += ['api-4.c', 'api-4.cc', 'api-5.c', 'api-5.cc']
+  programs += cxx.has_header('asio.hpp') ? ['api-4-asio.cc', 'api-5-asio.cc'] : []
+endif
+foreach program : programs
   test('released programs, ' + program, executable('released_' + program.underscorify(), program,
       dependencies: [server, threads], override_options: light + c_options, link_language: 'cpp'),
     suite: 'fast', timeout: 60)

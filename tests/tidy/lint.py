@@ -16,7 +16,7 @@ from pathlib import Path
 
 FIRST_COMMIT = "655c892"  # gave each part of server/ and jetstream/ a folder
 # Programs of an earlier release stay as they were.
-UNCHANGED = tuple(f"tests/released/{name}.{kind}" for name in ("api", "api-2", "api-3") for kind in ("c", "cc"))
+UNCHANGED = "tests/released/api"
 # These use the helpers of tests, which have no type annotations.
 FIXTURES = ("tests/leaf/joined.py", "tests/mqtt/device.py", "bench/leaf.py")
 # These are made of files that are checked.
@@ -37,8 +37,8 @@ def new_files(root: Path) -> list[str] | None:
     """Of the work tree. None: the history does not reach so far back."""
     status, listed = run("git", "diff", "--diff-filter=A", "-M", "--name-only", FIRST_COMMIT, folder=root)
     # A file that replaces a part that was left out defines the same names as that part.
-    return [path for path in listed.split()
-            if path not in UNCHANGED + MADE_OF_OTHERS and not path.endswith("_absent.cc")] if status == 0 else None
+    return [path for path in listed.split() if path not in MADE_OF_OTHERS and not path.startswith(UNCHANGED)
+            and not path.endswith("_absent.cc")] if status == 0 else None
 
 
 def tidy(root: Path, build: Path, tools: Path, paths: list[str]) -> str:
