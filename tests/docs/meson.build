@@ -9,6 +9,8 @@ if not sanitized
     protocol: 'tap', timeout: 120)
   test('manual for devices', python, args: [files('mqtt_test.py'), pipit], env: python_env, suite: 'genuine',
     protocol: 'tap', timeout: 120)
+  test('examples let no stranger in', python, args: [files('exposure_test.py'), pipit], env: python_env, suite: 'genuine',
+    protocol: 'tap', timeout: 120)
   if node.found()
     test('the guide', python, args: [files('guide_test.py'), pipit, examples['mail_service']], env: python_env,
       suite: 'interop', protocol: 'tap', timeout: 120)
