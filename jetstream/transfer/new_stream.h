@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "jetstream/config/settings.h"
-#include "jetstream/formats/publish_headers.h"
 #include "jetstream/schedule/schedules.h"
 #include "jetstream/schedule/time_zones.h"
 #include "jetstream/setup/stream_setup.h"
