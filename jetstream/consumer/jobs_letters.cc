@@ -230,11 +230,14 @@ bool Jobs::replay(ReplayOrder& order) {
   if (!streams_.find(order.home_ns)) return false;
   settle();
   uint64_t room = owner_->memory_room() / Replays::kBytesOfEach;
+  // Replays from a former receiver may have failed again, and wait for the room that these letters would make.
+  const bool makes_room = streams_.shadowed && streams_.receiver->life_ns() == order.home_ns;
+  const size_t waiting = makes_room ? std::min(parked(), replays_.all().size()) : 0;
+  const size_t most = ReplayOrder::kMost + std::min(waiting, ReplayOrder::kMost);
   for (const ReplayOrder::Letter& each : order.letters) {
     if (replays_.has_letter(order.home_ns, each.letter)) {
       ++order.skipped.replaying;
-    } else if (replays_.all().size() >= ReplayOrder::kMost ||
-               (room == 0 && !replays_.all().empty())) {
+    } else if (replays_.all().size() >= most || (room == 0 && replays_.all().size() > waiting)) {
       order.next_seq = each.letter;
       break;
     } else {

@@ -10,8 +10,25 @@ import sys
 from functools import partial
 
 from tests.jetstream.api.backup_test import take_backup
-from tests.jetstream.api.jobs_test import CONFIG, DELAYS, KEYS, SECOND_NS, Worker, headers_of, names, restart, restore
-from tests.support.server_process import ServerProcess, check, equal, genuine_server, tap, wait_until
+from tests.jetstream.api.jobs_test import (
+    CONFIG,
+    DELAYS,
+    KEYS,
+    SECOND_NS,
+    Worker,
+    headers_of,
+    names,
+    restart,
+    restore,
+)
+from tests.support.server_process import (
+    ServerProcess,
+    check,
+    equal,
+    genuine_server,
+    tap,
+    wait_until,
+)
 
 FULL = {"max_msgs": 1, "discard": "new"}
 
@@ -230,6 +247,23 @@ def letters_of_a_former_receiver_can_be_replayed(server, client):
     equal((client.replay("E.Q.c"), headers_of(client.fetch()[0].headers)["Pipit-Dead-Sequence"]), ((1, 0, 0), "2"))
 
 
+def failed_replays_of_a_former_receiver_leave_room_for_others(_, client):
+    count = 10_000  # as many as a consumer takes
+    client.queue(storage="memory")
+    client.consumer(max_ack_pending=-1)
+    client.receiver(storage="memory")
+    client.fill(*["a"] * count)
+    terminate(client, count)
+    client.receiver("Q.c", name="E", storage="memory", **FULL)
+    client.fill("b")
+    terminate(client, 1)
+    client.replay()
+    client.end(client.fetch(count, wait=True), "+TERM")
+    equal(client.replay("E.Q.c"), (1, 0, 0))
+    client.end(client.fetch())
+    client.await_counts(D=count - 1, E=1)
+
+
 def a_job_in_work_keeps_its_key_without_its_message(server, client):
     client.queue()
     client.consumer(metadata={KEYS: "2"})
@@ -300,7 +334,8 @@ CASES = [(terminated_jobs_outlive_their_receiver,), (dying_jobs_block_nothing_an
          (a_store_that_failed_jobs_have_filled_drains, CONFIG.replace("domain: hub", "max_file_store: 1MB")),
          (a_new_letter_replaces_its_old_one_and_no_other,), (replays_share_nothing_with_new_jobs_of_their_sequences,),
          (a_job_near_max_payload_is_replayed_over_a_link, CONFIG + 'max_payload: 4096\nleafnodes { listen: "127.0.0.1:-1" }\n'),
-         (letters_of_a_former_receiver_can_be_replayed,), (a_job_in_work_keeps_its_key_without_its_message,),
+         (letters_of_a_former_receiver_can_be_replayed,), (failed_replays_of_a_former_receiver_leave_room_for_others,),
+         (a_job_in_work_keeps_its_key_without_its_message,),
          (an_update_leaves_running_delays,), (keys_at_the_end_of_their_subjects_share_a_scan,)]
 
 if __name__ == "__main__":
