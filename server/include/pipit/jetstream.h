@@ -256,7 +256,7 @@ struct ReplayOptions {
 
 struct Replayed {
   uint64_t replayed = 0;
-  // Letters that are missing, replayed already, of an earlier stream of that name, or whose job is delivered anyway.
+  // Letters that are missing, of another consumer, replayed already, or whose job is delivered anyway.
   uint64_t skipped = 0;
   // Not 0: repeat the call from this sequence on, when the consumer has done some. It takes 10,000 at a time.
   uint64_t next_seq = 0;
