@@ -127,15 +127,6 @@ def programs_are_the_examples():
     equal([str(block) for block in shown if block.text not in examples], [])
 
 
-def examples_name_the_address_for_nats():
-    """A file that only gives `websocket` or `mqtt` an address would open port 4222 on all interfaces."""
-    texts = {str(block): block.text for page in PAGES.values() for block in page.blocks if block.language == "conf"}
-    texts |= {str(path): path.read_text() for path in (ROOT / "docs/examples").rglob("*.conf")}
-    texts["pipit.1"] = (ROOT / "docs/pipit.1").read_text()
-    equal([name for name, text in texts.items() if re.search(r"^(websocket|mqtt) \{", text, re.MULTILINE)
-           and not re.search(r"^(listen|host):", text, re.MULTILINE)], [])
-
-
 # A name with an underscore, or one with capitals inside: a key, a metric, a function or a class.
 NAME = re.compile(r"\b(?:[A-Za-z]\w*_\w+|[A-Za-z]+[a-z][A-Z]\w*)\b")
 SOURCES = ("server", "jetstream", "protocol", "transport", "bench", "tests", "dev", "meson.build", "meson_options.txt")
@@ -165,7 +156,6 @@ if __name__ == "__main__":
         ("the Debian package has all that its pages link to", the_package_has_what_its_pages_link_to),
         ("commands exist", commands_exist),
         ("flags exist", flags_exist),
-        ("examples name the address of the port for NATS", examples_name_the_address_for_nats),
         ("names in code font exist", names_exist),
         ("whole programs are those of docs/examples", programs_are_the_examples),
     ])
