@@ -19,27 +19,27 @@ bool are_same_filters(std::vector<std::string> a, std::vector<std::string> b) {
   return std::ranges::is_permutation(a, b);
 }
 
-}  // namespace
-
-// The name depends on the domain and on the other sources. So the mark keeps it from the first start after the import on.
-std::string InheritedConsumer::name() const {
-  const SourceNotes notes(stream_);
-  const std::string key = SourceNotes::key_of_mark(source_);
-  std::optional<SourceNotes::Note> note = notes.find(key);
-  if (note && !note->identity.empty()) return note->identity;
-  std::string id = proto::short_hash(stream_.name() + ' ' + settings_.account +
-                                     (settings_.domain.empty() ? "" : " ") + settings_.domain);
-  if (std::ranges::count(stream_.config.sources, source_.name, &StreamSource::name) > 1)
-    id += ' ' + source_key(source_);
-  id = stream_.config.mirror ? "JS_MIRROR_" + id : "JS_SRC_" + proto::short_hash(id);
-  if (!note) return id;
-  note->identity = id;
-  notes.write(key, *note);
-  return id;
+// nats-server has longer names for several sources of one origin.
+bool shares_origin(const StreamSetup& stream, const StreamSource& source) {
+  return std::ranges::count(stream.config.sources, source.name, &StreamSource::name) > 1;
 }
 
+}  // namespace
+
+std::string InheritedConsumer::name() const {
+  std::string id = proto::short_hash(stream_.name() + ' ' + settings_.account +
+                                     (settings_.domain.empty() ? "" : " ") + settings_.domain);
+  if (stream_.config.mirror) return "JS_MIRROR_" + id;
+  const auto note = SourceNotes(stream_).find(SourceNotes::key_of_mark(source_));
+  if (note && note->next > 0 ? note->next > 1 : shares_origin(stream_, source_))
+    id += ' ' + source_key(source_);
+  return "JS_SRC_" + proto::short_hash(id);
+}
+
+// The mark also keeps the form of the name, because the other sources may change.
 void InheritedConsumer::mark() const {
-  SourceNotes(stream_).write(SourceNotes::key_of_mark(source_), {.next = 1});
+  SourceNotes(stream_).write(SourceNotes::key_of_mark(source_),
+                             {.next = shares_origin(stream_, source_) ? 2U : 1U});
 }
 
 void InheritedConsumer::unmark() const {

@@ -28,9 +28,10 @@ uint64_t Source::seq_at_origin(const store::StoredMessage& message) const {
 bool Source::is_copy_of(const store::StoredMessage& copy,
                         const store::StoredMessage& original) const {
   const std::string_view header = source_header_of(copy);
+  const std::string_view identity = source_identity(header);  // before 2.15 there is none
   return seq_at_origin(copy) == original.seq && source_subject(header) == original.subject &&
-         (is_restored_ || source_identity(header) == identity_) && original.ts_ns <= copy.ts_ns &&
-         original.payload == copy.payload;
+         (is_restored_ || identity.empty() || identity == identity_) &&
+         original.ts_ns <= copy.ts_ns && original.payload == copy.payload;
 }
 
 // By the newest copy after the note, or else by the note. Nothing: this source has never begun.

@@ -133,6 +133,8 @@ def across_a_link(store, hub_becomes, edge_becomes):
             edge.stream("MIRROR", mirror=source)
             wait_until(lambda: len(list(store.glob("hub/jetstream/*/streams/QUEUE/obs/JS_*"))) == 3)
             hub.add("QUEUE", 5)
+            if genuine_version().startswith("2.14."):  # it forgets the position of a purged source that is not acknowledged
+                hub.wait("QUEUE", messages=0)
             for name in ("COPY", "MIRROR"):
                 edge.wait(name, last_seq=5)
                 edge.api(f"STREAM.PURGE.{name}")
