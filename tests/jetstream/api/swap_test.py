@@ -72,6 +72,9 @@ class Plan:
         self.minor = int(genuine_version().split(".")[1])
         self.domain = dice.choice(("", "domain: edge"))
         self.end = (signal.SIGINT, signal.SIGKILL)[seed % 2]
+        # After a kill, 2.9 has finished jobs again and keeps them for ever. It also deletes messages of interest streams at
+        # random, among them those whose acknowledgements it has lost.
+        self.is_forgetful = self.minor == 9 and self.end == signal.SIGKILL
         self.by_command = dice.random() < 0.3
         limit = dice.choice(({}, {"max_msgs": 80}, {"max_bytes": 6000}, {"max_msgs_per_subject": 70}))
         self.origins = {
@@ -103,6 +106,12 @@ class Plan:
             config = {"sources": sources, "retention": dice.choice(RETENTIONS)}
         self.copies[user, name] = config, origins
         self.readers.append((user, name, "all", ""))
+
+    def is_by_interest(self, reader):
+        if reader in FILTERS:
+            return True
+        config = self.origins[reader[1]] if reader[1] in self.origins else self.copies[reader[:2]][0]
+        return config.get("retention") == "interest"
 
 
 class Life:
@@ -284,8 +293,10 @@ class Life:
         info = self.api(user, f"CONSUMER.INFO.{stream}.{name}")
         return info["num_pending"] + info["num_ack_pending"] == 0
 
-    def is_empty(self, user, name):
-        return self.api(user, f"STREAM.INFO.{name}")["state"]["messages"] == 0
+    def is_drained(self, user, name):
+        config = self.api(user, f"STREAM.INFO.{name}")["config"]
+        keeps_old = self.plan.is_forgetful and config["retention"] == "workqueue"
+        return all(keeps_old and each.startswith(b"old-") for each in self.contents(user, name))
 
     def contents(self, user, name):
         state = self.api(user, f"STREAM.INFO.{name}")["state"]
@@ -357,7 +368,7 @@ def later_lives(plan, seed, store, held, binary):
                 if life.api(user, f"STREAM.INFO.{name}")["config"]["retention"] == "limits":
                     left[name] = life.contents(user, name) if label == "newer" else None
                 elif binary == PIPIT:
-                    until(partial(life.is_empty, user, name), f"{name} drains")
+                    until(partial(life.is_drained, user, name), f"{name} drains")
             if binary == PIPIT:
                 equal([each for each in life.server.json("/overviewz")["reasons"] if "import" in each["kind"]], [])
             life.send(dice)  # these wait through the restart
@@ -365,13 +376,14 @@ def later_lives(plan, seed, store, held, binary):
     return got, left
 
 
-def compare_received(got, their_got, done):
+def compare_received(plan, got, their_got, done):
     """Pipit need not repeat what nats-server repeats."""
     for reader in {*got, *their_got}:
         ours, theirs = got[reader], their_got[reader]
         lost = set(theirs) - set(ours) - done[reader]
         check(not lost, reader, "loses", sorted(lost))
-        repeated = [each for each, count in ours.items() if count > max(theirs[each], each not in done[reader])]
+        finished = () if plan.is_forgetful and plan.is_by_interest(reader) else done[reader]
+        repeated = [each for each, count in ours.items() if count > max(theirs[each], each not in finished)]
         check(not repeated, reader, "repeats", repeated)
 
 
@@ -405,7 +417,7 @@ def swap(seed):
         their_got, their_left = control.result()
     owed = set(+their_got.pop("PUBREL", Counter())) & done["owed"]
     equal(owed - set(+got.pop("PUBREL", Counter())), set())
-    compare_received(got, their_got, done)
+    compare_received(plan, got, their_got, done)
     compare_left(left, their_left, done)
 
 
