@@ -72,8 +72,7 @@ class Plan:
         self.minor = int(genuine_version().split(".")[1])
         self.domain = dice.choice(("", "domain: edge"))
         self.end = (signal.SIGINT, signal.SIGKILL)[seed % 2]
-        # After a kill, 2.9 has finished jobs again and keeps them for ever. It also deletes messages of interest streams at
-        # random, among them those whose acknowledgements it has lost.
+        # After a kill, 2.9 has finished jobs and replaced retained messages again, and keeps them.
         self.is_forgetful = self.minor == 9 and self.end == signal.SIGKILL
         self.by_command = dice.random() < 0.3
         limit = dice.choice(({}, {"max_msgs": 80}, {"max_bytes": 6000}, {"max_msgs_per_subject": 70}))
@@ -382,13 +381,17 @@ def compare_received(plan, got, their_got, done):
         ours, theirs = got[reader], their_got[reader]
         lost = set(theirs) - set(ours) - done[reader]
         check(not lost, reader, "loses", sorted(lost))
-        finished = () if plan.is_forgetful and plan.is_by_interest(reader) else done[reader]
+        # At each start, 2.9 may delete messages of an interest stream that it would have to send again.
+        finished = () if plan.minor == 9 and plan.is_by_interest(reader) else done[reader]
         repeated = [each for each, count in ours.items() if count > max(theirs[each], each not in finished)]
         check(not repeated, reader, "repeats", repeated)
 
 
-def compare_left(left, their_left, done):
+def compare_left(plan, left, their_left, done):
     """After a start, a source of nats-server may skip messages, or copy removed ones again."""
+    if plan.is_forgetful:  # a replaced message comes back when its successor is deleted
+        for topic in set(their_left["newer"]) - set(left["newer"]):
+            check(their_left["newer"].pop(topic).startswith(b"old-"), "the retained message of", topic, "is lost")
     for name, theirs in their_left.items():
         if not name.startswith("Z"):
             equal((name, left[name]), (name, theirs))
@@ -413,12 +416,14 @@ def swap(seed):
             shutil.copytree(old, new)
         control = threads.submit(later_lives, plan, seed, old, held, genuine_server())
         got, left = later_lives(plan, seed, new, held, PIPIT)
+        if plan.minor == 9 and isinstance(control.exception(), Missing):  # now and then one of its sources stalls
+            raise Skipped(f"nothing to compare with; nats-server waits {control.exception()}")
         check(not control.exception(), "nats-server itself:", control.exception())
         their_got, their_left = control.result()
     owed = set(+their_got.pop("PUBREL", Counter())) & done["owed"]
     equal(owed - set(+got.pop("PUBREL", Counter())), set())
     compare_received(plan, got, their_got, done)
-    compare_left(left, their_left, done)
+    compare_left(plan, left, their_left, done)
 
 
 if __name__ == "__main__":
