@@ -194,10 +194,11 @@ Result<void> StreamFiles::emit(const std::string& name, const ConsumerFiles& fil
   auto consumer = read_consumer_definition(files.definition);
   if (!consumer || consumer->config.name != name)
     return damaged("consumer " + name + " cannot be read");
-  const uint64_t before = before_first(consumer->config, reaches_);
+  // A kill may leave the file of the state empty. nats-server then skips no message.
+  const uint64_t before = before_first(consumer->config, files.state ? 0 : reaches_);
   consumer->state.delivered = consumer->state.ack_floor = {0, before};
-  if (!files.state.empty()) {
-    const auto state = archive::read_consumer_file(files.state);
+  if (files.state && !files.state->empty()) {
+    const auto state = archive::read_consumer_file(*files.state);
     if (state)
       consumer->state = values_of(state.value());
     else

@@ -40,7 +40,8 @@ class StreamFiles {
 
  private:
   struct ConsumerFiles {
-    std::string definition, state;
+    std::string definition;
+    std::optional<std::string> state;
   };
 
   Result<void> take_block(uint32_t number, std::string block);

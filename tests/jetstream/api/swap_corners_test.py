@@ -88,6 +88,17 @@ def emptied_copies(store):
             equal(new.api(f"STREAM.MSG.GET.{name}", {"seq": 6})["message"]["data"], "bmV3")
 
 
+def killed_while_it_wrote_a_state(store):
+    with running(genuine(), store) as old:
+        old.stream("S")
+        old.consumer("S", "reader", deliver_policy="new")
+        old.add("S", 3)
+    (store / "jetstream/$G/streams/S/obs/reader/o.dat").write_bytes(b"")
+    for binary in (PIPIT, genuine()):
+        with running(binary, store) as home:
+            equal(home.api("CONSUMER.INFO.S.reader")["num_pending"], 3)
+
+
 def lowered_limits(store):
     account = "no_auth_user: u\naccounts { A { jetstream { %s }, users: [{ user: u, password: p }] } }"
     with running(genuine(), store, more=account % "", end=signal.SIGKILL) as old:
@@ -280,6 +291,7 @@ def in_a_folder(case, *more):
 if __name__ == "__main__":
     CASES = (
         ("emptied copies do not begin again", emptied_copies),
+        ("a consumer whose state a kill has emptied skips nothing", killed_while_it_wrote_a_state),
         ("lowered limits and untidy subjects do not stop the start", lowered_limits),
         ("a client's restore has the limits", a_restore_has_limits),
         ("the edge becomes Pipit", across_a_link, None, PIPIT),
