@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "jetstream/store/segment_files.h"
 #include "protocol/to_size.h"
@@ -100,9 +101,10 @@ Result<void> LogWriter::lay_ahead(File& file, const Write& batch) {
   if (end <= laid_end_ || batch.bytes.size() > kLayForBytes) return {};
   const uint64_t from = std::min(next_page(end), batch.segment.capacity);
   const uint64_t to = std::min(from + kLayBytes, batch.segment.capacity);
-  static constexpr std::array<std::byte, 64U << 10> kZeros{};
-  for (uint64_t at = from; at < to; at += kZeros.size()) {
-    const auto zeros = std::span(kZeros).first(std::min(kZeros.size(), to_size(to - at)));
+  const std::vector<std::byte> block(
+      64U << 10);  // as a constant it would be part of the library's file
+  for (uint64_t at = from; at < to; at += block.size()) {
+    const auto zeros = std::span(block).first(std::min(block.size(), to_size(to - at)));
     auto written = write_all(file, zeros, at);
     if (!written && written.error().sys_errno != ENOSPC) return written;
     if (!written) break;  // it can be done without

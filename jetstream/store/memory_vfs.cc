@@ -18,7 +18,11 @@ namespace {
 
 constexpr size_t kFileChunkBytes = 16u << 10;
 using FileChunk = std::array<std::byte, kFileChunkBytes>;
-constexpr FileChunk kEmptyChunk{};
+
+bool is_all_zeros(std::span<const std::byte> bytes) {
+  return bytes.empty() || (bytes[0] == std::byte{0} &&
+                           std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0);
+}
 
 Error no_file_in_memory(const char* where, std::string_view name) {
   return {Errc::io, ENOENT, where, std::string(where) + ' ' + std::string(name) + ": no such file"};
@@ -84,7 +88,10 @@ class MemoryVfs::SparseFile final : public File {
     const size_t index = to_size(offset / kFileChunkBytes), at = to_size(offset % kFileChunkBytes);
     const size_t count =
         to_size(std::min<uint64_t>({into.size(), kFileChunkBytes - at, size_ - offset}));
-    std::memcpy(into.data(), (has(index) ? *chunks_[index] : kEmptyChunk).data() + at, count);
+    if (has(index))
+      std::memcpy(into.data(), chunks_[index]->data() + at, count);
+    else
+      std::memset(into.data(), 0, count);
     return count;
   }
 
@@ -96,7 +103,7 @@ class MemoryVfs::SparseFile final : public File {
     PIPIT_TRY(grow(offset + count));
     if (!has(index)) {
       // The store writes a megabyte of zeros ahead of its records.
-      if (std::memcmp(bytes.data(), kEmptyChunk.data(), count) == 0) return count;
+      if (is_all_zeros(bytes.first(count))) return count;
       if (index >= chunks_.size()) chunks_.resize(index + 1);
       chunks_[index] = std::make_unique<FileChunk>();
       space_->add_chunk();

@@ -4,9 +4,9 @@ if get_option('mqtt').allowed()
     'mqtt_connection.cc', 'mqtt_connection_deliver.cc', 'mqtt_connection_publish.cc', 'mqtt_connection_subscribe.cc',
     'pending_writes.cc', 'qos2_publishes.cc', 'queues/memory_queues.cc', 'queues/queue_order.cc', 'queues/queue_patterns.cc',
     'queues/queues.cc', 'queues/session_queue.cc', 'records.cc', 'retained/retained.cc', 'send_window.cc', 'senders.cc',
-    'session_copier.cc', 'stream_queries.cc')
+    'session_copier.cc')
   server_cold += files('mqtt.cc', 'mqtt_connection_login.cc', 'retained/retained_listener.cc', 'service.cc',
-    'shared_subscriptions.cc')
+    'shared_subscriptions.cc', 'stream_queries.cc')
 else
   sources += files('mqtt_absent.cc')
 endif
