@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "jetstream/config/consumer_config_check.h"
 #include "jetstream/config/memory_sizes.h"
@@ -130,6 +131,12 @@ void Stream::close() {
 
 bool Stream::receive(const HostMessage& message) {
   if (shard_.host() == nullptr) return false;
+  // Another account chooses the stored subject of its deliveries, but may write only where the import leads.
+  if (!message.to.empty()) [[unlikely]] {
+    HostMessage imported = message;
+    imported.subject = std::exchange(imported.to, {});
+    return receive(imported);
+  }
   if (!deferred_.empty()) [[unlikely]]
     defer(message, [this](const HostMessage& kept) { take(kept); });
   else

@@ -33,6 +33,11 @@ js::HostMessage host_message(const proto::Message& message, uint64_t origin_cid)
           .by_link = (origin_cid & kOfLink) != 0};
 }
 
+// A service import sets the header, also on another server. Streams do not store it.
+bool has_come_by_import(const router::SubRef& ref, const proto::Message& message) {
+  return ref.import != 0 || proto::header_value(message.headers(), "Nats-Request-Info");
+}
+
 // Changes the message to what `receiver` gets of it. False: it gets nothing.
 bool adapt_for(const js::Receiver& receiver, const router::SubRef& ref, js::HostMessage& passed) {
   const uint64_t origin_cid = passed.from;
@@ -121,6 +126,8 @@ JsHost::~JsHost() { reactor_.timers().cancel(wake_timer_); }
       is_kept_from_bans(account(), sub->subject(), message, passed.from))
     return nullptr;
   js::Receiver* const receiver = receivers_[sub->slot];
+  if (!message.to.empty() && has_come_by_import(ref, message)) [[unlikely]]
+    passed.to = message.to;
   return adapt_for(*receiver, ref, passed) ? receiver : nullptr;
 }
 

@@ -15,11 +15,13 @@ CONFIG = """
 listen: "127.0.0.1:-1", jetstream { store_dir: "@DIR@" }
 accounts {
   SHOP { jetstream: enabled, users: [{user: shop, password: pw}]
-    exports: [{service: "$JS.API.>", response_type: stream}, {service: "$JS.FC.>"}, {stream: "out.>"}]
+    exports: [{service: "$JS.API.>", response_type: stream}, {service: "$JS.FC.>"}, {stream: "out.>"}
+              {stream: "copies.>"}]
     imports: [{service: {account: BOOKS, subject: "booked"}, to: "to.books"}] }
-  BOOKS { users: [{user: books, password: pw}], exports: [{service: "booked"}]
+  BOOKS { jetstream: enabled, users: [{user: books, password: pw}], exports: [{service: "booked"}]
     imports: [{service: {account: SHOP, subject: "$JS.API.>"}, to: "shop.API.>"}
               {service: {account: SHOP, subject: "$JS.FC.>"}}
+              {stream: {account: SHOP, subject: "copies.>"}}
               {stream: {account: SHOP, subject: "out.to"}, to: "feed"}
               {stream: {account: SHOP, subject: "out.prefix"}, prefix: "shop"}] }
 }"""
@@ -92,6 +94,29 @@ def flow_control_is_answered(server, shop, there, here):
         check(asked > 0)
 
 
+def a_stream_stores_where_the_import_leads(server, shop):
+    """Otherwise SHOP could write to each subject of a stream in BOOKS."""
+    shop.request("sales.north", b"one")
+    with login(server, "books") as books:
+        api(books, "STREAM.CREATE.B", name="B", subjects=["booked", "feed", "sales.>"], storage="memory")
+        state = partial(api, books, "STREAM.INFO.B", subjects_filter=">")
+        consumer(shop, "service", deliver_subject="to.books")
+        consumer(shop, "stream", deliver_subject="out.to")
+        consumer(shop, "pulled", ack_policy="explicit")
+        shop.publish("$JS.API.CONSUMER.MSG.NEXT.S.pulled", b"1", reply="to.books")
+        wait_until(lambda: state()["state"]["messages"] == 3)
+        equal(state()["state"]["subjects"], {"booked": 2, "feed": 1})
+
+
+def a_source_keeps_the_subjects(server, shop):
+    shop.request("sales.north", b"one")
+    with login(server, "books") as books:
+        source = {"name": "S", "external": {"api": "shop.API", "deliver": "copies"}}
+        api(books, "STREAM.CREATE.B", name="B", sources=[source], storage="memory")
+        state = partial(api, books, "STREAM.INFO.B", subjects_filter=">")
+        wait_until(lambda: state()["state"].get("subjects") == {"sales.north": 1})
+
+
 def play(binary, scene):
     with ServerProcess(binary, config=CONFIG) as server, login(server, "shop") as shop:
         api(shop, "STREAM.CREATE.S", name="S", subjects=["sales.>"], storage="memory")
@@ -102,13 +127,18 @@ def main():
     scenes = {
         "deliveries keep their subject": deliveries_keep_their_subject,
         "a worker that left takes nothing": a_worker_that_left_takes_nothing,
+        "a source keeps the subjects": a_source_keeps_the_subjects,
         "flow control by a stream import": partial(flow_control_is_answered, there="out.to", here="feed"),
         "flow control by a service import": partial(flow_control_is_answered, there="to.books", here="booked"),
     }
     pipit, *genuine = beside_genuine(sys.argv[1], 15)
     cases = [(name, partial(play, pipit, scene)) for name, scene in scenes.items()]
     cases += [(name + ", genuine", partial(play, one, scene)) for one in genuine for name, scene in scenes.items()]
-    tap([*cases, ("an empty message ends no batch", partial(play, pipit, an_empty_message_ends_no_batch))])
+    unlike_genuine = {
+        "an empty message ends no batch": an_empty_message_ends_no_batch,
+        "a stream stores where the import leads": a_stream_stores_where_the_import_leads,
+    }
+    tap(cases + [(name, partial(play, pipit, scene)) for name, scene in unlike_genuine.items()])
 
 
 if __name__ == "__main__":
