@@ -246,6 +246,17 @@ def delivery_is_no_system_request(servers):
         equal(list(client.kept), [])
 
 
+def reply_reaches_no_watcher_of_requests(servers):
+    sender = Sender(servers["hub"], "team", "core.API")
+    with sender.client as client, NatsClient(servers["hub"].port(), user="core", **{"pass": "pw"}) as watcher:
+        watcher.subscribe("$JS.API.STREAM.PURGE." + sender.name)
+        watcher.flush()
+        api_reply(sender)
+        client.next()
+        client.request(sender.target, b"{}")
+        equal(watcher.next().data, b"{}")
+
+
 def sources_pass(servers):
     """The server's own requests, under a name that does not begin with $JS."""
     origin = Sender(servers["hub"], "core", "unused")
@@ -281,6 +292,7 @@ def main():
         ]
         cases += [
             ("a delivery is no request to the system account", partial(delivery_is_no_system_request, servers)),
+            ("a reply reaches no watcher of requests", partial(reply_reaches_no_watcher_of_requests, servers)),
             ("a source passes a link and a mapping", partial(sources_pass, servers)),
         ]
         tap([case for case in cases if all(word in case[0] for word in words)])

@@ -40,6 +40,11 @@ bool is_awaited_by_jetstream(std::string_view reply) {
          proto::has_jetstream_reply_mark(reply);
 }
 
+// Clients that subscribe to advisories or to JetStream's requests rely on those being real.
+bool is_trusted_subject(std::string_view subject) {
+  return subject.starts_with(kAdvisories) || proto::is_jetstream_api_subject(subject);
+}
+
 std::string subject_at_service(const ServiceRoute& route, std::string_view subject,
                                Reactor& reactor) {
   std::string there = route.name_there(subject), mapped;
@@ -176,9 +181,7 @@ void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
       !proto::is_jetstream_reply(from.to) &&
       !publisher->rights().has_lasting_right(from.to, reactor_))
     message.for_client = true;
-  // Subscribers of advisories rely on JetStream having made them.
-  if (message.for_client && next.to.starts_with(kAdvisories) && !from.to.starts_with(kAdvisories))
-    return;
+  if (message.for_client && is_trusted_subject(next.to) && !is_trusted_subject(from.to)) return;
   next.asker =
       from.route != nullptr ? from.asker : client_info(publisher, route->share_client, reactor_);
   if (from.route != nullptr) next.asker.service = from.account->name;

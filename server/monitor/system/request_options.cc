@@ -67,7 +67,6 @@ constexpr Field kOfHealthz[] = {
     {"account", [](Json& json, O& o) { json.read(o.query.account); }, kHealthz},
     {"stream", [](Json& json, O& o) { json.read(o.query.stream); }, kHealthz},
     {"consumer", [](Json& json, O& o) { json.read(o.query.consumer); }, kHealthz},
-    {"leaf-remotes-connected", [](Json& json, O& o) { json.read(o.query.leaf_remotes); }, kHealthz},
     {"details", [](Json& json, O& o) { json.read(o.query.details); }, kHealthz}};
 
 constexpr std::string_view kLeafz = "LeafzOptions";
