@@ -8,8 +8,10 @@
 
 #include "protocol/api_subjects.h"
 #include "protocol/errors.h"
+#include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/dead_letter.h"
 #include "protocol/leaf/leaf_writer.h"
 #include "protocol/message_ids.h"
 #include "protocol/permit.h"
@@ -50,6 +52,17 @@ bool is_checked_schedule(const proto::Message& message) {
          !message.subject.starts_with("_INBOX");
 }
 
+// The headers of a replayed job without those of its dead letter, so that it is as small as it was published. Nothing: the
+// message is no such job.
+[[gnu::cold]] std::optional<std::string> headers_of_replay(std::string_view reply,
+                                                           std::string_view block) {
+  const auto ack = js::parse_ack_subject(reply.substr(0, reply.find('@')));
+  if (!ack || !ack->is_replay) return {};
+  std::string headers(block);
+  proto::remove_headers_beginning(headers, js::letter::kPrefix);
+  return headers;
+}
+
 }  // namespace
 
 Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& message,
@@ -71,8 +84,13 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
   }
   if (peer_.max_payload > 0 && size > to_size(peer_.max_payload) &&
       is_too_large(message.headers(), size)) [[unlikely]] {
-    say_too_large(message.subject, size);
-    return Delivered::no;
+    scoped =
+        headers_of_replay(message.reply, scoped ? std::string_view(*scoped) : message.headers());
+    if (scoped) size = scoped->size() + message.body().size();
+    if (!scoped || is_too_large(*scoped, size)) {
+      say_too_large(message.subject, size);
+      return Delivered::no;
+    }
   }
   Delivered result = Delivered::yes;
   if (!is_gathered(message, slab)) {
@@ -83,7 +101,7 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
     }
     gather(message, slab);
     if (scoped) [[unlikely]]
-      gathered_.headers = std::move(*scoped);
+      gathered_.headers = scoped->empty() ? std::string(proto::kHeaderBegin) : std::move(*scoped);
   }
   if (const std::string_view queue = sub->queue(); !queue.empty()) {
     if (!gathered_.groups.empty()) gathered_.groups += ' ';
@@ -177,6 +195,7 @@ void LeafLink::write_gathered() {
   const net::SlabRef& slab = gathered_.slab;
   const proto::Message& m = gathered_.message;
   if (!gathered_.headers.empty()) [[unlikely]] {
+    if (gathered_.headers == proto::kHeaderBegin) gathered_.headers.clear();  // none are left
     const size_t before = outbound_.pending();
     write_copy({m.to, m.reply, std::exchange(gathered_.headers, {}), m.body()},
                std::exchange(gathered_.groups, {}));
