@@ -221,6 +221,11 @@ void judge_streams(const HealthFigures& now, std::vector<HealthReason>& reasons)
       say(HealthKind::stream_full, name_text(stream.name) + " is full and refuses messages",
           count_text(stream.refused[2], "message was", "messages were") + " refused so far.",
           "Raise its limits, or let it remove the oldest (discard: old).");
+    if (!stream.refused_queue.empty())
+      say(HealthKind::dead_letters_refused,
+          name_text(stream.name) + " refuses the dead letters of " +
+              name_text(stream.refused_queue),
+          "The cause: " + stream.letters_refusal + ".", "Create it again with other settings.");
     if (stream.lost > 0)
       say(HealthKind::damaged,
           count_text(stream.lost, "message", "messages") + " of " + name_text(stream.name) +

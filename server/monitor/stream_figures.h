@@ -90,6 +90,8 @@ struct StreamFigures {
   std::array<uint64_t, 5> refused{};  // publishes, by js::RefusedPublishes::Why
   int64_t refused_full_ns = 0;        // the latest one, because the stream was full
   StreamOwner owner = StreamOwner::none;
+  // A queue whose dead letters this stream can never take, and why. Empty if a consumer's figures say so already.
+  std::string refused_queue{}, letters_refusal{};
 };
 
 // A publish that was refused because the server or the account stores as much as it may.
@@ -126,7 +128,7 @@ struct StoreFigures {
   StorageRefusal storage_refusal{};       // the latest one
   std::vector<ConsumerFigures> behind{};  // the furthest first; those in trouble are among them
   std::vector<StreamFigures> largest{};   // the largest first
-  std::vector<StreamFigures> troubled{};  // full ones that refuse messages, and damaged ones
+  std::vector<StreamFigures> troubled{};  // they refuse messages or letters, or are damaged
   std::vector<StreamFigures> outboxes{};  // the streams of outboxes
   std::string list_json = {};             // see write_list_of_streams()
 

@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "jetstream/config/job_keys.h"
+#include "jetstream/consumer/letter_order.h"
 #include "protocol/ascii.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
@@ -107,6 +109,26 @@ JobQueueFigures figures_of(const js::JobFigures& jobs, int64_t now_ns, int64_t m
   f.stuck_held = jobs.blocker.held;
   f.stuck_ns = jobs.blocker.since_ns;
   return f;
+}
+
+// `all` has the streams of the account, in the order of their names.
+void find_refused_queue(const js::StreamSetup& receiver, const std::vector<js::StreamStats>& all,
+                        StreamFigures& figures) {
+  if (!receiver.receives_letters) return;
+  for (const std::string& entry : js::letter_origins_of(receiver.config)) {
+    const std::string name = entry.substr(0, entry.find('.'));
+    const auto queue = std::ranges::partition_point(
+        all, [&name](const js::StreamStats& each) { return each.stream->name() < name; });
+    if (queue == all.end() || queue->stream->name() != name) continue;
+    const std::string_view why = js::why_no_letters(receiver, *queue->stream);
+    const auto says_so = [&receiver](const js::ConsumerStats& each) {
+      return each.jobs && each.jobs->receiver == receiver.name();
+    };
+    if (why.empty() || std::ranges::any_of(queue->consumers, says_so)) continue;
+    figures.refused_queue = name;
+    figures.letters_refusal = why;
+    return;
+  }
 }
 
 bool holds_all_it_may(const ConsumerFigures& consumer) {
@@ -325,7 +347,7 @@ ConsumerFigures StreamWatch::take(const js::ConsumerStats& stats, const StreamFi
 void StreamWatch::look_at(js::StreamStats& seen, StreamFigures& stream,
                           std::vector<Candidate>& candidates, const Now& now) const {
   const size_t first = candidates.size();
-  for (js::ConsumerStats& stats : seen.consumers) {
+  for (const js::ConsumerStats& stats : seen.consumers) {
     // The short-lived consumer of a copy matters only where it keeps messages.
     if (stats.consumer->rules().direct && seen.stream->config.retention == js::Retention::limits)
       continue;
@@ -335,7 +357,7 @@ void StreamWatch::look_at(js::StreamStats& seen, StreamFigures& stream,
       if (const auto counted =
               stats.filter->count(*seen.stream->store, seen.stream->id, stats.next_seq))
         waiting += counted.value().messages, through = counted.value().through;
-    Candidate candidate{seen.stream, std::move(stats), {}, &stream, 0};
+    Candidate candidate{seen.stream, stats, {}, &stream, 0};
     candidate.counted_through = through;
     ConsumerFigures& f = candidate.figures;
     f = take(candidate.stats, stream, waiting);
@@ -383,7 +405,8 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   for (js::Manager* const manager : jetstream.all()) {
     const std::string& account = manager->settings().account;
     if (!wanted.account.empty() && wanted.account != account) continue;
-    for (js::StreamStats& seen : manager->stats(wanted.stream)) {
+    std::vector<js::StreamStats> of_account = manager->stats(wanted.stream);
+    for (js::StreamStats& seen : of_account) {
       if (!text.empty() && !has_text(*seen.stream, account, text)) continue;
       const auto state = seen.stream->store->state(seen.stream->id);
       if (!state) continue;  // it is being deleted
@@ -391,6 +414,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
       streams.push_back(std::make_unique<StreamFigures>(figures_of(*seen.stream, state.value())));
       StreamFigures& stream = *streams.back();
       stream.account = account;
+      find_refused_queue(*seen.stream, of_account, stream);
       look_at(seen, stream, candidates, now);
       if (const int64_t at_ns = seen.stream->refused->last_ns(Why::storage_limit);
           at_ns > all.storage_refusal.at_ns) {
@@ -423,7 +447,8 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   for (const auto& each : streams) {
     all.add(*each);
     if (each->owner == StreamOwner::outbox) all.outboxes.push_back(*each);
-    if (each->lost > 0 || (each->discard_new && now_ns - each->refused_full_ns < minute_ns_))
+    if (each->lost > 0 || !each->refused_queue.empty() ||
+        (each->discard_new && now_ns - each->refused_full_ns < minute_ns_))
       all.troubled.push_back(*each);
   }
   keep_first(streams, wanted.streams, [](const auto& a, const auto& b) { return by_size(*a, *b); });
