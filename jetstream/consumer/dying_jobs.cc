@@ -50,15 +50,20 @@ void DyingJobs::mark(uint64_t seq, bool is_replay, bool is_parked) {
   put(std::move(death));
 }
 
+void DyingJobs::set_needs_room(uint64_t seq, bool needs_room) {
+  if (const Death* const death = find(seq); death && death->kind() == Death::Kind::replacement)
+    put(*death, needs_room);
+}
+
 uint64_t DyingJobs::first_job() const {
   for (const auto& [seq, place] : places_)
-    if (place.first == Death::Kind::first_letter) return seq;
+    if (deaths_.find(place)->second.kind() == Death::Kind::first_letter) return seq;
   return 0;
 }
 
-void DyingJobs::put(Death death) {
+void DyingJobs::put(Death death, bool needs_room) {
   remove(death.seq);
-  const Place place(death.kind(), death.number);
+  const Place place(needs_room ? Death::Kind::first_letter : death.kind(), death.number);
   last_number_ = std::max(last_number_, death.number);
   bytes_ += kBytesOfDeath + death.text.size();
   parked_ += death.is_parked ? 1 : 0;
@@ -90,8 +95,14 @@ void DyingJobs::apply(VarintReader& reader) {
   }
   death.reason = static_cast<Death::Reason>(reader.number());
   death.deliveries = reader.number();
-  death.text = reader.text();
+  const uint64_t text_bytes = reader.number();
+  if (death.seq == 0) return;
+  death.text = reader.bytes(text_bytes);
   if (reader.ok()) put(std::move(death));
+}
+
+void DyingJobs::wrap(std::string& out, std::string_view newer) {
+  if (!newer.empty()) write_death(out, {.number = 1, .text = std::string(newer)});
 }
 
 }  // namespace pipit::js

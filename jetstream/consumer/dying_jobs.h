@@ -6,6 +6,7 @@
 #include <iterator>
 #include <map>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -40,17 +41,23 @@ class DyingJobs {
   void erase(uint64_t seq);
   // Sets these two fields of a job's Death.
   void mark(uint64_t seq, bool is_replay, bool is_parked);
+  // The new letter of a replayed job needs room if the old one is in another stream. The job then waits among the first
+  // letters, so that it stops none of those that need no room.
+  void set_needs_room(uint64_t seq, bool needs_room);
 
   // Both append records: of all jobs, or of what has changed since the last call.
   void encode(std::string& out) const;
   void take_changes(std::string& out) { out += std::exchange(changes_, {}); }
   // Reads what follows kRecord.
   void apply(VarintReader& reader);
+  // 63a3ef68 stops reading at a record that it does not know, and would then delete held jobs as done. It ignores a death of
+  // the sequence 0, so this appends newer records as the text of one. apply() leaves the reader at the first of them.
+  static void wrap(std::string& out, std::string_view newer);
 
  private:
   using Place = std::pair<Death::Kind, uint64_t>;  // the second is its number
 
-  void put(Death death);
+  void put(Death death, bool needs_room = false);
   bool remove(uint64_t seq);
 
   std::map<Place, Death> deaths_;

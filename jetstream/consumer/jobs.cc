@@ -126,11 +126,12 @@ bool Jobs::is_empty() const {
 
 std::string Jobs::take_changes() {
   settle();
-  std::string records = std::exchange(changes_, {});
+  std::string records, newer = std::exchange(changes_, {});
   dying_.take_changes(records);
-  terminated_.take_changes(records);
-  replays_.take_changes(records);
-  if (keys_) keys_->take_changes(records);
+  terminated_.take_changes(newer);
+  replays_.take_changes(newer);
+  if (keys_) keys_->take_changes(records, newer);
+  DyingJobs::wrap(records, newer);
   return records;
 }
 

@@ -166,6 +166,8 @@ class Jobs {
   void write_expectation(std::string& out) const;
   // The dying jobs that the DeliveryState has as given up.
   uint64_t backlog() const { return has_receiver() ? state_.given_up() : 0; }
+  // True if its given-up jobs wait for a receiver that is missing.
+  bool lacks_receiver() const;
   uint64_t redelivered() const;
 
   void log(const std::string& text) const;

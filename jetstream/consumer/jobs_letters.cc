@@ -50,8 +50,11 @@ bool Jobs::set_receivers(LetterStreams streams) {
   if (!receiver || !former || !receiver->is_same(*former)) refusal_.clear();
   // A job in work stays until its worker answers, because it keeps its key.
   std::vector<uint64_t> homeless;
-  for (const auto& [id, replay] : replays_.all())
-    if (!home_of(id) && !is_in_work(id)) homeless.push_back(id);
+  for (const auto& [id, replay] : replays_.all()) {
+    const SetupRef home = home_of(id);
+    if (!home && !is_in_work(id)) homeless.push_back(id);
+    dying_.set_needs_room(id, home != receiver);
+  }
   for (const uint64_t id : homeless) drop_replay(id);
   if (!receiver && parked() > 0) release_dying();
   if (!receiver && former && state_.given_up() > 0)
@@ -103,7 +106,9 @@ bool Jobs::die(uint64_t seq, Death::Reason reason, std::string_view text) {
   if (is_replay || (has_receiver() && is_pending(seq) && dying_.size() < kLettersAtOnce)) {
     dying_.add({seq, 0, reason, state_.deliveries(seq), header_text(text), is_replay, true},
                world_.now_ns());
-    if (is_replay) retry_ns_ = 0;  // it needs no room in the receiver
+    if (!is_replay) return true;
+    dying_.set_needs_room(seq, home_of(seq) != streams_.receiver);
+    retry_ns_ = 0;  // the receiver may take it although it is full
     return true;
   }
   state_.exceed(seq);

@@ -55,13 +55,14 @@ void Jobs::write_expectation(std::string& out) const {
 }
 
 std::string Jobs::encode() const {
-  std::string records;
+  std::string records, newer;
   dying_.encode(records);
-  replays_.encode(records);
-  if (keys_) keys_->encode(records);
-  terminated_.encode(records);
-  for (const auto& [seq, deliveries] : delayed_) write_delay(records, seq, deliveries);
-  if (stores_expectation()) write_expectation(records);
+  replays_.encode(newer);
+  if (keys_) keys_->encode(records, newer);
+  terminated_.encode(newer);
+  for (const auto& [seq, deliveries] : delayed_) write_delay(newer, seq, deliveries);
+  if (stores_expectation()) write_expectation(newer);
+  DyingJobs::wrap(records, newer);
   return records;
 }
 
@@ -119,6 +120,10 @@ void Jobs::reset() {
   if (keys_) keys_.emplace(KeyTokens(keys_->tokens()));
 }
 
+bool Jobs::lacks_receiver() const {
+  return !has_receiver() && (expects_receiver_ || !dying_.empty() || !terminated_.empty());
+}
+
 std::shared_ptr<const JobFigures> Jobs::figures() const {
   if (!has_receiver() && !keys_ && is_empty() && nak_delays_of(rules()).empty()) return nullptr;
   const auto figures = std::make_shared<JobFigures>();
@@ -130,9 +135,8 @@ std::shared_ptr<const JobFigures> Jobs::figures() const {
     if (const auto run = state_.next_given_up(0))
       if (figures->first_dying == 0 || run->first < figures->first_dying)
         figures->first_dying = run->first;
-  } else {
-    figures->lacks_receiver = expects_receiver_ || !dying_.empty() || !terminated_.empty();
   }
+  figures->lacks_receiver = lacks_receiver();
   figures->dying = parked() - dying_.deletions() + backlog();
   figures->replaying = replays_.all().size();
   figures->max_deliver_letters = max_deliver_letters_;
@@ -151,10 +155,11 @@ uint64_t Jobs::redelivered() const {
 void Jobs::correct(ConsumerReport& report) const {
   SequencePair& floor = report.ack_floor;
   if (held() > 0) floor.stream = std::min(floor.stream, keys_->first_held() - 1);
-  if (backlog() > 0) {
+  // A reset continues behind the floor, and would leave jobs below it without a letter for ever.
+  if (const uint64_t waiting = lacks_receiver() ? state_.given_up() : backlog(); waiting > 0) {
     const uint64_t delivered = report.delivered.consumer;
     floor.stream = std::min(floor.stream, state_.next_given_up(0)->first - 1);
-    floor.consumer = std::min(floor.consumer, delivered - std::min(delivered, backlog()));
+    floor.consumer = std::min(floor.consumer, delivered - std::min(delivered, waiting));
   }
   report.ack_pending += backlog();
   report.given_up -= backlog();

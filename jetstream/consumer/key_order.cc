@@ -285,20 +285,20 @@ void KeyOrder::write(std::string& out, const Entry& entry) const {
   put_text(out, key.prefix);
 }
 
-void KeyOrder::encode(std::string& out) const {
+void KeyOrder::encode(std::string& out, std::string& newer) const {
   for (const Entry& entry : keys_)
     if (entry.second.held > 0) write(out, entry);
-  for (const auto& [seq, until_ns] : lingering_) write_lingering(out, seq, until_ns);
+  for (const auto& [seq, until_ns] : lingering_) write_lingering(newer, seq, until_ns);
 }
 
-void KeyOrder::take_changes(std::string& out) {
+void KeyOrder::take_changes(std::string& out, std::string& newer) {
   for (Entry* const entry : changed_) {
     write(out, *entry);
     entry->second.has_changed = false;
     if (!entry->second.is_active()) update(*entry);
   }
   changed_.clear();
-  out += std::exchange(linger_changes_, {});
+  newer += std::exchange(linger_changes_, {});
 }
 
 void KeyOrder::apply_lingering(VarintReader& reader) {

@@ -81,9 +81,9 @@ class KeyOrder {
   // Damage has taken the messages after this one.
   void roll_back(uint64_t last_seq);
 
-  // As in DyingJobs. apply() returns false for a kind of record that is not its own.
-  void encode(std::string& out) const;
-  void take_changes(std::string& out);
+  // As in DyingJobs; `newer` is for its wrap(). apply() returns false for a kind of record that is not its own.
+  void encode(std::string& out, std::string& newer) const;
+  void take_changes(std::string& out, std::string& newer);
   bool apply(char kind, VarintReader& reader);
 
  private:

@@ -512,6 +512,7 @@ def workers_and_replays_come_over_a_leaf_link(server, client):
             client.fill("a.0", "a.1")
             far.end(far.fetch(), "+TERM")
             jobs = far.fetch(1, wait=True)
+            client.await_counts(D=1)  # the key was free before the letter was stored
             equal((names(jobs), far.replay()), (["a.1"], (1, 0, 0)))
             far.end(jobs)
             jobs = far.fetch(1, wait=True)

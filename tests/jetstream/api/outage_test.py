@@ -8,6 +8,7 @@ import json
 import signal
 import sys
 from functools import partial
+from pathlib import Path
 
 from tests.jetstream.api.backup_test import take_backup
 from tests.jetstream.api.jobs_test import (
@@ -73,10 +74,11 @@ def drain(client, count):
 
 def terminated_jobs_outlive_their_receiver(server, client):
     client.queue()
-    client.consumer()
     client.receiver(storage="memory")
     server.wait_log(r'"D" can never take the dead letters of "Q": it is in memory')
     check("in memory" in reason(server, "dead_letters_refused")["more"])
+    client.consumer()
+    wait_until(lambda: "in memory, and the jobs are on the disk. 0 jobs wait" in reason(server, "dead_letters_refused")["more"])
     client = restart(server, signal.SIGTERM)  # which removes D
     client.fill(*"abcd")
     jobs = client.fetch()
@@ -140,6 +142,19 @@ def a_backup_keeps_terminated_jobs_that_wait(_, client):
     client.end(jobs[::2])
     client.await_counts(Q=1)
     restore(client, take_backup(client, "Q"))
+    equal(names(client.fetch(1, wait=True)), ["b"])
+
+
+def a_reset_does_not_skip_jobs_that_wait_for_a_receiver(_, client):
+    client.queue()
+    client.consumer()
+    client.receiver()
+    client.api("STREAM.DELETE.D")
+    client.fill(*"abc")
+    jobs = client.fetch()
+    client.end(jobs[1:2], "+TERM")
+    client.end(jobs[::2])
+    equal(client.api("CONSUMER.RESET.Q.c")["ack_floor"]["stream_seq"], 1)
     equal(names(client.fetch(1, wait=True)), ["b"])
 
 
@@ -229,6 +244,27 @@ def a_job_near_max_payload_is_replayed_over_a_link(server, client):
             client.await_counts(D=0, Q=0)
 
 
+def a_job_is_replayed_to_a_hub_with_a_lower_max_payload(_, __):
+    for binary in filter(None, (sys.argv[1], genuine_server())):
+        with ServerProcess(binary, config='listen: "127.0.0.1:-1"\nmax_payload: 4096\nleafnodes { listen: "127.0.0.1:-1" }\n') as hub:
+            remote = f'leafnodes {{ remotes: [{{ url: "nats://127.0.0.1:{hub.ready().port("leafnode connections")}" }}] }}\n'
+            with ServerProcess(sys.argv[1], config=CONFIG.replace("domain: hub", "domain: edge") + remote) as edge, Worker(hub.port()) as far:
+                client = Worker(edge.ready().port())
+                client.queue()
+                client.consumer()
+                client.receiver()
+                far.prefix = "$JS.edge.API."
+                wait_until(lambda far=far: not far.request(far.prefix + "INFO").status)
+                client.request("q.a", "x" * 4096)
+                client.fill("small")
+                terminate(client, 2)
+                far.replay()
+                jobs = far.fetch(2, wait=True)
+                equal((names(jobs), headers_of(jobs[1].headers)["Pipit-Dead-Sequence"]), (["x" * 4096, "small"], "2"))
+                far.end(jobs)
+                client.await_counts(D=0, Q=0)
+
+
 def letters_of_a_former_receiver_can_be_replayed(server, client):
     client.queue()
     client.consumer()
@@ -260,6 +296,8 @@ def failed_replays_of_a_former_receiver_leave_room_for_others(_, client):
     client.replay()
     client.end(client.fetch(count, wait=True), "+TERM")
     equal(client.replay("E.Q.c"), (1, 0, 0))
+    client.end(client.fetch(), "+TERM")  # its new letter needs no room, so it must not wait behind the others
+    wait_until(lambda: client.replay("E.Q.c") == (1, 0, 0))
     client.end(client.fetch())
     client.await_counts(D=count - 1, E=1)
 
@@ -302,6 +340,17 @@ def an_update_leaves_running_delays(server, client):
     equal(names(client.fetch(1, wait=True)), ["short"])
 
 
+def newer_records_lie_where_63a3ef68_skips_them(server, client):
+    """That build stops reading at an unknown record, and then deletes held jobs. See STORE_FORMAT.md."""
+    client.queue()
+    client.consumer(metadata={DELAYS: "1h"})
+    client.fill("a")
+    client.end(client.fetch(), "-NAK")
+    server.stop(signal.SIGTERM)
+    delay = b"w\x01\x01"
+    check(any(b"d\x00\x01\x00\x00\x03" + delay in path.read_bytes() for path in Path(server.folder).rglob("*") if path.is_file()))
+
+
 def keys_at_the_end_of_their_subjects_share_a_scan(server, client):
     """Each key holds more jobs than it knows the sequences of."""
     keys, count = 12, 12 * 140
@@ -330,13 +379,15 @@ def run(case, config=CONFIG):
 
 
 CASES = [(terminated_jobs_outlive_their_receiver,), (dying_jobs_block_nothing_and_keep_their_reasons,),
-         (a_backup_keeps_terminated_jobs_that_wait,),
+         (a_backup_keeps_terminated_jobs_that_wait,), (a_reset_does_not_skip_jobs_that_wait_for_a_receiver,),
          (a_store_that_failed_jobs_have_filled_drains, CONFIG.replace("domain: hub", "max_file_store: 1MB")),
          (a_new_letter_replaces_its_old_one_and_no_other,), (replays_share_nothing_with_new_jobs_of_their_sequences,),
          (a_job_near_max_payload_is_replayed_over_a_link, CONFIG + 'max_payload: 4096\nleafnodes { listen: "127.0.0.1:-1" }\n'),
+         (a_job_is_replayed_to_a_hub_with_a_lower_max_payload,),
          (letters_of_a_former_receiver_can_be_replayed,), (failed_replays_of_a_former_receiver_leave_room_for_others,),
          (a_job_in_work_keeps_its_key_without_its_message,),
-         (an_update_leaves_running_delays,), (keys_at_the_end_of_their_subjects_share_a_scan,)]
+         (an_update_leaves_running_delays,), (newer_records_lie_where_63a3ef68_skips_them,),
+         (keys_at_the_end_of_their_subjects_share_a_scan,)]
 
 if __name__ == "__main__":
     tap([(case.__name__, partial(run, case, *more)) for case, *more in CASES if case.__name__ in (sys.argv[2:] or [case.__name__])],
