@@ -33,7 +33,7 @@ void read_set(NumberReader& numbers, BlockIndex& block) {
     const uint64_t base = numbers.fixed(8);
     for (uint64_t word = 0; word < words; ++word) {
       const uint64_t bits = numbers.fixed(8);
-      for (uint64_t bit = 0; bits >> bit != 0 && bit < 64; ++bit)
+      for (uint64_t bit = 0; bit < 64 && bits >> bit != 0; ++bit)
         if ((bits >> bit & 1) != 0) add_deleted(block, base + word * 64 + bit);
     }
     (void)numbers.fixed(2);  // its height

@@ -83,8 +83,12 @@ uint64_t Source::begin(const StreamSetup& origin, const store::StreamState& stat
     const auto first = origin.store->first_since(origin.id, since_ns());
     return clamped_start(state, first ? first.value() : 0);
   }
-  const bool is_same_life = position->identity.empty() ? position->origin_ns >= origin.life_ns()
-                                                       : position->identity == identity_;
+  // Before 2.14, an update after a restart gives nats-server's stream a later time of creation. Older messages disprove it.
+  const int64_t life_ns = is_restored_ || state.messages == 0
+                              ? origin.life_ns()
+                              : std::min(origin.life_ns(), state.first_ts_ns);
+  const bool is_same_life =
+      position->identity.empty() ? position->origin_ns >= life_ns : position->identity == identity_;
   // Earlier releases have restored streams without giving them a new identity.
   if (is_same_life && position->copied > state.last_seq) is_restored_ = true;
   if (!is_same_life || position->copied > state.last_seq) {

@@ -49,8 +49,8 @@ Result<void> NewStream::wait_for_disk() {
 Result<void> NewStream::message(const ArchivedMessage& message) {
   const auto at = [&] { return "message " + std::to_string(message.seq); };
   if (message.seq <= last_seq_) return archive_fault(at() + " is out of order");
-  // Others get it as it is, in the lines of the protocol. nats-server also stores what is published with a wildcard.
-  if (!(is_import_ ? proto::is_valid_subject : proto::is_valid_literal)(message.subject))
+  // Others get it as it is, in the lines of the protocol. A stream also stores what is published with a wildcard.
+  if (!proto::is_valid_subject(message.subject))
     return archive_fault(at() + " has an invalid subject");
   const StreamConfig& config = stream_->config;
   // A stream that moves keeps what it had stored before its limit was lowered. Dead letters have no such limit.

@@ -41,8 +41,9 @@ uint64_t before_first(const ConsumerConfig& consumer, uint64_t last_seq) {
     case DeliverPolicy::by_start_sequence:
       return std::max<uint64_t>(consumer.opt_start_seq, 1) - 1;
     case DeliverPolicy::newest:
-    case DeliverPolicy::last:
       return last_seq;
+    case DeliverPolicy::last:
+      return std::max<uint64_t>(last_seq, 1) - 1;
     default:
       return 0;
   }

@@ -81,7 +81,12 @@ int import_store(const std::string& program, const ImportSource& source, Options
   open_accounts(options, streams);
   options.dont_listen = true;
   options.http_port = options.https_port = 0;
+  // Nobody else may reach a server that imports: its restores have no limits.
   options.websocket = {};
+  options.mqtt = {};
+  options.listeners.clear();
+  options.leafnodes.port = 0;
+  for (LeafRemote& remote : options.leafnodes.remotes) remote.disabled = true;  // outboxes stay
   options.jetstream.enabled = true;
   options.jetstream.import_nats_store = false;
   options.reactors = 1;

@@ -1,6 +1,7 @@
 #include "server/jetstream_host/import/stored_settings.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
@@ -31,6 +32,9 @@ void mend_stored_stream(js::StreamConfig& config) {
 
 void drop_invalid_consumers(const js::StreamConfig& stream, js::FilesSurvey& files) {
   for (js::ArchivedConsumer& consumer : std::exchange(files.consumers, {})) {
+    // Before 2.12, nats-server accepts negative waits.
+    consumer.config.ack_wait_ns = std::max<int64_t>(consumer.config.ack_wait_ns, 0);
+    std::erase_if(consumer.config.backoff_ns, [](int64_t wait_ns) { return wait_ns < 0; });
     js::ConsumerConfig checked = consumer.config;
     if (const auto fault = js::check_stored_consumer(stream, checked))
       files.damaged_consumers.push_back("consumer " + checked.name +

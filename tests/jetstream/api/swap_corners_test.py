@@ -7,13 +7,17 @@ swap_corners_test.py PIPIT     genuine: $NATS_SERVER, else nats-server on the PA
 import base64
 import hashlib
 import json
+import select
 import signal
+import socket
 import struct
 import tempfile
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
+from tests.jetstream.api.backup_test import restore_backup, take_backup
+from tests.jetstream.api.import_test import run_import
 from tests.jetstream.api.takeover_test import PIPIT, reasons, start
 from tests.mqtt.device import PUBREC, PUBREL, Device, packet
 from tests.support.nats_client import NatsClient, header_block
@@ -86,6 +90,66 @@ def emptied_copies(store):
         for name in ("PURGED", "MIRROR"):
             wait_until(lambda name=name: new.state(name)["messages"])
             equal(new.api(f"STREAM.MSG.GET.{name}", {"seq": 6})["message"]["data"], "bmV3")
+
+
+def updated_origin(store):
+    """Before 2.14, the update changes the time at which the origin was created."""
+    with running(genuine(), store) as old:
+        old.stream("ORDERS")
+        old.stream("COPY", sources=[{"name": "ORDERS"}])
+        old.add("ORDERS", 5)
+        old.wait("COPY", messages=5)
+    with running(genuine(), store) as old:
+        old.api("STREAM.UPDATE.ORDERS", {"name": "ORDERS", "max_msgs": 100})
+    with running(PIPIT, store) as new:
+        new.add("ORDERS", 1, b"new")
+        wait_until(lambda: new.state("COPY")["last_seq"] > 5)
+        equal(new.api("STREAM.MSG.GET.COPY", {"seq": 6})["message"]["data"], "bmV3")
+
+
+def odd_consumers(store):
+    """The files are as 2.10 leaves them: no state before the first delivery, and negative waits."""
+    with running(genuine(), store) as old:
+        old.stream("S")
+        old.add("S", 3)
+        old.consumer("S", "last", deliver_policy="last")
+        old.consumer("S", "hasty", ack_wait=7_000_000_000)
+    consumers = store / "jetstream/$G/streams/S/obs"
+    (consumers / "last/o.dat").unlink(missing_ok=True)
+    definition = consumers / "hasty/meta.inf"
+    definition.write_text(definition.read_text().replace(":7000000000", ':-1,"backoff":[-1]'))
+    with running(PIPIT, store) as new:
+        equal([new.api(f"CONSUMER.INFO.S.{name}")["num_pending"] for name in ("last", "hasty")], [1, 3])
+
+
+def wildcard_in_a_message(store):
+    with running(genuine(), store) as old:
+        old.stream("S", subjects=["in.>"])
+        old.add("in.*", 1)
+    with running(PIPIT, store) as new:
+        backup = take_backup(new, "S")
+        new.api("STREAM.DELETE.S")
+        equal(restore_backup(new, backup.config, backup.data).get("error"), None)
+        equal(new.api("STREAM.MSG.GET.S", {"seq": 1})["message"]["subject"], "in.*")
+
+
+def import_without_clients(store):
+    """The import fails if it opens the port that the test holds."""
+    with running(genuine(), store / "old") as old:
+        old.stream("S")
+        old.add("S", 20, bytes(500_000))
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        address = f"127.0.0.1:{taken.getsockname()[1]}"
+        blocks = (
+            f'mqtt {{ listen: "{address}" }}',
+            f'listeners: [{{ protocol: nats, listen: "{address}" }}]',
+            f'leafnodes {{ listen: "{address}", remotes: [{{ url: "nats://{address}" }}] }}',
+        )
+        for number, block in enumerate(blocks):
+            (store / "conf").write_text(f"server_name: one\n{block}")
+            status, said = run_import(PIPIT, store / "old", store / str(number), "-c", store / "conf")
+            check(status == 0, block, said)
+        equal(select.select([taken], [], [], 0)[0], [])
 
 
 def killed_while_it_wrote_a_state(store):
@@ -291,6 +355,10 @@ def in_a_folder(case, *more):
 if __name__ == "__main__":
     CASES = (
         ("emptied copies do not begin again", emptied_copies),
+        ("a source of an updated stream does not begin again", updated_origin),
+        ("consumers without a state or with negative waits keep their messages", odd_consumers),
+        ("a message with a wildcard is imported and restored", wildcard_in_a_message),
+        ("pipit import opens no port and no link", import_without_clients),
         ("a consumer whose state a kill has emptied skips nothing", killed_while_it_wrote_a_state),
         ("lowered limits and untidy subjects do not stop the start", lowered_limits),
         ("a client's restore has the limits", a_restore_has_limits),
