@@ -17,8 +17,8 @@ struct HostMessage {
   std::string_view reply = {};
   std::string_view headers = {};  // the whole block, empty if there is none
   std::string_view payload = {};
-  // Set when JetStream publishes: subscribers here get it, under its own subject. Empty: who
-  // listens to that.
+  // Set when JetStream publishes: the subscribers of this subject get the message, under its own subject. Also set when
+  // a consumer's message is delivered that an import has renamed: a stream stores it under this subject.
   std::string_view to = {};
   // Set when a message is delivered: its publisher, by a number of the broker, for Host::describe().
   uint64_t from = 0;

@@ -33,9 +33,13 @@ js::HostMessage host_message(const proto::Message& message, uint64_t origin_cid)
           .by_link = (origin_cid & kOfLink) != 0};
 }
 
-// A service import sets the header, also on another server. Streams do not store it.
-bool has_come_by_import(const router::SubRef& ref, const proto::Message& message) {
-  return ref.import != 0 || proto::header_value(message.headers(), "Nats-Request-Info");
+// True if a service import, or a stream import that renames subjects, has brought the message.
+bool is_renamed_by_import(const StreamImports* imports, const router::SubRef& ref,
+                          const proto::Message& message) {
+  const StreamRoute* const route = imports == nullptr ? nullptr : imports->find(ref.import);
+  if (route != nullptr && (route->here || route->local != route->subject)) return true;
+  // A service import sets the header, also on another server. Streams do not store it.
+  return proto::header_value(message.headers(), "Nats-Request-Info").has_value();
 }
 
 // Changes the message to what `receiver` gets of it. False: it gets nothing.
@@ -126,7 +130,8 @@ JsHost::~JsHost() { reactor_.timers().cancel(wake_timer_); }
       is_kept_from_bans(account(), sub->subject(), message, passed.from))
     return nullptr;
   js::Receiver* const receiver = receivers_[sub->slot];
-  if (!message.to.empty() && has_come_by_import(ref, message)) [[unlikely]]
+  if (!message.to.empty() &&
+      is_renamed_by_import(reactor_.delivery().imports(account()), ref, message)) [[unlikely]]
     passed.to = message.to;
   return adapt_for(*receiver, ref, passed) ? receiver : nullptr;
 }

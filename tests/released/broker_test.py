@@ -18,7 +18,7 @@ from functools import partial
 from pathlib import Path
 
 from tests.mqtt.device import Device
-from tests.released.promises import HERE, PIPIT, ask, holds, missing_metrics, running
+from tests.released.promises import HERE, PIPIT, ask, await_equal, holds, missing_metrics, running
 from tests.released.visitors import SECRET, first_messages, gets_in, moderate, password, token
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import PATIENCE_S, check, equal, tap
@@ -94,7 +94,7 @@ def monitoring(server):
     check("leafs" in server.json("/leafz"))
     holds({"status": "ok"}, server.json("/healthz"))
     check(server.get("/healthz?leaf-remotes-connected=true")[0] >= 500, "healthy without its hub")
-    equal(missing_metrics(server, "pipit_(?!consumer_|front_)"), [])
+    await_equal(lambda: missing_metrics(server, "pipit_(?!consumer_|front_)"), [])
 
 
 def files(server):

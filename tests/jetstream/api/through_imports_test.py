@@ -98,14 +98,15 @@ def a_stream_stores_where_the_import_leads(server, shop):
     """Otherwise SHOP could write to each subject of a stream in BOOKS."""
     shop.request("sales.north", b"one")
     with login(server, "books") as books:
-        api(books, "STREAM.CREATE.B", name="B", subjects=["booked", "feed", "sales.>"], storage="memory")
+        api(books, "STREAM.CREATE.B", name="B", subjects=["booked", "feed", "copies.x", "sales.>"], storage="memory")
         state = partial(api, books, "STREAM.INFO.B", subjects_filter=">")
         consumer(shop, "service", deliver_subject="to.books")
         consumer(shop, "stream", deliver_subject="out.to")
         consumer(shop, "pulled", ack_policy="explicit")
         shop.publish("$JS.API.CONSUMER.MSG.NEXT.S.pulled", b"1", reply="to.books")
-        wait_until(lambda: state()["state"]["messages"] == 3)
-        equal(state()["state"]["subjects"], {"booked": 2, "feed": 1})
+        consumer(shop, "unrenamed", deliver_subject="copies.x")
+        wait_until(lambda: state()["state"]["messages"] == 4)
+        equal(state()["state"]["subjects"], {"booked": 2, "feed": 1, "sales.north": 1})
 
 
 def a_source_keeps_the_subjects(server, shop):
