@@ -24,6 +24,7 @@ class CalloutService(threading.Thread):
         check(visitor.flush(), "the service of the callout is refused")
         self.client, self.issuer, self.decide = visitor.client, issuer, decide
         self.requests: list[Request] = []
+        visitor.reader = self
         self.start()
 
     def run(self) -> None:

@@ -7,6 +7,7 @@ import json
 import select
 import socket
 import ssl
+import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -98,6 +99,7 @@ class SocketVisitor(Visitor):
         self.name, self.route, self.credentials, self.path = next(NAMES), route, credentials, path
         self.received: dict[str, str] = {}  # by subject: the payload, which begins with the headers
         self.line: socket.socket | None = None
+        self.reader: threading.Thread | None = None  # that reads `line` until it ends
         self.is_open = True
         with self.until_closed():
             self.log_in()
@@ -153,8 +155,14 @@ class SocketVisitor(Visitor):
         return subject in self.received
 
     def close(self) -> None:
-        if self.line:
-            self.line.close()
+        if not self.line:
+            return
+        # TLS reads by the descriptor's number, which another test may get as soon as the socket is closed.
+        if self.reader:
+            with contextlib.suppress(OSError):
+                self.line.shutdown(socket.SHUT_RDWR)
+            self.reader.join()
+        self.line.close()
 
 
 class NatsVisitor(SocketVisitor):

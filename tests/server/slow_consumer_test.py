@@ -189,7 +189,7 @@ def never_drops_replies_and_stored_messages():
                                  "durable_name": "push", "deliver_subject": "price.jobs", "ack_policy": "none"}})):
             answer = json.loads(js.request(f"$JS.API.{name}", json.dumps(config).encode()).data)
             check("error" not in answer, answer)
-        worker = NatsClient(server.port())  # makes the consumer deliver
+        worker = NatsClient(server.port(), user="plain", **{"pass": "x"})  # makes the consumer deliver
         worker.subscribe("price.jobs")
         for sid, subject in enumerate(("price.*", "_INBOX.reader.*"), 2):
             reader.subscribe(subject, sid)
