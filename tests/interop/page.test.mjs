@@ -270,9 +270,9 @@ test("a stream shows its held and dead jobs", () =>
     for (let i = 0; i < 5; ++i) await jetstream(connection).publish("jobs", "", { timeout: 60_000 });
     const mail = await jetstream(connection).consumers.get("JOBS", "mail");
     for (let i = 0; i < 2; ++i) (await mail.next()).term();
-    connection.publish("$JS.API.CONSUMER.MSG.NEXT.JOBS.mail", "1", { reply: connection.subscribe("nobody").getSubject() });
+    connection.publish("$JS.API.CONSUMER.MSG.NEXT.JOBS.mail", "2", { reply: connection.subscribe("nobody").getSubject() });
     await chromium.open(own.monitorUrl + "#/stream/%24G/JOBS");
-    await shows("#jobs", /mail\s+3\s+1\s+1\s+0\s+1\s+0\s+DEAD<b\s*refuses: maximum messages/);
+    await shows("#jobs", /mail\s+2\s+1\s+1\s+0\s+1\s+0\s+DEAD<b\s*refuses: maximum messages/);
     await look("jobs");
   }));
 
