@@ -9,7 +9,8 @@ if get_option('mqtt').allowed()
     suite: 'jetstream', protocol: 'tap', timeout: 120)
 endif
 if get_option('mqtt').allowed() and get_option('websocket') and tls_found and not only_threads
-  foreach name : ['rooms_store', 'jobs_store', 'fronts', 'broker']
+  # The broker's released configuration has a memory_limit below what a process with a sanitizer weighs.
+  foreach name : ['rooms_store', 'jobs_store', 'fronts'] + (sanitized ? [] : ['broker'])
     test('released ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), pipit], env: python_env,
       suite: 'jetstream', protocol: 'tap', timeout: 180)
   endforeach
