@@ -182,7 +182,7 @@ bool Settings::same_logins(const Settings& other) const {
   std::vector<WayIn> ways = open_ways(options);
   ways.insert(ways.end(), {kNatsTcp, kNatsWebsocket});  // a program may hand such sockets over
   return std::ranges::all_of(ways, same_way) && options.accounts == theirs.accounts &&
-         // The service of an auth callout is told the tags, and may decide by them.
+         // The service of an auth callout receives the tags, and may decide by them.
          (!options.auth_callout.enabled() || options.server_tags == theirs.server_tags) &&
          options.operators.pinned_accounts == theirs.operators.pinned_accounts &&
          options.authorization == theirs.authorization &&

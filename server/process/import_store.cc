@@ -81,7 +81,7 @@ int import_store(const std::string& program, const ImportSource& source, Options
   open_accounts(options, streams);
   options.dont_listen = true;
   options.http_port = options.https_port = 0;
-  // Nobody else may reach a server that imports: its restores have no limits.
+  // A server that imports must accept no other client, because its restores have no limits.
   options.websocket = {};
   options.mqtt = {};
   options.listeners.clear();

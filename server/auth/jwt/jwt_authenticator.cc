@@ -95,7 +95,7 @@ class JwtProof final : public LoginProof {
     if (!accounts_.may_sign(*account, facts_.issuer_key, &terms) ||
         (terms == nullptr ? std::nullopt : *terms) != terms_)
       return {false, {}, CloseReason::auth_violation, 0};
-    // The service has not been asked yet, or the user has other rights. The client comes back, and is judged anew.
+    // The service has not been asked yet, or the user has other rights. The client reconnects, and logs in again.
     if ((!asked_ && left_to_service(*account, user_)) ||
         (has_defaults_ && account->default_permissions != defaults_))
       return {false, {}, CloseReason::client_closed, 0};

@@ -23,7 +23,7 @@ bool NkeyAuthenticator::authenticate(const Settings& now,
                                      const LoginDecision& decision) {
   if (request->connect.nkey.empty() || !now.users_of(request->way).has_keys()) return false;
   const Login login = now.login(request->way, {{}, {}, {}, request->connect.nkey});
-  // An unknown key must not lead to no_auth_user, whom a listener that maps certificates does not have.
+  // An unknown key must not lead to no_auth_user. A listener that maps certificates has no such user.
   if (!login.known || login.user != request->connect.nkey) {
     decision.deny();
     return true;
