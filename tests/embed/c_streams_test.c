@@ -621,13 +621,16 @@ static void dead_letters(pipit_client* client) {
   size_t count = 0;
   pipit_dead_letter letter;
   CHECK(pipit_dead_letter_of(&msg, &letter, &err) == PIPIT_INVALID_ARGUMENT);
-  /* The second job comes when the first one has its letter. */
-  for (int i = 0; i < 2; ++i) {
-    OK(pipit_stream_publish(client, &msg, NULL, kLongMs, NULL, &err));
-    OK(pipit_consumer_fetch(client, queue, name, 1, kLongMs, &job, &count, &err));
-    OK(pipit_ack(client, pipit_kept_msg(job), i == 0 ? PIPIT_AGAIN : PIPIT_DONE, 0, &err));
-    pipit_kept_free(job);
-  }
+  OK(pipit_stream_publish(client, &msg, NULL, kLongMs, NULL, &err));
+  OK(pipit_consumer_fetch(client, queue, name, 1, kLongMs, &job, &count, &err));
+  OK(pipit_ack(client, pipit_kept_msg(job), PIPIT_AGAIN, 0, &err));
+  pipit_kept_free(job);
+  /* A reader of the receiver gets the letter once it is stored. */
+  pipit_consumer_config reader = {0};
+  reader.name = name;
+  OK(pipit_consumer_create(client, dead, &reader, kLongMs, NULL, &err));
+  OK(pipit_consumer_fetch(client, dead, name, 1, kLongMs, &job, &count, &err));
+  pipit_kept_free(job);
   const uint64_t seq = 1;
   pipit_replay_options options = {0};
   options.seq_count = 1;
