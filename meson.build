@@ -57,6 +57,7 @@ if get_option('unity') != 'off' and cxx.get_id() == 'gcc'
   add_project_arguments('-Wno-subobject-linkage', language: 'cpp')
 endif
 
+drop_unused = host_machine.system() == 'darwin' ? '-Wl,-dead_strip' : '-Wl,--gc-sections'
 optimised = get_option('optimization') in ['s', '2', '3']
 if optimised
   # Debuggers and profilers need the tables. On some CPUs, code without exceptions has none by default.
@@ -68,8 +69,7 @@ if optimised
   add_project_arguments(cxx.get_supported_arguments('-mstringop-strategy=libcall'), language: 'cpp')
   # The linker drops unused code. It would take memory, too, because the kernel maps the pages around code that runs.
   add_project_arguments('-ffunction-sections', '-fdata-sections', language: 'cpp')
-  add_project_link_arguments(host_machine.system() == 'darwin' ? '-Wl,-dead_strip' : '-Wl,--gc-sections',
-    language: 'cpp')
+  add_project_link_arguments(drop_unused, language: 'cpp')
 endif
 
 if get_option('fuzz')
@@ -77,6 +77,20 @@ if get_option('fuzz')
   add_project_arguments(fuzz_flags, language: 'cpp')
   add_project_link_arguments(fuzz_flags, language: 'cpp')
 endif
+
+# As in server/include/pipit/parts.h: the chosen parts, and those that they bring.
+chosen_parts = get_option('parts')
+foreach part, brought : {'fronts': ['leaf', 'history', 'presence'], 'outbox': ['leaf', 'jetstream'],
+                         'history': ['jetstream'], 'mqtt': get_option('mqtt').allowed() ? ['jetstream'] : []}
+  chosen_parts += part in chosen_parts ? brought : []
+endforeach
+has_part = {}
+foreach part, allowed : {'jetstream': get_option('jetstream'), 'mqtt': get_option('mqtt').allowed(),
+                         'history': get_option('jetstream'), 'presence': true, 'http': get_option('websocket'),
+                         'tokens': true, 'fronts': get_option('jetstream'), 'monitor': true,
+                         'outbox': get_option('jetstream'), 'leaf': true}
+  has_part += {part: allowed and part in chosen_parts}
+endforeach
 
 linked = static_broker ? {'static': true} : {}
 threads = dependency('threads')
@@ -95,10 +109,11 @@ if not simdjson.found()
 endif
 xxhash = dependency('libxxhash', kwargs: linked)
 libmd = dependency('libmd', kwargs: linked)
-lz4 = dependency('liblz4', required: get_option('jetstream'), kwargs: linked)
-snappy = dependency('snappy', required: get_option('jetstream'), kwargs: linked)
-wslay = dependency('', required: false)
-zlib = wslay
+unused = dependency('', required: false)
+lz4 = has_part['jetstream'] ? dependency('liblz4', kwargs: linked) : unused
+snappy = has_part['jetstream'] ? dependency('snappy', kwargs: linked) : unused
+wslay = unused
+zlib = unused
 if get_option('websocket')
   wslay = dependency('libwslay', 'wslay', required: false, kwargs: linked)
   if not wslay.found()
@@ -145,7 +160,7 @@ if mbedtls_found and not cxx.compiles('''#include <mbedtls/version.h>
         '-Dtls=disabled leaves TLS out')
 endif
 # Only the static broker links it. Other builds load the library when TLS is used.
-openssl = dependency('', required: false)
+openssl = unused
 if tls_wish not in ['disabled', 'mbedtls']
   openssl = dependency('openssl', version: '>=3.0', required: tls_wish == 'openssl', kwargs: linked)
 endif
@@ -154,7 +169,7 @@ if tls_wish == 'enabled' and not tls_found
   error('tls needs mbed TLS 2.28 or 3.6, or OpenSSL 3; -Dtls=disabled leaves TLS out')
 endif
 libcrypt = dependency('libcrypt', required: get_option('bcrypt'), kwargs: linked)
-sodium = dependency('libsodium', required: get_option('nkeys'), kwargs: linked)
+sodium = dependency('libsodium', required: get_option('nkeys').disable_auto_if(not has_part['tokens']), kwargs: linked)
 
 config = configuration_data()
 config.set_quoted('PIPIT_VERSION', meson.project_version())
@@ -162,19 +177,20 @@ config.set_quoted('PIPIT_NATS_VERSION', '2.15.3')
 config.set10('PIPIT_WEBSOCKET', get_option('websocket'))
 config.set10('PIPIT_WS_FAST_LANE', get_option('ws_fast_lane'))
 config.set10('PIPIT_DEFLATE', zlib.found())
-config.set10('PIPIT_MQTT', get_option('mqtt').allowed())
 config.set10('PIPIT_BCRYPT', libcrypt.found())
 config.set10('PIPIT_NKEYS', sodium.found())
 config.set10('PIPIT_TLS', tls_found)
-config.set10('PIPIT_JETSTREAM', get_option('jetstream'))
+foreach part, is_built : has_part
+  config.set10('PIPIT_' + part.to_upper(), is_built)
+endforeach
 configure_file(output: 'pipit_config.h', configuration: config)
 build_root = include_directories('.')
 public_headers = include_directories('server/include')
 
-# The arguments of a folder's static library. Code that runs once, or on request, is optimised for size in a release:
+# The arguments of a static library. Code that runs once, or on request, is optimised for size in a release:
 # it is half of all code, and an idle broker pays for its pages that lie beside one in use.
 small = get_option('optimization') in ['2', '3'] ? ['optimization=s'] : []
-# A unity build compiles a folder as one file. Meson 1.0 cannot link a library whose files fill its last part exactly.
+# A unity build compiles a library as one file. Meson 1.0 cannot link a library whose files fill its last part exactly.
 one_part = ['unity_size=1000']
 folder_library = {'include_directories': [build_root, public_headers], 'implicit_include_directories': false,
                   'cpp_pch': meson.project_source_root() / 'server/pch/standard.h'}
@@ -191,14 +207,19 @@ for_size_with_exceptions = folder_library + {'override_options': one_part + smal
 for_platform = {'include_directories': [build_root, public_headers], 'implicit_include_directories': false,
                 'override_options': one_part, 'cpp_args': ['-Wconversion', '-D_TIME_BITS=64']}
 # Packed relocations take 130 KB less of the file and of the memory. The loader knows them from glibc 2.36 on.
-# Older versions of lld pass the check of the argument, and then warn.
-packs = cxx.get_linker_id() == 'ld.bfd' and cxx.compiles('''#include <features.h>
+# lld packs them from version 15 on, which also brought --package-metadata. Older ones accept the argument, and warn.
+linker_packs = (cxx.get_linker_id() == 'ld.bfd' or
+                cxx.get_linker_id() == 'ld.lld' and cxx.has_link_argument('-Wl,--package-metadata={}'))
+packs = linker_packs and cxx.compiles('''#include <features.h>
   static_assert(__GLIBC_PREREQ(2, 36));''', name: 'glibc is 2.36 or newer')
 pack_relocations = packs ? cxx.get_supported_link_arguments('-Wl,-z,pack-relative-relocs') : []
+# lld keeps one copy of equal functions. Only clang tells it whose addresses are compared.
+fold_code = optimised and cxx.get_id() == 'clang' and cxx.get_linker_id() == 'ld.lld' ? ['-Wl,--icf=safe'] : []
 
 subdir('protocol')
 subdir('transport')
 subdir('server/router')
+subdir('server/buffers/budget')
 subdir('jetstream')
 subdir('server')
 
@@ -208,7 +229,7 @@ subdir('server/include')
 if not meson.is_subproject()
   pipit = executable('pipit', 'server/process/pipit_main.cc', process_resources,
     dependencies: [server_without_tls, tls_of_broker],
-    link_args: static_broker ? '-static' : pack_relocations, override_options: small, install: true)
+    link_args: fold_code + (static_broker ? ['-static'] : pack_relocations), override_options: small, install: true)
   man_page = files('docs/pipit.1')
   if not windows
     install_man(man_page)
@@ -217,7 +238,9 @@ if not meson.is_subproject()
 endif
 
 if get_option('tests') and not meson.is_subproject()
-  assert(get_option('jetstream'), 'the tests are of JetStream, too: -Djetstream=false wants -Dtests=false')
+  foreach part, is_built : has_part
+    assert(is_built or part in ['mqtt', 'http'], 'the tests need the part ' + part + ': add -Dtests=false')
+  endforeach
   subdir('docs/examples')
   subdir('tests')
 endif

@@ -1,30 +1,27 @@
 # JetStream reaches the server only through runtime/host.h; the store and the streams come on top of it.
-# The server needs the budget of memory also without JetStream.
-budget_lib = static_library('pipit_budget', files('store/memory_owner.cc', 'store/memory_use.cc'),
-  kwargs: folder_library, cpp_args: '-Wconversion', override_options: one_part + no_exceptions, dependencies: threads)
-jetstream = declare_dependency(link_with: budget_lib, include_directories: [build_root, public_headers])
-if not get_option('jetstream')
+jetstream = declare_dependency(dependencies: budget)
+if not has_part['jetstream']
   subdir_done()
 endif
 subdir('store')
 subdir('archive')
+# Each list is compiled as one unit. These two are built for speed: messages on their way into streams, and out of them.
+js_writing = []
+js_reading = []
+# These two are built for size. `js_requests` has the API, and the files of fast folders that run once or on request.
+js_cold = []
+js_requests = files('jetstream.cc', 'manager.cc')
+foreach folder : ['runtime', 'config', 'formats', 'setup', 'read', 'consumer', 'schedule', 'stream', 'follow',
+                  'transfer', 'api']
+  subdir(folder)
+endforeach
 jetstream_needs = [protocol, store, archive]
 jetstream_libs = []
-# Files of the folders `for_speed` that run once, or on request. They join the last library, built for size.
-jetstream_cold = []
-subdir('runtime')
-subdir('config')
-subdir('formats')
-subdir('setup')
-subdir('read')
-subdir('consumer')
-subdir('schedule')
-subdir('stream')
-subdir('follow')
-subdir('transfer')
-subdir('api')
-sources = files('jetstream.cc', 'manager.cc', 'storage.cc')
-jetstream_libs += static_library('pipit_jetstream', sources, jetstream_cold, cpp_args: '-Wconversion',
-  kwargs: for_size_with_exceptions, dependencies: jetstream_needs)
+foreach name, unit : {'writing': [js_writing, for_speed], 'reading': [js_reading, for_speed],
+                      'requests': [js_requests, for_size], 'cold': [js_cold, for_size],
+                      'storage': [files('storage.cc'), for_size_with_exceptions]}
+  jetstream_libs += static_library('pipit_jetstream_' + name, unit[0], cpp_args: '-Wconversion', kwargs: unit[1],
+    dependencies: jetstream_needs)
+endforeach
 jetstream = declare_dependency(link_with: jetstream_libs, include_directories: [build_root, public_headers],
   dependencies: jetstream_needs)

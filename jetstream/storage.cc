@@ -17,7 +17,7 @@ Result<std::unique_ptr<Storage>> Storage::open(Settings settings) {
 Storage::~Storage() { end_thread(); }
 
 Result<void> Storage::open_vfs() {
-  if (settings_.folder == store::kNoDisk) {
+  if (settings_.folder == kNoDisk) {
     vfs_ = std::make_unique<store::MemoryVfs>(settings_.memory);
     return {};
   }
@@ -36,7 +36,7 @@ Result<void> Storage::open_store() {
   // A limit that was left to the server follows the disk, and so do the segments.
   if (!settings_.disk) options.disk_limit = &settings_.max->file;
   // Without a disk, a scratch file would only take more memory.
-  if (settings_.folder == store::kNoDisk) options.build_bytes = ~size_t{0};
+  if (settings_.folder == kNoDisk) options.build_bytes = ~size_t{0};
   options.sync_always = settings_.sync_always;
   if (!settings_.sync_always) options.sync_interval_ns = settings_.sync_interval_ns;
   auto file = store::FileStore::open(*vfs_, clock_, *this, options);

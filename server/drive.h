@@ -21,8 +21,6 @@
 
 namespace pipit {
 
-using ReactorLoops = std::vector<std::unique_ptr<ReactorLoop>>;
-
 class Drive {
  public:
   // A loop of the host's: that one turns us. Else no reactors: the caller does. Else own threads.

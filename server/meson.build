@@ -1,50 +1,59 @@
-# One static library for each folder, from the lowest floor to the highest. A file `..._absent.cc` replaces a part
-# that the build leaves out.
+# Each folder adds its files to the lists below. A list is one static library, which a unity build compiles as one unit.
+# Lists that end in `_fast` are built for speed. All others are built for size: put there what runs once, or on request.
+core_fast = []
+core_cold = []
+core_root = files('connected_clients.cc', 'drive.cc', 'reactor_loop.cc', 'server.cc', 'server_impl.cc', 'server_part.cc')
+config_sources = []
+client_fast = []
+client_cold = []
+c_api_sources = []
+parts_fast = []  # of the parts jetstream, http and leaf
+jetstream_host_cold = []
+mqtt_fast = []
+mqtt_cold = []
+web_cold = []  # of http, history, presence and fronts
+leaf_cold = []
+monitor_cold = []
+tokens_cold = []
+checks_nkeys = has_part['tokens'] and sodium.found()
+checks_tokens = has_part['tokens'] and (sodium.found() or tls_found)
+foreach folder : ['buffers', 'buffers/memory', 'threads', 'files', 'crypto', 'https', 'accounts', 'accounts/tokens',
+                  'config', 'dial', 'broker', 'auth', 'auth/bans', 'ingress', 'client/js_api', 'client',
+                  'client/remote', 'client/object_store', 'client/service', 'jetstream_host', 'jetstream_host/import',
+                  'fronts', 'fronts/bans', 'nats', 'web', 'web/history', 'web/presence', 'web/static_files', 'web/http',
+                  'mqtt', 'leaf', 'monitor', 'monitor/system', 'parts', 'c_api']
+  subdir(folder)
+endforeach
+
 server_needs = [protocol, transport_without_tls, router, jetstream, threads]
 server_libs = []
-# Files of the folders `for_speed` that run once, or on request. They join the last library, built for size.
-server_cold = []
-subdir('buffers')
-subdir('buffers/memory')
-subdir('threads')
-subdir('files')
-subdir('crypto')
-subdir('https')
-subdir('accounts')
-subdir('accounts/tokens')
-subdir('config')
-subdir('dial')
-subdir('broker')
-subdir('auth')
-subdir('auth/bans')
-subdir('ingress')
-subdir('client/js_api')
-subdir('web/presence')
-subdir('client')
-subdir('client/remote')
-subdir('jetstream_host')
-subdir('jetstream_host/import')
-subdir('client/object_store')
-subdir('fronts')
-subdir('fronts/bans')
-subdir('web/history')
-subdir('client/service')
-subdir('nats')
-subdir('web')
-subdir('web/static_files')
-subdir('web/http')
-subdir('mqtt')
-subdir('leaf')
-subdir('monitor')
-subdir('monitor/system')
-subdir('c_api')
-sources = files('connected_clients.cc', 'drive.cc', 'reactor_loop.cc', 'server.cc', 'server_impl.cc')
-sources += files(get_option('jetstream') ? 'takeover.cc' : 'takeover_absent.cc')
-server_libs += static_library('pipit_server', sources, server_cold, kwargs: for_size_with_exceptions,
-  dependencies: [server_needs, libcrypt, libmd])
+# The fast ones come first, because the linker takes the first copy of a template.
+foreach name, unit : {
+    'core_fast': [core_fast, for_speed],
+    'client_fast': [client_fast, for_speed_with_exceptions],
+    'parts_fast': [parts_fast, for_speed],
+    'mqtt_fast': [mqtt_fast, for_speed],
+    'core_cold': [core_cold, for_size],
+    'config': [config_sources, for_size],
+    'client_cold': [client_cold, for_size],
+    'jetstream_host': [jetstream_host_cold, for_size],
+    'mqtt_cold': [mqtt_cold, for_size],
+    'web_cold': [web_cold, for_size],
+    'leaf_cold': [leaf_cold, for_size],
+    'monitor': [monitor_cold, for_size],
+    'tokens': [has_part['tokens'] ? tokens_cold : [], for_size],
+    'c_api': [c_api_sources, for_size],
+    'core_root': [core_root, for_size_with_exceptions],
+    # An object of its own, as it names all parts.
+    'built_parts': [files('parts/built_parts.cc'), for_size],
+  }
+  if unit[0].length() > 0
+    server_libs += static_library('pipit_' + name, unit[0], kwargs: unit[1],
+      dependencies: [server_needs, libcrypt, libmd, sodium])
+  endif
+endforeach
 subdir('process')
-subdir('process/mosquitto')
-server_without_tls = declare_dependency(link_with: [process_lib, mosquitto_lib, process_platform_libs, server_libs],
+server_without_tls = declare_dependency(link_with: [process_lib, process_platform_libs, server_libs],
   include_directories: [build_root, public_headers],
   dependencies: [protocol, transport_without_tls, router, threads])
 server = declare_dependency(dependencies: [server_without_tls, tls_of_library])

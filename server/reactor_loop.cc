@@ -2,17 +2,11 @@
 
 #include <algorithm>
 
-#include "jetstream/store/limit_sizes.h"
-#include "pipit_config.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/client/inproc_clients.h"
-#include "server/leaf/inbound_leaf_link.h"
-#include "server/monitor/health.h"
-#include "server/mqtt/mqtt.h"
 #include "server/nats/connection.h"
-#include "server/web/history/history.h"
-#include "server/web/presence/presence.h"
 #include "transport/platform/socket.h"
 #include "transport/tcp_stream.h"
 
@@ -33,27 +27,11 @@ ReactorLoop::ReactorLoop(Broker& broker, const Listeners& listeners, uint16_t in
       reactor_(
           broker, index, reactors, [this] { wake(); }, &net::Loop::now_ns) {
   InprocClients::add_to(reactor_);
+  ingress_.serve(Protocol::nats, &Connection::accept);
   if (loop_.status() != 0) return;
   loop_.set_wake([this] { reactor_.awake(); });
   // One phase is enough: between two polls libuv runs nothing else of ours.
   loop_.set_phases([this] { turn(); }, nullptr);
-}
-
-void ReactorLoop::serve_protocols(const ReactorLoop& first, LeafDirectory& leaves,
-                                  mqtt::Service* mqtt) {
-  ingress_.serve(Protocol::nats, &Connection::accept);
-  ingress_.serve(Protocol::leaf, [&leaves](Reactor& reactor, Accepted accepted) -> RemoteEndpoint& {
-    return RemoteEndpoint::open<InboundLeafLink>(reactor, std::move(accepted), leaves);
-  });
-  rooms::serve_history(reactor_);
-  if (mqtt != nullptr) mqtt::serve(ingress_, *mqtt);
-  presence::serve(reactor_);
-  if (!PIPIT_WEBSOCKET) return;
-  http_shared_ = http_api::make_shared_state(first.http_shared_);
-  http_shared_.is_healthy = &is_healthy;
-  ingress_.serve(Protocol::http, [this](Reactor& reactor, Accepted accepted) -> RemoteEndpoint& {
-    return http_api::accept(reactor, std::move(accepted), ingress_, http_shared_);
-  });
 }
 
 void ReactorLoop::answer_at_once() {
@@ -120,8 +98,7 @@ void ReactorLoop::stop(std::function<void()> ended) {
 
 void ReactorLoop::abandon() {
   stopping_ = ended_ = true;
-  if (http_shared_.file_reads != nullptr)
-    http_shared_.file_reads->stop();  // its tasks use the mailbox
+  for (const auto& attachment : attachments_) attachment->abandon();
   thread_.leave();
   reactor_.mailbox().close();
 }
@@ -186,7 +163,7 @@ void ReactorLoop::turn() {
     reactor_.close_all(proto::CloseReason::server_shutdown);
   if (stopping_ && reactor_.connection_count() == 0) {
     ended_ = true;
-    if (PIPIT_WEBSOCKET) http_api::close_rest(http_shared_);
+    for (const auto& attachment : attachments_) attachment->end();
     thread_.leave();
     reactor_.mailbox().close();
     if (on_ended_) std::exchange(on_ended_, nullptr)();

@@ -2,16 +2,16 @@
 #pragma once
 #include <atomic>
 #include <functional>
+#include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "server/broker/reactor.h"
 #include "server/client/inproc_clients.h"
 #include "server/dial/dialer.h"
 #include "server/ingress/ingress.h"
-#include "server/leaf/leaf_directory.h"
-#include "server/mqtt/mqtt.h"
 #include "server/threads/reactor_thread.h"
-#include "server/web/http/http_api.h"
 #include "transport/byte_stream.h"
 #include "transport/loop.h"
 
@@ -27,6 +27,16 @@ struct Arrival {
 
 class ReactorLoop {
  public:
+  // What a part keeps for one reactor. It is destroyed before the reactor and its endpoints.
+  class Attachment {
+   public:
+    virtual ~Attachment() = default;
+    // [its thread] The last connection is gone, and the loop ends when its handles are closed.
+    virtual void end() = 0;
+    // The mailbox closes next, perhaps for the second time.
+    virtual void abandon() = 0;
+  };
+
   // `host`: the loop to be a guest on; null: a loop of its own.
   ReactorLoop(Broker& broker, const Listeners& listeners, uint16_t index, uint32_t reactors,
               uv_loop_t* host);
@@ -65,9 +75,10 @@ class ReactorLoop {
   void abandon();
   bool ended() const { return ended_; }  // [its thread]
 
-  // Before the first turn: has it serve all protocols. `first` is reactor 0, for which this is called first. `mqtt` may be
-  // null. It and `leaves` outlive the loop.
-  void serve_protocols(const ReactorLoop& first, LeafDirectory& leaves, mqtt::Service* mqtt);
+  // Before the first turn.
+  void attach(std::unique_ptr<Attachment> attachment) {
+    attachments_.push_back(std::move(attachment));
+  }
   // [any thread] Takes a connected socket. False: it has ended, and the socket is still yours.
   bool adopt(Arrival&& arrival);
   // [its thread] Makes a client of a stream on which a WebSocket begins. It has to log in with a name, and comes from a
@@ -84,6 +95,7 @@ class ReactorLoop {
   int64_t load() const { return load_.load(std::memory_order_relaxed); }
 
   Reactor& reactor() { return reactor_; }
+  Ingress& ingress() { return ingress_; }
   net::Loop& loop() { return loop_; }
   const net::Loop& loop() const { return loop_; }
 
@@ -98,7 +110,7 @@ class ReactorLoop {
   net::Loop loop_;
   Ingress ingress_;
   Reactor reactor_;
-  http_api::Shared http_shared_;
+  std::vector<std::unique_ptr<Attachment>> attachments_;
   ReactorThread thread_;  // until ended_
   std::atomic<int64_t> load_{0};
   std::atomic<bool> host_waits_{false};
@@ -108,5 +120,7 @@ class ReactorLoop {
   bool stopping_ = false, ended_ = false;
   int64_t looked_ns_ = 0;  // at the sockets, in poll()
 };
+
+using ReactorLoops = std::vector<std::unique_ptr<ReactorLoop>>;
 
 }  // namespace pipit

@@ -6,8 +6,6 @@
 
 #include "server/client/client_link.h"
 #include "server/config/config_memory.h"
-#include "server/config/config_origins.h"
-#include "server/config/left_out.h"
 #include "server/connected_clients.h"
 #include "server/server_impl.h"
 #include "transport/platform/process.h"
@@ -34,23 +32,22 @@ Result<std::vector<T>> wait_for_list(bool here, const char* where,
 
 }  // namespace
 
-Result<std::unique_ptr<Server>> Server::create(Options options) noexcept {
-  return Impl::create(std::move(options), kHealthMinuteNs);
+Result<std::unique_ptr<Server>> Server::create_with(Options options,
+                                                    const PartList& parts) noexcept {
+  return Impl::create(std::move(options), parts, kHealthMinuteNs);
 }
 
-Result<std::unique_ptr<Server>> Server::Impl::create(Options options, int64_t health_minute_ns,
+Result<std::unique_ptr<Server>> Server::Impl::create(Options options, const PartList& parts,
+                                                     int64_t health_minute_ns,
                                                      uint64_t inherited_memory_limit) {
-  ConfigFaults faults;
-  validate(options, faults);
-  if (auto faulty = faults.result("Server::create"); !faulty.ok()) {
-    Error error = faulty.take_error();
-    if (!left_out(options).empty()) error.code = Errc::not_built;
-    return error;
-  }
+  Result<PartList> types = complete_parts(parts);
+  if (!types) return types.take_error();
+  PIPIT_TRY(check_options(options, types.value(), "Server::create"));
   const net::SignalsBlocked blocked;
   const uint64_t limit = memory_limit_of(options, inherited_memory_limit);
   const std::string misfit = memory_misfit(options, limit);
-  auto impl = std::make_unique<Impl>(std::move(options), health_minute_ns, inherited_memory_limit);
+  auto impl = std::make_unique<Impl>(std::move(options), std::move(types).value(), health_minute_ns,
+                                     inherited_memory_limit);
   impl->warn_of(misfit);
   PIPIT_TRY(impl->bind());
   return std::unique_ptr<Server>(new Server(std::move(impl)));
@@ -115,7 +112,10 @@ void Server::connections(Callback<void(std::vector<ConnectionInfo>)> done) noexc
   list_connections(impl_->broker(), std::move(done));
 }
 void Server::leafnodes(Callback<void(std::vector<LeafnodeInfo>)> done) noexcept {
-  list_leafnodes(impl_->broker(), impl_->unconnected_remotes(), std::move(done));
+  LinkReports* const links = impl_->links();
+  list_leafnodes(impl_->broker(),
+                 links == nullptr ? std::vector<LeafnodeInfo>() : links->unconnected(),
+                 std::move(done));
 }
 Result<std::vector<ConnectionInfo>> Server::connections(
     std::chrono::milliseconds timeout) noexcept {
@@ -126,7 +126,9 @@ Result<std::vector<LeafnodeInfo>> Server::leafnodes(std::chrono::milliseconds ti
   return wait_for_list<LeafnodeInfo>(impl_->here(), "Server::leafnodes", timeout,
                                      [this](auto done) { leafnodes(std::move(done)); });
 }
-std::vector<OutboxInfo> Server::outboxes() noexcept { return impl_->outboxes(); }
+std::vector<OutboxInfo> Server::outboxes() noexcept {
+  return impl_->links() == nullptr ? std::vector<OutboxInfo>() : impl_->links()->outboxes();
+}
 void Server::disconnect(uint64_t cid) noexcept { disconnect_client(impl_->broker(), cid); }
 int Server::fd() const noexcept { return impl_->drive().fd(); }
 std::chrono::milliseconds Server::timeout() const noexcept { return impl_->drive().timeout(); }

@@ -5,23 +5,11 @@
 #include <thread>
 
 #include "pipit_config.h"
-#include "protocol/quote.h"
 #include "server/auth/logins.h"
 #include "server/client/inproc_clients.h"
 #include "server/config/config_memory.h"
-#include "server/config/config_origins.h"
 #include "server/config/reload_check.h"
-#include "server/fronts/bans/front_bans.h"
-#include "server/fronts/front.h"
-#include "server/fronts/history/history_copies.h"
-#include "server/jetstream_host/setup/configured_streams.h"
-#include "server/jetstream_host/setup/jetstream_accounts.h"
-#include "server/jetstream_host/setup/outbox_stream.h"
-#include "server/leaf/leaf_address.h"
-#include "server/mqtt/mqtt.h"
-#include "server/takeover.h"
 #include "server/threads/callback_scope.h"
-#include "server/web/presence/fronts/shared_presence.h"
 #include "transport/platform/handover.h"
 #include "transport/platform/socket.h"
 #include "transport/platform/thread.h"
@@ -29,18 +17,20 @@
 
 namespace pipit {
 
+Server::Impl::Impl(Options options, PartList types, int64_t health_minute_ns,
+                   uint64_t inherited_memory_limit)
+    : broker_(std::move(options), health_minute_ns, inherited_memory_limit),
+      types_(std::move(types)) {
+  broker_.parts = ids_of(types_);
+  for (const PartType* const type : types_) parts_.push_back(type->make(context_));
+}
+
 Result<void> Server::Impl::bind() {
   const Options& options = broker_.options;
   PIPIT_TRY(listeners_.load_certificates(options));
-  PIPIT_TRY(begin_operator_mode(broker_));
+  PIPIT_TRY(start_parts(StartStep::before_ports));
   PIPIT_TRY(listeners_.bind(options));
-  leaves_.port = port(kLeafTcp);
-  if (leaves_.port != 0) leaves_.urls = leaf_urls(options.leafnodes, leaves_.port);
-  // A nats-server that still runs on the same ports has ended this start by now. The import needs the monitoring port.
-  if (options.jetstream.enabled) PIPIT_TRY(take_over_nats_store(broker_));
-  if (options.monitor_port() != 0)
-    PIPIT_TRY(with_place_of_address(monitor_.bind(options.monitor_host(), options.monitor_port()),
-                                    options, options.monitor_host(), options.monitor_port()));
+  PIPIT_TRY(start_parts(StartStep::before_reactors));
   broker_.build_infos(port(kNatsTcp), port(kNatsWebsocket));
   const uint32_t reactors = std::max(options.reactors, 1U);
   std::vector<Mailbox*> mailboxes;
@@ -54,50 +44,35 @@ Result<void> Server::Impl::bind() {
   }
   for (Mailbox* mailbox : mailboxes) mailbox->connect(mailboxes);
   reactors_left_ = reactors;
-  if (options.jetstream.enabled) {
-    auto opened = open_jetstream(broker_);
-    if (!opened.ok()) return opened.take_error();
-    jetstream_ = std::move(opened).value();
-    broker_.jetstream = jetstream_.get();
-  } else {
-    PIPIT_TRY(check_configured_streams(broker_.settings()->options, nullptr));
-  }
+  PIPIT_TRY(start_parts(StartStep::storage));
   PIPIT_TRY(bans_.open());
-  mqtt_ = mqtt::open_service(broker_, port(kMqttTcp));
-  status_.mqtt = mqtt_.get();
-  for (const Account* const account : broker_.accounts.all())
-    if (mqtt_ != nullptr && mqtt::load_sessions(*mqtt_, *account, [this] { gate_.finish(); }))
-      gate_.expect();
+  PIPIT_TRY(start_parts(StartStep::services));
   for (const auto& loop : loops_) {
     loop->reactor().doorbell()->pause();
     gate_.pass([doorbell = loop->reactor().doorbell()] { doorbell->resume(); });
   }
-  for (const auto& loop : loops_) loop->serve_protocols(*loops_[0], leaves_, mqtt_.get());
-  claims_service_ = open_claims_service(broker_);
-  system_ = std::make_unique<SystemAccount>(status_);
-  remotes_ = std::make_unique<HubRemotes>(
-      broker_, leaves_,
-      [this](uint16_t reactor, Dialed& dialed) { return loops_[reactor]->join(dialed); });
-  status_.lost_remotes = [this] { return remotes_->lost(); };
-  status_.unconnected_remotes = [this] { return remotes_->unconnected(); };
-  status_.outboxes = [this] { return remotes_->outboxes(); };
-  if (options.monitor_port() != 0 || options.log) {
-    overview_ = std::make_unique<Overview>(status_);
-    status_.overview = overview_.get();
-  }
   broker_.owner = this;
-  fronts_.take_settings();
   drive_ = Drive::make(options, loops_);
   return {};
 }
 
-void Server::Impl::add_parts(fronts::Front& front) {
-  fronts::add_history_copies(front);
+Result<void> Server::Impl::start_parts(StartStep step) {
+  for (const auto& part : parts_) PIPIT_TRY(part->start(step));
+  return {};
+}
 
-  front.add(std::make_unique<fronts::FrontBans>(front, bans_));
+void Server::Impl::stop_parts(StopStep step) {
+  for (const auto& part : parts_) part->stop(step);
+}
 
-  // Presence.
-  front.add(std::make_unique<presence::SharedPresence>(front));
+void Server::Impl::await_parts(
+    const std::function<void(ServerPart&, const ServerPart::Done&)>& call,
+    const ServerPart::Done& then) {
+  const ServerPart::Done done = [left = std::make_shared<size_t>(parts_.size() + 1), then] {
+    if (--*left == 0) then();
+  };
+  for (const auto& part : parts_) call(*part, done);
+  done();
 }
 
 void Server::Impl::warn_of(const std::string& misfit) {
@@ -113,27 +88,18 @@ int Server::Impl::listener_port(size_t index) const {
 }
 
 void Server::Impl::on_accounts_changed() {
-  with_jetstream([this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });
-  loops_[0]->reactor().mailbox().post([this] { system_->take_settings(); });
+  for (const auto& part : parts_) part->on_accounts_changed();
 }
 
 void Server::Impl::on_streams_opened(const std::string& account) {
-  if (mqtt_ != nullptr) (void)mqtt::load_sessions(*mqtt_, broker_.accounts.get(account), [] {});
+  for (const auto& part : parts_) part->on_streams_opened(account);
 }
 
 std::string Server::Impl::guard_consumer(const std::string& account, std::string_view stream,
                                          std::string_view consumer) {
-  const std::shared_ptr<const Settings> settings = broker_.settings();
-  for (const LeafRemote& remote : settings->options.leafnodes.remotes)
-    if (consumer == kOutboxConsumer && !remote.outbox.subjects.empty() &&
-        remote.outbox.stream == stream && broker_.accounts.get(remote.account).name == account)
-      return "consumer belongs to the outbox " + proto::quoted(stream) +
-             "; remove the outbox from the configuration first";
-  if (mqtt_ == nullptr || !mqtt::is_queue(stream, consumer)) return {};
-  const std::string client = mqtt::clients_of_queues(*mqtt_, account, {consumer}).front().id;
-  return "consumer belongs to the session of " +
-         (client.empty() ? "an MQTT client" : "the MQTT client " + proto::quoted(client)) +
-         "; to end the session, connect with its client id and a clean session";
+  for (const auto& part : parts_)
+    if (std::string why = part->guard_consumer(account, stream, consumer); !why.empty()) return why;
+  return {};
 }
 
 void Server::Impl::on_last_client_gone() {
@@ -141,7 +107,11 @@ void Server::Impl::on_last_client_gone() {
 }
 
 Server::Impl::~Impl() {
-  if (drive_ == nullptr) return;  // bind() failed
+  if (drive_ != nullptr) end_reactors();  // else bind() has failed
+  stop_parts(StopStep::destroy);
+}
+
+void Server::Impl::end_reactors() {
   begin_stop(nullptr);
   drive_->wait();
   // Nobody turns what has not ended by now.
@@ -151,12 +121,13 @@ Server::Impl::~Impl() {
     if (state_ == State::stopped) return;
     done.swap(stop_done_);
   }
-  close_listeners(true);
-  remotes_->stop();
+  close_listeners();
+  stop_parts(StopStep::ports);
+  stop_parts(StopStep::links);
   logins_.stop();
   bans_.stop();
   listeners_.stop_handshakes();
-  if (jetstream_ != nullptr) begin_stop_jetstream(*jetstream_);
+  stop_parts(StopStep::storage);
   for (auto& loop : loops_) {
     loop->abandon();
     loop->loop().close([done] {
@@ -177,33 +148,27 @@ Result<void> Server::Impl::start() {
                                   [this](int fd, net::PeerAddress peer, WayIn way) {
                                     place({fd, std::move(peer), way, {}});
                                   });
-  if (started.ok() && monitor_.port() != 0)
-    started = monitor_.start(loops_[0]->loop(), [this](std::unique_ptr<net::ByteStream> stream) {
-      loops_[0]->serve_page(std::move(stream), page_rules_);
-    });
+  if (started.ok()) started = start_parts(StartStep::before_threads);
   if (started.ok()) started = drive_->start();
   all_run_ = started.ok();
   if (started.ok())
     for (auto& loop : loops_) loop->reactor().doorbell()->begin();
   lock.unlock();
-  if (started.ok())
-    with_jetstream([this](js::JetStream& jetstream) { start_jetstream(broker_, jetstream); });
-  if (started.ok()) logins_.prepare();
-  if (started.ok()) gate_.pass([this] { remotes_->take_settings(); });
+  if (!started.ok()) {
+    begin_stop(nullptr);
+    drive_->wait();
+    return started;
+  }
+  logins_.prepare();
+  (void)start_parts(StartStep::running);
   // A program may publish as soon as this returns. Only a thread that does not run the server can wait for it.
-  if (started.ok() && drive_->has_own_threads()) {
+  if (drive_->has_own_threads()) {
     const auto is_open = std::make_shared<std::promise<void>>();
     const std::future<void> opened = is_open->get_future();
     gate_.pass([is_open] { is_open->set_value(); });
     opened.wait();
   }
-  if (started.ok() && overview_ != nullptr)
-    loops_[0]->reactor().mailbox().post([this] { overview_->start(); });
-  if (!started.ok()) {
-    begin_stop(nullptr);
-    drive_->wait();
-  }
-  return started;
+  return start_parts(StartStep::ready);
 }
 
 // [any thread] Among equals they take turns.
@@ -324,52 +289,39 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   }
   options.on_login = broker_.options.on_login;
   options.login_headers = broker_.options.login_headers;
-  ConfigFaults faults;
-  validate(options, faults);
-  PIPIT_TRY(faults.result(kWhere));
+  PIPIT_TRY(check_options(options, types_, kWhere));
   const std::lock_guard lock(reload_mutex_);
   std::string fault = unreloadable(broker_.options, options);
   // An earlier reload may have raised a limit that cannot be lowered.
   if (fault.empty()) fault = unreloadable(broker_.settings()->options, options);
   if (!fault.empty()) return Error{Errc::invalid_argument, 0, kWhere, std::move(fault)};
-  {
-    const std::lock_guard open(jetstream_mutex_);
-    PIPIT_TRY(check_reloaded_streams(broker_, options, jetstream_.get()));
-  }
+  for (const auto& part : parts_) PIPIT_TRY(part->check_reload(options));
   PIPIT_TRY(listeners_.load_certificates(options));
   warn_of(memory_misfit(options, broker_.memory.limit()));
   const int64_t limit = std::max<int64_t>(options.max_connections, 0);
-  const bool lowered = limit < broker_.settings()->options.max_connections;
-  if (logins_.claims != nullptr) logins_.claims->preload(options.operators.preload);
-  const bool with_streams =
-      configures_streams(options) || configures_streams(broker_.settings()->options);
+  std::shared_ptr<const Settings> before = broker_.settings();
+  const bool lowered = limit < before->options.max_connections;
   broker_.change_settings(std::move(options));
   logins_.prepare();
-  with_jetstream([this](js::JetStream& jetstream) { take_jetstream_options(broker_, jetstream); });
-  fronts_.take_settings();
-  remotes_->take_settings();
+  for (const auto& part : parts_) part->take_settings();
   const int64_t surplus = broker_.connections.load(std::memory_order_relaxed) - limit;
   if (lowered && surplus > 0) {
     broker_.surplus.store(surplus, std::memory_order_relaxed);
     broker_.log.line(LogLevel::info, "Closing " + std::to_string(surplus) +
                                          " connections to fall within max_connections");
   }
-  on_reactors(
-      [this](size_t i) {
-        loops_[i]->reactor().take_settings();
-        if (i == 0) system_->take_settings();
-      },
-      [this, with_streams, done = done ? std::move(done) : std::function([] {})] {
-        if (with_streams) return change_configured_streams(broker_, done);
-        done();
+  context_.on_reactors(
+      [this](size_t i) { loops_[i]->reactor().take_settings(); },
+      [this, before = std::move(before), done = done ? std::move(done) : std::function([] {})] {
+        await_parts([&](ServerPart& part, const auto& then) { part.finish_reload(*before, then); },
+                    done);
       });
   return {};
 }
 
-void Server::Impl::close_listeners(bool monitor) {
+void Server::Impl::close_listeners() {
   listeners_.close();
   gate_.open();
-  if (monitor) monitor_.close();
 }
 
 void Server::Impl::last_gone() {
@@ -389,8 +341,8 @@ void Server::Impl::lame_duck(std::function<void()> done) {
     broker_.lame_duck.store(true, std::memory_order_release);
   }
   loops_[0]->reactor().mailbox().post([this] {
-    close_listeners(false);
-    system_->tell_end("LAMEDUCK");
+    close_listeners();
+    stop_parts(StopStep::lame_duck);
     for (auto& loop : loops_) {
       Reactor& reactor = loop->reactor();
       reactor.mailbox().post([&reactor] {
@@ -419,7 +371,8 @@ void Server::Impl::begin_stop(std::function<void()> done) {
 // On reactor 0. Listeners first, so that nobody new comes. Then the chunks of unfinished puts are
 // removed, which needs JetStream or the links to hubs.
 void Server::Impl::stop_serving() {
-  close_listeners(true);
+  close_listeners();
+  stop_parts(StopStep::ports);
   bool all_run = false;
   {
     const std::lock_guard lock(mutex_);
@@ -436,61 +389,26 @@ void Server::Impl::stop_serving() {
     });
 }
 
-// On reactor 0. First slow checks, whose answers go to reactors; then clients, on all reactors before
-// JetStream ends on one: else a client would see its requests refused, for no reason of theirs.
+// On reactor 0. First slow checks, whose answers go to reactors; then clients.
 void Server::Impl::stop_services(bool all_run) {
-  fronts_.stop();
-  if (overview_ != nullptr) overview_->stop();
-  // The event has to reach the links to hubs, on whatever reactor, before they close.
-  system_->tell_end("SHUTDOWN");
+  stop_parts(StopStep::services);
+  // The last messages have to reach the links to hubs, on whatever reactor, before these close.
   loops_[0]->reactor().mailbox().publish();
-  remotes_->stop();
+  stop_parts(StopStep::links);
   logins_.stop();
   bans_.stop();
   listeners_.stop_handshakes();
-  if (jetstream_ == nullptr || !all_run) return stop_reactors();
-  on_reactors([this](size_t i) { tell_jetstream_clients(*jetstream_, i); },
-              [this] {
-                on_reactors([this](size_t i) { loops_[i]->close_clients(); },
-                            [this] { stop_reactors(); });
-              });
-}
-
-// Each does `step`; then reactor 0 does `then`, and what they have sent is on its way before that.
-void Server::Impl::on_reactors(const std::function<void(size_t reactor)>& step,
-                               const std::function<void()>& then) {
-  const auto last = std::make_shared<std::atomic<size_t>>(loops_.size());
-  for (size_t i = 0; i < loops_.size(); ++i)
-    loops_[i]->reactor().mailbox().post([this, i, step, then, last] {
-      step(i);
-      loops_[i]->reactor().mailbox().publish();
-      if (--*last == 0) loops_[0]->reactor().mailbox().post(then);
-    });
+  if (!all_run) return stop_reactors();
+  await_parts([](ServerPart& part, const auto& then) { part.close_clients(then); },
+              [this] { stop_reactors(); });
 }
 
 // On reactor 0. Each ends when its last connection is flushed and gone.
 void Server::Impl::stop_reactors() {
-  if (jetstream_ != nullptr) begin_stop_jetstream(*jetstream_);
+  stop_parts(StopStep::storage);
   for (auto& loop : loops_) {
     loop->stop([this, &loop = *loop] { drive_->end(loop, [this] { reactor_gone(); }); });
   }
-}
-
-void Server::Impl::with_jetstream(const std::function<void(js::JetStream&)>& use) {
-  const std::lock_guard lock(jetstream_mutex_);
-  if (jetstream_ != nullptr) use(*jetstream_);
-}
-
-// Requires: every reactor has ended.
-void Server::Impl::close_jetstream() {
-  PIPIT_ASSERT(reactors_left_ == 0);
-  JetStreamOwner closing;
-  {
-    const std::lock_guard lock(jetstream_mutex_);
-    closing = std::move(jetstream_);
-    broker_.jetstream = nullptr;
-  }
-  // It is destroyed without the mutex, since its threads have to end first.
 }
 
 // On the reactor, or by its host's loop behind the last close callback. `this` may be gone once the
@@ -498,7 +416,7 @@ void Server::Impl::close_jetstream() {
 // stopped: in `done`, or when stop() returns.
 void Server::Impl::reactor_gone() {
   if (--reactors_left_ > 0) return;
-  close_jetstream();
+  stop_parts(StopStep::ended);
   std::vector<std::function<void()>> done;
   {
     const std::lock_guard lock(mutex_);

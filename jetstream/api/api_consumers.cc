@@ -9,9 +9,9 @@
 #include "jetstream/config/consumer_config_json.h"
 #include "jetstream/formats/api_types.h"
 #include "jetstream/formats/required_level.h"
-#include "jetstream/formats/stream_identity.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/stream_identity.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js {

@@ -52,9 +52,9 @@ AckWhen Catalogue::ack_when(const StreamConfig& config) const {
   return written ? AckWhen::written : AckWhen::durable;
 }
 
-std::shared_ptr<store::MemoryOwner> Catalogue::new_owner(std::string_view stream) const {
-  return std::make_shared<store::MemoryOwner>(settings_.memory, settings_.account,
-                                              "stream " + proto::quoted(stream));
+std::shared_ptr<MemoryOwner> Catalogue::new_owner(std::string_view stream) const {
+  return std::make_shared<MemoryOwner>(settings_.memory, settings_.account,
+                                       "stream " + proto::quoted(stream));
 }
 
 void Catalogue::derive(StreamSetup& setup) {

@@ -42,7 +42,7 @@ class Catalogue {
   const Followers& followers() const { return *followers_; }
   // [worker] Those of a stream that was made or changed, when that has been told.
   void start_followers(const StreamSetup& stream) { followers_->begin(stream); }
-  std::shared_ptr<store::MemoryOwner> new_owner(std::string_view stream) const;
+  std::shared_ptr<MemoryOwner> new_owner(std::string_view stream) const;
   // [start] The streams of the account that the store on disk has; those in memory have ended with
   // their process. One that cannot be opened is set aside: it stays in the store, untouched, and is
   // said in the log. What expired meanwhile goes.

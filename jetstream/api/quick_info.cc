@@ -9,10 +9,10 @@
 namespace pipit::js {
 
 bool QuickInfo::take(ApiRequest& request) {
-  constexpr std::string_view kInfo = "$JS.API.CONSUMER.INFO.";
-  if (!request.subject.starts_with(kInfo) || !request.body.empty() || !request.headers.empty())
+  constexpr std::string_view kInfoPrefix = "$JS.API.CONSUMER.INFO.";
+  if (!request.subject.starts_with(kInfoPrefix) || !request.body.empty() || !request.headers.empty())
     return false;
-  const std::string_view names = std::string_view(request.subject).substr(kInfo.size());
+  const std::string_view names = std::string_view(request.subject).substr(kInfoPrefix.size());
   const size_t dot = names.find('.');
   if (dot == names.npos || !worker_.claim()) return false;
   // Only the worker changes the catalogue, so the stream stays as it is until the release.

@@ -8,7 +8,7 @@
 namespace pipit::js {
 
 Worker::Worker(size_t limit, std::function<void(const ApiRequest&)> execute,
-               const store::MemoryUse* memory)
+               const MemoryUse* memory)
     : limit_(limit), memory_(memory), execute_(std::move(execute)) {}
 
 void Worker::start(WorkerPool& pool) {

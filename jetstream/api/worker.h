@@ -14,7 +14,7 @@
 #include <string>
 
 #include "jetstream/runtime/worker_pool.h"
-#include "jetstream/store/memory_use.h"
+#include "server/buffers/budget/memory_use.h"
 
 namespace pipit::js {
 
@@ -31,7 +31,7 @@ class Worker {
   // At most `limit` requests wait, and only as many bytes as `memory` has room for in transit; a single request may be larger.
   // `memory` outlives this; null: no limit.
   Worker(size_t limit, std::function<void(const ApiRequest&)> execute,
-         const store::MemoryUse* memory = nullptr);
+         const MemoryUse* memory = nullptr);
   ~Worker() { stop(); }
 
   // [any thread] How many were dropped, this one included; 0: it waits its turn.
@@ -66,7 +66,7 @@ class Worker {
   void run_one(std::unique_lock<std::mutex>& lock);
 
   const size_t limit_;
-  const store::MemoryUse* const memory_;
+  const MemoryUse* const memory_;
   const std::function<void(const ApiRequest&)> execute_;
   std::mutex mutex_;
   std::condition_variable idle_;

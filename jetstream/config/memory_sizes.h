@@ -4,9 +4,9 @@
 #include <string>
 #include <string_view>
 
-#include "jetstream/store/limit_sizes.h"
-#include "jetstream/store/memory_use.h"
 #include "protocol/jetstream/api_errors.h"
+#include "server/buffers/budget/limit_sizes.h"
+#include "server/buffers/budget/memory_use.h"
 
 namespace pipit::js {
 
@@ -17,9 +17,9 @@ inline constexpr uint32_t kMemoryOfMemoryStream =
 
 // The bytes that an answer, or a queue of requests, may take now for a short time: half of what is free, and a quarter of
 // what is kept for messages in transit. UINT64_MAX without a limit.
-inline uint64_t room_in_transit(const store::MemoryUse& memory) {
+inline uint64_t room_in_transit(const MemoryUse& memory) {
   if (memory.limit == 0) return UINT64_MAX;
-  return (memory.free_bytes() + store::sizes::kInTransit.of(memory.limit) / 2) / 2;
+  return (memory.free_bytes() + sizes::kInTransit.of(memory.limit) / 2) / 2;
 }
 
 inline ApiError insufficient_memory(std::string_view why) {

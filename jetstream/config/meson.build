@@ -1,5 +1,3 @@
-sources = files('consumer_config.cc', 'consumer_config_check.cc', 'consumer_config_json.cc', 'internal_streams.cc',
+js_cold += files('consumer_config.cc', 'consumer_config_check.cc', 'consumer_config_json.cc', 'internal_streams.cc',
   'job_keys.cc', 'standing_streams.cc', 'stored_streams.cc', 'stream_config.cc', 'stream_config_check.cc',
   'stream_config_json.cc', 'stream_origin_check.cc')
-jetstream_libs += static_library('pipit_jetstream_config', sources, cpp_args: '-Wconversion', kwargs: for_size,
-  dependencies: jetstream_needs)

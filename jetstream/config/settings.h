@@ -12,15 +12,12 @@
 #include "jetstream/config/account_limits.h"
 #include "jetstream/config/file_limit.h"
 #include "jetstream/store/memory_pool.h"
-#include "jetstream/store/memory_use.h"
+#include "protocol/jetstream/api_level.h"
 #include "protocol/permit.h"
 #include "protocol/time_zone.h"
+#include "server/buffers/budget/memory_use.h"
 
 namespace pipit::js {
-
-// The highest API level of which everything on streams is built. Clients ask by it what they may
-// use; requests that need more are refused.
-inline constexpr int kApiLevel = 5;
 
 // What the server's configuration says of all consumers; 0: no limit.
 struct ConsumerServerLimits {
@@ -57,7 +54,7 @@ struct Settings {
   int64_t sync_interval_ns = 0;
   bool strict = true;
   std::shared_ptr<StoreLimits> max = std::make_shared<StoreLimits>();  // of all accounts
-  std::shared_ptr<store::MemoryUse> memory = std::make_shared<store::MemoryUse>();
+  std::shared_ptr<MemoryUse> memory = std::make_shared<MemoryUse>();
   store::PageSource pages;  // for memory streams
   // Where `max->file` was left to the server: it is found when it is known what the streams hold.
   std::optional<DiskSpace> disk;

@@ -24,7 +24,7 @@ constexpr size_t kNoteBytes = 64;  // that a note takes besides
 // More than a pull request and its message take, so that they cost no atomic operation.
 constexpr uint32_t kMemoryStep = 384;
 // Without a limit only monitoring reads the figures, so they may be off by this much.
-constexpr uint32_t kMemoryStepWithoutLimit = store::MemoryCharge::kUsualStep;
+constexpr uint32_t kMemoryStepWithoutLimit = MemoryCharge::kUsualStep;
 constexpr int64_t kCheckReadAheadNs = 1'000'000'000;
 
 }  // namespace
@@ -35,8 +35,8 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
       rules_(&setup_->rules()),
       state_(std::move(state)),
       feed_(std::move(feed)),
-      memory_(*world.settings().memory, store::MemoryKind::consumers, kMemoryStep),
-      read_ahead_(world.settings().memory->gauge(store::MemoryKind::read_ahead)),
+      memory_(*world.settings().memory, MemoryKind::consumers, kMemoryStep),
+      read_ahead_(world.settings().memory->gauge(MemoryKind::read_ahead)),
       proven_from_(feed_.next_seq()) {
   // Without a limit an owner would only take memory.
   if (world.settings().memory->limit != 0)

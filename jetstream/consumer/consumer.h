@@ -35,8 +35,8 @@
 #include "jetstream/runtime/timer_queue.h"
 #include "jetstream/setup/consumer_setup.h"
 #include "jetstream/setup/stream_setup.h"
-#include "jetstream/store/memory_tally.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "server/buffers/budget/memory_tally.h"
 
 namespace pipit::js {
 
@@ -314,8 +314,8 @@ class Consumer final : private PullQueue::Wire {
   Lazy<Transient> transient_;
   std::unique_ptr<Jobs> jobs_;  // null until they are needed
 
-  store::MemoryCharge memory_;
-  store::MemoryTally read_ahead_;
+  MemoryCharge memory_;
+  MemoryTally read_ahead_;
   uint32_t ack_window_ =
       UINT32_MAX;  // the unacknowledged messages that memory had room for when run() began
   uint32_t selective_at_ = 0;

@@ -5,26 +5,25 @@
 #include <string_view>
 
 #include "jetstream/config/settings.h"
-#include "jetstream/store/limit_sizes.h"
-#include "jetstream/store/memory_owner.h"
 #include "protocol/quote.h"
+#include "server/buffers/budget/limit_sizes.h"
+#include "server/buffers/budget/memory_owner.h"
 
 namespace pipit::js {
 
-inline std::shared_ptr<store::MemoryOwner> new_consumer_owner(const Settings& settings,
-                                                              std::string_view stream,
-                                                              std::string_view consumer) {
-  return std::make_shared<store::MemoryOwner>(
+inline std::shared_ptr<MemoryOwner> new_consumer_owner(const Settings& settings,
+                                                       std::string_view stream,
+                                                       std::string_view consumer) {
+  return std::make_shared<MemoryOwner>(
       settings.memory, settings.account,
       "consumer " + proto::quoted(consumer) + " of stream " + proto::quoted(stream));
 }
 
 // True if consumers should not keep messages in memory that they cannot deliver now.
-inline bool lacks_room_to_read_ahead(const store::MemoryUse& memory) {
+inline bool lacks_room_to_read_ahead(const MemoryUse& memory) {
   return memory.limit != 0 &&
-         (memory.bytes_of(store::MemoryKind::read_ahead) >
-              store::sizes::kReadAhead.of(memory.limit) ||
-          memory.pressure.load(std::memory_order_relaxed) != store::MemoryPressure::none);
+         (memory.bytes_of(MemoryKind::read_ahead) > sizes::kReadAhead.of(memory.limit) ||
+          memory.pressure.load(std::memory_order_relaxed) != MemoryPressure::none);
 }
 
 }  // namespace pipit::js

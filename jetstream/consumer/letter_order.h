@@ -84,9 +84,9 @@ struct LetterOrder {
   ConsumerRef consumer;
   SetupRef old_home = {};  // of the letters of replayed jobs; null: no item is one, else all are
   std::vector<Item> items = {};
-  std::string refusal = {};         // why some are still open
-  store::MemoryCharge memory = {};  // of the letters
-  bool frees_room = false;          // each job leaves the receiver's store when it has its letter
+  std::string refusal = {};  // why some are still open
+  MemoryCharge memory = {};  // of the letters
+  bool frees_room = false;   // each job leaves the receiver's store when it has its letter
   // Its consumer was deleted or reset. Only that consumer's reactor uses this, at any time.
   bool is_abandoned = false;
 

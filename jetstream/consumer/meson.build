@@ -1,8 +1,5 @@
-sources = files('consumer.cc', 'consumer_delivery.cc', 'consumer_log.cc', 'consumer_requests.cc',
-  'delivery_counts.cc', 'delivery_state.cc', 'delivery_state_whole.cc',
-  'given_up.cc', 'interest.cc', 'jobs.cc', 'jobs_delivery.cc',
-  'key_order.cc', 'message_feed.cc', 'message_search.cc', 'pull_queue.cc')
-jetstream_cold += files('consumer_jobs.cc', 'dying_jobs.cc', 'held_listing.cc', 'jobs_letters.cc', 'jobs_state.cc',
+js_reading += files('consumer.cc', 'consumer_delivery.cc', 'consumer_log.cc', 'consumer_requests.cc',
+  'delivery_counts.cc', 'delivery_state.cc', 'delivery_state_whole.cc', 'given_up.cc', 'interest.cc', 'jobs.cc',
+  'jobs_delivery.cc', 'key_order.cc', 'message_feed.cc', 'message_search.cc', 'pull_queue.cc')
+js_requests += files('consumer_jobs.cc', 'dying_jobs.cc', 'held_listing.cc', 'jobs_letters.cc', 'jobs_state.cc',
   'narrowed_patterns.cc', 'replays.cc', 'terminated_jobs.cc')
-jetstream_libs += static_library('pipit_jetstream_consumer', sources, cpp_args: '-Wconversion', kwargs: for_speed,
-  dependencies: jetstream_needs)

@@ -6,12 +6,12 @@
 #include "jetstream/config/consumer_config_json.h"
 #include "jetstream/config/stream_config_json.h"
 #include "jetstream/follow/follower.h"
-#include "jetstream/formats/stream_identity.h"
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/stream_identity.h"
 #include "protocol/json_reader.h"
 #include "protocol/short_hash.h"
+#include "server/buffers/budget/limit_sizes.h"
 
 namespace pipit::js {
 namespace {
@@ -82,7 +82,7 @@ RemoteOrigin::RemoteOrigin(FollowerWorld& world, const StreamSetup& stream,
       is_mirror_(stream.config.mirror.has_value()),
       wire_(std::make_shared<RemoteWire>(
           world.homes, world.homes.of(stream.name()), world.wake,
-          store::sizes::kRemoteArrivals.within(stream.memory().limit, RemoteWire::kMostBytes))),
+          sizes::kRemoteArrivals.within(stream.memory().limit, RemoteWire::kMostBytes))),
       inherited_(world.settings, stream, source_) {}
 
 std::string RemoteOrigin::subject_of(const api::Request& request) const {

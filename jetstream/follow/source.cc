@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "jetstream/follow/mirror.h"
-#include "jetstream/formats/stream_identity.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/header_edit.h"
+#include "protocol/jetstream/stream_identity.h"
 
 namespace pipit::js {
 

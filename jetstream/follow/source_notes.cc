@@ -5,7 +5,7 @@
 #include <set>
 #include <utility>
 
-#include "jetstream/formats/stream_identity.h"
+#include "protocol/jetstream/stream_identity.h"
 
 namespace pipit::js {
 namespace {

@@ -12,9 +12,9 @@
 #include "jetstream/config/stream_config.h"
 #include "jetstream/setup/consumer_list.h"
 #include "jetstream/setup/refused_publishes.h"
-#include "jetstream/store/memory_owner.h"
 #include "jetstream/store/store.h"
 #include "protocol/subject_transform.h"
+#include "server/buffers/budget/memory_owner.h"
 
 namespace pipit::js {
 
@@ -41,8 +41,8 @@ struct StreamSetup {
   const AccountRoom* account = nullptr;               // of its account there; null: no limit
   store::MemoryStore* memory_store = nullptr;         // `store` of a memory stream; else null
   // Of all that the stream holds in memory, without its consumers. The same one over all updates.
-  std::shared_ptr<store::MemoryOwner> owner =
-      std::make_shared<store::MemoryOwner>(std::make_shared<store::MemoryUse>(), "", "");
+  std::shared_ptr<MemoryOwner> owner =
+      std::make_shared<MemoryOwner>(std::make_shared<MemoryUse>(), "", "");
   AckWhen ack_when = AckWhen::durable;
   // The same one over all updates.
   std::shared_ptr<ConsumerList> consumers = std::make_shared<ConsumerList>();
@@ -61,7 +61,7 @@ struct StreamSetup {
   bool is_same(const StreamSetup& other) const { return store == other.store && id == other.id; }
   // When this life of the stream began. A restored stream hands out sequences that had other messages before.
   int64_t life_ns() const { return restored_ns != 0 ? restored_ns : created_ns; }
-  const store::MemoryUse& memory() const { return owner->use(); }  // of the server
+  const MemoryUse& memory() const { return owner->use(); }  // of the server
 };
 
 using SetupRef = std::shared_ptr<const StreamSetup>;

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "jetstream/store/limit_sizes.h"
 #include "jetstream/store/packing.h"
 #include "jetstream/store/refusals.h"
 #include "protocol/to_size.h"
+#include "server/buffers/budget/limit_sizes.h"
 
 namespace pipit::js::store {
 FileStore::FileStore(Vfs& vfs, Clock& clock, StoreListener& listener,

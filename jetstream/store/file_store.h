@@ -52,8 +52,6 @@
 #include "jetstream/store/fair_mutex.h"
 #include "jetstream/store/file_snapshot.h"
 #include "jetstream/store/log_writer.h"
-#include "jetstream/store/memory_tally.h"
-#include "jetstream/store/memory_use.h"
 #include "jetstream/store/message_cache.h"
 #include "jetstream/store/segment_files.h"
 #include "jetstream/store/state.h"
@@ -61,6 +59,8 @@
 #include "jetstream/store/subject_merge.h"
 #include "jetstream/store/token_index.h"
 #include "jetstream/store/vfs.h"
+#include "server/buffers/budget/memory_tally.h"
+#include "server/buffers/budget/memory_use.h"
 
 namespace pipit::js::store {
 

@@ -6,8 +6,8 @@
 #include <mutex>
 
 #include "jetstream/store/file_store.h"
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/to_size.h"
+#include "server/buffers/budget/limit_sizes.h"
 
 namespace pipit::js::store {
 namespace {

@@ -12,10 +12,10 @@
 #include <unordered_set>
 #include <utility>
 
-#include "jetstream/store/memory_owner.h"
 #include "jetstream/store/memory_pool.h"
 #include "jetstream/store/store.h"
 #include "jetstream/store/vfs.h"
+#include "server/buffers/budget/memory_owner.h"
 
 namespace pipit::js::store {
 

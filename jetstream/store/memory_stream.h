@@ -15,11 +15,11 @@
 
 #include "jetstream/store/byte_count.h"
 #include "jetstream/store/fair_mutex.h"
-#include "jetstream/store/memory_owner.h"
 #include "jetstream/store/memory_pool.h"
 #include "jetstream/store/recent_removals.h"
 #include "jetstream/store/record.h"
 #include "jetstream/store/store.h"
+#include "server/buffers/budget/memory_owner.h"
 
 namespace pipit::js::store {
 

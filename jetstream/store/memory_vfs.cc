@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "jetstream/store/disk_vfs.h"
-#include "jetstream/store/limit_sizes.h"
-#include "jetstream/store/memory_owner.h"
 #include "protocol/to_size.h"
+#include "server/buffers/budget/limit_sizes.h"
+#include "server/buffers/budget/memory_owner.h"
 
 namespace pipit::js::store {
 namespace {

@@ -11,16 +11,12 @@
 #include <string_view>
 #include <vector>
 
-#include "jetstream/store/memory_use.h"
 #include "jetstream/store/vfs.h"
+#include "server/buffers/budget/memory_use.h"
 
 namespace pipit::js::store {
 
-// The `store_dir` that selects a MemoryVfs.
-inline constexpr std::string_view kNoDisk = ":memory:";
-// The name of its MemoryOwner.
-inline constexpr const char* kNoDiskOwner = "the store in memory";
-
+// The `store_dir` kNoDisk selects it.
 class MemoryVfs final : public Vfs {
  public:
   explicit MemoryVfs(std::shared_ptr<MemoryUse> use);

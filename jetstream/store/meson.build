@@ -17,5 +17,5 @@ store_lib = static_library('pipit_store', store_sources, kwargs: folder_library,
 store_cold_lib = static_library('pipit_store_cold', store_cold, kwargs: folder_library,
   cpp_args: ['-Wconversion'], override_options: one_part + (busy == [] ? small : busy),
   dependencies: [xxhash, lz4, threads])
-store = declare_dependency(link_with: [store_lib, store_cold_lib, store_platform_libs, budget_lib],
-  include_directories: [build_root, public_headers], dependencies: [lz4, threads])
+store = declare_dependency(link_with: [store_lib, store_cold_lib, store_platform_libs],
+  include_directories: [build_root, public_headers], dependencies: [budget, lz4, threads])

@@ -34,10 +34,8 @@ constexpr uint64_t kSmallBatches = uint64_t{32} << 10;  // of one stream togethe
 }  // namespace
 
 AtomicBatches::AtomicBatches(BatchRoom& room, OpenBatches& server,
-                             std::shared_ptr<store::MemoryOwner> owner)
-    : room_(room),
-      server_(server),
-      charge_(std::move(owner), store::MemoryKind::attributed, 4096) {}
+                             std::shared_ptr<MemoryOwner> owner)
+    : room_(room), server_(server), charge_(std::move(owner), MemoryKind::attributed, 4096) {}
 
 void AtomicBatches::erase(Batches::iterator batch) {
   charge_.remove(to_size(batch->second.bytes));

@@ -13,9 +13,9 @@
 
 #include "jetstream/config/stream_config.h"
 #include "jetstream/formats/publish_headers.h"
-#include "jetstream/store/memory_owner.h"
 #include "jetstream/stream/open_batches.h"
 #include "protocol/jetstream/api_errors.h"
+#include "server/buffers/budget/memory_owner.h"
 
 namespace pipit::js {
 
@@ -56,7 +56,7 @@ class AtomicBatches {
     std::string_view reason;
   };
 
-  AtomicBatches(BatchRoom& room, OpenBatches& server, std::shared_ptr<store::MemoryOwner> owner);
+  AtomicBatches(BatchRoom& room, OpenBatches& server, std::shared_ptr<MemoryOwner> owner);
   ~AtomicBatches() { clear(); }
   AtomicBatches(const AtomicBatches&) = delete;
   AtomicBatches& operator=(const AtomicBatches&) = delete;
@@ -86,7 +86,7 @@ class AtomicBatches {
 
   BatchRoom& room_;
   OpenBatches& server_;
-  store::MemoryCharge charge_;  // the Shard reports these bytes among the writes
+  MemoryCharge charge_;  // the Shard reports these bytes among the writes
   Batches batches_;
 };
 

@@ -23,15 +23,15 @@ constexpr uint8_t kFarReadsAtOnce = 4;
 
 // The result of a search, whose memory counts while it waits for the reactor.
 struct CountedSearch {
-  CountedSearch(FoundMessages found, std::shared_ptr<store::MemoryUse> use)
+  CountedSearch(FoundMessages found, std::shared_ptr<MemoryUse> use)
       : messages(std::move(found)),
         memory(std::move(use)),
-        charge(*memory, store::MemoryKind::read_ahead, 0) {
+        charge(*memory, MemoryKind::read_ahead, 0) {
     charge.set(messages.bytes);
   }
   FoundMessages messages;
-  std::shared_ptr<store::MemoryUse> memory;
-  store::MemoryCharge charge;
+  std::shared_ptr<MemoryUse> memory;
+  MemoryCharge charge;
 };
 
 // The last token but `behind`.

@@ -6,11 +6,11 @@
 
 namespace pipit::js {
 
-DirectReader::DirectReader(Homes& homes, std::shared_ptr<const store::MemoryUse> memory)
+DirectReader::DirectReader(Homes& homes, std::shared_ptr<const MemoryUse> memory)
     : homes_(homes),
       memory_(std::move(memory)),
-      deferred_max_(store::sizes::kDeferredPublishes.within(memory_->limit, size_t{16} << 20)),
-      posted_max_(store::sizes::kDirectAnswers.within(memory_->limit, SIZE_MAX)) {}
+      deferred_max_(sizes::kDeferredPublishes.within(memory_->limit, size_t{16} << 20)),
+      posted_max_(sizes::kDirectAnswers.within(memory_->limit, SIZE_MAX)) {}
 
 bool DirectReader::push(size_t home, std::string_view reply, std::unique_ptr<DirectRead> read,
                         size_t weight) {

@@ -12,15 +12,15 @@
 
 #include "jetstream/read/direct_read.h"
 #include "jetstream/runtime/worker_pool.h"
-#include "jetstream/store/memory_use.h"
 #include "jetstream/stream/homes.h"
+#include "server/buffers/budget/memory_use.h"
 
 namespace pipit::js {
 
 class DirectReader {
  public:
-  explicit DirectReader(Homes& homes, std::shared_ptr<const store::MemoryUse> memory =
-                                          std::make_shared<store::MemoryUse>());
+  explicit DirectReader(Homes& homes,
+                        std::shared_ptr<const MemoryUse> memory = std::make_shared<MemoryUse>());
   ~DirectReader() { stop(); }
 
   // [home reactor] Answers to `reply`, on the reactor of this index. `weight`: bytes of the
@@ -76,7 +76,7 @@ class DirectReader {
   void finish(const Delivery& delivery, bool all);
 
   Homes& homes_;
-  const std::shared_ptr<const store::MemoryUse> memory_;
+  const std::shared_ptr<const MemoryUse> memory_;
   const size_t deferred_max_, posted_max_;
   std::mutex mutex_;
   Gets queue_;

@@ -13,11 +13,11 @@
 #include "jetstream/schedule/schedule_check.h"
 #include "jetstream/schedule/time_zones.h"
 #include "jetstream/setup/stream_setup.h"
-#include "jetstream/store/limit_sizes.h"
 #include "jetstream/stream/js_clock.h"
 #include "jetstream/stream/skipped_ids.h"
 #include "jetstream/stream/stream_counters.h"
 #include "protocol/jetstream/api_errors.h"
+#include "server/buffers/budget/limit_sizes.h"
 
 namespace pipit::js {
 
@@ -65,11 +65,10 @@ struct Verdict {
 class Ingest {
  public:
   // `clock` and `zones` outlive this.
-  Ingest(JsClock& clock, TimeZones& zones, const std::shared_ptr<store::MemoryOwner>& owner)
+  Ingest(JsClock& clock, TimeZones& zones, const std::shared_ptr<MemoryOwner>& owner)
       : clock_(clock),
         zones_(zones),
-        counters_(
-            store::sizes::kCounterCache.within(owner->use().limit, StreamCounters::kBytesMax)),
+        counters_(sizes::kCounterCache.within(owner->use().limit, StreamCounters::kBytesMax)),
         skipped_(owner) {}
 
   // `publish` may be changed by it: a transformed subject, headers that are not kept.

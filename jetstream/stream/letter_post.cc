@@ -123,7 +123,7 @@ bool is_deleted(const StreamSetup& home, uint64_t seq) {
 void write_letters(const StreamSetup& origin, LetterOrder& order) {
   order.frees_room =
       origin.config.retention != Retention::limits && origin.store == order.receiver->store;
-  order.memory = store::MemoryCharge(origin.owner, store::MemoryKind::read_ahead, 0);
+  order.memory = MemoryCharge(origin.owner, MemoryKind::read_ahead, 0);
   const size_t most = lacks_room_to_read_ahead(origin.memory()) ? kShortOrderBytes : kOrderBytes;
   for (LetterOrder::Item& item : first_items(order)) {
     if (item.death.reason == Death::Reason::acknowledged) continue;

@@ -22,7 +22,7 @@ Shard::Shard(const Settings& settings, JsClock& clock, DirectReader& reader, Ser
       reader_(reader),
       home_(home),
       batches_(batches),
-      waiting_memory_(settings.memory->gauge(store::MemoryKind::store_writes)) {
+      waiting_memory_(settings.memory->gauge(MemoryKind::store_writes)) {
   batch_room_.bytes_max = static_cast<uint64_t>(settings.max_buffered_bytes);
 }
 

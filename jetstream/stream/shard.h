@@ -19,13 +19,13 @@
 #include "jetstream/runtime/timer_queue.h"
 #include "jetstream/schedule/time_zones.h"
 #include "jetstream/setup/stream_setup.h"
-#include "jetstream/store/memory_tally.h"
 #include "jetstream/stream/ack_queue.h"
 #include "jetstream/stream/atomic_batches.h"
 #include "jetstream/stream/js_clock.h"
 #include "jetstream/stream/open_batches.h"
 #include "jetstream/stream/progress.h"
 #include "jetstream/stream/stream_waiters.h"
+#include "server/buffers/budget/memory_tally.h"
 
 namespace pipit::js {
 
@@ -137,7 +137,7 @@ class Shard final : public Guest {
   std::map<std::string, std::unique_ptr<Stream>, std::less<>> streams_;
   std::vector<std::unique_ptr<Stream>> closing_;
   AckQueue durable_, written_;
-  store::MemoryTally waiting_memory_;  // of batches and acknowledgements
+  MemoryTally waiting_memory_;  // of batches and acknowledgements
   Progress progress_;
   bool waits_ = false;
   TimerQueue<Stream> timers_;  // for tend()

@@ -8,16 +8,16 @@
 #include <unordered_map>
 #include <utility>
 
-#include "jetstream/store/memory_owner.h"
 #include "jetstream/store/record.h"
+#include "server/buffers/budget/memory_owner.h"
 
 namespace pipit::js {
 
 class SkippedIds {
  public:
   // While `owner` may not grow, each new id replaces the oldest.
-  explicit SkippedIds(std::shared_ptr<store::MemoryOwner> owner)
-      : charge_(std::move(owner), store::MemoryKind::store_indexes, 16 * kBytesOfId) {}
+  explicit SkippedIds(std::shared_ptr<MemoryOwner> owner)
+      : charge_(std::move(owner), MemoryKind::store_indexes, 16 * kBytesOfId) {}
 
   // The sequence of an id not older than that; 0: none.
   uint64_t find(std::string_view id, int64_t since_ns) {
@@ -52,7 +52,7 @@ class SkippedIds {
     order_.pop_front();
   }
 
-  store::MemoryCharge charge_;
+  MemoryCharge charge_;
   std::deque<Each> order_;
   std::unordered_map<store::MessageId, uint64_t, Hash> seqs_;
 };

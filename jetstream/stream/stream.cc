@@ -31,7 +31,7 @@ int64_t earlier(int64_t a, int64_t b) { return a == 0 || (b != 0 && b < a) ? b :
 Stream::Stream(Shard& shard, SetupRef setup)
     : shard_(shard),
       setup_(std::move(setup)),
-      memory_(setup_->owner, store::MemoryKind::store_indexes, 0),
+      memory_(setup_->owner, MemoryKind::store_indexes, 0),
       acks_(setup_->name(), shard.settings().domain),
       ingest_(shard.clock(), shard.zones(), setup_->owner),
       schedules_(shard.zones()),

@@ -208,7 +208,7 @@ class Stream final : public Receiver, private Schedules::Sink {
 
   Shard& shard_;
   SetupRef setup_;
-  store::MemoryCharge memory_;  // of itself
+  MemoryCharge memory_;  // of itself
   PubAckWriter acks_;
   Ingest ingest_;
   Expiry expiry_;

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "jetstream/store/limit_sizes.h"
 #include "jetstream/stream/shard.h"
+#include "server/buffers/budget/limit_sizes.h"
 
 namespace pipit::js {
 namespace {
@@ -27,8 +27,8 @@ ChunkSender::ChunkSender(Transfers& transfers, const Wish& wish, std::string ans
       answers_(std::move(answers)),
       chunk_size_(size_or(wish.chunk_size, 128 << 10, 1 << 20)),
       room_(std::max<size_t>(
-          store::sizes::kBackupWindow.within(transfers.memory().limit,
-                                             size_or(wish.window_size, 8 << 20, 32 << 20)) /
+          sizes::kBackupWindow.within(transfers.memory().limit,
+                                      size_or(wish.window_size, 8 << 20, 32 << 20)) /
               chunk_size_,
           1)) {}
 

@@ -20,7 +20,7 @@ bool Transfers::is_full() {
   }
   for (Running& each : ended) each.thread.join();  // they have let go of the lock for the last time
   constexpr uint64_t kMost = 64, kBytesOfEach = uint64_t{4} << 20;  // without its window
-  const uint64_t each = kBytesOfEach + store::sizes::kBackupWindow.of(memory_.limit);
+  const uint64_t each = kBytesOfEach + sizes::kBackupWindow.of(memory_.limit);
   return running_.size() >= std::clamp<uint64_t>(room_in_transit(memory_) / each, 1, kMost);
 }
 

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "jetstream/runtime/host.h"
-#include "jetstream/store/memory_use.h"
 #include "jetstream/stream/homes.h"
+#include "server/buffers/budget/memory_use.h"
 
 namespace pipit::js {
 
@@ -25,7 +25,7 @@ class Transfers {
 
   // `push`: runs something on the worker of the API, soon, or never if the server stops.
   using Push = std::function<void(std::function<void()>)>;
-  Transfers(Homes& homes, Push push, const store::MemoryUse& memory)
+  Transfers(Homes& homes, Push push, const MemoryUse& memory)
       : homes_(homes), push_(std::move(push)), memory_(memory) {}
   ~Transfers() { stop(); }
 
@@ -50,7 +50,7 @@ class Transfers {
   void publish(std::string subject, std::string headers, std::string payload);
 
   Homes& homes() { return homes_; }
-  const store::MemoryUse& memory() const { return memory_; }
+  const MemoryUse& memory() const { return memory_; }
 
  private:
   struct Running {
@@ -60,7 +60,7 @@ class Transfers {
 
   Homes& homes_;
   const Push push_;
-  const store::MemoryUse& memory_;
+  const MemoryUse& memory_;
   std::mutex mutex_;
   std::condition_variable changed_;
   bool stopped_ = false;

@@ -103,11 +103,11 @@ class Accounts {
  public:
   static constexpr std::string_view kGlobal = "$G";  // of who has no other
 
-  explicit Accounts(router::Epoch& epoch) : epoch_(epoch) { get(kGlobal); }
+  explicit Accounts(router::Epoch& epoch) : epoch_(epoch) { global_ = &get(kGlobal); }
 
   // Makes it, if need be. An empty name is that of the global one.
   Account& get(std::string_view name);
-  Account& global() { return all_.front(); }
+  Account& global() { return *global_; }
   // Null: there was none of this name.
   const Account* find(std::string_view name) const;
   std::vector<const Account*> all() const;
@@ -144,6 +144,7 @@ class Accounts {
   void replace(Account& account, std::unique_ptr<Borders> now);
 
   router::Epoch& epoch_;
+  Account* global_ = nullptr;  // read without the lock
   std::function<void(const Account&)> streams_changed_;
   std::mutex configure_mutex_;  // of what follows; taken before mutex_
   ImportRules rules_;

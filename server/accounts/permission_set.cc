@@ -211,19 +211,19 @@ PermissionSet::PermissionSet(const Permissions& permissions, bool filters)
     subscribe_denied_.emplace_back(split_rule(pattern).first);
 }
 
-void PermissionSet::charge_to(std::shared_ptr<js::store::MemoryOwner> keeper, size_t more) {
+void PermissionSet::charge_to(std::shared_ptr<MemoryOwner> keeper, size_t more) {
   size_t bytes = more + heap_bytes(sizeof *this) + bytes_of_list(subscribe_denied_);
   for (const SubjectRules* const rules :
        {&publish_allow_, &publish_deny_, &subscribe_allow_, &subscribe_deny_})
     bytes += rules->bytes();
   if (replies_ != nullptr) bytes += heap_bytes(sizeof *replies_) + replies_->bytes();
   bytes += bytes / 8;  // the holes that building it leaves in the heap
-  charge_ = js::store::MemoryCharge(std::move(keeper), js::store::MemoryKind::connections, 0);
+  charge_ = MemoryCharge(std::move(keeper), MemoryKind::connections, 0);
   charge_.set(bytes);
   unowned_bytes_.store(bytes, std::memory_order_relaxed);
 }
 
-void PermissionSet::offer_owner(const std::shared_ptr<js::store::MemoryOwner>& owner) const {
+void PermissionSet::offer_owner(const std::shared_ptr<MemoryOwner>& owner) const {
   if (unowned_bytes_.exchange(0, std::memory_order_relaxed) != 0) charge_.set_owner(owner);
 }
 

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/store/memory_owner.h"
 #include "pipit/options.h"
+#include "server/buffers/budget/memory_owner.h"
 
 namespace pipit {
 
@@ -103,11 +103,11 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   int64_t responses_expire_ns() const { return responses_expire_ns_; }
 
   // Before it is shared: counts its memory, and `more` bytes, for `keeper` until a login takes them over.
-  void charge_to(std::shared_ptr<js::store::MemoryOwner> keeper, size_t more);
+  void charge_to(std::shared_ptr<MemoryOwner> keeper, size_t more);
   // [any thread] What offer_owner() would move now.
   size_t unowned_bytes() const { return unowned_bytes_.load(std::memory_order_relaxed); }
   // [any thread] The first owner that is offered pays for it, and all others share it for free.
-  void offer_owner(const std::shared_ptr<js::store::MemoryOwner>& owner) const;
+  void offer_owner(const std::shared_ptr<MemoryOwner>& owner) const;
 
  private:
   bool denied(std::string_view subject, std::string_view queue) const;
@@ -118,7 +118,7 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   std::unique_ptr<const SubjectRules> replies_;  // null: all are allowed
   int64_t max_responses_, responses_expire_ns_, max_consumers_;
   bool filters_, has_templates_ = false;
-  mutable js::store::MemoryCharge charge_;  // changed only by whoever empties unowned_bytes_
+  mutable MemoryCharge charge_;  // changed only by whoever empties unowned_bytes_
   mutable std::atomic<size_t> unowned_bytes_{0};
 };
 

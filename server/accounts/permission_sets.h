@@ -15,7 +15,7 @@ namespace pipit {
 class PermissionSets {
  public:
   // `keeper`: see PermissionSet::charge_to(); null: their memory is not counted.
-  explicit PermissionSets(std::shared_ptr<js::store::MemoryOwner> keeper = nullptr)
+  explicit PermissionSets(std::shared_ptr<MemoryOwner> keeper = nullptr)
       : keeper_(std::move(keeper)) {}
 
   // [any thread] Null for permissions that limit nothing. PermissionSet says which ones are valid.
@@ -26,7 +26,7 @@ class PermissionSets {
                                                   const ClientNames* names, bool filters = false);
 
  private:
-  const std::shared_ptr<js::store::MemoryOwner> keeper_;
+  const std::shared_ptr<MemoryOwner> keeper_;
   std::mutex mutex_;
   std::unordered_map<std::string, std::weak_ptr<const PermissionSet>> sets_;
   size_t swept_ = 0;  // size after the last removal of those that nobody has

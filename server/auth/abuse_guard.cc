@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "jetstream/store/limit_sizes.h"
+#include "server/buffers/budget/limit_sizes.h"
 
 namespace pipit {
 namespace {

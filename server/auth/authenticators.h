@@ -1,4 +1,4 @@
-// Authenticators: the groups of ways to log in that not every build has. Without its library a group adds nothing.
+// Authenticators: lists of ways to log in, in the order of AuthMethod, which is the order in which they are asked.
 #pragma once
 #include <memory>
 #include <utility>
@@ -10,14 +10,7 @@ namespace pipit {
 
 using Authenticators = std::vector<std::pair<AuthMethod, std::unique_ptr<Authenticator>>>;
 
-// All of them, in the order of AuthMethod, which is the order in which they are asked. The last one decides about
-// every client.
-Authenticators all_authenticators(Broker& broker);
-
-// All that rests on nkeys: the service of the auth callout, JWTs of operator mode, users with a key.
-// `broker` outlives them.
-void add_key_authenticators(Broker& broker, Authenticators& authenticators);
-// Tokens of OpenID providers. `broker` outlives it.
-void add_openid_authenticator(const Broker& broker, Authenticators& authenticators);
+// Those of the core. The last one decides about every client. `broker` outlives them.
+Authenticators core_authenticators(Broker& broker);
 
 }  // namespace pipit

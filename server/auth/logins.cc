@@ -1,21 +1,28 @@
 #include "server/auth/logins.h"
 
 #include <algorithm>
+#include <utility>
 
-#include "server/auth/jwt/claim_accounts.h"
 #include "server/broker/reactor.h"
-#include "transport/platform/clock.h"
 
 namespace pipit {
 
 Logins::Logins(Broker& broker) : broker_(broker) {
   broker.logins = this;
-  authenticators_ = all_authenticators(broker);
+  authenticators_ = core_authenticators(broker);
 }
 
 Logins::~Logins() {
   stop();
   broker_.logins = nullptr;
+}
+
+void Logins::add(Authenticators more) {
+  for (auto& entry : more) {
+    const auto behind = std::ranges::find_if(
+        authenticators_, [&entry](const auto& each) { return each.first > entry.first; });
+    authenticators_.insert(behind, std::move(entry));
+  }
 }
 
 bool Logins::authenticate(const Settings& now, const std::shared_ptr<const LoginRequest>& request,
@@ -58,17 +65,6 @@ void Logins::stop() {
   answers->close();
   for (const auto& entry : authenticators_) entry.second->stop();
   worker.stop();
-}
-
-std::optional<std::string> Logins::name_in_jwt(const std::string& account) const {
-  const jwt::ClaimAccounts::Account known = claims == nullptr ? nullptr : claims->known(account);
-  if (known == nullptr) return std::nullopt;
-  return known->claims.name;
-}
-
-bool Logins::has_expired(const std::string& account) const {
-  const jwt::ClaimAccounts::Account known = claims == nullptr ? nullptr : claims->known(account);
-  return known != nullptr && jwt::has_ended(known->claims, net::unix_clock_ns() / kNsPerSecond);
 }
 
 }  // namespace pipit

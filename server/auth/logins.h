@@ -9,7 +9,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,20 +18,19 @@
 #include "server/auth/authenticators.h"
 #include "server/auth/login.h"
 #include "server/broker/broker.h"
-#include "server/broker/extensions.h"
 
 namespace pipit {
 
 class Endpoint;
-namespace jwt {
-class ClaimAccounts;
-}
 
-class Logins final : public LoginService {
+class Logins {
  public:
   explicit Logins(Broker& broker);
-  ~Logins() override;
-  static Logins& of(const Broker& broker) { return static_cast<Logins&>(*broker.logins); }
+  ~Logins();
+  static Logins& of(const Broker& broker) { return *broker.logins; }
+
+  // [before the reactors run] Adds the ways to log in that a part brings.
+  void add(Authenticators more);
 
   // Asks the authenticators that may decide for the way of `request`, in their order, until one takes the decision.
   // Those before `first` are left out. False: none has taken it, which only happens to clients in the process.
@@ -47,10 +45,6 @@ class Logins final : public LoginService {
   // No login is decided any more. Call it before the reactors end. Idempotent.
   void stop();
 
-  std::optional<std::string> name_in_jwt(const std::string& account) const override;
-  // True if the account is known by a JWT that has expired.
-  bool has_expired(const std::string& account) const;
-
  private:
   Broker& broker_;
 
@@ -58,16 +52,10 @@ class Logins final : public LoginService {
   AuthWorker worker;
   AbuseGuard abuse{broker_.memory};
   const std::shared_ptr<LoginAnswers> answers = std::make_shared<LoginAnswers>();
-  std::shared_ptr<jwt::ClaimAccounts> claims;     // the accounts of operator mode; null without it
   std::atomic<uint64_t> pinned_account_fails{0};  // logins refused by resolver_pinned_accounts
 
  private:
   Authenticators authenticators_;
 };
-
-// Logins::claims; also null for a broker without logins.
-inline jwt::ClaimAccounts* claims_of(const Broker& broker) {
-  return broker.logins == nullptr ? nullptr : Logins::of(broker).claims.get();
-}
 
 }  // namespace pipit

@@ -5,10 +5,11 @@
 #include <unordered_map>
 #include <utility>
 
-#include "jetstream/config/settings.h"
 #include "pipit/result.h"
 #include "pipit_config.h"
+#include "protocol/jetstream/api_level.h"
 #include "server/broker/domain_prefix.h"
+#include "server/broker/operator_service.h"
 #include "server/broker/reactor.h"
 #include "server/config/config_memory.h"
 #include "server/config/reload_check.h"
@@ -94,12 +95,12 @@ void Broker::update_client_limits() {
 }
 
 bool Broker::has_account(const std::string& name) const {
-  return settings()->has_account(name) || (logins != nullptr && logins->name_in_jwt(name));
+  return settings()->has_account(name) || (operators != nullptr && operators->name_in_jwt(name));
 }
 
 std::string Broker::name_tag(std::string_view account) const {
   std::string name(account);
-  const std::string in_jwt = logins == nullptr ? "" : logins->name_in_jwt(name).value_or("");
+  const std::string in_jwt = operators == nullptr ? "" : operators->name_in_jwt(name).value_or("");
   return in_jwt.empty() ? name : in_jwt;
 }
 

@@ -24,6 +24,7 @@
 #include "server/broker/stats.h"
 #include "server/broker/system_events.h"
 #include "server/buffers/memory/ledger.h"
+#include "server/config/part_set.h"
 #include "server/crypto/nkey.h"
 #include "server/router/epoch.h"
 #include "transport/byte_stream.h"
@@ -31,9 +32,12 @@
 
 namespace pipit {
 
+class Logins;
+class OperatorService;
 class Reactor;
+class StreamReports;
 namespace fronts {
-class Fronts;
+class FrontService;
 }
 namespace js {
 class JetStream;
@@ -81,15 +85,20 @@ struct Broker {
   mutable MemoryLedger memory;
   router::Epoch epoch;
   Accounts accounts;
-  LoginService* logins = nullptr;  // set before the reactors run
+  Logins* logins = nullptr;  // set before the reactors run
   BanService* bans =
       nullptr;  // set before the reactors run; null: the options have no place for bans
   // Rights of users who are not in the options. It outlives this, as the program may still answer logins.
   const std::shared_ptr<PermissionSets> permission_sets;
   Permits permits{server_id};
   std::vector<Reactor*> reactors;
-  fronts::Fronts* fronts = nullptr;    // set before the reactors run; null only in tests
-  js::JetStream* jetstream = nullptr;  // null: not enabled
+  // The parts of this server, and what they offer to the core and to each other. Set before the reactors run.
+  PartSet parts;
+  OperatorService* operators = nullptr;    // null: the options name no operator
+  fronts::FrontService* fronts = nullptr;  // null: the part is missing
+  js::JetStream* jetstream = nullptr;      // null: not enabled
+  const StreamReports* streams =
+      nullptr;  // null: JetStream is not enabled, or monitoring is missing
   // These two are set before the reactors run.
   std::string store_folder;        // js::Settings::folder; empty: no JetStream
   bool imports_store = false;      // it only copies a nats-server's streams

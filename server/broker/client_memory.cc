@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
 #include "server/accounts/permission_set.h"
 #include "server/broker/endpoint.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/buffers/memory/estimates.h"
 
 namespace pipit {
@@ -48,7 +48,7 @@ size_t reader_bytes(const SubscriptionRecord& sub, bool is_served) {
 
 // What is stored may leave nothing free after a start under a lower limit. Some devices have to get in, because only they can
 // acknowledge their messages and delete their sessions.
-bool is_within_floor(const js::store::MemoryUse& use, size_t bytes, uint64_t floors = 1) {
+bool is_within_floor(const MemoryUse& use, size_t bytes, uint64_t floors = 1) {
   return use.bytes_of(MemoryKind::connections) + use.bytes_of(MemoryKind::subscriptions) + bytes <
          floors * sizes::kLeastClients.of(use.limit);
 }

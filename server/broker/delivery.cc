@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "jetstream/store/limit_sizes.h"
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
 #include "server/broker/trace/message_trace.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/router/prefetch.h"
 
 namespace pipit {

@@ -30,14 +30,6 @@ class BrokerOwner {
                                      std::string_view consumer) = 0;
 };
 
-// The part of a server that decides about logins.
-class LoginService {
- public:
-  virtual ~LoginService() = default;
-  // [any thread] The name in the JWT of an account, which may be empty. Nothing: no such JWT was needed so far.
-  virtual std::optional<std::string> name_in_jwt(const std::string& account) const = 0;
-};
-
 // The part of a server that keeps bans and logouts.
 class BanService {
  public:

@@ -1,10 +1,10 @@
-sources = files('client_memory.cc', 'backpressure/conflation_queue.cc', 'delivery.cc', 'imports/delivery_borders.cc', 'domain_prefix.cc', 'endpoint.cc',
-  'message_sender.cc', 'event_queue.cc', 'front_subjects.cc', 'backpressure/memory_guard.cc', 'reactor.cc', 'imports/reply_map.cc',
-  'subscriptions.cc', 'backpressure/upload_queue.cc')
-sources += files('backpressure/paused_publishers.cc', 'backpressure/pauses.cc', 'backpressure/slow_consumer.cc',
-  'client_rights.cc', 'client_stats.cc', 'client_subscriptions.cc', 'served_subscriptions.cc')
-server_cold += files('broker.cc', 'client_details.cc', 'client_lookup.cc', 'incidents.cc', 'log.cc',
-  'reactor_snapshots.cc', 'served_subject.cc', 'settings.cc', 'stats.cc')
-server_libs += static_library('pipit_broker', sources, kwargs: for_speed,
-  dependencies: server_needs)
+core_fast += files('backpressure/conflation_queue.cc', 'backpressure/memory_guard.cc',
+  'backpressure/paused_publishers.cc', 'backpressure/pauses.cc', 'backpressure/slow_consumer.cc',
+  'backpressure/upload_queue.cc', 'client_memory.cc', 'client_rights.cc', 'client_stats.cc', 'client_subscriptions.cc',
+  'delivery.cc', 'domain_prefix.cc', 'endpoint.cc', 'event_queue.cc', 'front_subjects.cc',
+  'imports/delivery_borders.cc', 'imports/reply_map.cc', 'message_sender.cc', 'reactor.cc', 'served_subscriptions.cc',
+  'subscriptions.cc')
+# Some of these hold locks while they call the program.
+core_root += files('broker.cc', 'client_details.cc', 'client_lookup.cc', 'incidents.cc', 'log.cc',
+  'reactor_snapshots.cc', 'served_subject.cc', 'server_stamp.cc', 'settings.cc', 'stats.cc')
 subdir('trace')

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/threads/callback_scope.h"
 
 namespace pipit {

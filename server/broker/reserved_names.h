@@ -12,6 +12,8 @@
 namespace pipit {
 
 inline constexpr std::string_view kSystemQueue = "_sys_";
+// The server asks the service of an auth callout here.
+inline constexpr std::string_view kCalloutRequests = "$SYS.REQ.USER.AUTH";
 
 // Looks at the first byte only, which rules out most names.
 inline bool may_be_reserved(std::string_view name) {

@@ -1,3 +1,1 @@
-sources = files('content_hash.cc', 'inbound.cc', 'inbox.cc', 'outbound.cc', 'outgoing.cc', 'shared_text.cc')
-server_libs += static_library('pipit_buffers', sources, kwargs: for_speed,
-  dependencies: server_needs)
+core_fast += files('content_hash.cc', 'inbound.cc', 'inbox.cc', 'outbound.cc', 'outgoing.cc', 'shared_text.cc')

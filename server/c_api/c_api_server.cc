@@ -1,10 +1,11 @@
 // The server's half of pipit/pipit.h.
 #include <cstdio>
+#include <optional>
 #include <vector>
 
 #include "server/c_api/c_api.h"
 #include "server/config/config.h"
-#include "server/jetstream_host/setup/configured_streams.h"
+#include "server/parts/built_parts.h"
 
 namespace pipit::c {
 
@@ -102,8 +103,14 @@ void connect_hooks(const pipit_hooks& hooks, const Context& log, const Context& 
     };
 }
 
+const pipit_part* handle_of(const PartType* part) {
+  return reinterpret_cast<const pipit_part*>(part);
+}
+
+// `parts` is empty if the caller's list cannot be read.
 int open_server(const char* call, uint32_t abi, pipit_str config, const pipit_hooks* hooks,
-                const pipit_login_hook* login, pipit_server** out, pipit_error* err) {
+                const pipit_login_hook* login, const std::optional<PartList>& parts,
+                pipit_server** out, pipit_error* err) {
   // With another ABI `hooks` may have another layout, so it is not read.
   if (abi != PIPIT_ABI)
     return fail(err, call,
@@ -118,6 +125,7 @@ int open_server(const char* call, uint32_t abi, pipit_str config, const pipit_ho
   if (out == nullptr) return invalid(err, call, kNullOut);
   *out = nullptr;
   if (broken(config)) return invalid(err, call, kBroken);
+  if (!parts) return invalid(err, call, "`parts` is null, but `count` is not 0");
   if (given.loop != nullptr && given.caller_driven != 0)
     return invalid(err, call, "either a loop runs it, or the caller");
   auto options = parse_options(view(config));
@@ -126,7 +134,7 @@ int open_server(const char* call, uint32_t abi, pipit_str config, const pipit_ho
   if (login != nullptr)
     if (const char* fault = connect_login(decides, login_context, options.value()))
       return invalid(err, call, fault);
-  auto server = Server::create(std::move(options).value());
+  auto server = Server::create_with(std::move(options).value(), *parts);
   if (!server.ok()) return fail(err, call, server.error());
   pipit_hooks run_mode{};
   run_mode.caller_driven = given.caller_driven;
@@ -150,21 +158,41 @@ int pipit_config_check(pipit_str config, pipit_error* err) {
   if (!options.ok()) return fail(err, __func__, options.error());
   ConfigFaults faults;
   validate(options.value(), faults);
-  if (faults.errors.empty())
-    return answer(err, __func__, check_configured_streams(options.value(), nullptr));
+  if (faults.errors.empty()) return answer(err, __func__, check_declared_streams(options.value()));
   return answer(err, __func__, faults.result(__func__));
 }
 
 int pipit_server_open(uint32_t abi, pipit_str config, const pipit_hooks* hooks, pipit_server** out,
                       pipit_error* err) {
-  return open_server(__func__, abi, config, hooks, nullptr, out, err);
+  return open_server(__func__, abi, config, hooks, nullptr, built_parts(), out, err);
 }
 
 int pipit_server_open_with_login(uint32_t abi, pipit_str config, const pipit_hooks* hooks,
                                  const pipit_login_hook* login, pipit_server** out,
                                  pipit_error* err) {
   if (login == nullptr) return invalid(err, __func__, kNullCallback);
-  return open_server(__func__, abi, config, hooks, login, out, err);
+  return open_server(__func__, abi, config, hooks, login, built_parts(), out, err);
+}
+
+const pipit_part* pipit_part_jetstream(void) { return handle_of(parts::jetstream()); }
+const pipit_part* pipit_part_mqtt(void) { return handle_of(parts::mqtt()); }
+const pipit_part* pipit_part_history(void) { return handle_of(parts::history()); }
+const pipit_part* pipit_part_presence(void) { return handle_of(parts::presence()); }
+const pipit_part* pipit_part_http(void) { return handle_of(parts::http()); }
+const pipit_part* pipit_part_tokens(void) { return handle_of(parts::tokens()); }
+const pipit_part* pipit_part_fronts(void) { return handle_of(parts::fronts()); }
+const pipit_part* pipit_part_monitor(void) { return handle_of(parts::monitor()); }
+const pipit_part* pipit_part_outbox(void) { return handle_of(parts::outbox()); }
+const pipit_part* pipit_part_leaf(void) { return handle_of(parts::leaf()); }
+
+int pipit_server_open_with_parts(uint32_t abi, pipit_str config, const pipit_hooks* hooks,
+                                 const pipit_login_hook* login, const pipit_part* const* parts,
+                                 size_t count, pipit_server** out, pipit_error* err) {
+  std::optional<PartList> list;
+  if (parts != nullptr || count == 0) list.emplace();
+  for (size_t i = 0; list && i < count; ++i)
+    list->push_back(reinterpret_cast<const PartType*>(parts[i]));
+  return open_server(__func__, abi, config, hooks, login, list, out, err);
 }
 
 int pipit_server_start(pipit_server* server, pipit_error* err) {

@@ -5,8 +5,8 @@
 #include <iterator>
 #include <utility>
 
-#include "jetstream/formats/stream_identity.h"
 #include "protocol/header_edit.h"
+#include "protocol/jetstream/stream_identity.h"
 #include "server/client/cancellable.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"

@@ -7,7 +7,6 @@
 #include <string>
 #include <utility>
 
-#include "pipit_config.h"
 #include "protocol/headers.h"
 #include "server/broker/endpoint.h"
 #include "server/threads/callback_scope.h"
@@ -81,7 +80,7 @@ void ClientHome::send_request(Command& command) {
   if (command.other->request->is_cancelled()) return;
   const proto::Message& message = command.message;
   const uint64_t number = command.other->request->number;
-  const bool to_api = PIPIT_JETSTREAM && command.other->request->to_api;
+  const bool to_api = command.other->request->to_api;
   if (!expect_reply(std::move(*command.other->request)))
     return settle(number, Errc::exhausted, proto::err::kMaxSubscriptions.data());
   if (to_api) {
@@ -99,7 +98,7 @@ Result<void> ClientHome::request(const Outgoing& out, RequestOrder order, const 
   // Before the publish: a callback may be due before this returns, but none runs.
   const uint64_t number = order.number;
   const auto start = [&]() -> Result<void> {
-    const bool to_api = PIPIT_JETSTREAM && order.to_api;
+    const bool to_api = order.to_api;
     if (!expect_reply(std::move(order)))
       return Error{Errc::exhausted, 0, where, std::string(proto::err::kMaxSubscriptions)};
     const ApiWindow::Turn turn =
@@ -115,8 +114,7 @@ Result<void> ClientHome::request(const Outgoing& out, RequestOrder order, const 
 }
 
 void ClientHome::send_waiting_requests(bool all) {
-  while (PIPIT_JETSTREAM && !is_closing() &&
-         (all ? api_window_.has_waiting() : api_window_.has_next())) {
+  while (!is_closing() && (all ? api_window_.has_waiting() : api_window_.has_next())) {
     const ApiWindow::Call call = api_window_.next();
     const auto found = requests_.find(call.number);  // not if its time is over
     if (found == requests_.end() || found->second->order.is_cancelled()) {

@@ -23,7 +23,6 @@
 #include "server/config/config_listeners.h"
 #include "server/config/config_memory.h"
 #include "server/config/config_mqtt.h"
-#include "server/config/config_openid.h"
 #include "server/config/config_operator.h"
 #include "server/config/config_origins.h"
 #include "server/config/config_parser.h"
@@ -425,7 +424,7 @@ uint32_t connect_line_limit(const Options& options) {
   return std::max(options.max_control_line, kRoomForJwt);
 }
 
-void validate(const Options& options, ConfigFaults& faults) {
+void validate_core(const Options& options, PartSet parts, ConfigFaults& faults) {
   const auto fault = [&](const ConfigPosition* at, std::string_view text) {
     faults.errors.push_back(error_at(at, text));
   };
@@ -447,7 +446,7 @@ void validate(const Options& options, ConfigFaults& faults) {
   if (options.loop != nullptr && options.reactors != 1)
     fault(at(options.reactors),
           "on a host's loop there is one reactor, not " + std::to_string(options.reactors));
-  for (std::string& text : left_out(options)) faults.errors.push_back(std::move(text));
+  for (std::string& text : left_out(options, parts)) faults.errors.push_back(std::move(text));
   if (const std::string text = memory_misfit(options, memory_limit_of(options, 0)); !text.empty())
     fault(at(options.memory_limit), text);
   if (kWindowsPaths)  // text in a code page would name another folder
@@ -458,14 +457,12 @@ void validate(const Options& options, ConfigFaults& faults) {
   validate_authorization(options, faults);
   validate_passwords(options, faults);
   validate_accounts(options, faults);
-  validate_openid(options, faults);
   validate_senders(options, faults);
   validate_moderators(options, faults);
   validate_proxies(options, faults);
   validate_abuse(options, faults);
   validate_slow_consumer(options, faults);
   validate_presence(options, faults);
-  validate_operators(options, faults);
   validate_algorithms(options, faults);
   for (const std::string& origin : options.websocket.allowed_origins)
     if (const std::string text = fault_of_origin(origin); !text.empty())

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "pipit/options.h"
+#include "server/config/part_set.h"
 
 namespace pipit {
 
@@ -43,7 +44,7 @@ struct ConfigFaults {
 };
 
 // Reads `path` (and its includes) on top of what `options` and `process` hold already. Sets
-// options.config_file and config_digest. The result is not checked as a whole: validate() does.
+// options.config_file and config_digest. The result is not checked as a whole: validate_core() does.
 void parse_config_file(const std::string& path, Options& options, ProcessOptions& process,
                        ConfigFaults& faults);
 // The same from memory; `name` stands in errors, includes are relative to the working directory.
@@ -53,6 +54,7 @@ void parse_config_text(std::string_view text, const std::string& name, Options& 
 uint32_t connect_line_limit(const Options& options);
 // Contradictions that no single field shows: max_payload above max_pending, token beside user, ...
 // Each is told where a configuration said it, or by the fields where none did.
-void validate(const Options& options, ConfigFaults& faults);
+// It also refuses what needs a part that is not in `parts`. Some parts have further checks: see PartType.
+void validate_core(const Options& options, PartSet parts, ConfigFaults& faults);
 
 }  // namespace pipit

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "jetstream/store/memory_vfs.h"
 #include "protocol/quote.h"
 #include "server/accounts/account.h"
 #include "server/accounts/user_identity.h"
 #include "server/accounts/users.h"
+#include "server/buffers/budget/memory_use.h"
 #include "server/config/config_origins.h"
 
 namespace pipit {
@@ -34,7 +34,7 @@ bool has_identity(const Authorization& block, std::string_view account, std::str
 std::string bans_file_of(const Options& options) {
   if (!options.bans_file.empty()) return options.bans_file;
   const JetStreamOptions& jetstream = options.jetstream;
-  const bool has_folder = !jetstream.store_dir.empty() && jetstream.store_dir != js::store::kNoDisk;
+  const bool has_folder = !jetstream.store_dir.empty() && jetstream.store_dir != kNoDisk;
   return jetstream.enabled && has_folder ? jetstream.store_dir + "/bans.json" : "";
 }
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/limits.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/buffers/memory/estimates.h"
 #include "server/buffers/memory/ledger.h"
 #include "server/config/config_origins.h"

@@ -8,7 +8,5 @@ namespace pipit {
 // which is part of the options of `origins`. Providers without `permissions` get `standard`.
 void read_openid(const ConfigValue& v, const Permissions& standard,
                  std::vector<OpenIdProvider>& out, ConfigOrigins& origins, ConfigFaults& faults);
-// Checks the fields against each other. Reads the files with keys.
-void validate_openid(const Options& options, ConfigFaults& faults);
 
 }  // namespace pipit

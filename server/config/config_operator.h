@@ -17,7 +17,5 @@ inline constexpr std::string_view kOperatorKeys[] = {
 // Takes the system account and the resolver from the JWT of a single operator where the file does
 // not.
 void complete_operators(Options& options);
-// Checks the fields against each other, and those that a program has set.
-void validate_operators(const Options& options, ConfigFaults& faults);
 
 }  // namespace pipit

@@ -1,3 +1,1 @@
-sources = files('identity.cc', 'nkey.cc')
-server_libs += static_library('pipit_crypto', sources, kwargs: for_speed,
-  dependencies: [server_needs, sodium])
+core_fast += files('identity.cc', 'nkey.cc')

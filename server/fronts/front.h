@@ -17,6 +17,7 @@
 #include "server/buffers/outgoing.h"
 #include "server/client/js_api/js_api_client.h"
 #include "server/fronts/front_list.h"
+#include "server/fronts/front_service.h"
 #include "server/fronts/front_status.h"
 
 namespace pipit::fronts {
@@ -40,15 +41,6 @@ class Part {
   virtual void on_tick() {}
   // Adds its figures and troubles, for health, metrics and the page. Called after each tick, and by Front::report().
   virtual void report([[maybe_unused]] FrontStatus& status) const {}
-};
-
-// The established link to the hub.
-struct HubLink {
-  uint64_t cid = 0;
-  std::string domain;  // of the hub's JetStream; empty: it has none
-  size_t max_payload = 0;
-  // Calls its argument when the hub has read all that was sent so far; never if the link closes before.
-  std::function<void(std::function<void()>)> after_round_trip;
 };
 
 class Front final : public InternalEndpoint {
@@ -98,7 +90,7 @@ class Front final : public InternalEndpoint {
   // Publishes the status now, and not only after the next tick.
   void report();
 
-  // For HubRemote.
+  // For Fronts.
   void link_up(HubLink link);
   void link_down(uint64_t link_cid);
 

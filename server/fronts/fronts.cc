@@ -62,6 +62,17 @@ bool Fronts::post(const Account& account, std::function<void(Front*)> task) cons
       [this, &account, task = std::move(task)] { task(find(account)); });
 }
 
+void Fronts::link_up(const Account& account, HubLink link) {
+  if (Front* const front = find(account)) front->link_up(std::move(link));
+}
+
+// The front may have the link of a later remote by then, and checks that.
+void Fronts::link_down(const Account& account, uint64_t link_cid) {
+  post(account, [link_cid](Front* front) {
+    if (front != nullptr) front->link_down(link_cid);
+  });
+}
+
 std::vector<FrontStatus> Fronts::statuses() const {
   const std::lock_guard lock(mutex_);
   std::vector<FrontStatus> all;

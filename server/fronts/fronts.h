@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "server/accounts/front_accounts.h"
-#include "server/fronts/front_status.h"
+#include "server/fronts/front_service.h"
 #include "server/fronts/origins.h"
 
 namespace pipit {
@@ -24,11 +24,11 @@ namespace pipit::fronts {
 
 class Front;
 
-class Fronts {
+class Fronts final : public FrontService {
  public:
   // `add_parts` is called on the reactor of each new Front.
   Fronts(Broker& broker, std::function<void(Front&)> add_parts);
-  ~Fronts();
+  ~Fronts() override;
   Fronts(const Fronts&) = delete;
 
   // Applies the current settings, by tasks on the reactors. Call it before the remotes of these settings start. Calls must
@@ -37,17 +37,17 @@ class Fronts {
   // Opens no more. Those that are open close with their reactors.
   void stop() { has_stopped_ = true; }
 
-  // The reactor of the account's Front, and of its link to the hub.
-  Reactor& home_of(const Account& account) const;
   // [home_of()] Null: the account has none.
   Front* find(const Account& account) const;
   // Runs `task` on home_of(), with the result of find(). False: the server has stopped.
   bool post(const Account& account, std::function<void(Front*)> task) const;
 
-  // By the name of the account.
-  std::vector<FrontStatus> statuses() const;
-
-  Origins& origins() { return origins_; }
+  // FrontService
+  Reactor& home_of(const Account& account) const override;
+  void link_up(const Account& account, HubLink link) override;
+  void link_down(const Account& account, uint64_t link_cid) override;
+  std::vector<FrontStatus> statuses() const override;
+  Origins& origins() override { return origins_; }
 
   // For Front.
   void set_status(FrontStatus status);

@@ -1,4 +1,8 @@
-sources = files('front.cc', 'front_list.cc', 'fronts.cc', 'origins.cc')
-server_libs += static_library('pipit_fronts', sources, kwargs: for_size,
-  dependencies: server_needs)
+# History reads it, also on a server that is no front.
+if has_part['history']
+  web_cold += files('origins.cc')
+endif
+if has_part['fronts']
+  web_cold += files('front.cc', 'front_list.cc', 'fronts.cc')
+endif
 subdir('history')

@@ -18,7 +18,7 @@ if get_option('default_library') != 'static'
     exports = ['-Wl,--version-script=' + meson.current_source_dir() / 'exports.map', '-Wl,-z,nodelete']
   endif
   pipit_shared = shared_library('pipit', link_whole: library_parts, dependencies: library_needs,
-    link_args: pack_relocations + exports, link_depends: 'exports.map',
+    link_args: fold_code + pack_relocations + exports, link_depends: 'exports.map',
     version: meson.project_version(), soversion: '0', install: true)
   pipit_library = pipit_shared
   if windows
@@ -43,6 +43,7 @@ install_headers(
   'pipit/connections.h',
   'pipit/export.h', 'pipit/feed.h', 'pipit/jetstream.h', 'pipit/key_value.h', 'pipit/leafnodes.h', 'pipit/listener.h',
   'pipit/login.h', 'pipit/message.h', 'pipit/mqtt.h', 'pipit/object_store.h', 'pipit/operators.h', 'pipit/options.h',
+  'pipit/parts.h',
   'pipit/payload.h', 'pipit/pipit.h', 'pipit/pipit_core.h', 'pipit/pipit_jetstream.h', 'pipit/pipit_key_value.h',
   'pipit/pipit_object_store.h', 'pipit/pipit_service.h', 'pipit/result.h', 'pipit/server.h', 'pipit/service.h',
   'pipit/cancellation.h', 'pipit/slow_consumer.h', 'pipit/tls.h',
@@ -50,7 +51,8 @@ install_headers(
 
 # What a program needs that links the static library, as flags: .pc files of these libraries are in their
 # development packages, which nobody needs who takes the shared one.
-private_libraries = ['-pthread']
+# The linker drops the parts and calls that the program does not use.
+private_libraries = [drop_unused, '-pthread']
 standard_library = cxx.get_define('_LIBCPP_VERSION', prefix: '#include <version>') == '' ? 'stdc++' : 'c++'
 foreach dependency : mbedtls + [wslay, zlib, lz4, snappy, simdjson, libmd, libuv, libcrypt, sodium]
   if dependency.found() and dependency.type_name() == 'pkgconfig'
@@ -61,8 +63,7 @@ foreach dependency : mbedtls + [wslay, zlib, lz4, snappy, simdjson, libmd, libuv
   endif
 endforeach
 foreach name, found : {'mbedtls': mbedtls_found, 'mbedx509': mbedtls_found, 'mbedcrypto': mbedtls_found,
-                       'wslay': wslay.found(), 'z': zlib.found(), 'lz4': get_option('jetstream'),
-                       'snappy': get_option('jetstream'),
+                       'wslay': wslay.found(), 'z': zlib.found(), 'lz4': lz4.found(), 'snappy': snappy.found(),
                        'simdjson': true, 'md': true, 'uv': true, 'crypt': libcrypt.found(),
                        'sodium': sodium.found(), 'atomic': needs_libatomic, standard_library: true, 'm': true}
   if found

@@ -17,6 +17,7 @@ void Ingress::serve(Protocol protocol, OpenEndpoint open_endpoint) {
 }
 
 RemoteEndpoint& Ingress::open(Reactor& reactor, Protocol protocol, Accepted accepted) {
+  PIPIT_ASSERT(serves(protocol));
   return protocols_[static_cast<size_t>(protocol)](reactor, std::move(accepted));
 }
 
@@ -69,15 +70,16 @@ const net::WsHandshakeRules& Ingress::websocket_rules(const Options& options, Wa
   const auto [found, is_new] = ws_rules_.try_emplace({way.listener, proxied});
   net::WsHandshakeRules& rules = found->second;
   const WebsocketOptions& websocket = options.websocket;
-  rules.http_api = websocket.http_api || websocket.healthz || !websocket.files.empty();
+  rules.http_api = serves(Protocol::http) &&
+                   (websocket.http_api || websocket.healthz || !websocket.files.empty());
   if (!is_new) return rules;
   rules.same_origin = websocket.same_origin;
   rules.tls = tls_of(options, way).enabled();
   rules.compression = websocket.compression;
   rules.headers = websocket.headers;
   rules.proxied = proxied;
-  rules.mqtt = passes_websockets(options, Protocol::mqtt);
-  rules.leafnodes = passes_websockets(options, Protocol::leaf);
+  rules.mqtt = serves(Protocol::mqtt) && passes_websockets(options, Protocol::mqtt);
+  rules.leafnodes = serves(Protocol::leaf) && passes_websockets(options, Protocol::leaf);
   rules.kept_headers = options.login_headers;
   rules.kept_cookies = {websocket.jwt_cookie, websocket.user_cookie, websocket.pass_cookie,
                         websocket.token_cookie};

@@ -32,6 +32,11 @@ class Ingress {
 
   // Call it before the reactor runs, for each protocol that the options let in.
   void serve(Protocol protocol, OpenEndpoint open_endpoint);
+  // The WebSocket port refuses requests for other protocols.
+  bool serves(Protocol protocol) const {
+    return protocols_[static_cast<size_t>(protocol)] != nullptr;
+  }
+  // Requires: serves(protocol).
   RemoteEndpoint& open(Reactor& reactor, Protocol protocol, Accepted accepted);
 
   // Takes a stream on which nothing was read yet.

@@ -7,7 +7,6 @@
 
 #include "protocol/quote.h"
 #include "protocol/to_size.h"
-#include "server/auth/callout/callout_client.h"
 #include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/reactor.h"
 #include "server/broker/reserved_names.h"
@@ -302,7 +301,7 @@ void SocketClient::trace_delivery(const SubscriptionRecord& sub, const proto::Me
   trace("->>", {with_headers ? "HMSG" : "MSG", message.subject, sub.sid(), message.reply,
                 with_headers ? message.header_size_text : std::string_view(), size_text});
   // A request about a login holds what the client gave, passwords included.
-  if (message.subject != CalloutClient::kRequests)
+  if (message.subject != kCalloutRequests)
     trace_payload("->>", with_headers ? message.headers() : std::string_view(), message.body());
 }
 

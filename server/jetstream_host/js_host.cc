@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/api_subjects.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
@@ -20,6 +19,7 @@
 #include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
 #include "server/broker/trace/service_latency.h"
+#include "server/buffers/budget/limit_sizes.h"
 
 namespace pipit {
 namespace {
@@ -327,8 +327,8 @@ bool JsHost::are_readers_full(std::span<const Delivery::Destination> destination
 }
 
 uint64_t JsHost::mail_window() const {
-  return js::store::sizes::kDeliveriesInMail.within(
-      broker_.memory.limit(), to_size(reactor_.settings().options.max_pending / 8));
+  return sizes::kDeliveriesInMail.within(broker_.memory.limit(),
+                                         to_size(reactor_.settings().options.max_pending / 8));
 }
 
 bool JsHost::lags(size_t reactor) const {

@@ -1,4 +1,5 @@
-sources = files('js_host.cc', 'message_run.cc')
-server_libs += static_library('pipit_jetstream_host', sources, kwargs: for_speed,
-  dependencies: server_needs)
+# Operator mode talks in the system account by a JsHost, too.
+if has_part['jetstream'] or checks_nkeys
+  parts_fast += files('js_host.cc', 'message_run.cc')
+endif
 subdir('setup')

@@ -4,7 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/errors.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/quote.h"
@@ -14,6 +13,7 @@
 #include "server/broker/link_id.h"
 #include "server/broker/mqtt_subjects.h"
 #include "server/broker/reactor.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/leaf/leaf_link.h"
 
 namespace pipit {
@@ -34,7 +34,7 @@ constexpr size_t kAroundMessage = 16;  // about the bytes of the protocol
 void LeafLink::update_room() {
   uint64_t room = to_size(reactor_.settings().options.max_pending);
   if (const uint64_t limit = broker_.memory.limit(); limit != 0 && joined_) {
-    const uint64_t in_transit = js::store::sizes::kLinkInTransit.of(limit);
+    const uint64_t in_transit = sizes::kLinkInTransit.of(limit);
     const uint64_t memory = outbound_.memory(), pending = outbound_.pending();
     // A charge that is set to 0 keeps its rounding, and UploadQueue would wait for that.
     if (memory > in_transit)
@@ -105,7 +105,7 @@ Delivered LeafLink::check_backlog(const proto::Message& message, size_t size, ui
 // A message is dropped only if the server would else exceed its limit. Who ignores its pause leaves a reserve for all others.
 bool LeafLink::overflows(size_t size, bool ignores_pause) {
   const size_t pending = outbound_.pending();
-  const uint64_t in_transit = js::store::sizes::kLinkInTransit.of(broker_.memory.limit());
+  const uint64_t in_transit = sizes::kLinkInTransit.of(broker_.memory.limit());
   const uint64_t reserve = ignores_pause ? std::max(in_transit, kLeastLeftForOthers) : 0;
   const bool lacks_memory = backlog_charge_.bytes() > 0 &&
                             !backlog_charge_.owner()->may_grow(size) &&

@@ -1,10 +1,12 @@
-sources = files('interest_table.cc', 'interest_updates.cc', 'leaf_backlog.cc', 'leaf_forward.cc', 'leaf_link.cc',
-  'leaf_rules.cc', 'leaf_send.cc', 'link_throttle.cc', 'request_info.cc')
-if get_option('jetstream')
-  sources += files('compressed_stream.cc')
+if not has_part['leaf']
+  subdir_done()
 endif
-server_cold += files('account_interest.cc', 'inbound_leaf_link.cc', 'leaf_address.cc', 'leaf_directory.cc')
-server_libs += static_library('pipit_leaf', sources, kwargs: for_speed,
-  dependencies: server_needs)
+parts_fast += files('interest_table.cc', 'interest_updates.cc', 'leaf_backlog.cc', 'leaf_forward.cc', 'leaf_link.cc',
+  'leaf_rules.cc', 'leaf_send.cc', 'link_throttle.cc', 'request_info.cc')
+leaf_cold += files('account_interest.cc', 'inbound_leaf_link.cc', 'leaf_address.cc', 'leaf_directory.cc')
+# S2 is in jetstream/archive/.
+if has_part['jetstream']
+  parts_fast += files('compressed_stream.cc')
+endif
 subdir('outbox')
 subdir('remotes')

@@ -6,11 +6,11 @@
 #include "protocol/errors.h"
 #include "protocol/json_writer.h"
 #include "protocol/quote.h"
-#include "server/auth/logins.h"
 #include "server/broker/broker.h"
-#include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/monitor/health_reasons.h"
+#include "server/monitor/monitor_accounts.h"
 #include "server/monitor/status_sources.h"
+#include "server/monitor/stream_reports.h"
 
 namespace pipit {
 namespace {
@@ -100,22 +100,22 @@ Health health_of(const StatusSources& sources, const MonitorQuery& query) {
   }
   const Health ok{200, "{\"status\":\"ok\"}"};
   // A server whose disk is full has to be reached by those who make room.
-  if (broker.jetstream == nullptr || query.server_only) return ok;
+  if (broker.streams == nullptr || query.server_only) return ok;
 
-  if (!query.account.empty() && Logins::of(broker).has_expired(query.account))
+  if (!query.account.empty() && has_expired(broker, query.account))
     return answer(
         503, {"ACCOUNT", "JetStream account '" + query.account + "' is expired", query.account});
-  if (!query.account.empty() && !has_jetstream(broker, query.account))
+  if (!query.account.empty() && !broker.streams->has(query.account, {}, {}))
     return answer(
         404, {"ACCOUNT", "JetStream account \"" + query.account + "\" not found", query.account});
   if (const std::vector<HealthzError> troubles = troubles_of(broker, query); !troubles.empty())
     return answer_all(503, troubles);
   const std::string on_account = " on account \"" + query.account + '"';
-  if (!query.stream.empty() && !has_stream(broker, query.account, query.stream))
+  if (!query.stream.empty() && !broker.streams->has(query.account, query.stream, {}))
     return answer(404,
                   {"STREAM", "JetStream stream \"" + query.stream + "\" not found" + on_account,
                    query.account, query.stream});
-  if (!query.consumer.empty() && !has_consumer(broker, query.account, query.stream, query.consumer))
+  if (!query.consumer.empty() && !broker.streams->has(query.account, query.stream, query.consumer))
     return answer(404, {"CONSUMER",
                         "JetStream consumer \"" + query.consumer + "\" not found for stream \"" +
                             query.stream + '"' + on_account,

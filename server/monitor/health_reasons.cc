@@ -8,14 +8,13 @@
 #include <tuple>
 #include <utility>
 
+#include "protocol/figure_text.h"
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
 #include "server/ingress/listener.h"
-#include "server/monitor/figure_text.h"
-#include "server/monitor/import_reasons.h"
 #include "server/monitor/job_reasons.h"
 #include "server/monitor/monitor_fronts.h"
-#include "server/monitor/monitor_jetstream.h"
+#include "server/monitor/stream_reports.h"
 
 namespace pipit {
 namespace {
@@ -527,7 +526,8 @@ std::string_view kind_name(HealthReason::Kind kind) {
 
 std::vector<HealthReason> judge_health(const Broker& broker) {
   std::vector<HealthReason> reasons;
-  if (const std::optional<Error> fault = store_fault(broker)) {
+  if (broker.streams == nullptr) return reasons;  // fronts need JetStream, too
+  if (const std::optional<Error> fault = broker.streams->store_fault()) {
     const bool full = fault->sys_errno == ENOSPC;
     HealthReason reason{HealthKind::store, "JetStream cannot store messages: ", {}, {}};
     if (full) reason.text += "the disk is full: ";
@@ -542,7 +542,7 @@ std::vector<HealthReason> judge_health(const Broker& broker) {
                          "goes on by itself.";
     reasons.push_back(std::move(reason));
   }
-  for (auto& [account, stream, why] : unopened_streams(broker)) {
+  for (auto& [account, stream, why] : broker.streams->unopened_streams()) {
     std::string text = "JetStream stream '";
     text.append(account).append(" > ").append(stream).append("' could not be recovered");
     HealthReason reason{HealthKind::stream, std::move(text), account, stream};
@@ -586,7 +586,7 @@ std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& li
   judge_fronts(broker, false, reasons);
   judge_clients(broker, figures, reasons);
   check_start(broker.incidents, reasons);
-  judge_imported_copies(broker, reasons);
+  if (broker.streams != nullptr) broker.streams->add_import_reasons(reasons);
   judge_configuration(listeners, figures, reasons);
   std::ranges::stable_sort(reasons, {}, &HealthReason::kind);
   return reasons;

@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "server/monitor/figure_text.h"
+#include "protocol/figure_text.h"
 
 namespace pipit {
 

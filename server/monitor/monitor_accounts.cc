@@ -2,17 +2,17 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string_view>
 #include <vector>
 
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
-#include "server/auth/jwt/claim_accounts.h"
-#include "server/auth/logins.h"
 #include "server/broker/broker.h"
-#include "server/jetstream_host/setup/jetstream_setup.h"
+#include "server/broker/operator_service.h"
 #include "server/monitor/monitor_borders.h"
+#include "server/monitor/stream_reports.h"
 
 namespace pipit {
 namespace {
@@ -26,19 +26,19 @@ std::vector<const Account*> accounts_of(const Broker& broker) {
   names.insert({Accounts::kGlobal, settings->system_account()});
   std::erase_if(list, [&](const Account* one) {
     return !names.contains(one->name) &&
-           (claims_of(broker) == nullptr || claims_of(broker)->known(one->name) == nullptr);
+           (broker.operators == nullptr || !broker.operators->name_in_jwt(one->name));
   });
   return list;
 }
 
 void write_claims(proto::JsonWriter& w, const Broker& broker, const Account& account) {
-  if (claims_of(broker) == nullptr) return;
-  const jwt::ClaimAccounts::Account known = claims_of(broker)->known(account.name);
-  if (known == nullptr || known->token.empty()) return;
-  w.field("jwt", known->token).field("issuer_key", known->claims.issuer);
-  if (known->claims.tags.empty()) return;
+  if (broker.operators == nullptr) return;
+  const std::optional<AccountJwt> known = broker.operators->jwt_of(account.name);
+  if (!known || known->token.empty()) return;
+  w.field("jwt", known->token).field("issuer_key", known->issuer);
+  if (known->tags.empty()) return;
   w.key("tags").begin_array();
-  for (const std::string& tag : known->claims.tags) w.value(tag);
+  for (const std::string& tag : known->tags) w.value(tag);
   w.end_array();
 }
 
@@ -67,8 +67,8 @@ void write_account_detail(proto::JsonWriter& w, const Broker& broker, const Acco
   w.field("account_name", account.name);
   w.field("update_time", proto::format_unix_ns(broker.settings()->since_wall_ns));
   if (account.name == broker.settings()->system_account()) w.field("is_system", true);
-  w.field("expired", Logins::of(broker).has_expired(account.name)).field("complete", true);
-  w.field("jetstream_enabled", has_jetstream(broker, account.name));
+  w.field("expired", has_expired(broker, account.name)).field("complete", true);
+  w.field("jetstream_enabled", account_has_jetstream(broker, account.name));
   w.field("leafnode_connections", account.leaf_links.load(std::memory_order_relaxed))
       .field("client_connections", connections_of(account));
   const router::TrieStats interest = account.interest.stats();
@@ -184,6 +184,11 @@ void write_accstatz(PageText& page, const MonitorInput& in, const MonitorQuery& 
   });
   page.keep(all, all->capacity() * sizeof(AccountStats));
   w.end_array().end_object();
+}
+
+bool has_expired(const Broker& broker, const std::string& account) {
+  return broker.operators != nullptr &&
+         broker.operators->jwt_of(account).value_or(AccountJwt()).has_expired;
 }
 
 }  // namespace pipit

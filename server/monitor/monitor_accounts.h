@@ -36,4 +36,7 @@ uint64_t count_active_accounts(const Broker& broker);
 // Would write_accstatz() list any?
 bool has_account_stats(const Broker& broker, const MonitorQuery& query);
 
+// True if the account is known by a JWT that has expired.
+bool has_expired(const Broker& broker, const std::string& account);
+
 }  // namespace pipit

@@ -9,10 +9,10 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/store/limit_sizes.h"
 #include "pipit_config.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/monitor/health.h"
 #include "server/monitor/live_page.h"
 #include "server/monitor/monitor_page.h"

@@ -19,10 +19,10 @@
 #include "server/config/leaf_url.h"
 #include "server/https/host_port.h"
 #include "server/monitor/cpu_meter.h"
-#include "server/monitor/monitor_jetstream.h"
 #include "server/monitor/process_usage.h"
 #include "server/monitor/status_sources.h"
-#include "server/mqtt/mqtt.h"
+#include "server/monitor/stream_reports.h"
+#include "server/mqtt/session_reports.h"
 
 namespace pipit {
 namespace {
@@ -260,7 +260,7 @@ void write_mqtt(DocumentWriter& w, const StatusSources& status, const Settings& 
   const MqttOptions& mqtt = settings.options.mqtt;
   w.key("mqtt").begin_object();
   if (status.mqtt != nullptr) {
-    const mqtt::Figures now = mqtt::figures(*status.mqtt);
+    const mqtt::Figures now = status.mqtt->figures();
     w.field("host", mqtt.host).field("port", now.port);
     optional_field(w, "no_auth_user", mqtt.authorization.no_auth_user);
     if (mqtt.authorization.required())
@@ -357,7 +357,10 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
   }
   w.end_object();
   w.key("jetstream");
-  write_jetstream_varz(w, in);
+  if (in.broker.streams != nullptr)
+    in.broker.streams->write_varz(w, in);
+  else
+    w.begin_object().end_object();
   w.field("tls_timeout", static_cast<double>(o.tls.handshake_timeout_ns()) / 1e9);
   w.field("write_deadline", o.write_deadline_ns);
   if (o.write_timeout != WriteTimeout::standard)

@@ -17,7 +17,7 @@ namespace pipit {
 
 struct Broker;
 struct StatusSources;
-struct ConsumerDetails;  // monitor_jetstream.h
+struct ConsumerDetails;  // stream_reports.h
 
 struct MonitorInput {
   const Broker& broker;

@@ -1,28 +1,47 @@
 #include "server/monitor/monitor_page.h"
 
 #include <cstddef>
+#include <initializer_list>
 #include <memory>
 #include <utility>
 #include <vector>
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/json_writer.h"
 #include "protocol/quote.h"
+#include "protocol/rfc3339.h"
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/broker/reactor_snapshots.h"
-#include "server/jetstream_host/setup/jetstream_setup.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/monitor/metrics.h"
 #include "server/monitor/monitor_accounts.h"
-#include "server/monitor/monitor_jetstream.h"
 #include "server/monitor/monitor_json.h"
 #include "server/monitor/monitor_peers.h"
 #include "server/monitor/monitor_statsz.h"
 #include "server/monitor/status_sources.h"
+#include "server/monitor/stream_reports.h"
 
 namespace pipit {
 namespace {
+
+void write_disabled_jsz(std::string& out, const MonitorInput& in) {
+  proto::JsonWriter w(out, in.indented);
+  const auto zeros = [&w](std::initializer_list<const char*> names) {
+    for (const char* const name : names) w.field(name, 0);
+  };
+  w.begin_object();
+  zeros({"memory", "storage", "reserved_memory", "reserved_storage", "accounts", "ha_assets"});
+  w.key("api").begin_object();
+  zeros({"level", "total", "errors"});
+  w.end_object();
+  w.field("server_id", in.broker.server_id).field("now", proto::format_unix_ns(in.now_ns));
+  w.field("disabled", true).key("config").begin_object();
+  zeros({"max_memory", "max_storage"});
+  w.end_object();
+  zeros({"streams", "consumers", "messages", "bytes", "total"});
+  w.end_object();
+}
 
 void write_page(PageText& text, MonitorPage page, MonitorInput& in, const MonitorQuery& query) {
   std::string& out = text.text();
@@ -32,9 +51,11 @@ void write_page(PageText& text, MonitorPage page, MonitorInput& in, const Monito
     case MonitorPage::subsz:
       return write_subsz(text, in, query);
     case MonitorPage::jsz:
-      return write_jsz(text, in, query);
+      if (in.broker.streams == nullptr) return write_disabled_jsz(out, in);
+      return in.broker.streams->write_jsz(text, in, query);
     case MonitorPage::account_jsz:
-      return write_account_jsz(text, in, query);
+      if (in.broker.streams == nullptr) return void(out = "{}");
+      return in.broker.streams->write_account_jsz(text, in, query);
     case MonitorPage::metrics:
       return write_metrics(text, in, query);
     case MonitorPage::accountz:
@@ -100,8 +121,12 @@ void finish_page(Broker& broker, const PageRequestRef& request) {
       for (const ConnectionSnapshot& connection : *list) bytes += connection.bytes();
   text->keep(request->in, bytes);
   if (request->page != MonitorPage::metrics) return request->then(text);
-  add_stream_metrics(broker, request->query, in.consumers, in.now_ns, text,
-                     [request, text] { request->then(text); });
+  if (broker.streams == nullptr) {
+    MetricWriter(*text).finish();
+    return request->then(text);
+  }
+  broker.streams->finish_metrics(request->query, in.consumers, in.now_ns, text,
+                                 [request, text] { request->then(text); });
 }
 
 // As collect_snapshots(), but of the open connections it keeps only those that the page may show.
@@ -141,7 +166,7 @@ void collect_page(Broker& broker, const PageRequestRef& request) {
 
 std::string fault_of_query(const Broker& broker, MonitorPage page, const MonitorQuery& query) {
   if (page == MonitorPage::connz) return fault_of_connz(query);
-  if (page == MonitorPage::account_jsz && !has_jetstream(broker, query.account))
+  if (page == MonitorPage::account_jsz && !account_has_jetstream(broker, query.account))
     return "account " + proto::quoted(query.account) + " not jetstream enabled";
   if (!query.test.empty() && !proto::is_valid_literal(query.test))
     return "invalid test subject, must be valid publish subject: " + query.test;
@@ -168,10 +193,12 @@ void gather_page(StatusSources& status, MonitorPage page, const MonitorQuery& qu
       std::make_shared<MonitorInput>(MonitorInput{broker, status, {}, 0, nullptr, indented})});
   if (page != MonitorPage::jsz && page != MonitorPage::account_jsz && page != MonitorPage::metrics)
     return collect_page(broker, request);
-  ask_consumers(broker, query, [&broker, request](ConsumerDetailsRef consumers) {
+  const auto collect = [&broker, request](ConsumerDetailsRef consumers) {
     request->in->consumers = std::move(consumers);
     broker.reactors[0]->mailbox().post([&broker, request] { collect_page(broker, request); });
-  });
+  };
+  if (broker.streams == nullptr) return collect(nullptr);
+  broker.streams->ask_consumers(query, collect);
 }
 
 }  // namespace pipit

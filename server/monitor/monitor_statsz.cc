@@ -9,10 +9,10 @@
 #include "server/broker/broker.h"
 #include "server/monitor/cpu_meter.h"
 #include "server/monitor/monitor_accounts.h"
-#include "server/monitor/monitor_jetstream.h"
 #include "server/monitor/monitor_json.h"
 #include "server/monitor/process_usage.h"
 #include "server/monitor/status_sources.h"
+#include "server/monitor/stream_reports.h"
 
 namespace pipit {
 
@@ -49,9 +49,9 @@ std::string statsz_json(const MonitorInput& in) {
   if (stale > 0) write_by_kind(w.key("stale_connection_stats"), stale, 0);
   if (stalled > 0) w.field("stalled_clients", stalled);
   w.field("active_servers", 1 + in.status.other_servers());
-  if (broker.jetstream != nullptr) {
+  if (broker.streams != nullptr) {
     w.key("jetstream");
-    write_jetstream_varz(w, in);
+    broker.streams->write_varz(w, in);
   }
   w.field("gomaxprocs", broker.reactors.size()).end_object();
   return out;

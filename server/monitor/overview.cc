@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "protocol/ascii.h"
+#include "protocol/figure_text.h"
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
 #include "server/broker/client_lookup.h"
@@ -13,12 +14,11 @@
 #include "server/broker/reactor_snapshots.h"
 #include "server/config/config_listeners.h"
 #include "server/monitor/control_groups.h"
-#include "server/monitor/figure_text.h"
 #include "server/monitor/overview_json.h"
 #include "server/monitor/process_usage.h"
 #include "server/monitor/reader_names.h"
 #include "server/monitor/status_sources.h"
-#include "server/monitor/stream_survey.h"
+#include "server/monitor/stream_reports.h"
 #include "transport/http/head.h"
 
 namespace pipit {
@@ -67,10 +67,10 @@ std::vector<mqtt::AbsentSession> absent_sessions(const StatusSources& status,
   const auto has = [wanted = proto::lowered(text)](std::string_view where) {
     return wanted.empty() || proto::lowered(where).find(wanted) != std::string::npos;
   };
-  return mqtt::absent_sessions(*status.mqtt, kClientsShown,
-                               [&has](std::string_view account, std::string_view client_id) {
-                                 return has(client_id) || has(account);
-                               });
+  return status.mqtt->absent_sessions(kClientsShown,
+                                      [&has](std::string_view account, std::string_view client_id) {
+                                        return has(client_id) || has(account);
+                                      });
 }
 
 }  // namespace
@@ -125,7 +125,7 @@ Overview::Overview(const StatusSources& status)
       timer_(*this, &Overview::on_timer),
       patience_timer_(*this, &Overview::answer_all),
       cpu_(broker_.start_wall_ns, used_cpu_ns()),
-      streams_(make_stream_watch(broker_.health_minute_ns)),
+      streams_(broker_.streams == nullptr ? nullptr : broker_.streams->make_watch()),
       settings_since_ns_(broker_.settings()->since_wall_ns) {}
 
 Overview::~Overview() { stop(); }
@@ -213,14 +213,15 @@ void Overview::look_at_store(ClientsSeen clients) {
 
 // Looks at the streams, and finds the clients of their consumers.
 void Overview::survey(StreamsWanted wanted, std::function<void(StoreFigures)> then) {
+  if (streams_ == nullptr) return name_readers(broker_, {}, std::move(then));
   if (status_.mqtt != nullptr && !wanted.finish)
     wanted.finish = [service = status_.mqtt](StoreFigures& store) {
       name_sessions(*service, store);
     };
-  look_at_streams(broker_, streams_, std::move(wanted),
-                  [this, then = std::move(then)](StoreFigures store) {
-                    if (!stopped_) name_readers(broker_, std::move(store), then);
-                  });
+  broker_.streams->look(streams_, std::move(wanted),
+                        [this, then = std::move(then)](StoreFigures store) {
+                          if (!stopped_) name_readers(broker_, std::move(store), then);
+                        });
 }
 
 void Overview::take(ClientsSeen clients, StoreFigures store) {

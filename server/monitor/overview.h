@@ -103,7 +103,7 @@ class Overview {
   MemberTimer<Overview> timer_;
   MemberTimer<Overview> patience_timer_;  // those who wait for a look get the last picture then
   CpuMeter cpu_;
-  std::shared_ptr<StreamWatch> streams_;  // used by one look at a time, on its thread
+  std::shared_ptr<StreamWatch> streams_;  // null without JetStream; used by one look at a time
   bool looking_ = false, counting_ = false, stopped_ = false;
   int64_t rest_until_ns_ = 0;  // streams are not looked at before, so that it costs little
   // The traffic at the latest point in the history, and at the latest look.

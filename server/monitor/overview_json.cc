@@ -253,7 +253,7 @@ void write_links(JsonWriter& w, const Overview::Picture& now, size_t most,
 void write_absent(JsonWriter& w, const StatusSources& status,
                   const std::vector<mqtt::AbsentSession>& sessions) {
   if (status.mqtt == nullptr) return;
-  w.field("absent_total", mqtt::figures(*status.mqtt).absent).key("absent").begin_array();
+  w.field("absent_total", status.mqtt->figures().absent).key("absent").begin_array();
   for (const mqtt::AbsentSession& each : sessions) {
     w.begin_object().field("name", each.client_id).field("account", each.account);
     w.field("since", ms(status.broker.wall_ns(each.since_ns)));

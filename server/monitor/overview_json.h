@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "server/monitor/overview.h"
-#include "server/mqtt/mqtt.h"
+#include "server/mqtt/session_reports.h"
 
 namespace pipit {
 

@@ -13,7 +13,7 @@
 
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/mqtt/mqtt.h"
+#include "server/mqtt/session_reports.h"
 
 namespace pipit {
 namespace {
@@ -100,7 +100,7 @@ void name_readers(Broker& broker, StoreFigures store, std::function<void(StoreFi
   }
 }
 
-void name_sessions(const mqtt::Service& service, StoreFigures& store) {
+void name_sessions(const mqtt::SessionReports& service, StoreFigures& store) {
   std::map<std::string_view, std::vector<ConsumerFigures*>> of_accounts;
   for (ConsumerFigures& each : store.behind)
     if (each.owner == StreamOwner::mqtt) of_accounts[each.account].push_back(&each);
@@ -108,7 +108,7 @@ void name_sessions(const mqtt::Service& service, StoreFigures& store) {
     std::vector<std::string_view> queues;
     queues.reserve(consumers.size());
     for (const ConsumerFigures* const each : consumers) queues.emplace_back(each->name);
-    std::vector<mqtt::SessionClient> clients = mqtt::clients_of_queues(service, account, queues);
+    std::vector<mqtt::SessionClient> clients = service.clients_of_queues(account, queues);
     for (size_t i = 0; i < consumers.size(); ++i) {
       consumers[i]->mqtt_client = std::move(clients[i].id);
       consumers[i]->is_absent = clients[i].is_absent;

@@ -8,7 +8,7 @@ namespace pipit {
 
 struct Broker;
 namespace mqtt {
-class Service;
+class SessionReports;
 }
 
 // [reactor 0] Fills in ConsumerFigures::readers of `store.behind`, and calls `then` on reactor 0, now or later. It is
@@ -16,6 +16,6 @@ class Service;
 void name_readers(Broker& broker, StoreFigures store, std::function<void(StoreFigures)> then);
 
 // [not a reactor] Fills in ConsumerFigures::mqtt_client and ::is_absent of `store.behind`.
-void name_sessions(const mqtt::Service& service, StoreFigures& store);
+void name_sessions(const mqtt::SessionReports& service, StoreFigures& store);
 
 }  // namespace pipit

@@ -11,7 +11,7 @@
 #include "server/broker/broker.h"
 #include "server/ingress/listener.h"
 #include "server/monitor/cpu_meter.h"
-#include "server/mqtt/mqtt.h"
+#include "server/mqtt/session_reports.h"
 
 namespace pipit {
 
@@ -20,7 +20,7 @@ class Overview;
 struct StatusSources {
   Broker& broker;
   const Listeners& listeners;
-  const mqtt::Service* mqtt = nullptr;  // null: MQTT is off
+  const mqtt::SessionReports* mqtt = nullptr;  // null: MQTT is off
   Overview* overview = nullptr;  // null if the server has neither a monitoring port nor a log
   // Returns a sentence for each remote of `leafnodes` that has no connection.
   std::function<std::vector<std::string>()> lost_remotes = nullptr;

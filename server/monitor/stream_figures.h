@@ -9,6 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "server/broker/own_streams.h"
+
 namespace pipit {
 
 // The names of js::RefusedPublishes::Why, by its value.
@@ -17,7 +19,6 @@ inline constexpr std::array<const char*, 5> kRefusals = {"disk", "storage_limit"
 
 // The part of the server that a stream or consumer belongs to. People must not be advised to delete or purge these.
 enum class StreamOwner : uint8_t { none, outbox, mqtt };
-inline constexpr std::string_view kMqttStreamPrefix = "$MQTT_";
 
 // Of a consumer with a key of job queues; see js::JobFigures.
 struct JobQueueFigures {

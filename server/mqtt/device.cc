@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <atomic>
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/mqtt/writer.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/mqtt/service.h"
 
 namespace pipit::mqtt {
@@ -21,7 +21,7 @@ size_t Device::bytes_ahead() const {
   const auto clients = static_cast<uint64_t>(
       std::max<int64_t>(broker.connections.load(std::memory_order_relaxed), 1));
   const auto most = static_cast<uint64_t>(reactor.settings().options.max_pending / 8);
-  return js::store::sizes::kMqttSentAhead.within(broker.memory.limit(), to_size(most), clients);
+  return sizes::kMqttSentAhead.within(broker.memory.limit(), to_size(most), clients);
 }
 
 void Device::acknowledge(proto::mqtt::Packet type, uint16_t packet_id, Reason reason) {

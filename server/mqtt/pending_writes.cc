@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "jetstream/store/limit_sizes.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/mqtt/service.h"
 
 namespace pipit::mqtt {
@@ -125,14 +125,14 @@ uint32_t PendingWrites::count_unstored(const proto::Message& message) {
   Endpoint& client = device_.endpoint();
   Reactor& reactor = client.reactor();
   const uint64_t limit = reactor.broker().memory.limit();
-  const size_t unit = js::store::sizes::kMqttUnstored.within(limit, 16 << 20) / kMaxUnits;
+  const size_t unit = sizes::kMqttUnstored.within(limit, 16 << 20) / kMaxUnits;
   const auto units = static_cast<uint32_t>(1 + message.payload.size() / unit);
   units_ += units;
   if (units_ >= kMaxUnits) client.pauses().pause(Pause::mqtt_store);
   if (reactor.disk_is_behind()) client.pauses().wait_for_disk();
   // A full store is never behind, and its refusals free the messages only after this turn.
   if (MemoryGuard& memory = reactor.memory();
-      memory.has_limit() && memory.slabs().bytes() > js::store::sizes::kMqttSlabs.of(limit) &&
+      memory.has_limit() && memory.slabs().bytes() > sizes::kMqttSlabs.of(limit) &&
       !client.closing())
     reactor.hold_congested(client);
   return units;

@@ -4,7 +4,6 @@
 #include <charconv>
 #include <utility>
 
-#include "jetstream/store/memory_vfs.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/api_requests.h"
@@ -15,6 +14,7 @@
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/buffers/budget/memory_use.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
 #include "server/mqtt/sessions/filters.h"
@@ -68,7 +68,7 @@ Records::Records(const Broker& broker, Retained& retained, Queues& queues,
 void Records::note(const std::string& error) {
   const auto is_store_largest = [this] {
     const auto largest = retried_->use().largest_owners(1);
-    return !largest.empty() && largest.front().owner == js::store::kNoDiskOwner;
+    return !largest.empty() && largest.front().owner == kNoDiskOwner;
   };
   if (is_lack_of_memory(error) ? is_store_largest() : is_lack_of_room(error)) was_full_ = true;
 }

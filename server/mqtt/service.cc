@@ -4,8 +4,8 @@
 
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
+#include "server/broker/mqtt_subjects.h"
 #include "server/broker/reactor.h"
-#include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/mqtt/across_links.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
@@ -82,7 +82,7 @@ bool MqttAccount::load(Reactor& reactor, std::function<void(bool is_ready)> read
   if (loaded_ == Loaded::kept) return true;
   if (loaded_ == Loaded::in_memory && waiting_.empty()) {
     const Sessions::Counts counts = sessions_.counts();
-    if (counts.connected + counts.absent > 0 || !has_jetstream(broker_, account_.name)) return true;
+    if (counts.connected + counts.absent > 0 || !has_streams(broker_, account_.name)) return true;
   }
   waiting_.emplace_back(&reactor, std::move(ready));
   if (waiting_.size() > 1) return false;
@@ -119,7 +119,7 @@ JsApiClient& MqttAccount::open_api(Reactor& reactor, std::function<void()> close
   // It publishes for MQTT clients, so subscribers have to honour its header for the QoS.
   return JsApiClient::open(
       reactor, account_,
-      {std::string(kInboxPrefix), broker_.options.mqtt.js_api_timeout_ns, kStoresOwnMessages},
+      {std::string(kMqttSubjects), broker_.options.mqtt.js_api_timeout_ns, kStoresOwnMessages},
       std::move(closed));
 }
 

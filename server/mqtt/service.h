@@ -13,11 +13,11 @@
 
 #include "server/accounts/account.h"
 #include "server/buffers/memory/ledger.h"
-#include "server/mqtt/mqtt.h"
 #include "server/mqtt/queues/queues.h"
 #include "server/mqtt/records.h"
 #include "server/mqtt/retained/retained.h"
 #include "server/mqtt/senders.h"
+#include "server/mqtt/session_reports.h"
 #include "server/mqtt/sessions/load.h"
 #include "server/mqtt/sessions/session_maintenance.h"
 #include "server/mqtt/sessions/sessions.h"
@@ -90,17 +90,24 @@ class MqttAccount {
   std::vector<std::pair<Reactor*, std::function<void(bool)>>> waiting_;  // for the load
 };
 
-class Service {
+class Service final : public SessionReports {
  public:
+  // `port`: of the listener, as bound.
   Service(Broker& broker, int port);
 
-  // As in mqtt.h.
+  // [not a reactor that runs] Puts the stored sessions of an account into effect. True: `done` is called on the first reactor
+  // when the attempt is over. An account without any waits for its first client, so that its streams can be restored.
   bool load_sessions(const Account& account, std::function<void()> done);
   // Made when it is first asked for.
   MqttAccount& realm(const Account& account);
   std::vector<MqttAccount*> realms() const;  // those that were made so far
-  Figures figures() const;
   Senders& senders() { return senders_; }
+
+  // SessionReports
+  Figures figures() const override;
+  std::vector<SessionClient> clients_of_queues(
+      std::string_view account, const std::vector<std::string_view>& queues) const override;
+  std::vector<AbsentSession> absent_sessions(size_t most, const Wanted& wanted) const override;
 
  private:
   Broker& broker_;

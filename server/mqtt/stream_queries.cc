@@ -25,8 +25,16 @@ const QueueState* QueueStats::find(std::string_view name) const {
   return found == queues.end() ? nullptr : &*found;
 }
 
+bool has_streams(const Broker& broker, std::string_view account) {
+  return PIPIT_JETSTREAM && has_jetstream(broker, account);
+}
+
+bool stream_exists(const Broker& broker, std::string_view account, std::string_view name) {
+  return PIPIT_JETSTREAM && has_stream(broker, account, name);
+}
+
 bool awaits_stream(const JsApiClient& api, std::string_view error) {
-  return error == kNoJetStream && has_jetstream(api.reactor().broker(), api.account().name);
+  return error == kNoJetStream && has_streams(api.reactor().broker(), api.account().name);
 }
 
 #if PIPIT_JETSTREAM

@@ -13,6 +13,7 @@
 
 #include "protocol/message.h"
 #include "server/broker/mqtt_subjects.h"
+#include "server/mqtt/queues/queue_name.h"
 
 namespace pipit {
 struct Account;
@@ -23,8 +24,12 @@ class Reactor;
 
 namespace pipit::mqtt {
 
-inline constexpr std::string_view kQueueStream = "$MQTT_msgs", kQueueSubjects = kMqttQueued;
+inline constexpr std::string_view kQueueSubjects = kMqttQueued;
 inline constexpr std::string_view kSessionStream = "$MQTT_sess";
+
+// Both are false in a build without JetStream. [a reactor]
+bool has_streams(const Broker& broker, std::string_view account);
+bool stream_exists(const Broker& broker, std::string_view account, std::string_view name);
 
 // True if a write failed because its stream is missing. SessionMaintenance recreates the stream, so the caller should retry.
 bool awaits_stream(const JsApiClient& api, std::string_view error);

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-#include "jetstream/store/limit_sizes.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/monitor/control_groups.h"
 #include "server/monitor/process_usage.h"
 #include "server/process/platform/own_process.h"

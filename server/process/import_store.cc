@@ -67,7 +67,7 @@ int import_store(const std::string& program, const ImportSource& source, Options
     std::fprintf(stderr, "%s: %s\n", program.c_str(), text.c_str());
     return kNothing;
   };
-  if (options.jetstream.store_dir == js::store::kNoDisk)
+  if (options.jetstream.store_dir == kNoDisk)
     return fail("the store_dir \":memory:\" would keep nothing of the import; name a folder");
   const std::vector<NatsStream> streams = find_nats_streams(folder);
   if (streams.empty()) return fail("there are no streams of a nats-server in " + folder);

@@ -1,17 +1,14 @@
 # What only a process of its own needs: flags, signals, log files. It is not part of libpipit.
 subdir('platform')
-sources = files('cpu_count.cc', 'flags.cc', 'heap_watch.cc', 'log_file.cc', 'log_output.cc', 'ports_file.cc',
+process_sources = files('cpu_count.cc', 'flags.cc', 'heap_watch.cc', 'log_file.cc', 'log_output.cc', 'ports_file.cc',
   'reload.cc', 'run.cc')
-if get_option('jetstream')
-  sources += files('check_store.cc', 'import_store.cc')
-else
-  sources += files('check_store_absent.cc', 'import_store_absent.cc')
+if has_part['jetstream']
+  process_sources += files('check_store.cc', 'import_store.cc')
 endif
-if get_option('jetstream') and get_option('mqtt').allowed()
-  sources += files('backup_file.cc', 'export_backup.cc')
-else
-  sources += files('export_backup_absent.cc')
+if has_part['jetstream'] and has_part['mqtt']
+  process_sources += files('backup_file.cc', 'export_backup.cc')
 endif
+subdir('mosquitto')
 # A library of its own, so that a new commit compiles one line. Sources without .git may lie in another project's repository.
 commit = get_option('commit') == '' ? 'unknown' : get_option('commit')
 git = find_program('git', native: true, required: false)
@@ -23,6 +20,6 @@ else
 endif
 commit_lib = static_library('pipit_commit', commit_source, include_directories: build_root,
   implicit_include_directories: false, override_options: ['unity=off'], build_by_default: not meson.is_subproject())
-process_lib = static_library('pipit_process', sources, kwargs: for_size,
+process_lib = static_library('pipit_process', process_sources, kwargs: for_size,
   dependencies: [server_needs, sodium], link_with: [commit_lib, process_platform_libs, server_libs],
   build_by_default: not meson.is_subproject())

@@ -10,7 +10,7 @@
 #include "server/config/config_origins.h"
 #include "server/config/option_fields.h"
 #include "server/config/reload_check.h"
-#include "server/jetstream_host/setup/configured_streams.h"
+#include "server/parts/built_parts.h"
 
 namespace pipit {
 
@@ -87,7 +87,7 @@ Result<void> check_reload(const Flags& flags, const Options& running) {
   // As everywhere with -t, a warning is a fault.
   faults.errors.insert(faults.errors.end(), faults.warnings.begin(), faults.warnings.end());
   PIPIT_TRY(faults.result(kWhere));
-  PIPIT_TRY(check_configured_streams(fresh, nullptr));
+  PIPIT_TRY(check_declared_streams(fresh));
   if (std::string fault = unreloadable(running, fresh); !fault.empty())
     return Error{Errc::invalid_argument, 0, kWhere, std::move(fault)};
   return {};

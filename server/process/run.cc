@@ -13,17 +13,17 @@
 #include <string>
 #include <vector>
 
-#include "jetstream/store/limit_sizes.h"
 #include "pipit/server.h"
 #include "pipit_config.h"
 #include "server/accounts/password_hash.h"
 #include "server/broker/settings.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/config/config_listeners.h"
 #include "server/config/config_memory.h"
 #include "server/config/config_origins.h"
 #include "server/https/host_port.h"
 #include "server/ingress/listener.h"
-#include "server/jetstream_host/setup/configured_streams.h"
+#include "server/parts/built_parts.h"
 #include "server/process/check_store.h"
 #include "server/process/commit.h"
 #include "server/process/cpu_count.h"
@@ -352,7 +352,8 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
     say(LogLevel::info, "  Memory:   at most " + megabytes_text(memory_limit) +
                             (shown.memory_limit == 0 ? ", by the control group" : ""));
   for (const std::string& text : notices) say(LogLevel::warning, text);
-  auto created = Server::Impl::create(std::move(options), health_minute_ns, inherited_limit);
+  auto created =
+      Server::Impl::create(std::move(options), built_parts(), health_minute_ns, inherited_limit);
   if (!created.ok()) {
     say(LogLevel::fatal, created.error().text);
     return kExitFailed;
@@ -435,15 +436,23 @@ bool take_source(std::vector<std::string>& args, ImportSource& source) {
   return true;
 }
 
+// For a command whose code this build lacks.
+[[maybe_unused]] int refuse_command(const std::string& program, const char* part) {
+  std::fprintf(stderr, "%s: %s is left out of this build\n", program.c_str(), part);
+  return 2;
+}
+
 }  // namespace
 
 int run_program(int argc, char** argv, int64_t health_minute_ns) {
   open_standard_streams();
   const std::string program = program_name(argc > 0 ? argv[0] : "pipit");
   if (argc > 1 && std::string_view(argv[1]) == "check")
-    return check_store(program, {argv + 2, argv + argc});
+    return PIPIT_JETSTREAM ? check_store(program, {argv + 2, argv + argc})
+                           : refuse_command(program, "jetstream");
   if (argc > 1 && std::string_view(argv[1]) == "export")
-    return export_backup(program, {argv + 2, argv + argc});
+    return PIPIT_JETSTREAM && PIPIT_MQTT ? export_backup(program, {argv + 2, argv + argc})
+                                         : refuse_command(program, "jetstream or mqtt");
   const bool imports = argc > 1 && std::string_view(argv[1]) == "import";
   std::vector<std::string> args(argv + std::min(argc, imports ? 2 : 1), argv + argc);
   if (imports && mosquitto::names_config(args)) return mosquitto::import_config(args);
@@ -507,7 +516,7 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
   if (!faults.errors.empty() || (flags.test_config && !faults.warnings.empty())) return refused;
   if (flags.test_config) {
     Result<void> loaded = Listeners(options).load_certificates(options);
-    if (loaded.ok()) loaded = check_configured_streams(options, nullptr);
+    if (loaded.ok()) loaded = check_declared_streams(options);
     if (!loaded.ok()) {
       print_before_log(LogLevel::error, program, loaded.error().text);
       return kExitFailed;
@@ -526,7 +535,9 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
 
   raise_descriptor_limit();
   ignore_broken_pipes();
-  if (imports) return import_store(program, source, std::move(options));
+  if (imports)
+    return PIPIT_JETSTREAM ? import_store(program, source, std::move(options))
+                           : refuse_command(program, "jetstream");
   hold_signals({Signal::interrupt, Signal::terminate, Signal::reopen_log, Signal::lame_duck,
                 Signal::reload});
   return serve(std::move(options), process, flags, faults.notices, program, health_minute_ns,

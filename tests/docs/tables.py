@@ -24,7 +24,7 @@ def joined(literals: str) -> str:
 
 def metrics() -> Iterator[list[str]]:
     """Those that have a help text of their own."""
-    for path in sorted((ROOT / "server/monitor").glob("*.cc")):
+    for path in sorted((ROOT / "server/monitor").rglob("*.cc")):
         source, prefix = path.read_text(), ""
         if "MetricWriter& out" not in source:
             continue

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "server/auth/logins.h"
+#include "server/auth/token_authenticators.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/nats/connection.h"
@@ -45,6 +46,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if ((how & 0x40) != 0) options.authorization.token = "t";
   Broker broker(std::move(options));
   Logins logins(broker);
+  logins.add(token_authenticators(broker));
   Reactor reactor(
       broker, 0, 1, [] {}, &fuzz_clock, Random(how));
   reactor.mailbox().connect({&reactor.mailbox()});

@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "server/config/config.h"
+#include "server/parts/built_parts.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size > 64 * 1024) return 0;

@@ -8,11 +8,13 @@
 
 #include "protocol/limits.h"
 #include "server/auth/logins.h"
+#include "server/auth/token_authenticators.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/config/config.h"
 #include "server/ingress/ingress.h"
 #include "server/nats/connection.h"
+#include "server/parts/built_parts.h"
 #include "transport/loop.h"
 #include "transport/memory_stream.h"
 #include "transport/ws_stream.h"
@@ -66,6 +68,7 @@ class NearEnd final : public net::ByteStream {
 class MemoryPeer::World {
  public:
   explicit World(Options options) : broker_(std::move(options)) {
+    logins_.add(token_authenticators(broker_));
     broker_.build_infos(kClientPort, kWebsocketPort);
     ingress_.serve(Protocol::nats, &Connection::accept);
     uint32_t count = broker_.options.reactors;

@@ -15,9 +15,8 @@ using Step = AtomicBatches::Step;
 struct Gathering {
   BatchRoom room;
   OpenBatches server{1000};
-  AtomicBatches batches{
-      room, server,
-      std::make_shared<store::MemoryOwner>(std::make_shared<store::MemoryUse>(), "", "")};
+  AtomicBatches batches{room, server,
+                        std::make_shared<MemoryOwner>(std::make_shared<MemoryUse>(), "", "")};
   StreamConfig config;
   int64_t now_ns = 1;
 

@@ -5,7 +5,7 @@
 
 #include <doctest/doctest.h>
 
-#include "jetstream/formats/stream_identity.h"
+#include "protocol/jetstream/stream_identity.h"
 
 namespace origin_test {
 

@@ -7,10 +7,10 @@ namespace skipped_ids_test {
 
 using namespace pipit::js;
 
-std::shared_ptr<store::MemoryOwner> owner_under(uint64_t limit) {
-  const auto memory = std::make_shared<store::MemoryUse>();
+std::shared_ptr<MemoryOwner> owner_under(uint64_t limit) {
+  const auto memory = std::make_shared<MemoryUse>();
   memory->limit = limit;
-  return std::make_shared<store::MemoryOwner>(memory, "", "stream");
+  return std::make_shared<MemoryOwner>(memory, "", "stream");
 }
 
 TEST_CASE("the ids take the memory that their owner may have") {

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "pipit/options.h"
+#include "protocol/figure_text.h"
 #include "server/broker/incidents.h"
 #include "server/broker/stats.h"
-#include "server/monitor/figure_text.h"
 #include "server/monitor/forecast.h"
 #include "server/monitor/history.h"
 #include "server/monitor/process_usage.h"

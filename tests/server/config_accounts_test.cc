@@ -5,6 +5,7 @@
 
 #include "pipit/options.h"
 #include "server/config/config.h"
+#include "server/parts/built_parts.h"
 
 namespace config_accounts_test {
 

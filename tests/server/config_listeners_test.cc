@@ -13,6 +13,7 @@
 #include "pipit_config.h"
 #include "server/config/config.h"
 #include "server/config/reload_check.h"
+#include "server/parts/built_parts.h"
 
 namespace config_listeners_test {
 

@@ -7,6 +7,7 @@
 
 #include "pipit/server.h"
 #include "server/config/reload_check.h"
+#include "server/parts/built_parts.h"
 #include "server/process/flags.h"
 #include "tests/support/temp_dir.h"
 #include "transport/tcp_listener.h"

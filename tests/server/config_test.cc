@@ -5,6 +5,7 @@
 #include <doctest/doctest.h>
 
 #include "server/crypto/nkey.h"
+#include "server/parts/built_parts.h"
 #include "tests/server/jwt_samples.h"
 #include "tests/support/temp_dir.h"
 

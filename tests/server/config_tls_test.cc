@@ -5,6 +5,7 @@
 #include <doctest/doctest.h>
 
 #include "server/ingress/listener.h"
+#include "server/parts/built_parts.h"
 #include "server/process/flags.h"
 
 namespace config_tls_test {

@@ -1,5 +1,5 @@
 // The rule by which owners and accounts may grow, and what charges report.
-#include "jetstream/store/memory_owner.h"
+#include "server/buffers/budget/memory_owner.h"
 
 #include <doctest/doctest.h>
 
@@ -11,7 +11,7 @@
 
 namespace memory_owner_test {
 
-using namespace pipit::js::store;
+using namespace pipit;
 
 constexpr uint64_t kMb = 1 << 20, kLimit = 64 * kMb, kFree = 56 * kMb;
 

@@ -36,7 +36,7 @@ def run(*command: str | Path, folder: Path) -> tuple[int, str]:
 def new_files(root: Path) -> list[str] | None:
     """Of the work tree. None: the history does not reach so far back."""
     status, listed = run("git", "diff", "--diff-filter=A", "-M", "--name-only", FIRST_COMMIT, folder=root)
-    # A file that replaces a part that was left out defines the same names as that part.
+    # A file that replaces a library that was left out defines the same names as its users.
     return [path for path in listed.split() if path not in MADE_OF_OTHERS and not path.startswith(UNCHANGED)
             and not path.endswith("_absent.cc")] if status == 0 else None
 

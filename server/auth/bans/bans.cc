@@ -6,13 +6,13 @@
 #include <map>
 #include <utility>
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/message.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
 #include "server/broker/served_subject.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/config/config_bans.h"
 #include "server/config/config_origins.h"
 #include "server/files/file_path.h"
@@ -30,10 +30,9 @@ constexpr size_t kCopiesOfTable = 3;
 // The copies last for one write, and are of the bans of all accounts, so they are no growth of `owner`. Its own bytes count once
 // more: thus the longest list is refused first. Writes that run now have ended before the next copies are made.
 bool has_room_for_copies(const MemoryOwner& owner, uint64_t copies) {
-  const js::store::MemoryUse& use = owner.use();
+  const MemoryUse& use = owner.use();
   const uint64_t writes = use.bytes_of(MemoryKind::store_writes);
-  const uint64_t coming_back =
-      writes - std::min(writes, js::store::sizes::kInTransit.of(use.limit));
+  const uint64_t coming_back = writes - std::min(writes, sizes::kInTransit.of(use.limit));
   return use.limit == 0 || copies + owner.bytes() <= use.free_bytes() + coming_back;
 }
 

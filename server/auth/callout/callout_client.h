@@ -9,13 +9,14 @@
 #include <string_view>
 
 #include "server/broker/internal_endpoint.h"
+#include "server/broker/reserved_names.h"
 #include "server/buffers/outgoing.h"
 
 namespace pipit {
 
 class CalloutClient final : public InternalEndpoint {
  public:
-  static constexpr std::string_view kRequests = "$SYS.REQ.USER.AUTH";
+  static constexpr std::string_view kRequests = kCalloutRequests;
   static constexpr std::string_view kInboxes = "$SYS._INBOX.";
   // The body of the answer; nothing: there was none in time. Called inside a delivery, where nothing
   // can be published.

@@ -17,6 +17,7 @@
 #include "server/accounts/user_identity.h"
 #include "server/auth/jwt/claim_accounts.h"
 #include "server/auth/jwt/nkey_authenticator.h"
+#include "server/auth/jwt/operator_mode.h"
 #include "server/auth/jwt/user_terms.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"

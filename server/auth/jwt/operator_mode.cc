@@ -17,6 +17,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/domain_prefix.h"
 #include "server/broker/reactor.h"
+#include "transport/platform/clock.h"
 
 namespace pipit {
 namespace {
@@ -33,57 +34,86 @@ void add_system_exports(AccountOptions& system) {
 
 }  // namespace
 
-Result<void> begin_operator_mode(Broker& broker) {
-  const OperatorOptions& options = broker.options.operators;
-  if (!options.enabled()) return {};
-  Result<std::unique_ptr<jwt::Resolver>> resolver = jwt::make_resolver(options.resolver);
+Result<std::unique_ptr<OperatorMode>> OperatorMode::open(Broker& broker) {
+  auto resolver = jwt::make_resolver(broker.options.operators.resolver);
   if (!resolver) return resolver.take_error();
-  Logins::of(broker).claims = std::make_shared<jwt::ClaimAccounts>(
-      broker.options, std::move(resolver).value(),
-      [&broker](AccountOptions now) {
-        add_default_domain(broker.options, now);
-        if (now.name == broker.settings()->system_account()) add_system_exports(now);
-        // Nobody is logged in to one that is new: there is nobody to ask.
-        const bool known = broker.accounts.options(now.name) != nullptr;
-        for (const std::string& line : broker.accounts.configure({now}))
-          broker.log.line(LogLevel::warning, line);
-        if (broker.owner != nullptr) broker.owner->on_accounts_changed();
-        if (known) Logins::of(broker).apply_account_change();
-      },
-      [&broker](const std::string& line) { broker.log.line(LogLevel::warning, line); });
+  auto mode = std::make_unique<OperatorMode>(broker, std::move(resolver).value());
+  mode->await_accounts_of_outboxes();
+  return mode;
+}
+
+OperatorMode::OperatorMode(Broker& broker, std::unique_ptr<jwt::Resolver> resolver)
+    : broker_(broker),
+      claims_(
+          broker.options, std::move(resolver),
+          [this](const AccountOptions& account) { configure(account); },
+          [&broker](const std::string& line) { broker.log.line(LogLevel::warning, line); }) {
+  broker.operators = this;
   // on_accounts_changed() has posted its work to reactor 0 before.
-  claims_of(broker)->await_services_by([&broker](std::function<void()> then) {
+  claims_.await_services_by([&broker](std::function<void()> then) {
     Logins::of(broker).answers->post(broker.reactors[0]->mailbox(), std::move(then));
   });
-  broker.accounts.check_tokens_by([&broker](const ImportRules::Activation& a) {
-    return claims_of(broker)
-        ->activation_fault(std::string(a.importer), std::string(a.exporter), a.subject, a.token,
-                           !a.service)
+  broker.accounts.check_tokens_by([this](const ImportRules::Activation& a) {
+    return claims_
+        .activation_fault(std::string(a.importer), std::string(a.exporter), a.subject, a.token,
+                          !a.service)
         .empty();
   });
-  // An outbox has its stream before the first client comes. A resolver that is away holds up the start once, and not for long.
+}
+
+OperatorMode::~OperatorMode() { broker_.operators = nullptr; }
+
+// On the resolver's thread.
+void OperatorMode::configure(AccountOptions account) {
+  add_default_domain(broker_.options, account);
+  if (account.name == broker_.settings()->system_account()) add_system_exports(account);
+  // Nobody is logged in to one that is new: there is nobody to ask.
+  const bool known = broker_.accounts.options(account.name) != nullptr;
+  for (const std::string& line : broker_.accounts.configure({std::move(account)}))
+    broker_.log.line(LogLevel::warning, line);
+  if (broker_.owner != nullptr) broker_.owner->on_accounts_changed();
+  if (known) Logins::of(broker_).apply_account_change();
+}
+
+// An outbox has its stream before the first client comes. A resolver that is away holds up the start once, and not for long.
+void OperatorMode::await_accounts_of_outboxes() {
   std::vector<std::future<void>> answers;
-  for (const LeafRemote& remote : broker.options.leafnodes.remotes) {
+  for (const LeafRemote& remote : broker_.options.leafnodes.remotes) {
     if (remote.outbox.subjects.empty()) continue;
     const auto found = std::make_shared<std::promise<void>>();
     answers.push_back(found->get_future());
-    claims_of(broker)->find(remote.account, [found](const auto&) { found->set_value(); });
+    claims_.find(remote.account, [found](const auto&) { found->set_value(); });
   }
   const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(5);
   for (const std::future<void>& answer : answers) answer.wait_until(end);
-  return {};
 }
 
-void fetch_account(Broker& broker, const std::string& account) {
-  if (claims_of(broker) != nullptr) claims_of(broker)->find(account, [](const auto&) {});
+std::optional<std::string> OperatorMode::name_in_jwt(const std::string& account) const {
+  const jwt::ClaimAccounts::Account known = claims_.known(account);
+  if (known == nullptr) return std::nullopt;
+  return known->claims.name;
 }
 
-void catch_up_with_hub(Broker& broker) {
-  if (claims_of(broker) == nullptr) return;
-  claims_of(broker)->catch_up();
-  const std::shared_ptr<const Settings> settings = broker.settings();
+std::optional<AccountJwt> OperatorMode::jwt_of(const std::string& account) const {
+  const jwt::ClaimAccounts::Account known = claims_.known(account);
+  if (known == nullptr) return std::nullopt;
+  return AccountJwt{known->token, known->claims.issuer, known->claims.tags, known->tiers,
+                    jwt::has_ended(known->claims, net::unix_clock_ns() / kNsPerSecond)};
+}
+
+void OperatorMode::fetch(const std::string& account) {
+  claims_.find(account, [](const auto&) {});
+}
+
+void OperatorMode::catch_up_with_hub() {
+  claims_.catch_up();
+  const std::shared_ptr<const Settings> settings = broker_.settings();
   for (const LeafRemote& remote : settings->options.leafnodes.remotes)
-    if (!remote.outbox.subjects.empty()) fetch_account(broker, remote.account);
+    if (!remote.outbox.subjects.empty()) fetch(remote.account);
+}
+
+void OperatorMode::await_jetstream_by(std::function<void(std::function<void()>)> wait) {
+  claims_.await_jetstream_by(std::move(wait));
 }
 
 }  // namespace pipit

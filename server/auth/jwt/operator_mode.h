@@ -1,21 +1,47 @@
-// Operator mode of a server: its accounts come from JWTs, and change while it runs.
+// OperatorMode: the accounts of a server that come from JWTs, and change while it runs. It is Broker::operators.
+//
+// Destroy it after the broker's Logins, which end the thread of the resolver.
 #pragma once
+#include <functional>
+#include <memory>
+#include <optional>
 #include <string>
 
 #include "pipit/result.h"
+#include "server/auth/jwt/claim_accounts.h"
+#include "server/broker/broker.h"
+#include "server/broker/operator_service.h"
 
 namespace pipit {
 
-struct Broker;
+class OperatorMode final : public OperatorService {
+ public:
+  // [before the reactors run] For options that name operators. Errc::io: the directory of the resolver cannot be used.
+  static Result<std::unique_ptr<OperatorMode>> open(Broker& broker);
+  OperatorMode(Broker& broker, std::unique_ptr<jwt::Resolver> resolver);
+  ~OperatorMode() override;
 
-// Makes Logins::claims, if the options name operators. Errc::io: the directory of the resolver cannot be used.
-// Before the reactors run.
-Result<void> begin_operator_mode(Broker& broker);
-// [any thread] Has the resolver asked for an account that the server needs although none of its users has come. Does nothing
-// outside of operator mode.
-void fetch_account(Broker& broker, const std::string& account);
-// [any thread] A link of the system account to a hub has begun: asks for the JWTs that have changed meanwhile. Does nothing
-// outside of operator mode.
-void catch_up_with_hub(Broker& broker);
+  jwt::ClaimAccounts& claims() { return claims_; }
+
+  // OperatorService
+  std::optional<std::string> name_in_jwt(const std::string& account) const override;
+  std::optional<AccountJwt> jwt_of(const std::string& account) const override;
+  void fetch(const std::string& account) override;
+  void catch_up_with_hub() override;
+  void await_jetstream_by(std::function<void(std::function<void()>)> wait) override;
+
+ private:
+  void configure(AccountOptions account);
+  void await_accounts_of_outboxes();
+
+  Broker& broker_;
+  jwt::ClaimAccounts claims_;
+};
+
+// Null outside of operator mode.
+inline jwt::ClaimAccounts* claims_of(const Broker& broker) {
+  return broker.operators == nullptr ? nullptr
+                                     : &static_cast<OperatorMode*>(broker.operators)->claims();
+}
 
 }  // namespace pipit

@@ -12,7 +12,6 @@
 #include "server/accounts/tokens/openid/presence_data.h"
 #include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
-#include "server/auth/authenticators.h"
 #include "server/broker/broker.h"
 #include "transport/loop.h"
 #include "transport/platform/clock.h"
@@ -315,10 +314,6 @@ bool OpenIdAuthenticator::is_signed_by_key(std::string_view text, const openid::
   });
   if (right) right_.insert(digest);
   return right;
-}
-
-void add_openid_authenticator(const Broker& broker, Authenticators& authenticators) {
-  authenticators.emplace_back(AuthMethod::openid, std::make_unique<OpenIdAuthenticator>(broker));
 }
 
 }  // namespace pipit

@@ -4,11 +4,11 @@
 #include <atomic>
 #include <utility>
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/to_size.h"
 #include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/buffers/budget/limit_sizes.h"
 
 namespace pipit {
 namespace {

@@ -1,12 +1,12 @@
 #include "server/broker/backpressure/paused_publishers.h"
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
+#include "server/buffers/budget/limit_sizes.h"
 
 namespace pipit {
 namespace {
@@ -53,8 +53,8 @@ void PausedPublishers::resume_links(Reactor& reactor, const Origin& receiver) {
 // Far below max_pending, because many clients may read a backlog at once, and all of them have to fit into the limit.
 size_t consumer_pause_limit(Reactor& reactor) {
   if (!reactor.memory().has_limit()) return SIZE_MAX;
-  return js::store::sizes::kDeliveriesToClient.within(
-      reactor.broker().memory.limit(), to_size(reactor.settings().options.max_pending) / 16);
+  return sizes::kDeliveriesToClient.within(reactor.broker().memory.limit(),
+                                           to_size(reactor.settings().options.max_pending) / 16);
 }
 
 // Clients on sockets may not use such a reply subject.

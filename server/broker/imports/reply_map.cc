@@ -22,14 +22,14 @@ void append_digits(std::string& out, uint64_t number, size_t count) {
 
 }  // namespace
 
-ReplyMap::ReplyMap(uint16_t reactor, Random& random, std::shared_ptr<js::store::MemoryOwner> owner)
+ReplyMap::ReplyMap(uint16_t reactor, Random& random, std::shared_ptr<MemoryOwner> owner)
     : root_([&] {
         std::string root(kPrefix);
         append_digits(root, reactor, 2);
         append_digits(root, random.next(), kPart - 2);
         return root += '.';
       }()),
-      charge_(std::move(owner), js::store::MemoryKind::connections) {}
+      charge_(std::move(owner), MemoryKind::connections) {}
 
 std::optional<uint16_t> ReplyMap::reactor_of(std::string_view reply) {
   if (reply.size() != kPrefix.size() + 2 * kPart + 1 || !reply.starts_with(kPrefix))

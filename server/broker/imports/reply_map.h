@@ -20,8 +20,8 @@
 #include <utility>
 #include <vector>
 
-#include "jetstream/store/memory_owner.h"
 #include "server/accounts/import.h"
+#include "server/buffers/budget/memory_owner.h"
 #include "server/crypto/identity.h"
 
 namespace pipit {
@@ -53,7 +53,7 @@ class ReplyMap {
   };
 
   // `random` makes root(), which other servers cannot guess.
-  ReplyMap(uint16_t reactor, Random& random, std::shared_ptr<js::store::MemoryOwner> owner);
+  ReplyMap(uint16_t reactor, Random& random, std::shared_ptr<MemoryOwner> owner);
 
   // What all reply subjects of this reactor begin with: "_R_.<6>.". Another server needs interest in it to answer.
   const std::string& root() const { return root_; }
@@ -103,7 +103,7 @@ class ReplyMap {
   const std::string root_;
   std::atomic<size_t> measured_{0};
   mutable std::mutex mutex_;
-  js::store::MemoryCharge charge_;
+  MemoryCharge charge_;
   std::unordered_map<const ServiceRoute*, Entries> by_route_;
   std::unordered_map<std::string_view, Entries::iterator> by_reply_;  // texts lie in the entries
 };

@@ -6,6 +6,7 @@
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/broker/server_stamp.h"
 #include "server/broker/trace/trace_request.h"
 #include "server/buffers/outgoing.h"
 #include "transport/loop.h"
@@ -138,7 +139,6 @@ void MessageTrace::send() {
   }
   // A slow subscriber may keep the message for long, and this with it.
   std::string events = std::exchange(events_, {});
-  if (broker_.system == nullptr) return;
   if (left_out_ > 0)
     events += "," + TraceEvent(broker_, "eg")
                         .say("error", "The trace is too large: " + std::to_string(left_out_) +
@@ -147,7 +147,10 @@ void MessageTrace::send() {
   std::string text;
   proto::JsonWriter json(text);
   json.begin_object();
-  broker_.system->write_stamp(json.key("server"));
+  if (broker_.system != nullptr)
+    broker_.system->write_stamp(json.key("server"));
+  else
+    ServerStamp(broker_).write(json.key("server"));
   text += R"(,"request":{)";
   if (headers_ != "{}") text += "\"header\":" + headers_ + ',';
   text += "\"msgsize\":" + std::to_string(size_) + "},\"events\":[" + events + "]}";

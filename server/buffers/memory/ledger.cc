@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/quote.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/buffers/memory/estimates.h"
 #include "transport/loop.h"
 
@@ -43,7 +43,7 @@ std::string MemorySnapshot::owners_text() const {
 
 MemoryLedger::MemoryLedger(uint64_t limit, std::function<void(const std::string&)> log,
                            int64_t wall_offset_ns)
-    : use_(std::make_shared<js::store::MemoryUse>()),
+    : use_(std::make_shared<MemoryUse>()),
       log_(log ? std::move(log) : [](const std::string&) {}),
       wall_offset_ns_(wall_offset_ns),
       arrivals_(new_owner({}, "the group of connections before their login")),

@@ -1,4 +1,4 @@
-// MemoryLedger: the server's view of its budget (js::store::MemoryUse): what holds its memory, how near that is to
+// MemoryLedger: the server's view of its budget (MemoryUse): what holds its memory, how near that is to
 // `memory_limit`, and the owners that no single part has. It tells the log and health when somebody has paid for the limit.
 //
 // Any thread may use it. It counts with and without a limit. Sizes are bytes as the allocator hands them out.
@@ -15,18 +15,11 @@
 #include <unordered_map>
 #include <vector>
 
-#include "jetstream/store/memory_owner.h"
+#include "server/buffers/budget/memory_owner.h"
 #include "server/buffers/memory/estimates.h"
 #include "transport/slab.h"
 
 namespace pipit {
-
-using js::store::kMemoryKinds;
-using js::store::MemoryCharge;
-using js::store::MemoryHolding;
-using js::store::MemoryKind;
-using js::store::MemoryOwner;
-using js::store::MemoryPressure;
 
 // The name of the enumerator, for JSON keys and labels of metrics.
 std::string_view name_of(MemoryKind kind);
@@ -71,9 +64,9 @@ class MemoryLedger {
   // Cheap enough for each message.
   MemoryPressure pressure() const { return use_->pressure.load(std::memory_order_relaxed); }
   // For js::Settings::memory.
-  const std::shared_ptr<js::store::MemoryUse>& jetstream() const { return use_; }
+  const std::shared_ptr<MemoryUse>& jetstream() const { return use_; }
   // For a MemoryCharge without an owner.
-  operator js::store::MemoryUse&() const { return *use_; }  // NOLINT(google-explicit-constructor)
+  operator MemoryUse&() const { return *use_; }  // NOLINT(google-explicit-constructor)
   // See the constructor of MemoryOwner.
   std::shared_ptr<MemoryOwner> new_owner(std::string_view account, std::string name) const;
   // The same one for all connections of a user, while any of them keeps it.
@@ -126,7 +119,7 @@ class MemoryLedger {
   uint64_t sum_of(MemoryKind first, MemoryKind last) const;
   void on_refusal(const std::string& text);
 
-  const std::shared_ptr<js::store::MemoryUse> use_;
+  const std::shared_ptr<MemoryUse> use_;
   const std::function<void(const std::string&)> log_;
   const int64_t wall_offset_ns_;
   std::shared_ptr<MemoryOwner> arrivals_, request_heads_;

@@ -17,13 +17,14 @@
 #include "pipit/result.h"
 #include "protocol/jetstream/api_requests.h"
 #include "server/auth/bans/ban.h"
+#include "server/broker/own_streams.h"
 #include "server/fronts/front.h"
 
 namespace pipit::fronts {
 
 class BanBucket {
  public:
-  static constexpr std::string_view kStream = "KV_PIPIT_BANS";
+  static constexpr std::string_view kStream = kBanStream;
   static constexpr size_t kMaxEntries = 100'000;
   static constexpr int64_t kAnswerNs = 5 * kNsPerSecond;
 

@@ -7,11 +7,11 @@
 #include <string_view>
 
 #include "protocol/subject.h"
+#include "server/broker/own_streams.h"
 
 namespace pipit::fronts {
 namespace {
 
-constexpr const char* kCreatedKey = "pipit.origin.created";
 constexpr const char* kSubjectsKey = "pipit.origin.subjects";  // each is followed by a blank
 constexpr const char* kOtherSubjectsKey = "pipit.origin.other_subjects";
 constexpr const char* kCompleteKey = "pipit.copy.complete";
@@ -41,7 +41,7 @@ js::StreamConfig copy_config(const js::StreamConfig& origin, int64_t created_ns,
   // A client that deleted a message here would be told of success, and all other fronts would keep it.
   copy.deny_delete = true;
   copy.deny_purge = !origin.allow_rollup;  // rollups need purges
-  copy.metadata[kCreatedKey] = std::to_string(created_ns);
+  copy.metadata[kOriginCreatedKey] = std::to_string(created_ns);
   std::string& subjects = copy.metadata[kSubjectsKey];
   if (!origin.subject_transform)
     for (const std::string& subject : origin.subjects) subjects.append(subject).append(" ");
@@ -52,7 +52,7 @@ js::StreamConfig copy_config(const js::StreamConfig& origin, int64_t created_ns,
 }
 
 int64_t origin_created_ns(const js::StreamConfig& config) {
-  const std::string_view text = metadata_value(config, kCreatedKey);
+  const std::string_view text = metadata_value(config, kOriginCreatedKey);
   int64_t created_ns = 0;
   if (config.mirror) std::from_chars(text.data(), text.data() + text.size(), created_ns);
   return created_ns;

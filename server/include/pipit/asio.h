@@ -426,6 +426,24 @@ class AsioRunner final : public AsioTask, public std::enable_shared_from_this<As
   bool waits_for_fd_ = false, is_yielding_ = false;
 };
 
+inline Options without_threads(Options options) {
+  options.reactors = 0;
+  options.loop = nullptr;
+  return options;
+}
+
+inline Result<std::shared_ptr<Server>> start_on(asio::io_context& io,
+                                                Result<std::unique_ptr<Server>> server) {
+  if (!server.ok()) return server.take_error();
+  PIPIT_TRY(server->start());
+  const int fd = ::fcntl(server->fd(), F_DUPFD_CLOEXEC, 0);
+  if (fd < 0)
+    return Error{Errc::io, errno, "serve", "cannot duplicate the descriptor of the server"};
+  const auto runner = std::make_shared<AsioRunner>(io, std::move(server).value(), fd);
+  runner->start();
+  return std::shared_ptr<Server>(runner, runner->server());
+}
+
 }  // namespace detail
 
 // Creates and starts a server that runs in handlers of `io`; `reactors` and `loop` of the options are
@@ -433,17 +451,13 @@ class AsioRunner final : public AsioTask, public std::enable_shared_from_this<As
 // thread may run `io`; on another one run() throws std::logic_error. For an io_context with several
 // threads, use Server::create().
 inline Result<std::shared_ptr<Server>> serve(detail::asio::io_context& io, Options options) {
-  options.reactors = 0;
-  options.loop = nullptr;
-  auto server = Server::create(std::move(options));
-  if (!server.ok()) return server.take_error();
-  PIPIT_TRY(server->start());
-  const int fd = ::fcntl(server->fd(), F_DUPFD_CLOEXEC, 0);
-  if (fd < 0)
-    return Error{Errc::io, errno, "serve", "cannot duplicate the descriptor of the server"};
-  const auto runner = std::make_shared<detail::AsioRunner>(io, std::move(server).value(), fd);
-  runner->start();
-  return std::shared_ptr<Server>(runner, runner->server());
+  return detail::start_on(io, Server::create(detail::without_threads(std::move(options))));
+}
+// Does the same with Server::create_with().
+inline Result<std::shared_ptr<Server>> serve(detail::asio::io_context& io, Options options,
+                                             const PartList& parts) {
+  return detail::start_on(io,
+                          Server::create_with(detail::without_threads(std::move(options)), parts));
 }
 
 #endif

@@ -191,6 +191,24 @@ PIPIT_API int pipit_server_open(uint32_t abi, pipit_str config, const pipit_hook
 PIPIT_API int pipit_server_open_with_login(uint32_t abi, pipit_str config, const pipit_hooks* hooks,
                                            const pipit_login_hook* login, pipit_server** out,
                                            pipit_error* err);
+/* The optional parts of a server; pipit/parts.h describes them. [any] The results are constants. */
+typedef struct pipit_part pipit_part;
+PIPIT_API const pipit_part* pipit_part_jetstream(void);
+PIPIT_API const pipit_part* pipit_part_mqtt(void);
+PIPIT_API const pipit_part* pipit_part_history(void);
+PIPIT_API const pipit_part* pipit_part_presence(void);
+PIPIT_API const pipit_part* pipit_part_http(void);
+PIPIT_API const pipit_part* pipit_part_tokens(void);
+PIPIT_API const pipit_part* pipit_part_fronts(void);
+PIPIT_API const pipit_part* pipit_part_monitor(void);
+PIPIT_API const pipit_part* pipit_part_outbox(void);
+PIPIT_API const pipit_part* pipit_part_leaf(void);
+/* Server::create_with(): like the two calls above, but the server has only the core and `count`
+ * parts. `login` may be null, and so may `parts` if `count` is 0. */
+PIPIT_API int pipit_server_open_with_parts(uint32_t abi, pipit_str config, const pipit_hooks* hooks,
+                                           const pipit_login_hook* login,
+                                           const pipit_part* const* parts, size_t count,
+                                           pipit_server** out, pipit_error* err);
 /* [owner] Accepts connections. */
 PIPIT_API int pipit_server_start(pipit_server* server, pipit_error* err);
 /* [any] Server::lame_duck(). `done` is called when no client is left; it may be null. */

@@ -23,6 +23,7 @@
 #include <pipit/connections.h>
 #include <pipit/export.h>
 #include <pipit/options.h>
+#include <pipit/parts.h>
 #include <pipit/result.h>
 
 #include <chrono>
@@ -47,7 +48,13 @@ class PIPIT_API Server {
   // Checks the options and opens all ports, but accepts no connections yet. With JetStream it also
   // opens the store, which takes longer if the store has to be recovered, and starts the two
   // threads of the store; it leaves no other thread running. After an error nothing is left open.
+  // The server has all parts that the library was built with.
   static Result<std::unique_ptr<Server>> create(Options options) noexcept;
+  // Does the same for a server that has the core, `parts`, and the parts that these bring.
+  // Errc::not_built: the options need another part, which the text names, or the library was built
+  // without one of `parts`. reload() refuses such options in the same way.
+  static Result<std::unique_ptr<Server>> create_with(Options options,
+                                                     const PartList& parts) noexcept;
   // [owner] Allowed in any state.
   //   Own threads: calls stop() first. In a callback on one of these threads the destructor returns at
   //     once, and the server stops afterwards.

@@ -1,5 +1,4 @@
-if get_option('jetstream')
-  sources = files('earlier_copy.cc', 'encrypted_files.cc', 'import_accounts.cc', 'import_record.cc', 'nats_store.cc',
-    'source_positions.cc', 'store_secrets.cc', 'stored_settings.cc', 'stream_copier.cc')
-  server_libs += static_library('pipit_import', sources, kwargs: for_size, dependencies: [server_needs, sodium])
+if has_part['jetstream']
+  jetstream_host_cold += files('earlier_copy.cc', 'encrypted_files.cc', 'import_accounts.cc', 'import_record.cc',
+    'nats_store.cc', 'source_positions.cc', 'store_secrets.cc', 'stored_settings.cc', 'stream_copier.cc')
 endif

@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -11,12 +12,12 @@
 
 #include "jetstream/jetstream.h"
 #include "server/accounts/with_jetstream.h"
-#include "server/auth/jwt/claim_accounts.h"
-#include "server/auth/logins.h"
 #include "server/broker/broker.h"
+#include "server/broker/operator_service.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/js_host.h"
 #include "server/jetstream_host/setup/configured_streams.h"
+#include "server/jetstream_host/setup/streams_of_parts.h"
 #include "server/jetstream_host/setup/unreachable_streams.h"
 
 namespace pipit {
@@ -30,9 +31,8 @@ js::AccountLimits limits_of(const Accounts& accounts, const std::string& account
 std::map<std::string, js::AccountLimits> tiers_of(const Broker& broker,
                                                   const std::string& account) {
   std::map<std::string, js::AccountLimits> tiers;
-  const jwt::ClaimAccounts::Account known =
-      claims_of(broker) == nullptr ? nullptr : claims_of(broker)->known(account);
-  if (known != nullptr)
+  if (broker.operators == nullptr) return tiers;
+  if (const std::optional<AccountJwt> known = broker.operators->jwt_of(account))
     for (const auto& [name, said] : known->tiers) tiers[name] = jetstream_limits(said);
   return tiers;
 }
@@ -91,6 +91,7 @@ void begin(Broker& broker, js::JetStream& jetstream, const std::string& account)
         if (const auto back = manager.bring_back(true); !back)
           broker.log.line(LogLevel::error,
                           "JetStream of account " + account + ": " + back.error().text);
+        warn_of_streams_without_part(broker, manager);
         manager.run_on_worker([&broker, &manager] { settle_configured_streams(broker, manager); });
         if (broker.owner != nullptr) broker.owner->on_streams_opened(account);
         // A reload that came meanwhile found nothing to end.
@@ -162,8 +163,8 @@ js::AccountLimits jetstream_limits(const AccountJetStream& said) {
 }
 
 Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
-  if (jwt::ClaimAccounts* const claims = claims_of(broker))
-    claims->await_jetstream_by([&broker](const std::function<void()>& then) {
+  if (broker.operators != nullptr)
+    broker.operators->await_jetstream_by([&broker](const std::function<void()>& then) {
       broker.reactors[0]->mailbox().post(
           [&broker, then] { await_jetstream_accounts(broker, then); });
     });
@@ -175,6 +176,7 @@ Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
     js::Manager& manager = add(broker, jetstream, account, hosts);
     for (size_t i = 0; i < hosts.size(); ++i) hosts[i]->take_in(manager.guest(i));
     PIPIT_TRY(manager.bring_back(false));
+    warn_of_streams_without_part(broker, manager);
   }
   return {};
 }

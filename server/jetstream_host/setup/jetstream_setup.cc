@@ -11,13 +11,14 @@
 #include <filesystem>
 #include <functional>
 #include <iterator>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "protocol/go_duration.h"
-#include "server/auth/jwt/operator_mode.h"
 #include "server/auth/permit_checks.h"
 #include "server/broker/broker.h"
+#include "server/broker/operator_service.h"
 #include "server/broker/reactor.h"
 #include "server/config/config_origins.h"
 #include "server/crypto/identity.h"
@@ -146,7 +147,7 @@ void tell(const Broker& broker, const js::Settings& settings) {
   say("  Max Storage:     " + told(settings.max->file));
   say("  Store Directory: \"" + settings.folder + "\"");
   if (!settings.domain.empty()) say("  Domain:          " + settings.domain);
-  if (settings.folder == js::store::kNoDisk)
+  if (settings.folder == kNoDisk)
     return broker.log.line(LogLevel::warning, "No disk is used: all streams end with the server");
   say("  Sync:            " +
       (settings.sync_always
@@ -156,25 +157,12 @@ void tell(const Broker& broker, const js::Settings& settings) {
 
 }  // namespace
 
-void CloseJetStream::operator()(js::JetStream* jetstream) const { delete jetstream; }
-
 void start_jetstream(Broker& broker, js::JetStream& jetstream) {
   jetstream.started();
   // Their sources, schedules and sessions must not wait for the first login.
-  if (broker.options.operators.enabled())
+  if (broker.operators != nullptr)
     for (const auto& [account, streams] : jetstream.streams_on_disk())
-      if (nkey::is_public(account, nkey::Kind::account)) fetch_account(broker, account);
-}
-
-void tell_jetstream_clients(js::JetStream& jetstream, size_t reactor) {
-  for (js::Manager* const account : jetstream.all()) account->guest(reactor).server_stops();
-}
-
-std::string refuse_jetstream(std::string_view endpoint, bool in_system_account) {
-  if (!js::Api::answers(endpoint)) return {};
-  // There it is told apart from what a server says of itself.
-  const bool known = !in_system_account || endpoint == "INFO";
-  return js::Api::refuse(known ? endpoint : "?", js::api_error(js::JsErr::not_enabled_for_account));
+      if (nkey::is_public(account, nkey::Kind::account)) broker.operators->fetch(account);
 }
 
 void take_jetstream_options(Broker& broker, js::JetStream& jetstream) {
@@ -190,14 +178,12 @@ void take_jetstream_options(Broker& broker, js::JetStream& jetstream) {
   change_jetstream_accounts(broker, jetstream);
 }
 
-void begin_stop_jetstream(js::JetStream& jetstream) { jetstream.begin_stop(); }
-
-Result<JetStreamOwner> open_jetstream(Broker& broker) {
+Result<std::unique_ptr<js::JetStream>> open_jetstream(Broker& broker) {
   js::Settings settings = jetstream_settings(broker);
   const JetStreamOptions& said = broker.options.jetstream;
   const std::string place = said.store_dir.empty() ? place_of(broker.options, said.enabled)
                                                    : place_of(broker.options, said.store_dir);
-  if (settings.folder == js::store::kNoDisk) {
+  if (settings.folder == kNoDisk) {
     if (settings.max->file < 0) settings.max->file = default_without_disk(settings.memory->limit);
   } else if (auto made = js::store::make_directories(settings.folder); !made) {
     Error why = made.take_error();
@@ -224,7 +210,7 @@ Result<JetStreamOwner> open_jetstream(Broker& broker) {
     return why;
   };
   if (!opened) return failed(opened.take_error());
-  JetStreamOwner jetstream(std::move(opened).value().release());
+  std::unique_ptr<js::JetStream> jetstream = std::move(opened).value();
   jetstream->set_batch_limits(batch_limits(said));
   if (auto added = open_jetstream_accounts(broker, *jetstream); !added)
     return failed(added.take_error());
@@ -235,13 +221,6 @@ Result<JetStreamOwner> open_jetstream(Broker& broker) {
 
 bool has_jetstream(const Broker& broker, std::string_view account) {
   return broker.jetstream != nullptr && broker.jetstream->find(account) != nullptr;
-}
-
-bool has_consumer(const Broker& broker, std::string_view account, std::string_view stream,
-                  std::string_view name) {
-  if (!has_jetstream(broker, account)) return false;
-  const js::SetupRef there = broker.jetstream->find(account)->catalogue().find(stream);
-  return there != nullptr && there->consumers->find(name) != nullptr;
 }
 
 bool has_stream(const Broker& broker, std::string_view account, std::string_view name) {

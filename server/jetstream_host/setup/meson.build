@@ -1,7 +1,5 @@
-sources = files('configured_streams.cc', 'declared_streams.cc', 'jetstream_accounts.cc',
-  'jetstream_setup.cc', 'outbox_stream.cc', 'start_watch.cc', 'store_folder.cc', 'unreachable_streams.cc')
-if not get_option('jetstream')
-  sources = files('jetstream_absent.cc')
+if has_part['jetstream']
+  jetstream_host_cold += files('configured_streams.cc', 'declared_streams.cc', 'jetstream_accounts.cc',
+    'jetstream_setup.cc', 'outbox_stream.cc', 'start_watch.cc', 'store_folder.cc', 'streams_of_parts.cc',
+    'unreachable_streams.cc')
 endif
-server_libs += static_library('pipit_jetstream_host_setup', sources, kwargs: for_size,
-  dependencies: server_needs)

@@ -62,6 +62,7 @@ bool is_outbox_stream(const StreamConfig& config) {
 }
 
 void settle_outbox_streams(Broker& broker, js::Manager& manager) {
+  if (!broker.parts.has(PartId::outbox)) return;
   const std::shared_ptr<const Settings> settings = broker.settings();
   std::vector<const LeafOutbox*> wanted;
   for (const LeafRemote& remote : settings->options.leafnodes.remotes)

@@ -21,6 +21,7 @@ bool is_outbox_stream(const StreamConfig& config);
 
 // Gives the account of `manager` the streams of the outboxes in the current settings. The stream of any other outbox takes
 // no more messages, and is deleted if it is empty. Outbox reports a stream that cannot be made.
+// A server without the part outbox changes none of these streams.
 // [before the reactors run, so that no publish comes too early, or on the worker of `manager`]
 void settle_outbox_streams(Broker& broker, js::Manager& manager);
 

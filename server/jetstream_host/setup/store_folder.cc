@@ -72,7 +72,7 @@ std::string default_store_dir(const std::string& domain) {
 }
 
 std::string jetstream_folder_of(const JetStreamOptions& options) {
-  if (options.store_dir == js::store::kNoDisk) return options.store_dir;
+  if (options.store_dir == kNoDisk) return options.store_dir;
   return find_jetstream_folder(options.store_dir.empty() ? default_store_dir(options.domain)
                                                          : options.store_dir);
 }

@@ -27,7 +27,7 @@ std::string own_store_dir(std::string domain);
 // "nats". Whether a server runs there does not matter.
 std::string default_store_dir(const std::string& domain);
 
-// find_jetstream_folder() of the configured or the default `store_dir`. js::store::kNoDisk stays as it is.
+// find_jetstream_folder() of the configured or the default `store_dir`. kNoDisk stays as it is.
 std::string jetstream_folder_of(const JetStreamOptions& options);
 
 }  // namespace pipit

@@ -1,7 +1,4 @@
-sources = files('hub_lookup.cc', 'hub_streams.cc', 'outbox.cc', 'outbox_aside.cc', 'outbox_delivery.cc',
-  'outbox_lookup.cc', 'outbox_marks.cc', 'outbox_window.cc')
-if not get_option('jetstream')
-  sources = files('outbox_absent.cc')
+if has_part['outbox']
+  leaf_cold += files('hub_lookup.cc', 'hub_streams.cc', 'outbox.cc', 'outbox_aside.cc', 'outbox_delivery.cc',
+    'outbox_lookup.cc', 'outbox_marks.cc', 'outbox_window.cc')
 endif
-server_libs += static_library('pipit_leaf_outbox', sources, kwargs: for_size,
-  dependencies: server_needs)

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/outbox_copy.h"
@@ -12,9 +11,10 @@
 #include "protocol/sha256.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
-#include "server/auth/jwt/operator_mode.h"
 #include "server/broker/broker.h"
+#include "server/broker/operator_service.h"
 #include "server/broker/reactor.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/client/inproc_clients.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
@@ -64,9 +64,11 @@ Outbox::Outbox(Broker& broker, Reactor& home, const LeafRemote& remote)
 }
 
 OutboxInfo Outbox::status() const {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   OutboxInfo status = status_;
   if (status.fault.empty()) status.fault = unchanged_;
+  lock.unlock();
+  count_waiting(broker_, status);
   return status;
 }
 
@@ -163,7 +165,7 @@ void Outbox::stop_reading() {
 void Outbox::open_later(const std::string& why) {
   stop_reading();
   set_fault(why);
-  fetch_account(broker_, account_);
+  if (broker_.operators != nullptr) broker_.operators->fetch(account_);
   (void)client_->call_later(
       answers_, kAgain,
       [weak = weak_from_this()](const auto&) {
@@ -274,7 +276,7 @@ void Outbox::begin_reading() {
 
 // Under `memory_limit` all outboxes share a part of it, and have the smallest windows while memory is short.
 size_t Outbox::most_read_ahead() const {
-  using js::store::sizes::kOutboxWindows;
+  using sizes::kOutboxWindows;
   if (broker_.memory.limit() == 0) return kMostBytes;
   if (broker_.memory.pressure() != MemoryPressure::none) return to_size(kOutboxWindows.least);
   const auto outboxes =

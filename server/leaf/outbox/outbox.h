@@ -21,7 +21,7 @@
 //   outbox_aside.cc     subjects that the hub does not take
 //   outbox_lookup.cc    settles messages of which it is not known whether the hub has them
 //
-// Lives on the reactor of the link. start(), stop(), status() and inbox() are for any thread.
+// Lives on the reactor of the link. LinkOutbox says which calls are for any thread.
 //
 // An answer of the hub is late only some time after the hub has answered a PING that followed the message, so a slow
 // line causes no repeats. Messages of a subject that the hub does not take stay in the stream and take no memory; when
@@ -52,6 +52,7 @@
 #include "server/leaf/outbox/hub_streams.h"
 #include "server/leaf/outbox/outbox_marks.h"
 #include "server/leaf/outbox/outbox_window.h"
+#include "server/leaf/remotes/link_outbox.h"
 
 namespace pipit {
 
@@ -60,19 +61,17 @@ class HubLookup;
 class OutboundLeafLink;
 class Reactor;
 
-class Outbox : public std::enable_shared_from_this<Outbox> {
+class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outbox> {
  public:
   Outbox(Broker& broker, Reactor& home, const LeafRemote& remote);
 
-  void start();
-  void stop();
-  OutboxInfo status() const;
-  // Begins the subjects on which the hub answers: "_INBOX.<random>."
-  const std::string& inbox() const { return answer_inbox_; }
-
-  // [home] Both sides know each other's interest. `link` lives until link_down().
-  void link_up(OutboundLeafLink& link);
-  void link_down();
+  // LinkOutbox
+  void start() override;
+  void stop() override;
+  OutboxInfo status() const override;
+  const std::string& inbox() const override { return answer_inbox_; }
+  void link_up(OutboundLeafLink& link) override;
+  void link_down() override;
 
  private:
   using Then = std::function<void(Result<MessageView>)>;

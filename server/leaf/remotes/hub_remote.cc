@@ -9,11 +9,10 @@
 #include "protocol/quote.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
-#include "server/auth/jwt/operator_mode.h"
 #include "server/broker/broker.h"
+#include "server/broker/operator_service.h"
 #include "server/broker/reactor.h"
-#include "server/fronts/front.h"
-#include "server/fronts/fronts.h"
+#include "server/fronts/front_service.h"
 #include "server/https/host_port.h"
 #include "server/leaf/remotes/hub_login.h"
 #include "server/leaf/remotes/outbound_leaf_link.h"
@@ -24,7 +23,7 @@ namespace {
 
 // The hub keeps back what `deny_imports` names: also the subjects of the outbox, and never its answers. The link applies
 // all rules itself, too.
-LeafRemote as_announced(LeafRemote remote, const Outbox* outbox) {
+LeafRemote as_announced(LeafRemote remote, const LinkOutbox* outbox) {
   if (outbox == nullptr) return remote;
   std::vector<std::string>& denied = remote.deny_imports;
   denied.insert(denied.end(), remote.outbox.subjects.begin(), remote.outbox.subjects.end());
@@ -61,15 +60,14 @@ int64_t soon(int64_t reconnect_ns) {
 }  // namespace
 
 HubRemote::HubRemote(Broker& broker, LeafDirectory& directory, LeafRemote remote,
-                     MakeStream make_stream)
+                     MakeStream make_stream, LinkOutbox::Make make_outbox)
     : broker_(broker),
       directory_(directory),
       remote_(std::move(remote)),
       make_stream_(std::move(make_stream)),
       account_(broker.accounts.get(remote_.account)),
       home_(home_of(broker, remote_, account_)),
-      outbox_(remote_.outbox.subjects.empty() ? nullptr
-                                              : std::make_shared<Outbox>(broker, home_, remote_)),
+      outbox_(remote_.outbox.subjects.empty() ? nullptr : make_outbox(broker, home_, remote_)),
       announced_(as_announced(remote_, outbox_.get())),
       changed_(std::chrono::steady_clock::now()) {
   for (const std::string& text : remote_.urls)
@@ -243,9 +241,9 @@ void HubRemote::take(const std::shared_ptr<Dialed>& dialed, const std::string& c
     events.on_open = [outbox = outbox_](OutboundLeafLink& link) { outbox->link_up(link); };
     events.inbox = outbox_->inbox();
   }
-  if (account_.name == broker_.settings()->system_account())
+  if (broker_.operators != nullptr && account_.name == broker_.settings()->system_account())
     events.on_open = [&broker = broker_, for_outbox = events.on_open](OutboundLeafLink& link) {
-      catch_up_with_hub(broker);
+      broker.operators->catch_up_with_hub();
       if (for_outbox) for_outbox(link);
     };
   if (remote_.rooms)
@@ -277,13 +275,13 @@ void HubRemote::take(const std::shared_ptr<Dialed>& dialed, const std::string& c
 }
 
 void HubRemote::tell_front(OutboundLeafLink& link) {
-  fronts::Front* const front = broker_.fronts->find(account_);
-  if (front == nullptr || stopped_.load()) return;
+  if (stopped_.load()) return;
   const auto after_round_trip = [home = &home_, id = link.origin()](std::function<void()> then) {
     if (Endpoint* const open = home->find(id))
       static_cast<LeafLink*>(open)->after_round_trip(std::move(then));
   };
-  front->link_up({link.cid(), link.domain(), link.max_message(), after_round_trip});
+  broker_.fronts->link_up(account_,
+                          {link.cid(), link.domain(), link.max_message(), after_round_trip});
 }
 
 void HubRemote::lower_max_payload(size_t refused) {
@@ -312,11 +310,7 @@ void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
   connected_ = false;
   const bool was_joined = std::exchange(joined_, false);
   if (outbox_) outbox_->link_down();
-  // A link may close inside a delivery. The front may have the link of a later remote by now, and checks that.
-  if (remote_.rooms)
-    broker_.fronts->post(account_, [id = link().cid](fronts::Front* front) {
-      if (front != nullptr) front->link_down(id);
-    });
+  if (remote_.rooms) broker_.fronts->link_down(account_, link().cid);
   {
     const std::lock_guard lock(mutex_);
     link_ = {};

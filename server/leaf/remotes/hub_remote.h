@@ -17,7 +17,7 @@
 #include "pipit/leafnodes.h"
 #include "server/crypto/identity.h"
 #include "server/dial/dialer.h"
-#include "server/leaf/outbox/outbox.h"
+#include "server/leaf/remotes/link_outbox.h"
 #include "server/threads/mailbox.h"
 #include "transport/byte_stream.h"
 #include "transport/worker_pool.h"
@@ -37,7 +37,9 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   using MakeStream =
       std::function<std::unique_ptr<net::ByteStream>(uint16_t reactor, Dialed& dialed)>;
 
-  HubRemote(Broker& broker, LeafDirectory& directory, LeafRemote remote, MakeStream make_stream);
+  // `make_outbox` is called if `remote` has an outbox.
+  HubRemote(Broker& broker, LeafDirectory& directory, LeafRemote remote, MakeStream make_stream,
+            LinkOutbox::Make make_outbox);
 
   const LeafRemote& options() const { return remote_; }
   // Whether the link is established, and the hub's subscriptions have arrived.
@@ -45,7 +47,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   // Unix time at which the last established link has ended; before the first one, at which this was made.
   int64_t lost_ns() const { return lost_ns_.load(); }
   // Null: this remote has none.
-  const std::shared_ptr<Outbox>& outbox() const { return outbox_; }
+  const std::shared_ptr<LinkOutbox>& outbox() const { return outbox_; }
   // Why the last attempt has failed, or the last link has ended.
   std::string fault();
   // "leafnode remote for account "$G" (urls=["nats://hub:7422"])"
@@ -77,7 +79,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   const MakeStream make_stream_;
   Account& account_;
   Reactor& home_;
-  const std::shared_ptr<Outbox> outbox_;
+  const std::shared_ptr<LinkOutbox> outbox_;
   const LeafRemote announced_;  // `remote_` as the hub is told of it
   Dialer dialer_;
   std::atomic<bool> stopped_{false}, connected_{false};

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "server/broker/broker.h"
-#include "server/jetstream_host/setup/outbox_stream.h"
 
 namespace pipit {
 
@@ -22,7 +21,8 @@ void HubRemotes::take_settings() {
     if ((options.disabled && options.outbox.subjects.empty()) ||
         std::ranges::any_of(remotes_, is_same))
       continue;
-    remotes_.push_back(std::make_shared<HubRemote>(broker_, directory_, options, make_stream_));
+    remotes_.push_back(
+        std::make_shared<HubRemote>(broker_, directory_, options, make_stream_, make_outbox_));
     remotes_.back()->start();
   }
 }
@@ -41,7 +41,7 @@ std::vector<OutboxInfo> HubRemotes::outboxes() {
   const std::lock_guard lock(mutex_);
   std::vector<OutboxInfo> all;
   for (const auto& remote : remotes_)
-    if (remote->outbox()) count_waiting(broker_, all.emplace_back(remote->outbox()->status()));
+    if (remote->outbox()) all.push_back(remote->outbox()->status());
   return all;
 }
 

@@ -12,8 +12,13 @@ namespace pipit {
 
 class HubRemotes {
  public:
-  HubRemotes(Broker& broker, LeafDirectory& directory, HubRemote::MakeStream make_stream)
-      : broker_(broker), directory_(directory), make_stream_(std::move(make_stream)) {}
+  // `make_outbox` is null if the server refuses options with an outbox.
+  HubRemotes(Broker& broker, LeafDirectory& directory, HubRemote::MakeStream make_stream,
+             LinkOutbox::Make make_outbox)
+      : broker_(broker),
+        directory_(directory),
+        make_stream_(std::move(make_stream)),
+        make_outbox_(make_outbox) {}
 
   // Applies the current settings: starts new remotes and stops removed ones. Unchanged remotes keep their links.
   void take_settings();
@@ -28,6 +33,7 @@ class HubRemotes {
   Broker& broker_;
   LeafDirectory& directory_;
   const HubRemote::MakeStream make_stream_;
+  const LinkOutbox::Make make_outbox_;
   std::mutex mutex_;  // of what follows
   std::vector<std::shared_ptr<HubRemote>> remotes_;
   bool stopped_ = false;

@@ -6,6 +6,7 @@
 
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
+#include "server/auth/jwt/operator_mode.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
@@ -100,10 +101,6 @@ std::string ClaimsService::stamp() {
   w.field("time", proto::format_unix_ns(broker_.wall_ns(broker_.reactors[0]->now_ns())));
   w.end_object();
   return text;
-}
-
-std::shared_ptr<ClaimsService> open_claims_service(Broker& broker) {
-  return claims_of(broker) == nullptr ? nullptr : std::make_shared<ClaimsService>(broker);
 }
 
 }  // namespace pipit

@@ -15,7 +15,7 @@ struct Broker;
 
 class ClaimsService final : js::Guest, js::Receiver {
  public:
-  // Requires: Logins::claims. Before the reactors run.
+  // Requires: operator mode. Before the reactors run.
   explicit ClaimsService(Broker& broker);
   ClaimsService(const ClaimsService&) = delete;
 
@@ -35,8 +35,5 @@ class ClaimsService final : js::Guest, js::Receiver {
   js::Host* host_;
   uint64_t seq_ = 0;
 };
-
-// Null without operators. Call it before the reactors run.
-std::shared_ptr<ClaimsService> open_claims_service(Broker& broker);
 
 }  // namespace pipit

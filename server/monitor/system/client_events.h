@@ -8,9 +8,9 @@
 #include <string_view>
 
 #include "server/broker/endpoint.h"
+#include "server/broker/server_stamp.h"
 #include "server/broker/system_events.h"
 #include "server/monitor/system/other_servers.h"
-#include "server/monitor/system/server_stamp.h"
 
 namespace pipit {
 

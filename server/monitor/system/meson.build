@@ -1,5 +1,7 @@
-sources = files('account_service.cc', 'client_events.cc', 'other_servers.cc', 'request_options.cc', 'server_stamp.cc',
-  'server_subscriber.cc', 'system_account.cc', 'system_services.cc')
-sources += files(sodium.found() ? 'claims_service.cc' : 'claims_service_absent.cc')
-server_libs += static_library('pipit_system', sources, kwargs: for_size,
-  dependencies: server_needs)
+if has_part['monitor']
+  monitor_cold += files('account_service.cc', 'client_events.cc', 'other_servers.cc', 'request_options.cc',
+    'server_subscriber.cc', 'system_account.cc', 'system_services.cc')
+endif
+if checks_nkeys
+  tokens_cold += files('claims_service.cc')
+endif

@@ -3,8 +3,8 @@
 #pragma once
 #include <string_view>
 
+#include "server/broker/server_stamp.h"
 #include "server/monitor/system/client_events.h"
-#include "server/monitor/system/server_stamp.h"
 #include "server/monitor/system/system_services.h"
 
 namespace pipit {

@@ -14,11 +14,11 @@
 #include "server/broker/client_lookup.h"
 #include "server/broker/domain_prefix.h"
 #include "server/broker/reactor.h"
-#include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/monitor/health.h"
 #include "server/monitor/monitor_accounts.h"
 #include "server/monitor/monitor_page.h"
 #include "server/monitor/status_sources.h"
+#include "server/monitor/stream_reports.h"
 #include "server/monitor/system/client_events.h"
 #include "server/monitor/system/server_subscriber.h"
 #include "transport/start_thread.h"
@@ -152,15 +152,16 @@ SystemServices::Route SystemServices::find(const AccountService& responder, bool
 bool SystemServices::take(AccountService& responder, const js::HostMessage& message) {
   Reactor& home = *broker_.reactors[0];
   if (message.subject.starts_with(kJetStreamApi)) {
-    if (has_jetstream(broker_, responder.account().name)) return false;  // since a reload
+    if (broker_.streams == nullptr) return false;
+    if (account_has_jetstream(broker_, responder.account().name)) return false;  // since a reload
     if (shares_api_with_hub(broker_.options, responder.account().name)) return false;
     // Another account's JetStream answers, to what it exports. Nobody answers the rest: clients take
     // that for missing rights, and go on.
     if (responder.account().imports_service(message.subject) ||
         responder.account().imports_service("$JS.API.INFO"))
       return false;
-    const std::string response =
-        refuse_jetstream(message.subject.substr(kJetStreamApi.size()), &responder == system_);
+    const std::string response = broker_.streams->refusal(
+        message.subject.substr(kJetStreamApi.size()), &responder == system_);
     if (response.empty()) return false;
     if (!message.reply.empty())
       home.mailbox().post([&responder, reply = std::string(message.reply), response] {

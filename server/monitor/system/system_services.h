@@ -14,12 +14,12 @@
 #include <thread>
 #include <vector>
 
+#include "server/broker/server_stamp.h"
 #include "server/buffers/memory/ledger.h"
 #include "server/monitor/monitor_query.h"
 #include "server/monitor/page_text.h"
 #include "server/monitor/system/account_service.h"
 #include "server/monitor/system/request_options.h"
-#include "server/monitor/system/server_stamp.h"
 
 namespace pipit {
 

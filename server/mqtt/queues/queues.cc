@@ -10,15 +10,11 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/identity.h"
+#include "server/mqtt/queues/queue_name.h"
 #include "server/mqtt/sessions/filters.h"
 
 namespace pipit::mqtt {
 namespace {
-
-// A name has 15 bytes, which a std::string holds without an allocation. kNameMark distinguishes it from users' names.
-// nats-server and earlier releases have longer names, without the mark.
-constexpr size_t kHashLetters = 8, kUniqueLetters = 5, kEarlierUniqueLetters = 22;
-constexpr std::string_view kNameMark = "_~";
 
 // JetStream needs only the two sequences to find the delivery.
 std::string ack_subject(std::string_view queue, uint64_t stream_seq, uint64_t consumer_seq) {
@@ -41,15 +37,8 @@ std::string Queues::new_name(std::string_view client_id) {
   return proto::short_hash(client_id).append(kNameMark).append(make_unique_id(), 0, kUniqueLetters);
 }
 
-bool Queues::is_name(std::string_view consumer) {
-  if (consumer.find('_') != kHashLetters) return false;
-  consumer.remove_prefix(kHashLetters);
-  return consumer.size() == (consumer.starts_with(kNameMark) ? kNameMark.size() + kUniqueLetters
-                                                             : 1 + kEarlierUniqueLetters);
-}
-
 bool Queues::is_new_name(std::string_view consumer) {
-  return is_name(consumer) && consumer.substr(kHashLetters).starts_with(kNameMark);
+  return is_queue_name(consumer) && consumer.substr(kHashLetters).starts_with(kNameMark);
 }
 
 void Queues::look(JsApiClient& api, std::vector<std::string> names,

@@ -46,9 +46,8 @@ class Queues {
   bool is_paused() const { return paused_.load(std::memory_order_acquire); }
   void pause(bool on) { paused_.store(on, std::memory_order_release); }
 
-  // A name for a new queue of this client, and what all such names have in common with those of nats-server.
+  // A name for a new queue of this client.
   static std::string new_name(std::string_view client_id);
-  static bool is_name(std::string_view consumer);
   // Whether new_name() has made it, and neither nats-server nor an earlier release.
   static bool is_new_name(std::string_view consumer);
   static std::string_view hash_in(std::string_view name) { return name.substr(0, name.find('_')); }

@@ -7,12 +7,12 @@
 #include <set>
 #include <utility>
 
-#include "jetstream/store/limit_sizes.h"
 #include "protocol/headers.h"
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/buffers/content_hash.h"
 #include "server/client/js_api/stream_reader.h"
 #include "server/mqtt/message_headers.h"
@@ -116,7 +116,7 @@ void read_next(const CatchingUpRef& work) {
   work->streams.pop_back();
   // Under a limit, copies cannot wait in memory until it is known which are the latest. SessionMaintenance drops the others.
   if (const MemoryLedger& memory = work->api.reactor().broker().memory; memory.limit() != 0)
-    read.pause = [work, most = js::store::sizes::kMqttUnstored.within(memory.limit(), 16 << 20)](
+    read.pause = [work, most = sizes::kMqttUnstored.within(memory.limit(), 16 << 20)](
                      const std::function<void()>& go_on) {
       if (work->missed_bytes < most) return go_on();
       store_missed(work, go_on);

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "pipit_config.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/api_requests.h"
@@ -20,7 +21,6 @@
 #include "server/client/js_api/stream_reader.h"
 #include "server/client/js_api/stream_records.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
-#include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/own_copy.h"
 #include "server/mqtt/service.h"
@@ -30,6 +30,7 @@
 #include "server/mqtt/sessions/nats_streams.h"
 #include "server/mqtt/sessions/open_session.h"
 #include "server/mqtt/sessions/session_record.h"
+#include "server/mqtt/stream_queries.h"
 #include "transport/loop.h"
 
 namespace pipit::mqtt {
@@ -73,7 +74,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
                                   [self = shared_from_this()] { self->read(0); });
     }
     const StreamSettings& stream = kStreams[which];
-    if (has_stream(broker_, api_.account().name, stream.name)) return create(which + 1);
+    if (stream_exists(broker_, api_.account().name, stream.name)) return create(which + 1);
     create_stream(api_, stream.name, 0,
                   [self = shared_from_this(), which](const std::string& error) {
                     if (error.empty()) return self->create(which + 1);
@@ -90,7 +91,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   };
 
   void not_created(std::string_view stream, const std::string& error) {
-    const bool has_queues = has_stream(broker_, api_.account().name, kQueueStream);
+    const bool has_queues = stream_exists(broker_, api_.account().name, kQueueStream);
     if (has_queues || (may_pass(error) && !is_lack_of_room(error)))
       return fail(std::string(stream) + " cannot be created: " + error);
     broker_.log.line(LogLevel::warning, "MQTT sessions of account " + api_.account().name +
@@ -122,7 +123,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   }
 
   void read_pubrels() {
-    has_pubrels_ = has_stream(broker_, api_.account().name, kPubrelStream);
+    has_pubrels_ = stream_exists(broker_, api_.account().name, kPubrelStream);
     if (!has_pubrels_) return find_copies();
     const auto self = shared_from_this();
     read_stream(
@@ -374,7 +375,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
       named.insert(session->inherited().begin(), session->inherited().end());
     }
     for (const std::string& queue : queues)
-      if (Queues::is_name(queue) && !named.contains(queue))
+      if (is_queue_name(queue) && !named.contains(queue))
         realm_.queues().drop(api_, queue, nullptr);
   }
 
@@ -450,9 +451,9 @@ class Loader : public std::enable_shared_from_this<Loader> {
 }  // namespace
 
 std::string_view missing_stream(const Broker& broker, const Account& account) {
-  if (!has_jetstream(broker, account.name)) return {};
+  if (!has_streams(broker, account.name)) return {};
   for (size_t which = std::size(kStreams); which-- > 0;)
-    if (!has_stream(broker, account.name, kStreams[which].name)) return kStreams[which].name;
+    if (!stream_exists(broker, account.name, kStreams[which].name)) return kStreams[which].name;
   return {};
 }
 
@@ -464,11 +465,11 @@ void create_stream(JsApiClient& api, std::string_view name, uint64_t first_seq,
 
 void load_realm(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done) {
   const auto load = [&realm, &reactor, done = std::move(done)] {
-    if (!has_jetstream(reactor.broker(), realm.account().name)) return done(Loaded::in_memory);
+    if (!has_streams(reactor.broker(), realm.account().name)) return done(Loaded::in_memory);
     std::make_shared<Loader>(realm, reactor, done)->create(0);
   };
   // The first login of an operator's account comes before the account has its JetStream.
-  if (reactor.broker().options.operators.enabled())
+  if (PIPIT_JETSTREAM && reactor.broker().options.operators.enabled())
     await_jetstream_accounts(reactor.broker(), load);
   else
     load();

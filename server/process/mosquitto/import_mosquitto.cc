@@ -12,6 +12,7 @@
 #include "server/config/config_mqtt_login.h"
 #include "server/files/file_path.h"
 #include "server/https/host_port.h"
+#include "server/parts/built_parts.h"
 #include "server/process/mosquitto/imported_logins.h"
 
 namespace pipit::mosquitto {

@@ -13,7 +13,7 @@
 #include <cerrno>
 #include <cstdlib>
 
-#include "jetstream/store/limit_sizes.h"
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/process/platform/own_process.h"
 #include "transport/platform/file.h"
 

@@ -35,7 +35,7 @@ struct HistorySubscription : HistoryReader {
   int64_t ahead_since_ns = 0;
 };
 
-class History final : public SubscriptionService {
+class History final : public HistoryService {
  public:
   explicit History(Reactor& reactor)
       : reactor_(reactor),
@@ -105,6 +105,9 @@ class History final : public SubscriptionService {
 
   void request(Endpoint& client, const ServedSubject& asked, std::string_view reply) override {
     older_.request(client, asked, reply);
+  }
+  EventsRefusal refusal_of_events(Endpoint& client, const std::string& stream) const override {
+    return rooms::refusal_of_events(client, stream);
   }
 
  private:

@@ -9,8 +9,9 @@
 #include <string>
 #include <string_view>
 
+#include "server/broker/extensions.h"
+
 namespace pipit {
-class Endpoint;
 class Reactor;
 }  // namespace pipit
 
@@ -30,8 +31,13 @@ enum class EventsRefusal : uint8_t {
   may_be_remote,  // the account has no such stream, and the user may ask another server or account for it
   unreadable,
 };
-// Why history has refused the subscription of an event stream to `stream`. On the client's reactor.
-EventsRefusal refusal_of_events(Endpoint& client, const std::string& stream);
+
+// Reactor::history().
+class HistoryService : public SubscriptionService {
+ public:
+  // Why history has refused the subscription of an event stream to `stream`.
+  virtual EventsRefusal refusal_of_events(Endpoint& client, const std::string& stream) const = 0;
+};
 
 // Before the reactor runs.
 void serve_history(Reactor& reactor);

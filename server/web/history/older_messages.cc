@@ -12,9 +12,9 @@
 #include "protocol/to_size.h"
 #include "server/web/history/history_message.h"
 #include "server/web/history/history_meter.h"
-#include "server/web/history/message_json.h"
 #include "server/web/history/stream_choice.h"
 #include "server/web/history/stream_tail.h"
+#include "server/web/message_json.h"
 
 namespace pipit::rooms {
 namespace {

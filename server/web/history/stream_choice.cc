@@ -6,8 +6,9 @@
 #include "jetstream/jetstream.h"
 #include "protocol/subject.h"
 #include "server/broker/reactor.h"
-#include "server/fronts/fronts.h"
+#include "server/fronts/front_service.h"
 #include "server/fronts/history/copy_config.h"
+#include "server/fronts/origins.h"
 #include "server/web/history/history.h"
 
 namespace pipit::rooms {

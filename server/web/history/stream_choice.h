@@ -12,6 +12,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/served_subject.h"
+#include "server/web/history/history.h"
 
 namespace pipit::rooms {
 
@@ -58,5 +59,8 @@ std::shared_ptr<const PermissionSet> limiting_rights(const Endpoint& client,
                                                      std::string_view subject);
 // `rights`: those of limiting_rights().
 js::HistoryQuery query_for(std::string_view subject, std::shared_ptr<const PermissionSet> rights);
+
+// See HistoryService.
+EventsRefusal refusal_of_events(Endpoint& client, const std::string& stream);
 
 }  // namespace pipit::rooms

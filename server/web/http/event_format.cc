@@ -10,7 +10,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "server/web/history/history.h"
-#include "server/web/history/message_json.h"
+#include "server/web/message_json.h"
 
 namespace pipit::http_api {
 namespace {

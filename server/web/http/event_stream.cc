@@ -3,8 +3,8 @@
 #include <cstddef>
 #include <utility>
 
-#include "pipit_config.h"
 #include "protocol/errors.h"
+#include "server/broker/reactor.h"
 #include "server/web/history/history.h"
 #include "server/web/http/answer.h"
 
@@ -39,13 +39,14 @@ Refusal EventStream::subscribe(const Request& request, const Subscribe& add, net
         return refusal_of(error);
     return {};
   }
-  if (PIPIT_JETSTREAM) {
+  if (const auto* const history =
+          static_cast<const rooms::HistoryService*>(client_.reactor().history().get())) {
     // The client has never seen the subject of history, so no text names it.
     const SubscribeError error = add(history_subject(request), "0");
     if (error.kind == SubscribeError::Kind::no_right)
       return {403, proto::err::subscribe_violation(request.subjects[0], {})};
     if (error.kind != SubscribeError::Kind::service) return refusal_of(error);
-    const rooms::EventsRefusal why = rooms::refusal_of_events(client_, request.stream);
+    const rooms::EventsRefusal why = history->refusal_of_events(client_, request.stream);
     if (why != rooms::EventsRefusal::may_be_remote)
       return {why == rooms::EventsRefusal::no_right ? 403 : 404,
               "stream " + request.stream + ": " + error.cause};

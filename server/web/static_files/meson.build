@@ -1,1 +1,3 @@
-server_cold += files('file_answer.cc', 'file_download.cc', 'private_files.cc')
+if has_part['http']
+  web_cold += files('file_answer.cc', 'file_download.cc', 'private_files.cc')
+endif

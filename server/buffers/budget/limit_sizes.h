@@ -1,0 +1,76 @@
+// The table of all sizes that follow from `memory_limit`, in the server and in JetStream.
+//
+// Only what clients cannot see belongs here: caches, segments, batches, windows and socket buffers. Reaching one of these
+// sizes costs time, and refuses nothing. What may be refused has a MemoryOwner.
+#pragma once
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+
+namespace pipit {
+
+struct LimitSize {
+  uint64_t parts;      // the size is the limit divided by this
+  uint64_t least = 1;  // but not less than this
+
+  // Requires a limit.
+  constexpr uint64_t of(uint64_t limit) const { return std::max(limit / parts, least); }
+  // The size divided by `sharers`. At most `usual`, which is also the size if `limit` is 0.
+  constexpr size_t within(uint64_t limit, size_t usual, uint64_t sharers = 1) const {
+    return limit == 0 ? usual : static_cast<size_t>(std::min<uint64_t>(of(limit / sharers), usual));
+  }
+};
+
+namespace sizes {
+
+// ---- The budget.
+inline constexpr LimitSize kInTransit{8};      // that owners leave to messages
+inline constexpr LimitSize kLeastClients{64};  // that clients get although nothing is free
+
+// ---- The broker and its connections.
+inline constexpr LimitSize kReactors{16 << 20};  // their number
+inline constexpr LimitSize kMatchCaches{32}, kMatchCachesWhenShort{256};
+inline constexpr LimitSize kSpareSlabs{16};
+inline constexpr LimitSize kFreeHeap{256, 128 << 10};  // that malloc keeps
+inline constexpr LimitSize kClosedConnections{64};
+inline constexpr LimitSize kRememberedRates{128};           // of users without a connection
+inline constexpr LimitSize kSocketBuffers{2048, 16 << 10};  // of one connection, in the kernel
+inline constexpr LimitSize kReadsOfPaused{64, 4096};  // what paused clients keep of their reads
+inline constexpr LimitSize kMail{32};                 // between reactors
+inline constexpr LimitSize kUnreadPages{16};          // of monitoring; further requests wait
+inline constexpr LimitSize kGuardStep{64};  // of growth, after which memory is weighed again
+
+// ---- Links and outboxes.
+inline constexpr LimitSize kLinkInTransit{16};  // waits for a link without being charged to it
+inline constexpr LimitSize kOutboxWindows{16, 128 << 10};
+inline constexpr LimitSize kDeliveriesToClient{128};  // that wait before consumers pause
+
+// ---- The store. Filters, caches and the indexes of two segments take a quarter of the limit together.
+inline constexpr LimitSize kBloomFilters{7};
+inline constexpr LimitSize kBlockCache{48};
+inline constexpr LimitSize kMessageCache{256};
+inline constexpr LimitSize kWriteBatch{128};
+// Publishers pause at this size. Buffers that double and the undo steps make records take up to four times as much.
+inline constexpr LimitSize kWritesBehind{64};
+inline constexpr LimitSize kWritesWithoutRoom{16};  // while nothing is free; publishers have paused
+inline constexpr LimitSize kSegmentIndex{28};
+inline constexpr LimitSize kIndexSort{24};
+inline constexpr LimitSize kSegmentRecords{1024};  // a number, not bytes
+inline constexpr LimitSize kDisklessReuse{16};  // of freed files, that new ones get without a test
+
+// ---- Streams and consumers.
+inline constexpr LimitSize kCounterCache{128};     // of each stream
+inline constexpr LimitSize kReadAhead{16};         // of all consumers
+inline constexpr LimitSize kDeliveriesInMail{64};  // on their way to another reactor
+inline constexpr LimitSize kDeferredPublishes{32};
+inline constexpr LimitSize kDirectAnswers{32};  // on their way to a reactor
+inline constexpr LimitSize kRemoteArrivals{8};  // of each remote source; the rest is fetched again
+inline constexpr LimitSize kBackupWindow{64};
+
+// ---- MQTT.
+inline constexpr LimitSize kMqttUnstored{32, 256 << 10};  // of one publisher
+inline constexpr LimitSize kMqttSlabs{8};                 // of a reactor; then publishers pause
+inline constexpr LimitSize kMqttSentAhead{16, 2048};      // of all queues
+
+}  // namespace sizes
+}  // namespace pipit

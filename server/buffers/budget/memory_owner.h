@@ -1,0 +1,105 @@
+// MemoryOwner: a stream, consumer, link, user or other holder whose growth is refused when memory is short.
+// MemoryCharge: the bytes of one holder, in the budget and in those of its owner.
+//
+// The rule: an owner may grow while it holds less than three times what is free, both counted after the growth. An account
+// may grow while it holds less than seven times what is free; that binds only its new owners, and those that hold more than
+// a 64th of the limit. (Dynamic thresholds, as in the shared buffers of network switches.)
+//
+//   if (!owner->may_grow(size)) return error(owner->refuse(size));
+//   charge.add(size);
+//
+// Charging never fails. So what is stored is loaded under any limit, and what frees memory later may take some first.
+#pragma once
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "server/buffers/budget/memory_use.h"
+
+namespace pipit {
+
+// Any thread. The tests only load a few counters, so they are cheap enough for each message. Threads that ask at the same
+// time may each be allowed the same room.
+class MemoryOwner {
+ public:
+  // `name` is for people, as in `stream "ORDERS"`; quote what users have chosen. An empty `account`: it belongs to none.
+  // Construction takes the lock of `use`.
+  MemoryOwner(std::shared_ptr<MemoryUse> use, std::string_view account, std::string name);
+  ~MemoryOwner();
+  MemoryOwner(const MemoryOwner&) = delete;
+
+  bool may_grow(uint64_t bytes) const { return use_->limit == 0 || bytes <= room(); }
+  // The same for an owner that is about to come into being. Not for one that is loaded from the disk.
+  bool may_start(uint64_t bytes) const;
+  // The most bytes that may_grow() allows now; UINT64_MAX without a limit.
+  uint64_t room() const;
+  // Call it when `bytes` are refused after one of the tests, not when the caller only waits. It reports to the log and health, and
+  // returns the cause for the client, which begins with "memory_limit" and names the owner, its bytes and the free bytes.
+  std::string refuse(uint64_t bytes) const;
+
+  // Of all its charges, with their rounding.
+  uint64_t bytes() const;
+  const std::string& name() const { return name_; }
+  const std::string& account() const { return account_->first; }
+  MemoryUse& use() const { return *use_; }
+
+ private:
+  friend class MemoryCharge;
+  void add(int64_t bytes);
+  uint64_t account_bytes() const;
+  uint64_t account_room(uint64_t free) const;
+
+  const std::shared_ptr<MemoryUse> use_;
+  const std::string name_;
+  MemoryUse::Accounts::value_type* account_;
+  std::atomic<int64_t> bytes_{0};
+  std::atomic<bool> is_large_{false};  // it is among MemoryUse::large_owners_
+};
+
+// The budget has the bytes rounded up, by at most two steps, and is touched only when they have changed by a step. So a
+// message costs no atomic operation. Many small holders should share one MemoryCharge, or have a small step; 0 is exact.
+//
+// One thread at a time. The destructor takes the bytes out of the budget.
+class MemoryCharge {
+ public:
+  static constexpr uint32_t kUsualStep = 16 * 1024;
+
+  // Belongs to no budget, and reports nothing.
+  MemoryCharge() = default;
+  // Without an owner. `use` outlives it.
+  MemoryCharge(MemoryUse& use, MemoryKind kind, uint32_t step = kUsualStep)
+      : use_(&use), step_(step), kind_(kind) {}
+  // An owner may have many charges, on any threads.
+  MemoryCharge(std::shared_ptr<MemoryOwner> owner, MemoryKind kind, uint32_t step = kUsualStep);
+  MemoryCharge(MemoryCharge&& other) noexcept;
+  MemoryCharge& operator=(MemoryCharge&& other) noexcept;
+  ~MemoryCharge() { report(0); }
+
+  void add(size_t bytes) { change_to(bytes_ + static_cast<int64_t>(bytes)); }
+  void remove(size_t bytes) { change_to(bytes_ - static_cast<int64_t>(bytes)); }
+  void set(size_t bytes) { change_to(static_cast<int64_t>(bytes)); }
+  uint64_t bytes() const { return static_cast<uint64_t>(bytes_); }
+
+  // Null: it has none.
+  const std::shared_ptr<MemoryOwner>& owner() const { return owner_; }
+  // Moves the bytes to another owner, without a test. `owner` is not null.
+  void set_owner(std::shared_ptr<MemoryOwner> owner);
+
+ private:
+  void change_to(int64_t bytes) {
+    bytes_ = bytes;
+    if (static_cast<uint64_t>(reported_ - bytes) > 2 * uint64_t{step_}) report(bytes + step_);
+  }
+  void report(int64_t bytes);
+
+  MemoryUse* use_ = nullptr;
+  std::shared_ptr<MemoryOwner> owner_;
+  int64_t bytes_ = 0, reported_ = 0;
+  uint32_t step_ = 0;
+  MemoryKind kind_ = MemoryKind::attributed;
+};
+
+}  // namespace pipit

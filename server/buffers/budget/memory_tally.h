@@ -1,0 +1,30 @@
+// MemoryTally: what one holder adds to a counter that threads share, such as a gauge of MemoryUse. It changes the counter
+// in steps, so that most changes cost no atomic operation, and subtracts its part when it ends. One thread at a time.
+#pragma once
+#include <atomic>
+#include <cstdint>
+
+namespace pipit {
+
+class MemoryTally {
+ public:
+  // `total` outlives this.
+  explicit MemoryTally(std::atomic<int64_t>& total) : total_(total) {}
+  ~MemoryTally() { set(0, 0); }
+  MemoryTally(const MemoryTally&) = delete;
+  MemoryTally& operator=(const MemoryTally&) = delete;
+
+  // The holder has `amount` now. Afterwards the counter is off by at most `step`, and exact if `amount` is 0.
+  void set(uint64_t amount, uint64_t step) {
+    const uint64_t change = amount > reported_ ? amount - reported_ : reported_ - amount;
+    if (change <= (amount == 0 ? 0 : step)) return;
+    total_.fetch_add(static_cast<int64_t>(amount - reported_), std::memory_order_relaxed);
+    reported_ = amount;
+  }
+
+ private:
+  std::atomic<int64_t>& total_;
+  uint64_t reported_ = 0;
+};
+
+}  // namespace pipit

@@ -1,0 +1,81 @@
+// StreamReports: what monitoring may ask of JetStream. It is Broker::streams, which is null unless JetStream is enabled. Pages have
+// nats-server's field names and order.
+//
+// Call it on reactor 0, except where a function says otherwise. A `then` is never called if the server stops first.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pipit/result.h"
+#include "protocol/document_writer.h"
+#include "server/broker/broker.h"
+#include "server/monitor/health_reasons.h"
+#include "server/monitor/metric_writer.h"
+#include "server/monitor/monitor_json.h"
+#include "server/monitor/stream_figures.h"
+
+namespace pipit {
+
+class StreamWatch;
+using ConsumerDetailsRef = std::shared_ptr<const ConsumerDetails>;
+
+struct StreamOfAccount {
+  std::string account, stream, why;
+};
+
+class StreamReports {
+ public:
+  virtual ~StreamReports() = default;
+
+  // Whether the account has JetStream, and the stream and the consumer where these are not empty.
+  virtual bool has(std::string_view account, std::string_view stream,
+                   std::string_view consumer) const = 0;
+  // The answer to a request of the API, by its subject behind "$JS.API.", in an account that has no JetStream. Empty: nobody
+  // answers that.
+  virtual std::string refusal(std::string_view endpoint, bool in_system_account) const = 0;
+
+  // Collects what /jsz and /metrics say of consumers, and how many subjects streams have, if `query` wants to know. `then` is
+  // called by another thread, or at once with nothing.
+  virtual void ask_consumers(const MonitorQuery& query,
+                             std::function<void(ConsumerDetailsRef)> then) const = 0;
+  virtual void write_jsz(PageText& page, const MonitorInput& in,
+                         const MonitorQuery& query) const = 0;
+  // The same for query.account alone.
+  virtual void write_account_jsz(PageText& page, const MonitorInput& in,
+                                 const MonitorQuery& query) const = 0;
+  // The value of varz's "jetstream".
+  virtual void write_varz(proto::DocumentWriter& json, const MonitorInput& in) const = 0;
+  // The metrics of JetStream as a whole.
+  virtual void write_metrics(MetricWriter& out, const MonitorInput& in,
+                             const MonitorQuery& query) const = 0;
+  // Completes `page` by the metrics of each account, stream, consumer, mirror and source. These may be many, so another thread
+  // collects them. Calls `then` on reactor 0.
+  virtual void finish_metrics(const MonitorQuery& query, ConsumerDetailsRef consumers,
+                              int64_t now_ns, const std::shared_ptr<PageText>& page,
+                              std::function<void()> then) const = 0;
+
+  // A watch remembers what earlier looks have found.
+  virtual std::shared_ptr<StreamWatch> make_watch() const = 0;
+  // Calls `then` on reactor 0 when a thread that may wait has looked at the streams.
+  virtual void look(const std::shared_ptr<StreamWatch>& watch, StreamsWanted wanted,
+                    std::function<void(StoreFigures)> then) const = 0;
+
+  // [any reactor] Why messages cannot be stored now; nothing: they can.
+  virtual std::optional<Error> store_fault() const = 0;
+  // [any reactor] The streams that the start could not open.
+  virtual std::vector<StreamOfAccount> unopened_streams() const = 0;
+  // Appends the reasons that concern what an import has left of nats-server's mirrors and sources.
+  virtual void add_import_reasons(std::vector<HealthReason>& reasons) const = 0;
+};
+
+// False also if JetStream is not enabled.
+inline bool account_has_jetstream(const Broker& broker, std::string_view account) {
+  return broker.streams != nullptr && broker.streams->has(account, {}, {});
+}
+
+}  // namespace pipit

@@ -1,0 +1,43 @@
+#include <string>
+#include <utility>
+
+#include "jetstream/jetstream.h"
+#include "protocol/figure_text.h"
+#include "server/broker/broker.h"
+#include "server/monitor/streams/jetstream_reports.h"
+
+namespace pipit {
+namespace {
+
+HealthReason reason_of_copy(const std::string& account, const std::string& stream,
+                            const js::Followers::Report& report) {
+  const std::string copy = name_text(stream), origin = name_text(report.source.name);
+  HealthReason reason{HealthReason::Kind::import_leftover, {}, account, stream};
+  if (report.progress.may_repeat) {
+    reason.text = copy + " will copy all of " + origin + " again";
+    reason.more = "An import has lost the position of this source. Finished jobs would come again.";
+    reason.todo =
+        "Before the origin can be reached, give the source an opt_start_seq or an opt_start_time.";
+  } else {
+    reason.text = "A consumer of nats-server keeps the messages of " + origin;
+    reason.more = "nats-server has made " + name_text(report.progress.leftover) + " for " + copy +
+                  ", which no longer uses it. Nothing proves that all of its messages were copied.";
+    reason.todo = "If " + copy +
+                  " has had them, and no other server copies to a stream of that name, "
+                  "delete the consumer. From a work queue, also purge the copied messages.";
+  }
+  reason.what = reason.text;
+  return reason;
+}
+
+}  // namespace
+
+void JetStreamReports::add_import_reasons(std::vector<HealthReason>& reasons) const {
+  for (const js::Manager* const manager : jetstream_.all())
+    for (const js::SetupRef& stream : manager->catalogue().all())
+      for (const js::Followers::Report& report : manager->followers().reports(*stream))
+        if (report.progress.may_repeat || !report.progress.leftover.empty())
+          reasons.push_back(reason_of_copy(manager->settings().account, stream->name(), report));
+}
+
+}  // namespace pipit

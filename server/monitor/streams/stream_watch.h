@@ -1,0 +1,64 @@
+// StreamWatch: looks at all streams and consumers, again and again, and tells which ones need attention. It remembers a
+// little about the consumers that are furthest behind, because some faults show only over time.
+//
+// look() is called by one thread at a time, which may wait for reactors and the disk.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "jetstream/jetstream.h"
+#include "server/monitor/forecast.h"
+#include "server/monitor/stream_figures.h"
+
+namespace pipit {
+
+class StreamWatch {
+ public:
+  explicit StreamWatch(int64_t minute_ns) : minute_ns_(minute_ns) {}
+
+  // `start_ns`: when the server began. `now_ns`: Unix time.
+  StoreFigures look(const js::JetStream& jetstream, const StreamsWanted& wanted, int64_t start_ns,
+                    int64_t now_ns);
+
+ private:
+  // Of a consumer that is behind.
+  struct Sample {
+    int64_t at_ns = 0;
+    uint64_t waiting = 0, next_seq = 0, first_seq = 0;
+    int64_t oldest_ns = 0;
+  };
+  struct Note {
+    uint64_t next_seq = 0;  // oldest_ns is the time of the first message from there on
+    int64_t oldest_ns = 0;
+    int64_t full_since_ns = 0;  // 0: it may have more unacknowledged messages
+    int64_t full_acked_ns = 0;  // when the latest acknowledgement had come by then
+    Sample before, latest;      // `before` is at least a minute old; 0: there is none yet
+    Backlog backlog;            // is kept until the stream has removed it
+    uint64_t misses = 0;        // backlogs in a row that were removed with unread messages
+    int64_t missed_ns = 0;      // when the latest of them was found
+    int64_t seen_ns = 0;
+  };
+  struct Candidate;
+  struct Now {
+    int64_t ns, start_ns;
+    bool one_stream;  // all of its consumers are wanted
+  };
+
+  static bool furthest_first(const Candidate& a, const Candidate& b);
+  static void keep_for_judging(std::vector<Candidate>& all, size_t most);
+  static ConsumerFigures take(const js::ConsumerStats& stats, const StreamFigures& stream,
+                              uint64_t waiting);
+  void look_at(js::StreamStats& seen, StreamFigures& stream, std::vector<Candidate>& candidates,
+               const Now& now) const;
+  int64_t oldest_of(const Candidate& candidate, Note& note) const;
+  bool keeps_missing(const Candidate& candidate, Note& note, int64_t now_ns) const;
+  void judge(Candidate& candidate, Note& note, int64_t now_ns) const;
+
+  const int64_t minute_ns_;                   // Broker::health_minute_ns
+  std::unordered_map<uint64_t, Note> notes_;  // by a hash of the names
+};
+
+}  // namespace pipit

@@ -1,0 +1,26 @@
+// The names of the consumers that are the queues of MQTT sessions. Pure, and inline because monitoring uses it without MQTT.
+#pragma once
+#include <cstddef>
+#include <string_view>
+
+namespace pipit::mqtt {
+
+inline constexpr std::string_view kQueueStream = "$MQTT_msgs";
+
+// A name has 15 bytes, which a std::string holds without an allocation. kNameMark distinguishes it from users' names.
+// nats-server and earlier releases have longer names, without the mark.
+inline constexpr size_t kHashLetters = 8, kUniqueLetters = 5, kEarlierUniqueLetters = 22;
+inline constexpr std::string_view kNameMark = "_~";
+
+inline bool is_queue_name(std::string_view consumer) {
+  if (consumer.find('_') != kHashLetters) return false;
+  consumer.remove_prefix(kHashLetters);
+  return consumer.size() == (consumer.starts_with(kNameMark) ? kNameMark.size() + kUniqueLetters
+                                                             : 1 + kEarlierUniqueLetters);
+}
+
+inline bool is_queue(std::string_view stream, std::string_view consumer) {
+  return stream == kQueueStream && is_queue_name(consumer);
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,17 @@
+// The parts that this build has. A program that calls one of these functions, or Server::create(), links all of them. Any thread.
+#pragma once
+#include "pipit/options.h"
+#include "pipit/parts.h"
+#include "pipit/result.h"
+#include "server/config/config.h"
+
+namespace pipit {
+
+// In the order of PartId.
+PartList built_parts();
+// All checks of the options of a server with these parts.
+void validate(const Options& options, ConfigFaults& faults);
+// For valid options: check_configured_streams() with an empty store.
+Result<void> check_declared_streams(const Options& options);
+
+}  // namespace pipit

@@ -1,0 +1,140 @@
+// ServerPart: how an optional part of a server (pipit/parts.h) joins the core. Each part is one file in parts/.
+//
+// The server calls its parts in the order of PartId, at start, reload and stop. No call is made for each message: a part that
+// handles messages installs a protocol in the Ingress, or one of the services of broker/extensions.h.
+#pragma once
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pipit/leafnodes.h"
+#include "pipit/parts.h"
+#include "pipit/result.h"
+#include "server/auth/bans/bans.h"
+#include "server/broker/broker.h"
+#include "server/config/config.h"
+#include "server/config/part_set.h"
+#include "server/ingress/listener.h"
+#include "server/reactor_loop.h"
+#include "server/start_gate.h"
+
+namespace pipit {
+
+class LinkOutbox;
+namespace mqtt {
+class SessionReports;
+}
+
+// The remotes of `leafnodes`, for the program and for monitoring. Any thread.
+class LinkReports {
+ public:
+  virtual ~LinkReports() = default;
+  // The remotes that have no connection, each as a sentence or with details.
+  virtual std::vector<std::string> lost() = 0;
+  virtual std::vector<LeafnodeInfo> unconnected() = 0;
+  virtual std::vector<OutboxInfo> outboxes() = 0;
+};
+
+// What a server offers to its parts. The members may be destroyed before a part is, except for `broker`.
+struct PartContext {
+  Broker& broker;
+  Listeners& listeners;
+  Bans& bans;
+  ReactorLoops& loops;  // empty before StartStep::storage
+  StartGate& gate;
+  const PartList& parts;
+
+  // What parts offer in turn, here or in the Broker. Each is null or 0 without its part. They are set at the latest in
+  // StartStep::services.
+  const mqtt::SessionReports* sessions = nullptr;  // also null if MQTT is off
+  LinkReports* links = nullptr;
+  std::shared_ptr<LinkOutbox> (*make_outbox)(Broker&, Reactor&, const LeafRemote&) = nullptr;
+  bool (*is_healthy)(const Broker&) = nullptr;  // set when the part is made
+  int monitor_port = 0;
+
+  // [any thread] Each reactor does `step`. Then reactor 0 does `then`, after what the others have sent.
+  void on_reactors(const std::function<void(size_t reactor)>& step,
+                   const std::function<void()>& then) const;
+};
+
+// On the thread of the program. An error in one of the first four fails Server::create(), and only StopStep::destroy follows.
+enum class StartStep : uint8_t {
+  before_ports,
+  before_reactors,  // the ports of the Listeners are bound
+  storage,          // the reactors exist, and do not run
+  services,         // the store and the bans are open
+  before_threads,   // in Server::start(); after an error the server stops
+  running,          // no error is possible from here on
+  ready,            // a server with threads of its own has opened its StartGate
+};
+
+// On reactor 0, except where a step says otherwise. If the program destroys a server whose loop nobody runs, `ports`, `links` and
+// `storage` are called on its thread, perhaps for the second time, and then `destroy`.
+enum class StopStep : uint8_t {
+  lame_duck,  // only after Server::lame_duck(); clients are closed slowly
+  ports,
+  services,  // last messages can be published
+  links,     // these messages have been passed to the links
+  storage,   // after close_clients(); the reactors end next
+  ended,     // on the thread of the last reactor, which has ended
+  destroy,   // on the thread that destroys the server: free what refers to the reactors
+};
+
+// Each default does nothing. A part is destroyed after the reactors and all their endpoints.
+class ServerPart {
+ public:
+  using Done = std::function<void()>;
+  virtual ~ServerPart() = default;
+
+  virtual Result<void> start(StartStep) { return {}; }
+  virtual void stop(StopStep) {}
+  // [reactor 0] Between StopStep::links and ::storage, if all reactors run. Call `done` on reactor 0.
+  virtual void close_clients(const Done& done) { done(); }
+
+  // These two come on the thread that reloads, one reload at a time. An error refuses the options.
+  virtual Result<void> check_reload(const Options&) { return {}; }
+  // Broker::settings() has changed, and the reactors apply them next.
+  virtual void take_settings() {}
+  // [reactor 0] All reactors have applied them. Call `done` on reactor 0, unless the server stops first.
+  virtual void finish_reload([[maybe_unused]] const Settings& before, const Done& done) { done(); }
+
+  // As in BrokerOwner.
+  virtual void on_accounts_changed() {}
+  virtual void on_streams_opened([[maybe_unused]] const std::string& account) {}
+  virtual std::string guard_consumer([[maybe_unused]] const std::string& account,
+                                     [[maybe_unused]] std::string_view stream,
+                                     [[maybe_unused]] std::string_view consumer) {
+    return {};
+  }
+};
+
+// A constant for each part.
+struct PartType {
+  PartId id;
+  // Null: the build lacks this part.
+  std::unique_ptr<ServerPart> (*make)(PartContext&) = nullptr;
+  // The parts that come with it.
+  std::array<const PartType* (*)() noexcept, 3> brings = {};
+  // The checks of its options that validate_core() leaves out. May be null.
+  void (*validate)(const Options&, ConfigFaults&) = nullptr;
+};
+
+template <class Part>
+std::unique_ptr<ServerPart> make_part(PartContext& context) {
+  return std::make_unique<Part>(context);
+}
+
+// Adds what `parts` bring, and puts all into the order of PartId, once each. Errc::not_built: the build lacks one of them.
+Result<PartList> complete_parts(PartList parts);
+PartSet ids_of(const PartList& parts);
+// All checks of the options of a server with these complete `parts`.
+void validate(const Options& options, const PartList& parts, ConfigFaults& faults);
+// The same as a result. Errc::not_built: the options need something that this server lacks. Else Errc::invalid_config.
+Result<void> check_options(const Options& options, const PartList& parts, const char* where);
+
+}  // namespace pipit
