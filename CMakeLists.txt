@@ -5,9 +5,9 @@
 #   FetchContent_MakeAvailable(pipit)
 #   target_link_libraries(program PRIVATE pipit::pipit)
 #
-# Meson builds it, with this project's compiler, flags and build type. PIPIT_OPTIONS is a list of further
-# meson options, for example "-Dtls=disabled;-Djetstream=false". The library is static unless
-# BUILD_SHARED_LIBS is on.
+# Meson builds it, with this project's compiler, flags and build type. If PIPIT_PARTS is set, only these parts are
+# compiled, for example "jetstream;leaf"; "" is the core alone. PIPIT_OPTIONS is a list of further meson options, for
+# example "-Dtls=disabled;-Dbcrypt=disabled". The library is static unless BUILD_SHARED_LIBS is on.
 cmake_minimum_required(VERSION 3.16)
 project(pipit LANGUAGES CXX)
 
@@ -36,6 +36,11 @@ else()
 endif()
 string(TOLOWER "${kind}" meson_kind)
 
+set(parts "")
+if(DEFINED PIPIT_PARTS)
+  string(REPLACE ";" "," parts "-Dparts=${PIPIT_PARTS}")
+endif()
+
 set(folder "${PIPIT_BUILD_FOLDER}")
 set(again "")
 if(EXISTS "${folder}/build.ninja")
@@ -46,7 +51,7 @@ execute_process(
     "CXX=${CMAKE_CXX_COMPILER_LAUNCHER} ${CMAKE_CXX_COMPILER}" "CXXFLAGS=${CMAKE_CXX_FLAGS}"
     "${PIPIT_MESON}" setup ${again} "${folder}" "${PROJECT_SOURCE_DIR}" --buildtype=${build_type}
     -Ddefault_library=${meson_kind} -Dtests=false -Dbenchmarks=false -Db_pch=false
-    -Dunity=on -Dunity_size=30 ${PIPIT_OPTIONS}
+    -Dunity=on -Dunity_size=30 ${parts} ${PIPIT_OPTIONS}
   OUTPUT_VARIABLE said ERROR_VARIABLE said RESULT_VARIABLE failed)
 if(failed)
   message(FATAL_ERROR "pipit: meson setup failed:\n${said}")

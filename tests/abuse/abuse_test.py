@@ -13,9 +13,18 @@ import sys
 import threading
 from pathlib import Path
 
-from tests.support.server_process import (Client, PATIENCE_S, ServerProcess, check,
-                                          equal, tap, wait_until)
+from tests.support.server_process import (
+    PATIENCE_S,
+    Client,
+    ServerProcess,
+    check,
+    equal,
+    keep_usual_limits,
+    tap,
+    wait_until,
+)
 
+keep_usual_limits()
 PIPIT = str(Path(sys.argv[1]).resolve())
 KIB, MIB = 1024, 1024 * 1024
 SIZE = 1000  # of the messages below; each begins with its number

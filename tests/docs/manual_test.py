@@ -18,7 +18,7 @@ from tests.support.server_process import check, equal, tap
 OTHER_NAMES = set(re.findall(r"\w+", """
     AuthorizationError InvalidArgumentError PermissionViolationError RequestError UserAuthenticationExpiredError
     ignoreAuthErrorAbort AckSync uv_read_start uv_tcp_t decoded_jwt max_fragment_length s2_auto tls_peer_certs PIPIT_OPTIONS
-    my_loop Dcmake_prefix_path Dpkg_config_path PascalCase kLikeThis snake_case EnvironmentFile StatefulSet
+    PIPIT_PARTS    my_loop Dcmake_prefix_path Dpkg_config_path PascalCase kLikeThis snake_case EnvironmentFile StatefulSet
     worker_connections acl_file allow_anonymous password_file persistence_location require_certificate
     use_identity_as_username mount_point"""))
 
@@ -26,7 +26,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PAGES = pages(ROOT)
 KEYS_OF_NATS_SERVER = set((ROOT / "tests/docs/nats_server_keys.txt").read_text().split())
 # Flags that the manual names and --help does not: of other programs, and refused ones.
-OTHER_FLAGS = {"--repair", "--max-bytes", "--max-age", "--routes", "--list"}
+OTHER_FLAGS = {"--repair", "--max-bytes", "--max-age", "--routes", "--list", "--gc-sections"}
 
 
 def links_lead_somewhere():

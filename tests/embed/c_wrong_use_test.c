@@ -67,6 +67,19 @@ int main(void) {
         (text("max_payload: 2MB\nmax_pending: 1MB"), &err));
   CHECK(pipit_config_check(none, NULL) == 0);
 
+  const pipit_str leaves = text("leafnodes { listen: \"127.0.0.1:-1\" }\nlisten: \"127.0.0.1:-1\"");
+  const pipit_part* const parts[] = {pipit_part_leaf(), NULL};
+  FAILS(PIPIT_NOT_BUILT, pipit_server_open_with_parts,
+        (PIPIT_ABI, leaves, NULL, NULL, NULL, 0, &server, &err));
+  CHECK(strstr(err.text, "needs the part leaf") != NULL);
+  FAILS(PIPIT_INVALID_ARGUMENT, pipit_server_open_with_parts,
+        (PIPIT_ABI, leaves, NULL, NULL, NULL, 1, &server, &err));
+  FAILS(PIPIT_INVALID_ARGUMENT, pipit_server_open_with_parts,
+        (PIPIT_ABI, leaves, NULL, NULL, parts, 2, &server, &err));
+  CHECK(pipit_server_open_with_parts(PIPIT_ABI, leaves, NULL, NULL, parts, 1, &server, &err) == 0);
+  pipit_server_close(server);
+  server = NULL;
+
   pipit_hooks hooks = {0};
   hooks.on_log = on_log;
   hooks.log_ctx = &released;

@@ -11,8 +11,9 @@ import signal
 
 from tests.leaf.joined import ACCOUNTS, PIPIT, cases, leaf_port, pipit_hub
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import Client, ServerProcess, equal, tap
+from tests.support.server_process import Client, ServerProcess, equal, keep_usual_limits, tap
 
+keep_usual_limits()
 WORLD = {}
 USERS = """
 listen: "127.0.0.1:-1", server_name: limits, max_payload: 1000

@@ -29,7 +29,7 @@ from tests.mqtt.home import Home, payloads
 from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import Client, ServerProcess, check, equal, tap, wait_until
+from tests.support.server_process import Client, ServerProcess, await_link_interest, check, equal, tap, wait_until
 
 FULL = "--full" in sys.argv
 LIMITS = (32 * MB, 64 * MB) if FULL else (32 * MB,)
@@ -253,7 +253,7 @@ def slow_edge(world):
     for reader in (far, near):
         reader.subscribe("video")
         reader.flush()
-    wait_until(lambda: any("video" in each.get("subscriptions_list", []) for each in world.server.json("/leafz?subs=1")["leafs"]))
+    await_link_interest(world.server, "video")
     world.line.freeze()
     for _ in range(3):
         for _ in range(world.limit // 2 // 100_000):

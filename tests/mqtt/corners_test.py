@@ -14,7 +14,7 @@ import time
 from tests.mqtt.device import DISCONNECT, PUBREL, Message, packet
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
 from tests.mqtt.rights_test import certificate
-from tests.support.server_process import Skipped, check, equal, wait_until
+from tests.support.server_process import Skipped, await_link_interest, check, equal, wait_until
 
 EXPIRY, CONTENT_TYPE, RESPONSE_TOPIC, CORRELATION, USER = 2, 3, 8, 9, 0x26
 LEAF_PORT = "leafnodes { listen: 127.0.0.1:-1 }\nserver_name: hub"
@@ -23,12 +23,6 @@ LEAF_PORT = "leafnodes { listen: 127.0.0.1:-1 }\nserver_name: hub"
 def edge_of(hub, **more):
     remote = f'leafnodes {{ remotes [ {{ url: "nats://127.0.0.1:{hub.ready().port("leafnode connections")}" }} ] }}'
     return Home(top=remote + "\nserver_name: edge", **more)
-
-
-def wait_for_interest(home, subject):
-    wait_until(
-        lambda: any(subject in leaf.get("subscriptions_list", ()) for leaf in home.json("/leafz?subs=1")["leafs"])
-    )
 
 
 def read_slowly(device, count):
@@ -104,7 +98,7 @@ def case_expired_retained_messages_make_room():
 def case_a_stream_does_not_answer_on_a_response_topic():
     with Home(top=LEAF_PORT, store=STORE.replace("{", "{ domain: hub,")) as hub, edge_of(hub, store=MEMORY) as edge:
         hub.api("STREAM.CREATE.LOG", {"name": "LOG", "subjects": ["cmd.>"]})
-        wait_for_interest(edge, "cmd.>")
+        await_link_interest(edge, "cmd.>")
         for home in (hub, edge):
             asker, lamp = home.device(version=5), home.device(version=5)
             asker.subscribe("reply")
@@ -217,10 +211,10 @@ def case_retained_messages_of_a_link_are_limited_in_the_stream():
     with Home("max_retained_messages: 20", LEAF_PORT) as hub, edge_of(hub, store=MEMORY) as edge:
         hub.device()
         wait_until(lambda: hub.json("/varz")["mqtt"]["retained_messages"] > 0)  # the topics below $SYS count, too
-        wait_for_interest(edge, "$MQTT.rmsgs.>")
+        await_link_interest(edge, "$MQTT.rmsgs.>")
         lamp, plug = hub.device(), edge.device()
         lamp.subscribe("end")
-        wait_for_interest(edge, "end")
+        await_link_interest(edge, "end")
         for number in range(50):
             plug.publish(f"r/{number}", "x", retain=True)
         plug.publish("end")
@@ -240,7 +234,7 @@ def case_copies_that_wait_for_room_have_a_limit():
     with Home(top=LEAF_PORT) as hub, edge_of(hub, store=MEMORY) as edge:
         lamp, plug = hub.keeper("lamp", 5, [(0x21, 1)]), edge.device()
         lamp.subscribe("x", qos=1)
-        wait_for_interest(edge, "x")
+        await_link_interest(edge, "x")
         limit_stream(hub, "$MQTT_msgs", max_bytes=1000, discard="new")
         for number in range(18):  # the last one finds more than 16 MiB waiting
             plug.publish("x", b"%d " % number + b"x" * 1_000_000, qos=1)

@@ -11,7 +11,7 @@ from functools import partial
 from tests.leaf.joined import PIPIT, is_older, leaf_port
 from tests.mqtt.device import packet
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
-from tests.support.server_process import Skipped, equal, genuine_server, wait_until
+from tests.support.server_process import Skipped, await_link_interest, equal, genuine_server, link_interest, wait_until
 
 LISTENS = "listen: 127.0.0.1:-1, no_advertise: true"
 
@@ -35,14 +35,8 @@ def pair(hub_kind, edge_kind, more=""):
         yield hub, edge
 
 
-def interest(home):
-    """What the other servers have announced to this one."""
-    links = home.json("/leafz?subs=1")["leafs"] or []
-    return {subject for link in links for subject in link.get("subscriptions_list", ())}
-
-
 def await_interest(home, *subjects):
-    wait_until(lambda: {"$MQTT.rmsgs.>", *subjects} <= interest(home))
+    await_link_interest(home, "$MQTT.rmsgs.>", *subjects)
 
 
 def until_the_end(device):
@@ -122,7 +116,7 @@ def case_a_session_is_announced_after_a_restart():
         lamp.subscribe("set/+", qos=1)
         lamp.goodbye()
         edge.stop()
-        wait_until(lambda: not interest(hub))
+        wait_until(lambda: not link_interest(hub))
         edge.launch()
         await_interest(hub, "set.*")
         switch = hub.device("switch")
@@ -130,7 +124,7 @@ def case_a_session_is_announced_after_a_restart():
             switch.publish("set/lamp", payload, qos=1)
         equal(until_the_end(edge.keeper("lamp")), [(b"on", 1)])
         edge.device("lamp").goodbye()
-        wait_until(lambda: "set.*" not in interest(hub))
+        wait_until(lambda: "set.*" not in link_interest(hub))
 
 
 def case_a_stream_and_shared_subscriptions_add_no_copies():

@@ -12,7 +12,7 @@ import sys
 from tests.mqtt.device import PUBCOMP, PUBREC, packet, text
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
 from tests.support.nats_client import NatsClient, header_block
-from tests.support.server_process import check, equal, wait_until
+from tests.support.server_process import await_link_interest, check, equal, wait_until
 
 PATIENT = 'ack_wait: "1h"'  # no message is sent again because the test is slow
 WINDOW_S = 0.1  # in which a stream knows a message id: the least, in place of two minutes
@@ -58,10 +58,6 @@ def queued_for(home, *names):
         device.unsubscribe("end")
         device.goodbye()
     return found
-
-
-def links(home):
-    return home.json("/leafz?subs=1")["leafs"] or []
 
 
 def case_no_acknowledgement_without_the_copy_for_a_group():
@@ -197,7 +193,7 @@ def case_a_session_takes_the_messages_that_a_hub_would_get_without_it():
         program.flush()
         with Home(top=f'leafnodes {{ remotes [{{url: "nats-leaf://127.0.0.1:{far.port("leafnode connections")}"}}] }}') as near:
             hub = near.device()
-            wait_until(lambda: any({"jobs", "end"} <= set(link.get("subscriptions_list", ())) for link in links(near)))
+            await_link_interest(near, "jobs", "end")
             hub.publish("jobs", "far", qos=1)
             worker, jobs = near.keeper("worker"), [b"%02d" % number for number in range(20)]
             worker.subscribe("$share/g/jobs", qos=1)

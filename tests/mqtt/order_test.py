@@ -10,7 +10,7 @@ import sys
 
 from tests.mqtt.device import PUBREC, Message
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
-from tests.support.server_process import equal, wait_until
+from tests.support.server_process import await_link_interest, equal, wait_until
 
 PATIENT = 'ack_wait: "1h"'
 WILL = Message("plug/state", b"Offline", 1, True)
@@ -206,9 +206,7 @@ def case_across_a_leaf_link():
         with Home(PATIENT, remote + "\nserver_name: edge") as near:
             hub, plug = near.keeper("hub"), far.device()
             hub.subscribe("x", qos=1)
-            wait_until(
-                lambda: any("x" in leaf.get("subscriptions_list", ()) for leaf in far.json("/leafz?subs=1")["leafs"])
-            )
+            await_link_interest(far, "x")
             plan = [(b"%d" % number, number % 2) for number in range(40)]
             publish_all(plug, "x", plan)
             equal(payloads(hub.take(40)), [payload for payload, _ in plan])

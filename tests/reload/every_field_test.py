@@ -32,10 +32,12 @@ from tests.support.server_process import (
     attempts,
     check,
     equal,
+    keep_usual_limits,
     tap,
 )
 from tests.support.web_server import Authority
 
+keep_usual_limits()
 PIPIT = str(Path(sys.argv[1]).resolve())
 SERVER = Path(__file__).resolve().parents[2] / "server"
 FOLDER = tempfile.TemporaryDirectory(prefix="pipit-test-")

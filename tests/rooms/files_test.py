@@ -18,9 +18,10 @@ import tempfile
 from pathlib import Path
 
 from tests.support.nkeys import jwt, key
-from tests.support.server_process import PATIENCE_S, ServerProcess, Skipped, check, equal, wait_until
+from tests.support.server_process import PATIENCE_S, ServerProcess, Skipped, check, equal, keep_usual_limits, wait_until
 from tests.websocket.http_clients import PIPIT, Events, Web, basic, paused_reader, read_until, run, started, web_port
 
+keep_usual_limits()
 USERS = "authorization { users: [ { user: ann, password: secret } ], timeout: 0.3 }\n"
 LARGE = random.Random(1).randbytes(300_000)
 

@@ -16,9 +16,18 @@ import tempfile
 import termios
 from pathlib import Path
 
-from tests.support.server_process import (Client, PATIENCE_S, ServerProcess, check, equal, tap,
-                                          wait_until)
+from tests.support.server_process import (
+    PATIENCE_S,
+    Client,
+    ServerProcess,
+    check,
+    equal,
+    keep_usual_limits,
+    tap,
+    wait_until,
+)
 
+keep_usual_limits()
 PIPIT = str(Path(sys.argv[1]).resolve())
 LOCAL = ("-a", "127.0.0.1", "-p", "-1")
 STAMP = r"\d{4}/\d\d/\d\d \d\d:\d\d:\d\d\.\d{6}"

@@ -11,8 +11,17 @@ import json
 import sys
 from pathlib import Path
 
-from tests.support.server_process import Client, PATIENCE_S, ServerProcess, genuine_server, genuine_version, tap
+from tests.support.server_process import (
+    PATIENCE_S,
+    Client,
+    ServerProcess,
+    genuine_server,
+    genuine_version,
+    keep_usual_limits,
+    tap,
+)
 
+keep_usual_limits()
 PIPIT = str(Path(sys.argv[1]).resolve())
 GENUINE = genuine_server()
 CONFIG = """

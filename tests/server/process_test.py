@@ -19,10 +19,19 @@ import tempfile
 from pathlib import Path
 
 from tests.support.nats_client import Closed, NatsClient
-from tests.support.server_process import (Client, PATIENCE_S, ServerProcess, check, equal, tap,
-                                          wait_until)
+from tests.support.server_process import (
+    PATIENCE_S,
+    Client,
+    ServerProcess,
+    check,
+    equal,
+    keep_usual_limits,
+    tap,
+    wait_until,
+)
 from tests.websocket.wire import BINARY, Wire
 
+keep_usual_limits()
 PIPIT = str(Path(sys.argv[1]).resolve())
 LOCAL = ("-a", "127.0.0.1", "-p", "-1")
 WEBSOCKET = 'websocket { listen: "127.0.0.1:-1", no_tls: true, compression: true }\n'

@@ -17,8 +17,17 @@ import tempfile
 from pathlib import Path
 
 from tests.support.server_process import (
-    PATIENCE_S, ServerProcess, check, equal, genuine_server, genuine_version, tap)
+    PATIENCE_S,
+    ServerProcess,
+    check,
+    equal,
+    genuine_server,
+    genuine_version,
+    keep_usual_limits,
+    tap,
+)
 
+keep_usual_limits()
 PIPIT = str(Path(sys.argv[1]).resolve())
 GENUINE = None if "alone" in sys.argv[2:] else genuine_server()
 FOLDER = tempfile.TemporaryDirectory(prefix="pipit-tls-")  # pylint: disable=consider-using-with

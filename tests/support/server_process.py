@@ -23,6 +23,9 @@ from pathlib import Path
 PATIENCE_S = int(os.environ.get("PATIENCE_S", "60"))
 # A size such as 256MB: each Pipit with a configuration runs under this memory_limit, unless its test sets one.
 MEMORY_LIMIT = os.environ.get("TEST_MEMORY_LIMIT")
+# Seconds for a login and a TLS handshake. The servers' own 2 s are too short on a busy machine; their PINGs take minutes.
+LOGIN_LIMIT_S = 20
+_keeps_usual_limits = False
 
 
 class Missing(AssertionError):
@@ -120,6 +123,26 @@ def wait_until(probe):
         raise Missing("it never came true")
 
 
+def keep_usual_limits():
+    """For a file that tests the default timeouts, or compares the texts of configurations."""
+    global _keeps_usual_limits
+    _keeps_usual_limits = True
+
+
+def with_long_limits(config):
+    """Gives the top-level blocks `authorization` and `tls` a long timeout, unless the configuration names any timeout."""
+    if _keeps_usual_limits or re.search(r"timeout|include|^\s*\{", config):
+        return config
+
+    def lengthened(block):
+        before = config[:block.start()]
+        return block[0] + (f" timeout: {LOGIN_LIMIT_S}," if before.count("{") == before.count("}") else "")
+
+    if "authorization" not in config and re.search(r"\b(accounts|operator)\b", config):
+        config += "\nauthorization {}\n"
+    return re.sub(r"(?<![\w\"])(authorization|tls) *:? *\{", lengthened, config)
+
+
 class ServerProcess:
     """with ServerProcess(binary, config="...", args=[...]) as server: ..."""
 
@@ -136,7 +159,7 @@ class ServerProcess:
             command = [program, *map(str, args)]
             if config is not None:
                 self.config = self.folder / "server.conf"
-                self.config.write_text(config.replace("@DIR@", str(self.folder)))
+                self.config.write_text(with_long_limits(config).replace("@DIR@", str(self.folder)))
                 command += ["-c", str(self.config)]
                 is_pipit = Path(binary).name.startswith("pipit") and command[1].startswith("-")
                 if MEMORY_LIMIT and is_pipit and not any("memory_limit" in text for text in (config, *command[1:-1])):
@@ -249,6 +272,17 @@ class ServerProcess:
         if status != 200:
             raise AssertionError(f"{path}: {status} {body}")
         return json.loads(body)
+
+
+def link_interest(server):
+    """The subjects that other servers have announced to this one, which needs a monitoring port."""
+    links = server.json("/leafz?subs=1")["leafs"] or []
+    return {subject for link in links for subject in link.get("subscriptions_list", ())}
+
+
+def await_link_interest(server, *subjects):
+    """The fence across a link or between fronts: from now on `server` passes these subjects on."""
+    wait_until(lambda: set(subjects) <= link_interest(server))
 
 
 def connected(port):

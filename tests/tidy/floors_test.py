@@ -24,7 +24,11 @@ CLEAN = {
     "jetstream/store/block.cc": "#include <xxhash.h>\n",
     "jetstream/stream/stream.cc": '#include "jetstream/runtime/host.h"\n#include "protocol/parser.h"\n',
     "jetstream/runtime/host.h": "",
-    "server/server.cc": '#include "transport/loop.h"\n#include "jetstream/runtime/host.h"\n'
+    "server/mqtt/service.h": '#include "jetstream/stream/stream.cc"\n#include "server/server.cc"\n',
+    "server/leaf/link.h": '#include "jetstream/runtime/host.h"\n',
+    "server/parts/mqtt.cc": '#include "server/mqtt/service.h"\n',
+    "server/process/run.cc": '#include "server/mqtt/service.h"\n#include "server/leaf/link.h"\n',
+    "server/server.cc": '#include "transport/loop.h"\n'
                         '#include "pipit_config.h"\n#include <crypt.h>\n#include <chrono>\n',
     "tests/loop_test.cc": '#include <doctest/doctest.h>\n#include "transport/loop.h"\n',
     "build/utils.cc": '#include "nowhere.h"\n',
@@ -111,6 +115,10 @@ PLANTED = {
     "the store reads no wall clock": ("jetstream/store/x.cc", "#include <chrono>\n"),
     "JetStream knows no server": ("jetstream/x.cc", '#include "server/server.cc"\n'),
     "JetStream knows no transport": ("jetstream/x.cc", '#include "transport/loop.h"\n'),
+    "the core knows no part": ("server/broker/x.cc", '#include "server/mqtt/service.h"\n'),
+    "the core knows no interface of a part": ("server/x.cc", '#include "jetstream/runtime/host.h"\n'),
+    "a part knows only those that it brings": ("server/leaf/x.cc", '#include "server/mqtt/service.h"\n'),
+    "so does its file in parts": ("server/parts/leaf.cc", '#include "jetstream/stream/stream.cc"\n'),
     "public headers know no third party": ("server/include/pipit/x.h", "#include <uv.h>\n"),
     "public headers know no floor": ("server/include/pipit/x.h", '#include "protocol/parser.h"\n'),
     "an include with blanks counts": ("protocol/x.cc", "  #  include  <uv.h>\n"),

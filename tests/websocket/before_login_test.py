@@ -13,9 +13,10 @@ import time
 import zlib
 from pathlib import Path
 
-from tests.support.server_process import PATIENCE_S, Missing, ServerProcess, tap
+from tests.support.server_process import PATIENCE_S, Missing, ServerProcess, keep_usual_limits, tap
 from wire import BINARY, CONTINUATION, Wire, Wrong, frame
 
+keep_usual_limits()
 PIPIT = str(Path(sys.argv[1]).resolve())
 KB, MB = 1 << 10, 1 << 20
 EACH = 8 * KB

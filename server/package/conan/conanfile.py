@@ -2,6 +2,8 @@
 
     conan create server/package/conan -s compiler.cppstd=20
 
+The option `parts` is "all", "core", or a list such as "jetstream,leaf": see pipit/parts.h.
+
 It builds the tree in which it lies. meson, ninja and the libraries of docs/HACKING.md are the system's.
 """
 # Conan is not installed where mypy runs.
@@ -19,8 +21,8 @@ from conan.tools.meson import Meson, MesonToolchain
 
 SOURCES = ("meson.build", "meson_options.txt", "LICENSE", "protocol/*", "transport/*", "jetstream/*", "server/*",
            "docs/pipit.1", "tests/install/*")
-# The parts that a build can leave out, each with the values of its meson option for on and off.
-PARTS: dict[str, tuple[bool | str, bool | str]] = {
+# What a build can leave out, each with the values of its meson option for on and off.
+SWITCHES: dict[str, tuple[bool | str, bool | str]] = {
     "jetstream": (True, False),
     "websocket": (True, False),
     **dict.fromkeys(("mqtt", "tls", "nkeys", "bcrypt", "deflate"), ("enabled", "disabled")),
@@ -35,8 +37,8 @@ class Pipit(ConanFile):
     package_type = "library"
     # Conan replaces these two by objects of its own.
     settings: Any = ("os", "arch", "compiler", "build_type")
-    options: ClassVar[Any] = {name: [True, False] for name in ("shared", *PARTS)}
-    default_options: ClassVar = {"shared": False} | dict.fromkeys(PARTS, True)
+    options: ClassVar[Any] = {name: [True, False] for name in ("shared", *SWITCHES)} | {"parts": ["ANY"]}
+    default_options: ClassVar = {"shared": False, "parts": "all"} | dict.fromkeys(SWITCHES, True)
 
     def tree(self) -> Path:
         return Path(self.recipe_folder).parents[2]
@@ -62,8 +64,10 @@ class Pipit(ConanFile):
         toolchain = MesonToolchain(self)
         toolchain.project_options.update(tests=False, benchmarks=False, b_pch=False, b_staticpic=True)
         toolchain.project_options.update(unity="on", unity_size=50)
-        for name, (on, off) in PARTS.items():
+        for name, (on, off) in SWITCHES.items():
             toolchain.project_options[name] = on if self.options.get_safe(name) else off
+        if (parts := str(self.options.get_safe("parts"))) != "all":
+            toolchain.project_options["parts"] = [] if parts == "core" else parts.split(",")
         toolchain.generate()
 
     def build(self) -> None:
