@@ -7,10 +7,10 @@
 #include "protocol/json_writer.h"
 #include "protocol/rfc3339.h"
 #include "server/broker/broker.h"
+#include "server/files/process_usage.h"
 #include "server/monitor/cpu_meter.h"
 #include "server/monitor/monitor_accounts.h"
 #include "server/monitor/monitor_json.h"
-#include "server/monitor/process_usage.h"
 #include "server/monitor/status_sources.h"
 #include "server/monitor/stream_reports.h"
 

@@ -18,11 +18,11 @@
 
 #include "server/broker/endpoint.h"
 #include "server/broker/incidents.h"
+#include "server/files/process_usage.h"
 #include "server/monitor/client_scan.h"
 #include "server/monitor/cpu_meter.h"
 #include "server/monitor/health_reasons.h"
 #include "server/monitor/history.h"
-#include "server/monitor/process_usage.h"
 #include "server/monitor/recent_events.h"
 #include "server/monitor/stream_figures.h"
 

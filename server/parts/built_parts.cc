@@ -61,7 +61,8 @@ void validate(const Options& options, ConfigFaults& faults) {
 }
 
 Result<void> check_declared_streams(const Options& options) {
-  return PIPIT_JETSTREAM ? check_configured_streams(options, nullptr) : Result<void>();
+  if (PIPIT_JETSTREAM) return check_configured_streams(options, nullptr);
+  return {};
 }
 
 Result<std::unique_ptr<Server>> Server::create(Options options) noexcept {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "server/monitor/control_groups.h"
+#include "server/files/control_groups.h"
 #include "transport/platform/process.h"
 
 namespace pipit {

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "server/buffers/budget/limit_sizes.h"
-#include "server/monitor/control_groups.h"
-#include "server/monitor/process_usage.h"
+#include "server/files/control_groups.h"
+#include "server/files/process_usage.h"
 #include "server/process/platform/own_process.h"
 #include "transport/platform/process.h"
 #include "transport/start_thread.h"

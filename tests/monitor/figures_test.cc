@@ -15,9 +15,9 @@
 #include "protocol/figure_text.h"
 #include "server/broker/incidents.h"
 #include "server/broker/stats.h"
+#include "server/files/process_usage.h"
 #include "server/monitor/forecast.h"
 #include "server/monitor/history.h"
-#include "server/monitor/process_usage.h"
 #include "server/monitor/recent_events.h"
 #include "tests/support/temp_dir.h"
 

@@ -93,8 +93,7 @@ def main():
              ("the transcripts pass over WebSocket and TLS", lambda: transcripts("wss")),
              ("the official clients work in a browser", browser)])
     finally:
-        if not os.environ.get("KEEP"):
-            shutil.rmtree(FOLDER, ignore_errors=True)
+        shutil.rmtree(FOLDER, ignore_errors=True)
 
 
 if __name__ == "__main__":

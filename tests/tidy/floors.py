@@ -111,8 +111,10 @@ PARTS = {
 }
 # Files of the core in the folders of parts: the reader of configurations decodes an operator's JWT.
 OF_THE_CORE = ("server/accounts/tokens/jwt.", "server/accounts/tokens/operator_claims.")
-# These may include every part.
-ABOVE_PARTS = ("server/process/", "server/parts/built_parts.", "server/package/", "tests/", "bench/", "docs/")
+# These may include every part. The commands of the binary among them are compiled only with their parts.
+ABOVE_PARTS = ("server/parts/built_parts.", "server/process/backup_file.", "server/process/check_store.cc",
+               "server/process/export_backup.cc", "server/process/import_store.cc", "server/package/", "tests/", "bench/",
+               "docs/")
 # Headers that every part may include, because using them links nothing of their own part.
 BETWEEN_PARTS = ("jetstream/runtime/host.h", "server/fronts/front_service.h", "server/mqtt/queues/queue_name.h",
                  "server/mqtt/session_reports.h", "server/web/history/history.h")

@@ -27,7 +27,7 @@ CLEAN = {
     "server/mqtt/service.h": '#include "jetstream/stream/stream.cc"\n#include "server/server.cc"\n',
     "server/leaf/link.h": '#include "jetstream/runtime/host.h"\n',
     "server/parts/mqtt.cc": '#include "server/mqtt/service.h"\n',
-    "server/process/run.cc": '#include "server/mqtt/service.h"\n#include "server/leaf/link.h"\n',
+    "server/process/export_backup.cc": '#include "server/mqtt/service.h"\n#include "server/leaf/link.h"\n',
     "server/server.cc": '#include "transport/loop.h"\n'
                         '#include "pipit_config.h"\n#include <crypt.h>\n#include <chrono>\n',
     "tests/loop_test.cc": '#include <doctest/doctest.h>\n#include "transport/loop.h"\n',

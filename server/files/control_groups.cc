@@ -1,4 +1,4 @@
-#include "server/monitor/control_groups.h"
+#include "server/files/control_groups.h"
 
 #include <algorithm>
 #include <charconv>

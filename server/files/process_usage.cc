@@ -1,11 +1,11 @@
-#include "server/monitor/process_usage.h"
+#include "server/files/process_usage.h"
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 
+#include "server/files/control_groups.h"
 #include "server/files/read_file.h"
-#include "server/monitor/control_groups.h"
 #include "transport/platform/file.h"
 #include "transport/platform/socket.h"
 
