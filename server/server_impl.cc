@@ -301,6 +301,7 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   const int64_t limit = std::max<int64_t>(options.max_connections, 0);
   std::shared_ptr<const Settings> before = broker_.settings();
   const bool lowered = limit < before->options.max_connections;
+  for (const auto& part : parts_) part->prepare_reload(options);
   broker_.change_settings(std::move(options));
   logins_.prepare();
   for (const auto& part : parts_) part->take_settings();

@@ -96,8 +96,10 @@ class ServerPart {
   // [reactor 0] Between StopStep::links and ::storage, if all reactors run. Call `done` on reactor 0.
   virtual void close_clients(const Done& done) { done(); }
 
-  // These two come on the thread that reloads, one reload at a time. An error refuses the options.
+  // These three come on the thread that reloads, one reload at a time. An error refuses the options.
   virtual Result<void> check_reload(const Options&) { return {}; }
+  // These options have passed all checks, and become Broker::settings() next.
+  virtual void prepare_reload(const Options&) {}
   // Broker::settings() has changed, and the reactors apply them next.
   virtual void take_settings() {}
   // [reactor 0] All reactors have applied them. Call `done` on reactor 0, unless the server stops first.

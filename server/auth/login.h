@@ -14,7 +14,7 @@
 // error only to a client that has no right to log in. If an authenticator cannot decide now, the client is
 // disconnected without an error text: see LoginDecision::give_up().
 //
-// To add a way: derive from Authenticator, add its AuthMethod, and put it into all_authenticators().
+// To add a way: derive from Authenticator, add its AuthMethod, and put it into core_authenticators() or token_authenticators().
 #pragma once
 #include <atomic>
 #include <cstdint>

@@ -32,8 +32,8 @@ class TokensPart final : public ServerPart {
     return {};
   }
 
-  void take_settings() override {
-    if (mode_ != nullptr) mode_->claims().preload(broker_.settings()->options.operators.preload);
+  void prepare_reload(const Options& options) override {
+    if (mode_ != nullptr) mode_->claims().preload(options.operators.preload);
   }
 #endif
 

@@ -1,8 +1,8 @@
 # What programs weigh with each part, and a build of the core alone.
 if optimised and not sanitized and get_option('default_library') == 'both'
   # In the first step of `./dev all`, so that a limit fails early.
-  test('weights', python, suite: 'quick', protocol: 'tap', timeout: 120, priority: 1, env: python_env,
-    args: [files('weights_test.py'), meson.project_build_root()], depends: [pipit_shared, pipit_static])
+  test('weights', python, suite: ['quick', 'install'], protocol: 'tap', timeout: 120, priority: 1, env: python_env,
+    args: [files('weights_test.py'), meson.project_build_root()], depends: [pipit, pipit_shared, pipit_static])
   test('the core alone', python, suite: 'install', protocol: 'tap', timeout: 600, priority: 1, env: python_env,
     args: [files('core_test.py'), meson.project_build_root(), pipit, golden])
 endif

@@ -73,6 +73,7 @@ class RecordingPart final : public ServerPart {
     if (options.server_tags.empty()) return {};
     return Error{Errc::invalid_argument, 0, "part", "no tags"};
   }
+  void prepare_reload(const Options&) override { note("prepare_reload"); }
   void take_settings() override { note("take_settings"); }
   void finish_reload(const Settings&, const Done& done) override { later("finish_reload", done); }
 
@@ -116,7 +117,7 @@ TEST_CASE("parts: the order of start, reload and stop") {
   std::promise<void> reloaded, empty;
   REQUIRE(server->reload(options, [&] { reloaded.set_value(); }).ok());
   reloaded.get_future().wait();
-  CHECK(log.take(kCalled) == "check_reload take_settings finish_reload");
+  CHECK(log.take(kCalled) == "check_reload prepare_reload take_settings finish_reload");
   options.server_tags = {"refused"};
   CHECK(server->reload(options).error().text == "no tags");
   CHECK(log.take(kCalled) == "check_reload");

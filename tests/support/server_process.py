@@ -138,7 +138,8 @@ def with_long_limits(config):
         before = config[:block.start()]
         return block[0] + (f" timeout: {LOGIN_LIMIT_S}," if before.count("{") == before.count("}") else "")
 
-    if "authorization" not in config and re.search(r"\b(accounts|operator)\b", config):
+    # Beside a lone system account, this block would end the anonymous logins to the global one.
+    if re.search(r"\b(accounts|operator)\b", config) and not re.search(r"authorization|\$SYS|system_account|system *:", config):
         config += "\nauthorization {}\n"
     return re.sub(r"(?<![\w\"])(authorization|tls) *:? *\{", lengthened, config)
 

@@ -27,11 +27,13 @@ PIPIT_API const PartType* history() noexcept;
 PIPIT_API const PartType* presence() noexcept;
 // Plain HTTP on the WebSocket port: `http_api` and `files`; together with monitor() also `healthz`.
 PIPIT_API const PartType* http() noexcept;
-// Logins by nkey, by an operator's JWTs, by an auth callout, and by the tokens of OpenID providers.
+// Logins by nkey, by an operator's JWTs, by an auth callout, and by the tokens of OpenID providers. An operator with a system
+// account also needs monitor().
 PIPIT_API const PartType* tokens() noexcept;
 // Rooms on several servers: `rooms` in LeafnodeOptions and LeafRemote. It brings leaf(), history() and presence().
 PIPIT_API const PartType* fronts() noexcept;
-// The monitoring port with its page, health in the log, and the requests and events of the system account.
+// The monitoring port with its page, health in the log, and the requests and events of the system account. Without
+// it, $SYS.REQ.USER.INFO has no responders, and neither has the JetStream API in an account without JetStream.
 PIPIT_API const PartType* monitor() noexcept;
 // LeafRemote::outbox. It brings leaf() and jetstream().
 PIPIT_API const PartType* outbox() noexcept;
