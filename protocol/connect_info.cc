@@ -41,6 +41,7 @@ constexpr JsonField<Connect> kConnectFields[] = {
     {"account", read_member<&Connect::account>},
     {"new_account", read_member<&Connect::new_account>},
     {"proxy_sig", read_member<&Connect::proxy_signature>},
+    {"keep_subscriptions", read_member<&Connect::keep_subscriptions>},
     // Fields of routes and leaf nodes have no meaning here, but their types are checked.
     {"remote_account", read_ignored_text},
     {"import", read_ignored_object},
