@@ -2,16 +2,23 @@
 //
 //   Account     gets, renews and stores the token
 //   Connection  keeps one identity connected. Each time online is a Session, to which all requests and subscriptions belong
+//   HubCheck    finds another front when this one has lost its hub
 //   History     a feed: its position in the stream
 //   Outbox      the messages that wait
 //   Pipit       joins them
-/** @import { Msg, NatsConnection, WsConnectionOptions } from "@nats-io/nats-core" */
-/** @import { Feed, FollowOptions, Login, Message, Options, Person, State } from "./types.js" */
+//
+// Pages copy this file, or pipe it into a bundler, so it imports no other file of the package. What can be built on its
+// exports is an entry of its own: latest/ and yjs/.
+/** @import { Msg, NatsConnection, QueuedIterator, Subscription as NatsSubscription, WsConnectionOptions } from "@nats-io/nats-core" */
+/** @import { Feed, FollowOptions, Login, Message, Options, Person, RequestOptions, SendOptions, State } from "./types.js" */
 /** @import { StoredMessage, Subscription, User, Waiting } from "./types.js" */
-import { headers, InvalidArgumentError, NoRespondersError, PermissionViolationError, tokenAuthenticator, wsconnect } from "@nats-io/nats-core";
+import { headers, InvalidArgumentError, NoRespondersError, PermissionViolationError, TimeoutError } from "@nats-io/nats-core";
+import { tokenAuthenticator, wsconnect } from "@nats-io/nats-core";
 
 const kPingAfterMs = 10_000, kPongWithinMs = 15_000, kRequestMs = 10_000, kSendMs = 5000, kMaxRetryMs = 5000, kBannedRetryMs = 10_000;
-const kMaxWaiting = 1000, kMaxWaitingCharacters = 1_000_000;
+const kPingAfterBytes = 16_384, kSlowestBytesPerMs = 2;  // of an upload
+const kLongestTimerMs = 2 ** 31 - 1;
+const kMaxWaiting = 1000, kMaxWaitingSize = 1_000_000;  // characters and bytes
 const kMaxCount = 1000;  // of $PIPIT.BEFORE
 const kHistoryRequests = 8;  // at a time; the server refuses more than 16
 const kClockMarginMs = 60_000;  // between the login service and the stream's server
@@ -19,17 +26,20 @@ const kEnd = Number.MAX_SAFE_INTEGER;  // a sequence that no stream reaches
 
 /**
  * @typedef {<A extends unknown[]>(handler: ((...values: A) => unknown) | undefined, ...values: A) => void} Call Calls the page.
- * @typedef {{ resume(session: Session): void, suspend?(): void, reset?(): void, stop(): void }} Reader
+ * @typedef {{ resume(session: Session): void, suspend?(): void, reset?(): void, stop(): void, subject?: string }} Reader
  * @typedef {{ stream: string, messages: StoredMessage[], more: boolean }} Batch
  */
 
 const sleep = (/** @type {number} */ ms) => new Promise((resolve) => { setTimeout(resolve, ms); });
 const backoffMs = (/** @type {number} */ failures) => Math.min(250 * 2 ** failures, kMaxRetryMs) * (0.5 + Math.random() / 2);
 const fromBase64 = (/** @type {string} */ text) => Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+const toBase64 = (/** @type {Uint8Array} */ bytes) => btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
 const decode = (/** @type {Uint8Array} */ bytes) => new TextDecoder().decode(bytes);
 const textOf = (/** @type {unknown} */ error) => error instanceof Error ? error.message : String(error);
-const causeOf = (/** @type {any} */ error) => error?.cause;
 const codeOf = (/** @type {any} */ error) => Number(error?.code);
+/** Whether the server has no history of a subject for this user. */
+const lacksHistory = (/** @type {unknown} */ error) =>
+  error instanceof PermissionViolationError || error instanceof NoRespondersError || codeOf(error) === 404;
 
 /** @param {string} subject @param {boolean} mayHaveWildcards */
 function checkSubject(subject, mayHaveWildcards) {
@@ -41,6 +51,22 @@ function checkSubject(subject, mayHaveWildcards) {
 function checkCount(count) {
   if (!Number.isInteger(count) || count < 1 || count > kMaxCount) throw new RangeError(`a count is from 1 to ${kMaxCount}`);
 }
+
+/** @param {number | undefined} value @param {string} name */
+function checkNatural(value, name) {
+  if (value !== undefined && !(Number.isInteger(value) && value >= 0 && value < kEnd)) throw new RangeError(`${name} is a whole number from 0 on`);
+}
+
+/** Copies bytes, because the page may use its buffer again. @param {string | Uint8Array} data */
+function payloadOf(data) {
+  if (typeof data === "string") return data;
+  if (data instanceof Uint8Array) return new Uint8Array(data);
+  throw new TypeError("A message is a string or a Uint8Array.");
+}
+
+/** True for identical values, and for plain objects with identical fields. @param {any} a @param {any} b */
+const isSameProof = (a, b) => a === b || ([a, b].every((proof) => proof?.constructor === Object) &&
+                                          Object.keys({ ...a, ...b }).every((key) => a[key] === b[key]));
 
 /** @param {Pick<Msg, "subject" | "data" | "headers">} message @returns {Message} */
 function messageOf({ subject, data, headers: fields = headers() }) {
@@ -103,6 +129,22 @@ class Store {
     if (!isKept) this.#attempt(() => this.#storage?.removeItem(key));
   }
 
+  /** Whether other tabs use the storage. Their changes arrive here with a delay. */
+  get isShared() { return Boolean(this.#storage && this.#attempt(() => this.#storage === globalThis.localStorage)); }
+
+  /**
+   * Waits for a lock of all tabs, and resolves with the function that releases it. Resolves with undefined if the browser has
+   * no locks, or the holder hangs.
+   * @param {string} name @returns {Promise<(() => void) | undefined>}
+   */
+  lock(name) {
+    return new Promise((resolve) => {
+      if (!this.#storage || !globalThis.navigator?.locks) return resolve(undefined);
+      const hold = () => new Promise((release) => { resolve(() => release(undefined)); });
+      navigator.locks.request(this.#prefix + name, { signal: AbortSignal.timeout(3 * kRequestMs) }, hold).catch(() => resolve(undefined));
+    });
+  }
+
   /** Whether another tab has changed this value. @param {StorageEvent} event @param {string} name */
   isChangedBy({ storageArea, key }, name) { return storageArea === this.#storage && (key === null || key === this.#prefix + name); }
 
@@ -124,8 +166,10 @@ class Account {
   #store;
   #changed;
   /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;
-  /** @type {object | undefined} */ #renewing;  // the login whose renewal is under way
+  /** @type {number | undefined} */ #renewing;  // `renewAt` of the login whose renewal is under way; it names a login in all tabs
+  /** @type {{ proof: unknown, answer: Promise<Account["login"]> } | undefined} */ #signingIn;  // until the calling code has ended
   #signIns = 0;
+  #isClosed = false;
 
   /** @param {NonNullable<Options["login"]>} service @param {Store} store @param {() => void} changed */
   constructor(service, store, changed) {
@@ -142,10 +186,14 @@ class Account {
     }
   }
 
-  /** @param {unknown} proof */
+  /** React's StrictMode calls twice, and a proof may be good for only one request. @param {unknown} proof */
   async signIn(proof) {
-    const number = ++this.#signIns;
-    const login = await this.#ask(proof);
+    if (!this.#signingIn || !isSameProof(this.#signingIn.proof, proof)) {
+      ++this.#signIns;
+      this.#signingIn = { proof, answer: this.#ask(proof) };
+      queueMicrotask(() => { this.#signingIn = undefined; });
+    }
+    const number = this.#signIns, login = await this.#signingIn.answer;
     if (number !== this.#signIns) throw new Error("The sign-in was cancelled.");
     if (!login) throw Object.assign(new Error("The sign-in was refused."), { code: 401 });
     this.#keep(login);
@@ -154,26 +202,47 @@ class Account {
 
   signOut() {
     ++this.#signIns;
+    this.#signingIn = undefined;
     this.#keep(undefined);
   }
 
+  /** A session may be good for only one renewal, so one tab asks, and the others find its answer in the storage. */
   async renew() {
     const old = this.login;
-    if (!old || this.#renewing === old) return;
-    this.#renewing = old;
+    if (!old || this.#renewing === old.renewAt) return;
+    this.#renewing = old.renewAt;
     clearTimeout(this.#timer);
-    const login = await this.#ask({ session: old.session }).catch(() => old);
-    if (this.login !== old) return;
-    this.#renewing = undefined;
-    if (login === old) this.#timer = setTimeout(() => this.renew(), backoffMs(Infinity));
-    else if (!login && (this.#store.get("login")?.renewAt ?? 0) > old.renewAt) this.load();  // another tab has used up the session
-    else this.#keep(login && { ...login, session: login.session ?? old.session });
+    const isCurrent = () => this.login?.renewAt === old.renewAt;
+    const release = await this.#store.lock(`renewal ${old.renewAt}`);
+    const login = isCurrent() && !this.#isReplaced(old) ? await this.#ask({ session: old.session }).catch(() => old) : old;
+    const renewed = login && { ...login, session: login.session ?? old.session };
+    // The next holder of the lock must find the answer in its copy of the storage.
+    if (release) setTimeout(release, login !== old && this.#store.isShared ? kRequestMs : 0);
+    else if (!login && this.#store.isShared) await sleep(kMaxRetryMs);  // another tab may be about to store its answer
+    if (this.#isClosed && renewed && this.#store.get("login")?.renewAt === old.renewAt) this.#store.set("login", renewed);
+    if (this.#renewing === old.renewAt) this.#renewing = undefined;
+    if (!isCurrent()) return;
+    clearTimeout(this.#timer);
+    if (this.#isReplaced(old)) this.load();
+    else if (login === old) this.#timer = setTimeout(() => this.renew(), backoffMs(Infinity));
+    else this.#keep(renewed);
   }
 
   close() {
+    this.#isClosed = true;
     ++this.#signIns;
     this.login = undefined;
     clearTimeout(this.#timer);
+  }
+
+  /** Whether the storage has another login of the same user. @param {NonNullable<Account["login"]>} old */
+  #isReplaced(old) {
+    const stored = this.#store.get("login");
+    try {
+      return stored.renewAt !== old.renewAt && userOf(stored.token).id === userOf(old.token).id;
+    } catch {
+      return false;  // it has none, or a damaged one
+    }
   }
 
   /** @param {unknown} proof */
@@ -204,8 +273,8 @@ class Account {
     this.user = login && userOf(login.token);
     this.login = login;
     clearTimeout(this.#timer);
-    // Tabs that share the login renew at different times, so the first does it for all.
-    if (login) this.#timer = setTimeout(() => this.renew(), Math.min(login.renewAt - Date.now(), 2 ** 31 - 1) * (1 - Math.random() / 10));
+    // Tabs without locks rarely renew at the same time.
+    if (login) this.#timer = setTimeout(() => this.renew(), Math.min(login.renewAt - Date.now(), kLongestTimerMs) * (1 - Math.random() / 10));
     this.#changed();
   }
 }
@@ -213,8 +282,10 @@ class Account {
 /** From a connect to the next disconnect. Nothing of it is repeated or answered on a later connection. */
 class Session {
   isOpen = true;
+  storedAt = performance.now();  // when a stored message last arrived
   #nats;
   /** @type {Set<() => void>} */ #onEnd = new Set();
+  /** @type {Set<() => void>} */ #onAdvance = new Set();
   /** @type {Promise<unknown>[]} */ #historyTurns = Array(kHistoryRequests).fill(Promise.resolve());
 
   /** @param {NatsConnection} nats */
@@ -225,13 +296,33 @@ class Session {
     for (const end of this.#onEnd) end();
   }
 
+  /** Returns the function that cancels this. @param {() => void} end */
+  atEnd(end) {
+    if (this.isOpen) this.#onEnd.add(end);
+    else end();
+    return () => { this.#onEnd.delete(end); };
+  }
+
+  /** Resolves with `isOpen`, at once when the session ends. @param {number} ms @returns {Promise<boolean>} */
+  sleep(ms) {
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => { cancel(); resolve(true); }, ms);
+      const cancel = this.atEnd(() => { clearTimeout(timer); resolve(false); });
+    });
+  }
+
+  /** Replaces each subscription whose subject has changed, so that it names the present position of its feed. */
+  advance() {
+    for (const advance of this.#onAdvance) advance();
+  }
+
   /**
    * Returns the function that unsubscribes. `refused` is called once. A refusal for lack of a permission is final; after
    * others, which name a reason, the subscription is tried again.
    * @param {() => string} subject @param {(message: Msg) => void} receive @param {(error: Error) => void} refused
    */
   subscribe(subject, receive, refused) {
-    /** @type {{ unsubscribe(): void } | undefined} */ let subscription;
+    /** @type {NatsSubscription | undefined} */ let subscription;
     /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
     const start = () => {
       if (this.#nats.isClosed() || this.#nats.isDraining()) return;
@@ -242,30 +333,60 @@ class Session {
         if (isFirst) refused(error);
       } });
     };
+    const advance = () => {
+      const old = subscription;
+      if (!old || old.isClosed() || old.getSubject() === subject()) return;
+      start();  // first, so that the user stays present
+      old.unsubscribe();
+    };
     const stop = () => {
       this.#onEnd.delete(stop);
+      this.#onAdvance.delete(advance);
       clearTimeout(timer);
       subscription?.unsubscribe();
     };
     this.#onEnd.add(stop);
+    this.#onAdvance.add(advance);
     start();
     return stop;
   }
 
   /**
-   * Resolves with the JSON of the answer. Rejects with its error, which has a `code`, and at once when the session ends.
-   * @param {string} subject @param {string} text @param {Record<string, string>} fields @returns {Promise<any>}
+   * Resolves with the reply. Rejects at once when the session ends. Time on the line does not count: the first PONG proves that
+   * the server has read the request, and the second that no reply is on its way.
+   * @param {string} subject @param {string | Uint8Array} data @param {Record<string, string> | undefined} fields @param {number} timeoutMs
    */
-  async request(subject, text = "", fields = {}, timeout = kRequestMs) {
-    const list = headers();
-    for (const [name, value] of Object.entries(fields)) list.set(name, value);
-    /** @type {Msg} */ const reply = await new Promise((resolve, reject) => {
-      const lost = () => reject(new Error("The page is offline."));
-      if (!this.isOpen) return lost();
-      this.#onEnd.add(lost);
-      this.#nats.request(subject, text, { headers: list, timeout }).then(resolve, reject).finally(() => this.#onEnd.delete(lost));
-    });
-    /** @type {any} */ const answer = reply.json();
+  async exchange(subject, data, fields, timeoutMs) {
+    const offline = () => new Error("The page is offline.");
+    if (!this.isOpen) throw offline();
+    const list = fields && headers();
+    for (const [name, value] of Object.entries(fields ?? {})) list?.set(name, value);
+    // Unlike request(), this can be cancelled.
+    const replies = /** @type {QueuedIterator<Msg>} */ (
+      await this.#nats.requestMany(subject, data, { headers: list, strategy: "count", maxMessages: 1, maxWait: kLongestTimerMs }));
+    /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
+    let isOver = false;
+    const pingAfter = (/** @type {number} */ ms, /** @type {() => void} */ then) => {
+      if (!isOver) timer = setTimeout(() => this.#nats.flush().then(then, () => {}), ms);
+    };
+    pingAfter(timeoutMs * 0.1, () => pingAfter(timeoutMs * 0.9, () => replies.stop(new TimeoutError())));
+    const cancel = this.atEnd(() => replies.stop(offline()));
+    try {
+      for await (const reply of replies) return reply;
+      throw offline();
+    } finally {
+      isOver = true;
+      clearTimeout(timer);
+      cancel();
+    }
+  }
+
+  /**
+   * Resolves with the JSON of the answer. Rejects with its error, which has a `code`, and like exchange().
+   * @param {string} subject @param {string | Uint8Array} data @param {Record<string, string>} [fields] @returns {Promise<any>}
+   */
+  async request(subject, data = "", fields, timeoutMs = kRequestMs) {
+    /** @type {any} */ const answer = (await this.exchange(subject, data, fields, timeoutMs)).json();
     if (answer.error) throw Object.assign(new Error(answer.error.description), { code: answer.error.code });
     return answer;
   }
@@ -279,6 +400,71 @@ class Session {
   }
 }
 
+/**
+ * Looks for a better front during one session. A front gives the history before a sequence that its copy lacks only after it
+ * has asked its hub, and answers 503 without one.
+ */
+class HubCheck {
+  #session;
+  #nats;
+  #options;
+  /** @type {Set<string>} */ #withoutHistory = new Set();
+
+  /** @param {Session} session @param {NatsConnection} nats @param {WsConnectionOptions} options */
+  constructor(session, nats, options) {
+    this.#session = session;
+    this.#nats = nats;
+    this.#options = options;
+  }
+
+  /**
+   * Resolves with the host and port of a front that has the hub, once this one has lost it. Resolves with undefined when the
+   * session ends.
+   * @param {() => string[]} subjects Those that the page follows, or fails to send to.
+   */
+  async betterFront(subjects) {
+    const session = this.#session, others = this.#nats.getServers().filter(({ listen }) => listen !== this.#nats.getServer());
+    let failures = 0, confirmedAt = 0, next = Math.floor(Math.random() * others.length);
+    // If the hub itself is down, all pages search in vain, so the pauses grow up to 40 s.
+    while (others.length > 0 && await session.sleep(kMaxRetryMs * 2 ** Math.min(Math.max(failures - 2, 0), 3))) {
+      const subject = subjects().find((each) => !this.#withoutHistory.has(each));
+      const isQuiet = performance.now() - Math.max(session.storedAt, confirmedAt) >= kPingAfterMs;
+      const isLost = subject !== undefined && isQuiet && await session.before(subject, kEnd - 1, 1).then(
+        () => { confirmedAt = performance.now(); return false; },
+        (error) => {
+          if (lacksHistory(error)) this.#withoutHistory.add(subject);
+          return codeOf(error) === 503;
+        });
+      failures = isLost ? failures + 1 : 0;
+      if (!isLost || failures < 2) continue;  // one failure may be an election in the hub's cluster
+      const { src, listen } = others[next++ % others.length];
+      if (await this.#hasHub(src, subject) && session.isOpen) return listen;
+    }
+    return undefined;
+  }
+
+  /** Asks over a connection of its own, so that the page keeps its front meanwhile. @param {string} url @param {string} subject */
+  async #hasHub(url, subject) {
+    let cancel = () => {};
+    const wsFactory = async () => {
+      const socket = new WebSocket(url);
+      cancel = this.#session.atEnd(() => socket.close());
+      return { socket, encrypted: url.startsWith("wss:") };
+    };
+    /** @type {NatsConnection | undefined} */ let nats;
+    try {
+      nats = await wsconnect({ ...this.#options, servers: url, reconnect: false, reconnectToServer: undefined, wsFactory });
+      /** @type {any} */ const answer = (await nats.request(`$PIPIT.BEFORE.${kEnd - 1}.1.${subject}`, "", { timeout: kRequestMs })).json();
+      return !answer.error;
+    } catch {
+      return false;
+    } finally {
+      cancel();
+      nats?.close();
+    }
+  }
+}
+
 class Connection {
   /** @type {NatsConnection | undefined} */ nats;
   /** @type {Session | undefined} */ session;
@@ -289,16 +475,25 @@ class Connection {
   #failures = 0;
   /** @type {string | undefined} */ #refusal;  // why the server has ended this attempt or session
   /** @type {State["ban"]} */ #ban;
+  /** @type {WebSocket | undefined} */ #socket;
+  /** @type {string | undefined} */ #nextServer;  // host and port for the next attempt
 
   /**
    * @param {NonNullable<Options["nats"]>} options
-   * @param {{ changed(): void, tokenRefused(): void, call: Call, report(error: unknown): void, serverTime(): number }} owner
+   * @param {{ changed(): void, tokenRefused(): void, call: Call, report(error: unknown): void, serverTime(): number,
+   *           subjects(): string[] }} owner
    */
   constructor(options, owner) {
     this.#owner = owner;
     this.#run({
-      timeout: kRequestMs, ...options, reconnect: true, maxReconnectAttempts: -1, ignoreAuthErrorAbort: true, waitOnFirstConnect: false,
+      timeout: kRequestMs, maxPingOut: Infinity, ...options,
+      reconnect: true, maxReconnectAttempts: -1, ignoreAuthErrorAbort: true, waitOnFirstConnect: false,
       reconnectDelayHandler: () => this.#delayMs(), wsFactory: async (url) => this.#open(url),
+      reconnectToServer: (servers, info) => {
+        const chosen = servers.find(({ listen }) => listen === this.#nextServer);
+        this.#nextServer = undefined;
+        return chosen ?? options.reconnectToServer?.(servers, info) ?? null;
+      },
     });
   }
 
@@ -308,13 +503,33 @@ class Connection {
     this.nats?.close();
   }
 
-  reconnect() {
-    this.#refusal = "The token has other claims.";
+  /** @param {string} why */
+  reconnect(why) {
+    this.#refusal = why;
     this.nats?.reconnect().catch(() => {});
+  }
+
+  /**
+   * Logs in again on the open socket, which then outlasts the old token. Returns false if that is not possible.
+   * A server that does not know `keep_subscriptions` drops them, so they follow in the same write. The client has no public
+   * list of them.
+   * @param {string} token
+   */
+  renew(token) {
+    const table = /** @type {any} */ (this.nats)?.protocol?.subscriptions;
+    if (!table?.all || this.#socket?.readyState !== WebSocket.OPEN) return false;
+    this.session?.advance();
+    this.nats?.flush().catch(() => {});  // writes what the client has buffered
+    /** @type {(NatsSubscription & { queue?: string })[]} */ const subscriptions = table.all();
+    const lines = subscriptions.filter((each) => !each.isDraining()).map((each) => `SUB ${each.getSubject()} ${each.queue ?? ""} ${each.getID()}\r\n`);
+    const login = { user: "", auth_token: token, keep_subscriptions: true };
+    this.#socket.send(new TextEncoder().encode(`CONNECT ${JSON.stringify(login)}\r\n${lines.join("")}`));
+    return true;
   }
 
   /** Repeats the first connect, because the client's own repetition cannot be stopped and hides refusals. @param {WsConnectionOptions} options */
   async #run(options) {
+    await undefined;  // React's StrictMode closes its first instance at once
     for (; !this.#isClosed; await sleep(this.#delayMs())) {
       try {
         this.nats = await wsconnect(options);
@@ -322,11 +537,11 @@ class Connection {
         this.nats.setServers([options.servers ?? []].flat());  // the client has dropped those that failed before its first connect
         this.#guard(this.nats);
         const statuses = this.nats.status();
-        this.#connected(this.nats);
+        this.#connected(this.nats, options);
         for await (const status of statuses) {
           if (status.type === "error") this.#refused(status.error);
           else if (status.type === "disconnect") this.#lost();
-          else if (status.type === "reconnect") this.#connected(this.nats);
+          else if (status.type === "reconnect") this.#connected(this.nats, options);
         }
       } catch (error) {
         if (this.#failures === 0 && (error instanceof TypeError || error instanceof InvalidArgumentError)) this.#owner.report(error);
@@ -347,10 +562,15 @@ class Connection {
 
   #delayMs() { return this.#ban ? kBannedRetryMs : backoffMs(this.#failures); }
 
-  /** The client reports one reconnect for each attempt that it took. @param {NatsConnection} nats */
-  #connected(nats) {
+  /** The client reports one reconnect for each attempt that it took. @param {NatsConnection} nats @param {WsConnectionOptions} options */
+  #connected(nats, options) {
     if (this.session || this.#isClosed) return;
     this.session = new Session(nats);
+    new HubCheck(this.session, nats, options).betterFront(this.#owner.subjects).then((server) => {
+      if (server === undefined) return;
+      this.#nextServer = server;
+      this.reconnect("The front has lost its hub.");
+    });
     this.#failures = 0;
     this.#refusal = this.#ban = undefined;
     this.state = { name: "online" };
@@ -382,19 +602,28 @@ class Connection {
   /**
    * Opens a socket that notices a silent cut. The client's own pings would take a slow download for one. Also, the client waits
    * for the end of a socket that it closes, which a browser reports only after a handshake or a long time.
+   *
+   * A page cannot see how far an upload has come. So pings follow the data, and each gets the time that the slowest line needs
+   * for the bytes before it.
    * @param {string} url
    */
   #open(url) {
     let socket;
     try {
-      socket = new WebSocket(url);
+      socket = this.#socket = new WebSocket(url);
     } catch (error) {
       this.#owner.report(error);  // such as ws:// in an https:// page; no later attempt would do better
       this.#lost();
       throw error;
     }
     /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
-    let isProbing = false, isOver = false;
+    let isProbing = false, isOver = false, bytesSincePing = 0;
+    /** @type {number[]} */ const bytesBeforePings = [];  // those without an answer
+    const ping = () => {
+      bytesBeforePings.push(bytesSincePing);
+      bytesSincePing = 0;
+      this.nats?.flush().then(() => bytesBeforePings.shift(), () => {});
+    };
     const wait = (/** @type {() => void} */ then, /** @type {number} */ ms) => {
       clearTimeout(timer);
       if (!isOver) timer = setTimeout(then, ms);
@@ -402,14 +631,19 @@ class Connection {
     const probe = () => {
       if (isProbing || !this.session) return;
       isProbing = true;
-      this.nats?.flush().catch(() => {});
-      wait(() => socket.close(), kPongWithinMs);
+      ping();
+      wait(() => socket.close(), Math.max(kPongWithinMs, bytesBeforePings[0] / kSlowestBytesPerMs));
     };
     const over = () => { isOver = true; clearTimeout(timer); };
     socket.addEventListener("message", () => { isProbing = false; wait(probe, kPingAfterMs); });
     socket.addEventListener("close", over);
     socket.addEventListener("error", over);
-    const close = socket.close.bind(socket);
+    const send = socket.send.bind(socket), close = socket.close.bind(socket);
+    socket.send = (/** @type {ArrayBuffer} */ bytes) => {
+      send(bytes);
+      bytesSincePing += bytes.byteLength;
+      if (bytesSincePing > kPingAfterBytes && this.session && !isOver) ping();
+    };
     socket.close = () => {
       over();
       close();
@@ -423,20 +657,24 @@ class Connection {
 /** @implements {Reader} */
 class History {
   more = false;
-  #subject;
+  subject;
   #options;
   #page;
   /** @type {Session | undefined} */ #session;
   /** @type {{ stream: string, oldest: number, newest: number, time: number } | undefined} */ #position;  // 0 in an empty room
   /** @type {(() => void) | undefined} */ #unsubscribe;
   #turn = 0;  // changes when answers that are under way no longer count
+  #after;  // the sequence after which it begins; undefined: it begins with the last messages
+  #end = 0;  // it is loaded at this sequence
+  #isLoaded = false;
 
   /**
    * @param {string} subject @param {FollowOptions & { last: number }} options
    * @param {{ call: Call, report(error: unknown): void, saw(message: StoredMessage): void }} page
    */
   constructor(subject, options, page) {
-    this.#subject = subject;
+    this.subject = subject;
+    this.#after = options.after;
     this.#options = options;
     this.#page = page;
   }
@@ -448,26 +686,28 @@ class History {
    */
   async resume(session) {
     this.#session = session;
-    const turn = ++this.#turn, known = this.#position;
-    const batch = await session.before(this.#subject, known ? known.newest + 1 : kEnd, known ? 1 : this.#options.last).catch(() => null);
-    const isCurrent = () => turn === this.#turn && session.isOpen;
-    if (!isCurrent()) return;
-    if (batch && known) {
-      // A stream that was restored from a copy of its files gives old sequences to new messages.
-      if (batch.stream !== known.stream || Number(batch.messages[0]?.time) > known.time) return this.#restart();
-    } else if (batch) {
-      this.#position = { stream: batch.stream, oldest: 0, newest: 0, time: 0 };
-      this.more = batch.more;
-      for (const message of batch.messages) if (turn === this.#turn) this.#deliver(this.#position, message);
-      if (turn === this.#turn) this.#page.call(this.#options.onLoaded);
+    const turn = ++this.#turn, isCurrent = () => turn === this.#turn && session.isOpen;
+    for (let failures = 0; isCurrent(); await session.sleep(backoffMs(failures++))) {
+      try {
+        if (this.#position) await this.#check(session, this.#position, isCurrent);
+        if (isCurrent() && !this.#isLoaded) await this.#load(session, isCurrent);
+      } catch (error) {
+        if (isCurrent() && !this.#isLoaded) {
+          if (codeOf(error) === 429 || codeOf(error) === 503) continue;  // only an answer can tell when the feed is loaded
+          this.#page.call(this.#options.onError, error);
+        }
+      }
+      if (isCurrent()) this.#subscribe(session);
+      return;
     }
-    if (isCurrent()) this.#subscribe(session);
   }
 
   reset() {
     const hadPosition = this.#position !== undefined;
     this.#forget();
-    if (hadPosition) this.#page.call(this.#options.onReset);
+    if (!hadPosition) return;
+    this.#after = this.#options.after === undefined ? undefined : 0;
+    this.#page.call(this.#options.onReset);
   }
 
   stop() {
@@ -481,48 +721,105 @@ class History {
     const session = this.#session, position = this.#position, oldest = position?.oldest ?? 0;
     if (!position || !this.more) return [];
     if (!session?.isOpen) throw new Error("The page is offline.");
-    const batch = await session.before(this.#subject, oldest, count);
+    const batch = await session.before(this.subject, oldest || position.newest + 1, count);
     if (position !== this.#position || position.oldest !== oldest || batch.stream !== position.stream) return [];
     position.oldest = batch.messages[0]?.seq ?? oldest;
     this.more = batch.more;
     return batch.messages;
   }
 
+  /**
+   * Starts again if the position belongs to another stream, or too many messages follow it.
+   * @param {Session} session @param {{ stream: string, newest: number, time: number }} known @param {() => boolean} isCurrent
+   */
+  async #check(session, known, isCurrent) {
+    const { stream, messages } = await session.before(this.subject, known.newest + 1, 1), { skipAfter } = this.#options;
+    if (!isCurrent()) return;
+    // A stream that was restored from a copy of its files gives old sequences to new messages.
+    if (stream !== known.stream || Number(messages[0]?.time) > known.time) this.#restart();
+    else if (this.#isLoaded && skipAfter !== undefined && await this.#hasMoreThan(skipAfter, session, known.newest) && isCurrent()) this.#restart(true);
+  }
+
+  /**
+   * Whether more than `limit` messages follow a sequence. Other subjects use sequences, too, so it may have to count.
+   * @param {number} limit @param {Session} session @param {number} after
+   */
+  async #hasMoreThan(limit, session, after) {
+    for (let before = kEnd, count = 1, found = 0; ; count *= 8) {
+      const { messages, more } = await session.before(this.subject, before, Math.min(count, limit + 1 - found, kMaxCount));
+      found += messages.filter(({ seq }) => seq > after).length;
+      before = messages[0]?.seq ?? 0;
+      if (found > limit) return true;
+      if (!more || found + (before - 1 - after) <= limit) return false;
+    }
+  }
+
+  /** Gets the last messages, or learns where the stored ones end. @param {Session} session @param {() => boolean} isCurrent */
+  async #load(session, isCurrent) {
+    const after = this.#position?.newest ?? this.#after;
+    const askForNewest = () => session.before(this.subject, kEnd, after === undefined ? this.#options.last : 1);
+    let batch = await askForNewest();
+    if (after && (batch.messages[0]?.seq ?? 0) < after) {
+      await session.before(this.subject, after + 1, 1);  // a front answers when its copy has reached the sequence
+      batch = await askForNewest();
+    }
+    if (!isCurrent()) return;
+    const newest = batch.messages.at(-1);
+    if (!this.#position) this.more = after === undefined ? batch.more : after > 0 && newest !== undefined;
+    const position = this.#position ??= { stream: batch.stream, oldest: 0, newest: after ?? 0, time: newest?.time.getTime() ?? 0 };
+    this.#end = newest?.seq ?? 0;
+    if (after === undefined) for (const message of batch.messages) if (position === this.#position) this.#deliver(position, message);
+    this.#reportLoaded();
+  }
+
+  #reportLoaded() {
+    if (this.#isLoaded || !this.#position || this.#position.newest < this.#end) return;
+    this.#isLoaded = true;
+    this.#page.call(this.#options.onLoaded);
+  }
+
   #forget() {
     ++this.#turn;
     this.#unsubscribe?.();
     this.#position = this.#unsubscribe = undefined;
-    this.more = false;
+    this.more = this.#isLoaded = false;
+    this.#end = 0;
   }
 
-  #restart() {
+  #restart(skipsAhead = false) {
     this.reset();
+    if (skipsAhead) this.#after = undefined;
     if (this.#session?.isOpen) this.resume(this.#session);
   }
 
   /** @param {Session} session */
   #subscribe(session) {
-    const from = () => this.#position ? `AFTER.${this.#position.newest}` : `LAST.${this.#options.last}`;
+    const subject = () => {
+      const after = this.#position?.newest ?? this.#after;
+      return `$PIPIT.${after === undefined ? `LAST.${this.#options.last}` : `AFTER.${after}`}.${this.subject}`;
+    };
+    const { onError } = this.#options, refused = onError ? (/** @type {Error} */ error) => this.#page.call(onError, error) : this.#page.report;
     this.#unsubscribe?.();
-    this.#unsubscribe = session.subscribe(() => `$PIPIT.${from()}.${this.#subject}`, (message) => this.#receive(session, message), this.#page.report);
+    this.#unsubscribe = session.subscribe(subject, (message) => this.#receive(session, message), refused);
   }
 
   /** @param {Session} session @param {Msg} raw */
   #receive(session, raw) {
     const message = messageOf(raw), header = (/** @type {string} */ name) => message.headers.get(name);
     const seq = Number(header("Nats-Sequence")), previous = Number(header("Nats-Last-Sequence")), stream = header("Pipit-Stream");
-    const known = this.#position, turn = this.#turn;
-    if (known) {
-      if (stream !== known.stream || header("Pipit-Gap") === "reset") return this.#restart();
-      if (seq <= known.newest) return;
-      if (previous > known.newest) return this.#subscribe(session);  // the server has dropped messages for a slow page
+    const hasStart = this.#position !== undefined || this.#after !== undefined;
+    const position = this.#position ??= { stream, oldest: 0, newest: this.#after ?? 0, time: 0 };
+    if (hasStart) {
+      if (stream !== position.stream || header("Pipit-Gap") === "reset") return this.#restart();
+      if (seq <= position.newest) return;
+      if (previous > position.newest) return this.#subscribe(session);  // the server has dropped messages for a slow page
     }
-    const position = this.#position ??= { stream, oldest: 0, newest: 0, time: 0 };
-    if (!known) this.more = previous > 0;
+    session.storedAt = performance.now();
+    if (!position.oldest) this.more = previous > 0;
     // While the stream still has the previous message of the feed, no later one has expired.
     const gap = header("Pipit-Gap") === "removed" && previous < position.newest;
     this.#deliver(position, { ...message, seq, time: new Date(header("Nats-Time-Stamp")), gap });
-    if (!known && turn === this.#turn) this.#page.call(this.#options.onLoaded);
+    this.#reportLoaded();
   }
 
   /** @param {{ oldest: number, newest: number, time: number }} position @param {StoredMessage} message */
@@ -551,6 +848,8 @@ export class SendError extends Error {
  * @property {string} owner
  * @property {string} subject
  * @property {string} text
+ * @property {Uint8Array} [data] In place of the text. The storage has it as `base64`.
+ * @property {boolean} [isUnordered]
  * @property {number} time When it was written, by the page's clock. It differs from those of this tab's other entries.
  * @property {number} checked It was not stored before this time of the page's clock.
  * @property {number} since It was not stored before this time of the server's clock.
@@ -559,14 +858,19 @@ export class SendError extends Error {
  * @property {(error: SendError) => void} [reject]
  */
 
-/** @param {Pick<Entry, "id" | "subject" | "text" | "time" | "error">} entry @returns {Waiting} */
-const waitingOf = ({ id, subject, text, time, error }) => ({ id, subject, text, time: new Date(time), error });
+/** @param {Pick<Entry, "id" | "subject" | "text" | "data" | "time" | "error">} entry @returns {Waiting} */
+const waitingOf = ({ id, subject, text, data, time, error }) => ({ id, subject, text, ...data && { data }, time: new Date(time), error });
+const sizeOf = (/** @type {Pick<Entry, "text" | "data">} */ { text, data }) => (data ?? text).length;
+/** A tab with an earlier version of the module would send bytes as an empty text, so it must not find them. */
+const nameOf = (/** @type {Pick<Entry, "id" | "data">} */ { id, data }) => `waiting${data ? "-bytes" : ""} ${id}`;
+
+/** @typedef {{ session: Session, ids: Set<string>, searches: Map<string, Promise<void>> }} Sending What is under way; searches by subject. */
 
 /** Each entry has a key of its own in the storage, so tabs do not overwrite each other. Two may send the same entry. */
 class Outbox {
   /** @type {Map<string, Entry>} */ #entries = new Map();  // of all logins, by their ids
   /** @type {string | undefined} */ #owner;
-  /** @type {{ session: Session, subjects: Set<string> } | undefined} */ #sending;
+  /** @type {Sending | undefined} */ #sending;
   #store;
   #windowMs;
   #page;
@@ -589,9 +893,9 @@ class Outbox {
   }
 
   #load() {
-    /** @type {Entry[]} */ const stored = this.#store.list("waiting ").filter(({ owner }) => owner === this.#owner);
-    for (const entry of stored.sort((a, b) => a.time - b.time)) {
-      if (!this.#entries.has(entry.id)) this.#entries.set(entry.id, entry);
+    /** @type {(Entry & { base64?: string })[]} */ const stored = this.#store.list("waiting").filter(({ owner }) => owner === this.#owner);
+    for (const { base64, ...entry } of stored.sort((a, b) => a.time - b.time)) {
+      if (!this.#entries.has(entry.id)) this.#entries.set(entry.id, base64 === undefined ? entry : { ...entry, data: fromBase64(base64) });
       this.#lastTime = Math.max(this.#lastTime, entry.time);
     }
     this.#page.changed();
@@ -600,22 +904,23 @@ class Outbox {
   /** @param {Session} session One of the owner. */
   resume(session) {
     this.#load();  // another tab may have been closed while offline
-    this.#sending = { session, subjects: new Set() };
-    for (const { subject } of this.own) this.#send(subject);
+    this.#sending = { session, ids: new Set(), searches: new Map() };
+    for (const subject of new Set(this.own.map((entry) => entry.subject))) this.#send(subject);
   }
 
-  /** @param {string} subject @param {string} text @param {number} serverTime @returns {Promise<number>} */
-  add(subject, text, serverTime) {
+  /** @param {string} subject @param {string | Uint8Array} payload @param {boolean} isUnordered @param {number} serverTime @returns {Promise<number>} */
+  add(subject, payload, isUnordered, serverTime) {
+    const { text = "", data } = typeof payload === "string" ? { text: payload } : { data: payload };
     const id = Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
     const checked = Date.now(), time = this.#lastTime = Math.max(checked, this.#lastTime + 1), owner = this.#owner, own = this.own;
-    const unsent = waitingOf({ id, subject, text, time });
+    const unsent = waitingOf({ id, subject, text, data, time });
     if (owner === undefined) throw new SendError("Nobody is signed in.", unsent);
-    if (own.length >= kMaxWaiting || own.reduce((sum, entry) => sum + entry.text.length, text.length) > kMaxWaitingCharacters)
+    if (own.length >= kMaxWaiting || own.reduce((sum, entry) => sum + sizeOf(entry), payload.length) > kMaxWaitingSize)
       throw new SendError("Too much is waiting to be sent.", unsent);
-    const entry = { id, owner, subject, text, time, checked, since: serverTime - kClockMarginMs };
-    this.#store.set(`waiting ${id}`, entry);
+    const entry = { id, owner, subject, text, time, checked, since: serverTime - kClockMarginMs, ...isUnordered && { isUnordered } };
+    this.#store.set(nameOf({ id, data }), { ...entry, base64: data && toBase64(data) });
     return new Promise((resolve, reject) => {
-      this.#entries.set(id, { ...entry, resolve, reject });
+      this.#entries.set(id, { ...entry, data, resolve, reject });
       this.#page.changed();
       this.#send(subject);
     });
@@ -639,45 +944,58 @@ class Outbox {
   /** @param {Entry} entry @param {number | SendError} outcome Its sequence, or why it is given up. */
   #settle(entry, outcome) {
     if (!this.#entries.delete(entry.id)) return;
-    this.#store.set(`waiting ${entry.id}`, undefined);
+    this.#store.set(nameOf(entry), undefined);
     this.#page.changed();
     if (typeof outcome === "number") entry.resolve?.(outcome);
     else (entry.reject ?? this.#page.report)(outcome);
   }
 
-  /** Sends the entries of a subject one by one, so that none overtakes another. @param {string} subject */
-  async #send(subject) {
-    if (!this.#sending || this.#sending.subjects.has(subject)) return;
-    const { session, subjects } = this.#sending;
-    subjects.add(subject);
-    for (let failures = 0; session.isOpen;) {
-      const entries = this.own.filter((each) => each.subject === subject), [entry] = entries;
-      if (!entry) break;
+  /** Starts the entries of a subject that need not wait for earlier ones. @param {string} subject */
+  #send(subject) {
+    const sending = this.#sending;
+    if (!sending?.session.isOpen) return;
+    for (const [index, entry] of this.own.filter((each) => each.subject === subject).entries())
+      if ((index === 0 || entry.isUnordered) && !sending.ids.has(entry.id)) this.#repeat(sending, entry);
+  }
+
+  /** Sends an entry until it is settled, or the session ends. @param {Sending} sending @param {Entry} entry */
+  async #repeat({ session, ids, searches }, entry) {
+    const { id, subject } = entry;
+    ids.add(id);
+    for (let failures = 0; session.isOpen && this.#entries.has(id);) {
       try {
-        if (!entry.resolve && !this.#store.get(`waiting ${entry.id}`)) this.#settle(entry, 0);  // the tab that wrote it has settled it
-        else if (Math.abs(Date.now() - entry.checked) > this.#windowMs / 2) await this.#search(session, entries);
-        else this.#settle(entry, await this.#publish(session, entry));
-        failures = 0;
+        if (!entry.resolve && !this.#store.get(nameOf(entry))) {
+          this.#settle(entry, 0);  // the tab that wrote it has settled it
+        } else if (Math.abs(Date.now() - entry.checked) <= this.#windowMs / 2) {
+          this.#settle(entry, await this.#publish(session, entry));
+        } else if (searches.has(subject)) {
+          await searches.get(subject);
+        } else {
+          const others = this.own.filter((each) => each.subject === subject && each !== entry);
+          const search = this.#search(session, [entry, ...others]).finally(() => searches.delete(subject));
+          searches.set(subject, search.catch(() => {}));  // its error is that of this entry
+          await search;
+        }
       } catch (error) {
-        if (!session.isOpen) break;
-        if (!this.#entries.has(entry.id)) continue;
-        const isFinal = causeOf(error) instanceof PermissionViolationError || error instanceof InvalidArgumentError ||
+        if (!session.isOpen || !this.#entries.has(id)) break;
+        const isFinal = error instanceof PermissionViolationError || error instanceof InvalidArgumentError ||
           (codeOf(error) === 400 && !textOf(error).startsWith("wrong last sequence"));
         if (isFinal) {
           this.#settle(entry, new SendError(textOf(error), waitingOf(entry)));
         } else {
           entry.error = textOf(error);
           this.#page.changed();
-          await sleep(backoffMs(failures++));
+          await session.sleep(backoffMs(failures++));
         }
       }
     }
-    subjects.delete(subject);
+    ids.delete(id);
+    queueMicrotask(() => this.#send(subject));
   }
 
   /** @param {Session} session @param {Entry} entry @param {Record<string, string>} more @returns {Promise<number>} */
-  async #publish(session, { subject, text, id }, more = {}) {
-    const { seq } = await session.request(subject, text, { "Nats-Msg-Id": id, ...more }, kSendMs);
+  async #publish(session, { subject, text, data, id }, more = {}) {
+    const { seq } = await session.request(subject, data ?? text, { "Nats-Msg-Id": id, ...more }, kSendMs);
     if (!(seq > 0)) throw new Error("The answer is not that of a stream.");
     return seq;
   }
@@ -709,8 +1027,7 @@ class Outbox {
         before = more && Number(messages[0]?.time) >= since ? messages[0].seq : 0;
         failures = 0;
       } catch (error) {
-        const cause = causeOf(error);
-        if (cause instanceof PermissionViolationError || cause instanceof NoRespondersError || codeOf(error) === 404) break;  // no history
+        if (lacksHistory(error)) break;
         if (!session.isOpen || failures > 5) throw error;
         await sleep(backoffMs(failures++));
       }
@@ -733,6 +1050,8 @@ export class Pipit {
   /** @type {{ resolve(nats: NatsConnection): void, reject(error: Error): void }[]} */ #awaiting = [];
   #closing = new AbortController();
   #isWaitingChanged = false;
+  /** @type {{ own: Waiting[], given: Waiting[] } | undefined} */ #waiting;  // until the next change
+  /** @type {Set<{ listener(): unknown }>} */ #watchers = new Set();
 
   /** @param {Options} options */
   constructor(options = {}) {
@@ -755,7 +1074,19 @@ export class Pipit {
 
   get state() { return this.#state; }
   get nats() { return this.#connection?.nats; }
-  get waiting() { return this.#outbox.own.map(waitingOf); }
+
+  /** React needs the same array until something changes. A page that has sorted or shortened its array gets a new one. */
+  get waiting() {
+    const { own, given } = this.#waiting ?? { own: this.#outbox.own.map(waitingOf) };
+    const isIntact = given?.length === own.length && own.every((each, index) => each === given[index]);
+    return (this.#waiting = { own, given: isIntact ? given : [...own] }).given;
+  }
+
+  watch = (/** @type {() => unknown} */ listener) => {
+    const watcher = { listener };
+    this.#watchers.add(watcher);
+    return () => { this.#watchers.delete(watcher); };
+  };
 
   /** @param {unknown} [proof] */
   async signIn(proof) {
@@ -779,15 +1110,34 @@ export class Pipit {
     const { last = 50 } = options;
     checkSubject(subject, true);
     checkCount(last);
+    checkNatural(options.after, "`after`");
+    checkNatural(options.skipAfter, "`skipAfter`");
     const history = new History(subject, { ...options, last }, { call: this.#call, report: this.#report, saw: (message) => this.#outbox.saw(message) });
     return { ...this.#add(history), get more() { return history.more; }, older: (count = 50) => history.older(count) };
   }
 
-  /** @param {string} subject @param {string} text */
-  async send(subject, text) {
+  /** @param {string} subject @param {string | Uint8Array} data @param {SendOptions} [options] */
+  async send(subject, data, options) {
     checkSubject(subject, false);
-    if (typeof text !== "string") throw new TypeError("A message is a string.");
-    return this.#outbox.add(subject, text, this.#serverTime());
+    return this.#outbox.add(subject, payloadOf(data), options?.ordered === false, this.#serverTime());
+  }
+
+  /** @param {string} subject @param {string | Uint8Array} [data] @param {RequestOptions} [options] */
+  async request(subject, data = "", { timeoutMs = kRequestMs, headers: fields } = {}) {
+    checkSubject(subject, false);
+    if (!(timeoutMs > 0 && timeoutMs <= kLongestTimerMs)) throw new RangeError(`\`timeoutMs\` is from 1 to ${kLongestTimerMs}`);
+    this.#closing.signal.throwIfAborted();
+    const payload = payloadOf(data), owner = this.#owner;
+    if (owner === undefined) throw Object.assign(new Error("Nobody is signed in."), { code: 401 });
+    if (!this.#session) await this.#until(() => this.#session !== undefined || this.#owner !== owner, timeoutMs);
+    if (!this.#session || this.#owner !== owner) throw Object.assign(new Error("The page is offline."), { code: 503 });
+    try {
+      return messageOf(await this.#session.exchange(subject, payload, fields, timeoutMs));
+    } catch (cause) {
+      const code = cause instanceof InvalidArgumentError ? 400 : cause instanceof PermissionViolationError ? 403 :
+        cause instanceof NoRespondersError ? 503 : 504;
+      throw Object.assign(new Error(textOf(cause), { cause }), { code });
+    }
   }
 
   /** @param {string} id */
@@ -796,7 +1146,7 @@ export class Pipit {
   /** @param {string} subject @param {(people: Person[], partial: boolean) => unknown} handler */
   presence(subject, handler) {
     /** @type {Map<string, Person>} */ const people = new Map();
-    return this.#watch("PRESENCE", subject, handler, { present: [] }, ({ present, joined = [], left = [] }) => {
+    return this.#watchRoom("PRESENCE", subject, handler, { present: [] }, ({ present, joined = [], left = [] }) => {
       if (present) people.clear();
       for (const { id } of left) people.delete(id);
       for (const person of [...present ?? [], ...joined]) people.set(person.id, person);
@@ -805,7 +1155,7 @@ export class Pipit {
   }
 
   /** @param {string} subject @param {(count: number, partial: boolean) => unknown} handler */
-  count(subject, handler) { return this.#watch("COUNT", subject, handler, { count: 0 }, ({ count }) => count); }
+  count(subject, handler) { return this.#watchRoom("COUNT", subject, handler, { count: 0 }, ({ count }) => count); }
 
   /** @param {string} subject @param {(message: Message) => unknown} handler */
   subscribe(subject, handler) {
@@ -835,6 +1185,19 @@ export class Pipit {
     Promise.resolve(error).then(this.#options.onError ?? fallback).catch(fallback);
   };
 
+  /** Unlike handlers, watchers also learn of close(). */
+  #notify() {
+    for (const watcher of [...this.#watchers]) if (this.#watchers.has(watcher)) (async () => watcher.listener())().catch(this.#report);
+  }
+
+  /** Resolves when a change makes the condition true, or the time is over. @param {() => boolean} condition @param {number} ms */
+  #until(condition, ms) {
+    return new Promise((resolve) => {
+      const end = () => { clearTimeout(timer); stop(); resolve(undefined); };
+      const timer = setTimeout(end, ms), stop = this.watch(() => condition() && end());
+    });
+  }
+
   #serverTime() { return Date.now() + (this.#account?.login?.clockMs ?? 0); }
 
   /** Each identity gets a connection of its own, so nothing of one login can be sent under another. @param {string | undefined} owner */
@@ -851,6 +1214,7 @@ export class Pipit {
       const credentials = account?.user && { inboxPrefix: inboxOf(account.user.claims.sub), authenticator: tokenAuthenticator(token) };
       this.#connection = new Connection({ servers: this.#options.servers ?? location.origin, ...credentials, ...this.#options.nats }, {
         changed: () => this.#update(), serverTime: () => this.#serverTime(), call: this.#call, report: this.#report,
+        subjects: () => [...this.#readers, ...this.#outbox.own.filter(({ error }) => error)].flatMap(({ subject }) => subject ?? []),
         // A token that has been replaced ends in all tabs at once, and a session may be good for only one renewal.
         tokenRefused: () => { if (this.#sentToken === account?.login?.token) account.renew(); },
       });
@@ -860,14 +1224,20 @@ export class Pipit {
   }
 
   #update() {
-    // A connection keeps the permissions of the token that it began with.
+    // Other claims may mean other permissions. A new connection applies them to subscriptions that were refused, too.
     const token = this.#sentToken && this.#account?.login?.token;
-    if (token && this.#connection?.session && grantOf(token) !== grantOf(this.#sentToken)) this.#connection.reconnect();
+    if (token && token !== this.#sentToken && this.#connection?.session) {
+      if (grantOf(token) !== grantOf(this.#sentToken)) this.#connection.reconnect("The token has other claims.");
+      else if (this.#connection.renew(token)) this.#sentToken = token;
+    }
     /** @type {State} */ const state = { name: "signed out", ...this.#connection?.state, user: this.#account?.user };
     const text = JSON.stringify(state);
     if (text !== this.#stateText) {
       [this.#state, this.#stateText] = [state, text];
-      queueMicrotask(() => this.#call(this.#options.onState, state));
+      queueMicrotask(() => {
+        this.#call(this.#options.onState, state);
+        this.#notify();
+      });
     }
     const session = this.#connection?.session, nats = this.nats;
     if (session === this.#session) return;
@@ -882,11 +1252,13 @@ export class Pipit {
   }
 
   #waitingChanged() {
+    this.#waiting = undefined;
     if (this.#isWaitingChanged) return;
     this.#isWaitingChanged = true;
     queueMicrotask(() => {
       this.#isWaitingChanged = false;
       this.#call(this.#options.onWaiting, this.waiting);
+      this.#notify();
     });
   }
 
@@ -909,7 +1281,7 @@ export class Pipit {
    * @param {string} kind @param {string} subject @param {(value: T, partial: boolean) => unknown} handler
    * @param {object} empty The message for an empty room. @param {(json: any) => T} apply
    */
-  #watch(kind, subject, handler, empty, apply) {
+  #watchRoom(kind, subject, handler, empty, apply) {
     checkSubject(subject, false);
     /** @type {T | undefined} */ let value;
     const receive = (/** @type {any} */ json) => this.#call(handler, value = apply(json), Boolean(json.partial));

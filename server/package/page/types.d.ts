@@ -1,4 +1,5 @@
 // The module for web pages: a login, rooms, sending and presence, on top of the official client. See docs/BROWSERS.md.
+// The entries "pipit-page/latest" and "pipit-page/yjs" have their types in latest/ and yjs/.
 //
 // Feeds and subscriptions may be made at any time. They last through reconnects and changes of the login, until stop().
 // A handler may call any method. What it throws, or rejects with, goes to `onError` and ends nothing.
@@ -12,11 +13,16 @@ export interface Options {
    * A refused renewal signs out; one that fails in another way is repeated.
    */
   login?: string | ((proof: any) => Promise<Login | null>);
-  /** WebSocket URLs, such as those of several fronts. They are tried in random order. Default: the page's origin. */
+  /**
+   * WebSocket URLs, such as those of several fronts. They are tried in random order. Default: the page's origin.
+   * The page leaves a front that has lost its hub for one that has it. To notice the loss, it must follow or send to a subject
+   * whose history it may read.
+   */
   servers?: string | string[];
   /**
    * Keeps the login and the waiting messages over a reload. With the default, `sessionStorage`, each tab has a login of its
    * own. With `localStorage` all tabs share one, and it outlasts them. Null keeps nothing.
+   * One tab renews a shared login for all. That needs Web Locks, which only https:// and localhost have; elsewhere two may ask.
    */
   storage?: Pick<Storage, "getItem" | "setItem" | "removeItem" | "key" | "length"> | null;
   /**
@@ -40,7 +46,7 @@ export interface Options {
 export interface Login {
   /**
    * A JWT with `iss`, `sub` and `exp`. It is renewed before four fifths of its life are over, and when the server refuses it.
-   * If a new token has other claims, the module reconnects, so that their permissions apply.
+   * If a new token has other claims, the module reconnects, so that their permissions apply. Otherwise it keeps the connection.
    */
   token: string;
   /** Any JSON value. Without one, the previous one is kept. */
@@ -56,9 +62,9 @@ export interface User {
 
 export interface State {
   /**
-   * "connecting" follows a login or a change of token. "offline" follows a lost connection or a failed attempt, and a silent
-   * cut after 25 s, or later if the browser slows the timers of a hidden tab. In these states and in "banned" the module
-   * keeps trying to connect.
+   * "connecting" follows a login or a change of token or front. "offline" follows a lost connection or a failed attempt, and a silent
+   * cut after 25 s, or later if the browser slows the timers of a hidden tab. A large upload gets a second for each 2 KB.
+   * In these states and in "banned" the module keeps trying to connect.
    */
   name: "connecting" | "online" | "offline" | "banned" | "signed out";
   user?: User;
@@ -90,12 +96,38 @@ export interface StoredMessage extends Message {
 export interface FollowOptions {
   /** How many stored messages to begin with, from 1 to 1,000. Large messages may make them fewer. Default: 50. */
   last?: number;
+  /** Begins after this sequence, and not with the `last` messages. 0 is the start. After `onReset` it begins at the start. */
+  after?: number;
+  /** If the page has missed more than this many messages when it reconnects, `onReset` is called, and the `last` ones follow. */
+  skipAfter?: number;
   /** Gets each message once, in the order of the stream. */
   onMessage: (message: StoredMessage) => unknown;
   /** The stored messages have been passed to `onMessage`, if there are any. */
   onLoaded?: () => unknown;
-  /** Remove all messages: the login has ended or changed, or the stream was recreated or restored. The feed starts again. */
+  /**
+   * Remove all messages: the login has ended or changed, the stream was recreated or restored, or the feed skips ahead.
+   * The feed starts again.
+   */
   onReset?: () => unknown;
+  /**
+   * The server has refused the history or the subscription, or has no such stream yet. The feed keeps trying where that can help.
+   * Without this handler, a refused subscription goes to the `onError` of `Options`.
+   */
+  onError?: (error: unknown) => unknown;
+}
+
+export interface SendOptions {
+  /** False: the message does not wait until earlier ones of its subject are stored, so it may overtake them. Default: true. */
+  ordered?: boolean;
+}
+
+export interface RequestOptions {
+  /**
+   * How long the service may take. Time on a slow line does not count. A page that is not online waits as long again for its
+   * connection. Default: 10,000.
+   */
+  timeoutMs?: number;
+  headers?: Record<string, string>;
 }
 
 export interface Subscription {
@@ -124,7 +156,10 @@ export interface Person {
 export interface Waiting {
   id: string;
   subject: string;
+  /** Empty if `send` was given bytes. */
   text: string;
+  /** Only if `send` was given bytes. Do not change them. */
+  data?: Uint8Array;
   /** When `send` was called. */
   time: Date;
   /** Why the last attempt failed. There will be another. */
@@ -151,8 +186,16 @@ export class Pipit {
   readonly nats: NatsConnection | undefined;
   /** The messages of the current login that no stream has acknowledged, oldest first. */
   readonly waiting: Waiting[];
+  /**
+   * Calls the listener when `state` or `waiting` may have changed, and returns the function that ends this. Both stay the same
+   * objects until they change, and `watch` needs no `this`, so they fit React's `useSyncExternalStore`.
+   */
+  readonly watch: (listener: () => unknown) => () => void;
 
-  /** Asks the login service for a token, and connects. A refusal has the `code` 401. After any error the previous login stays. */
+  /**
+   * Asks the login service for a token, and connects. A refusal has the `code` 401. After any error the previous login stays.
+   * Calls with the same proof and no `await` between them, as in React's StrictMode, share one request.
+   */
   signIn(proof?: unknown): Promise<User>;
   /** Forgets the login. Its waiting messages are kept until the same user signs in again. */
   signOut(): void;
@@ -164,13 +207,22 @@ export class Pipit {
 
   /**
    * Keeps the message until a stream has it, and resolves with its sequence. Messages to one subject are stored in the order
-   * of the calls, and once. After half of the duplicate window, the history is searched before each repetition; without a
-   * history that the user may read, the message may then be stored twice.
+   * of the calls, unless `ordered` is false, and once. After half of the duplicate window, the history is searched before each
+   * repetition; without a history that the user may read, the message may then be stored twice.
+   * It is repeated until a stream answers, so a service needs `request`.
    *
-   * Rejects with a `SendError` if nobody is signed in, if 1,000 messages or a million characters are waiting, or if the server
-   * refuses this message for good. After a reload that error goes to `onError`. While no stream answers, the message waits.
+   * Rejects with a `SendError` if nobody is signed in, if 1,000 messages or a million characters and bytes are waiting, or if the
+   * server refuses this message for good. After a reload that error goes to `onError`. While no stream answers, the message waits.
    */
-  send(subject: string, text: string): Promise<number>;
+  send(subject: string, data: string | Uint8Array, options?: SendOptions): Promise<number>;
+  /**
+   * Asks a service, and resolves with its reply. The request is sent at most once, and is not kept over a reload.
+   *
+   * The `code` of an error tells what has happened. No service has got the request after 400 (too large, or a bad header),
+   * 401 (nobody is signed in), 403 (no permission) and 503 (offline, or no service subscribes). After 504 (no reply in time, or
+   * the connection was lost) the service may have acted.
+   */
+  request(subject: string, data?: string | Uint8Array, options?: RequestOptions): Promise<Message>;
   /** Gives up a waiting message, whose `send` rejects. An earlier attempt may still be stored. */
   discard(id: string): void;
 

@@ -1,0 +1,74 @@
+// The latest value of each subject. types.d.ts says what it promises.
+/** @import { Feed, Pipit, StoredMessage } from "../types.js" */
+
+const isDeletion = (/** @type {StoredMessage} */ { headers }) => headers.has("Nats-Marker-Reason") || /^(DEL|PURGE)$/.test(headers.get("KV-Operation"));
+
+export class Latest {
+  #pipit;
+  #subject;
+  /** @type {Feed | undefined} */ #feed;
+  /** @type {Set<{ listener(subjects: string[]): unknown }>} */ #watchers = new Set();
+  /** @type {Map<string, StoredMessage>} */ #values = new Map();
+  /** @type {ReadonlyMap<string, StoredMessage> | undefined} */ #copy;  // made only if the page asks
+  /** @type {Set<string> | undefined} */ #changed;  // while a notification is due
+  #isLoaded = false;
+
+  /** @param {Pipit} pipit @param {string} subject */
+  constructor(pipit, subject) {
+    this.#pipit = pipit;
+    this.#subject = subject;
+  }
+
+  get values() { return this.#copy ??= new Map(this.#values); }
+  get isLoaded() { return this.#isLoaded; }
+
+  watch = (/** @type {(subjects: string[]) => unknown} */ listener) => {
+    const watcher = { listener };
+    this.#feed ??= this.#follow();
+    this.#watchers.add(watcher);
+    return () => {
+      if (!this.#watchers.delete(watcher) || this.#watchers.size > 0) return;
+      this.#feed?.stop();
+      this.#feed = undefined;
+      this.#replace(new Map(), false);  // nothing would remove them when the login changes
+    };
+  };
+
+  /** The handlers return the promises of the listeners, whose errors so reach `onError`. */
+  #follow() {
+    let next = new Map();  // becomes #values when it is complete
+    return this.#pipit.follow(this.#subject, {
+      after: 0,
+      onMessage: (message) => {
+        if (isDeletion(message)) next.delete(message.subject);
+        else next.set(message.subject, message);
+        return this.#isLoaded && this.#notify([message.subject]);
+      },
+      onLoaded: () => this.#replace(next, true),
+      onReset: () => {
+        next = new Map();
+        return this.#replace(new Map(), false);
+      },
+    });
+  }
+
+  /** @param {Map<string, StoredMessage>} values @param {boolean} isLoaded */
+  #replace(values, isLoaded) {
+    if (!isLoaded && !this.#isLoaded) return undefined;
+    const subjects = [...this.#values.keys(), ...values.keys()];
+    this.#values = values;
+    this.#isLoaded = isLoaded;
+    return this.#notify(subjects);
+  }
+
+  /** @param {string[]} subjects */
+  async #notify(subjects) {
+    const isDue = this.#changed !== undefined, changed = this.#changed ??= new Set();
+    for (const subject of subjects) changed.add(subject);
+    this.#copy = undefined;
+    if (isDue) return;
+    await undefined;
+    this.#changed = undefined;
+    await Promise.all([...this.#watchers].map(async (watcher) => this.#watchers.has(watcher) && watcher.listener([...changed])));
+  }
+}

@@ -1,0 +1,24 @@
+// The entry "pipit-page/latest": the latest value of each subject, for dashboards. See docs/APPS.md.
+import type { Pipit, StoredMessage } from "../types.js";
+
+/**
+ * Reads all stored messages of the subjects, so their stream should have `max_msgs_per_subject: 1`, or be a bucket.
+ * It reads only while somebody watches, so it needs no closing.
+ */
+export class Latest {
+  /** The subject may have wildcards. */
+  constructor(pipit: Pipit, subject: string);
+
+  /**
+   * The newest message of each subject. It stays the same object until something changes, and is never changed itself.
+   * A subject disappears with a bucket's marker of a deleted or expired key. Other removals show only when it loads again.
+   */
+  readonly values: ReadonlyMap<string, StoredMessage>;
+  /** False until the stored values have arrived, and again from a change of login or stream until the new ones have. */
+  readonly isLoaded: boolean;
+  /**
+   * Calls the listener with the subjects that have changed: once for all stored values, and then once for the messages that
+   * arrive together. Returns the function that ends this. It needs no `this`, so it fits React's `useSyncExternalStore`.
+   */
+  readonly watch: (listener: (subjects: string[]) => unknown) => () => void;
+}
