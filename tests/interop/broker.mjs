@@ -45,7 +45,7 @@ export class Broker {
 
   // reactors: threads of a Pipit; compression: permessage-deflate; authorization: text of that block;
   // more: text beside the blocks; webMore: text in that for WebSockets; cookies: "user" and "pass" of a page log it in; tls, websocketTls:
-  // texts of such blocks; http, https: monitoring by it; jetstream: with a store that stays over restarts;
+  // texts of such blocks; http, https: monitoring by it; jetstream: with a store that stays over restarts, or text in that block;
   // program: what is started instead of the broker under test, with the same arguments.
   static async start({ reactors = 1, compression = false, authorization = "", tls = "",
                        websocketTls = "", cookies = false, http = false, https = false, jetstream = false,
@@ -125,7 +125,7 @@ export class Broker {
       `authorization { timeout: 60\n${authorization} }`,  // a busy browser may need more than 2 s for its CONNECT
       tls,
       more,
-      jetstream ? `jetstream { store_dir: "${this.storeDirectory}" }` : "",
+      jetstream ? `jetstream { store_dir: "${this.storeDirectory}"\n${jetstream === true ? "" : jetstream} }` : "",
       http ? `http: "127.0.0.1:${this.#ports.monitor}"` : "",
       https ? `https: "127.0.0.1:${this.#ports.monitor}"` : "",
       isGenuine ? "" : `reactors: ${reactors}`,

@@ -1,7 +1,8 @@
 // A line between a page and the broker that can be frozen: what is sent meanwhile waits, and arrives when it is
-// thawed, as behind a router that was away for a moment.
+// thawed, as behind a router that was away for a moment. It can also be slow.
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 
 export class Line {
   #server;
@@ -9,6 +10,14 @@ export class Line {
   #frozen = false;
   #cut = false;
   #losesAnswers = false;
+  #held;  // answers, and the functions that pass them on
+  // Of new connections, in each direction.
+  delayMs = 0;
+  bytesPerSecond = Infinity;
+  // Counted in all connections.
+  connections = 0;
+  bytesUp = 0;
+  bytesDown = 0;
 
   // To the WebSocket port that `url` names.
   static async to(url) {
@@ -16,11 +25,17 @@ export class Line {
     const { hostname, port } = new URL(url);
     line.#server = createServer({ allowHalfOpen: true }, (near) => {
       if (line.#cut) return near.destroy();
+      ++line.connections;
       const far = connect({ host: hostname, port, allowHalfOpen: true });
       for (const [from, to] of [[near, far], [far, near]]) {
         line.#sockets.add(from);
-        from.on("data", (bytes) => { if (from === near || !line.#losesAnswers) to.write(bytes); });
-        from.on("end", () => to.end());
+        const pass = line.#carrier(to);
+        from.on("data", (bytes) => {
+          line[from === near ? "bytesUp" : "bytesDown"] += bytes.length;
+          if (from === far && line.#held) line.#held.push({ bytes, pass });
+          else if (from === near || !line.#losesAnswers) pass(bytes);
+        });
+        from.on("end", () => pass(null));
         from.on("error", () => to.destroy());
         from.on("close", () => line.#sockets.delete(from));
         if (line.#frozen) from.pause();
@@ -48,10 +63,23 @@ export class Line {
     this.#losesAnswers = true;
   }
 
+  // Until releaseAnswers(): what the page sends still arrives, but the answers wait.
+  holdAnswers() {
+    this.#held ??= [];
+  }
+
+  get heldText() { return this.#held.map(({ bytes }) => bytes).join(""); }
+
+  releaseAnswers() {
+    for (const { bytes, pass } of this.#held ?? []) pass(bytes);
+    this.#held = undefined;
+  }
+
   // Ends all connections, and each new one at once.
   cut() {
     this.#cut = true;
     this.#losesAnswers = false;
+    this.#held = undefined;
     for (const socket of this.#sockets) socket.destroy();
   }
 
@@ -62,5 +90,25 @@ export class Line {
   close() {
     this.#server.close();
     for (const socket of this.#sockets) socket.destroy();
+  }
+
+  // Returns the function that passes bytes to a socket, or null for their end.
+  #carrier(to) {
+    const { delayMs, bytesPerSecond } = this, write = (bytes) => bytes ? to.write(bytes) : to.end();
+    if (delayMs === 0 && bytesPerSecond === Infinity) return write;
+    to.setNoDelay();
+    let queue = Promise.resolve();
+    return (bytes) => {
+      const delay = sleep(delayMs);
+      queue = queue.then(async () => {
+        await delay;
+        if (!bytes || bytesPerSecond === Infinity) return write(bytes);
+        for (let at = 0; at < bytes.length && !to.destroyed; at += 2048) {
+          const piece = bytes.subarray(at, at + 2048);
+          await sleep(piece.length / bytesPerSecond * 1000);
+          write(piece);
+        }
+      });
+    };
   }
 }

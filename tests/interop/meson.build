@@ -58,6 +58,11 @@ if node.found()
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('module for pages', node, args: ['--test-reporter=tap', files('module.test.mjs')], env: interop_env,
     depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
+  foreach name, file : {'beyond chat': 'module_apps', 'Yjs': 'module_yjs', 'CodeMirror and React': 'module_frameworks'}
+    test('module for pages, ' + name, node,
+      args: ['--test-reporter=tap', '--no-warnings', '--experimental-websocket', files(file + '.test.mjs')],
+      env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
+  endforeach
   test('module for pages, moving between fronts', node, args: ['--test-reporter=tap', files('moving_pages.test.mjs')],
     env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
   test('interop page_live', node, args: ['--test-reporter=tap', files('page_live.test.mjs')], env: interop_env,

@@ -9,7 +9,7 @@ import { headers } from "@nats-io/nats-core";
 import { connect } from "@nats-io/transport-node";
 import { Broker } from "./broker.mjs";
 import { Chromium } from "./chromium.mjs";
-import { kTimeLimitMs } from "./deadline.mjs";
+import { eventually, kTimeLimitMs } from "./deadline.mjs";
 import { Line } from "./line.mjs";
 import { kAuthorization, kRooms, Site } from "./module_site.mjs";
 
@@ -75,10 +75,6 @@ async function cut(line, ...tabs) {
   for (const tab of tabs) await reaches(tab, "offline");
 }
 
-async function eventually(condition) {
-  for (const end = Date.now() + kTimeLimitMs; !await condition(); await sleep(50)) ok(Date.now() < end, String(condition));
-}
-
 describe("the module for pages", { concurrency: 4 }, () => {
   test("a silent cut is noticed, and what was sent into it is stored once", async (t) => {
     const { line, say, visit } = await world(t);
@@ -126,7 +122,7 @@ describe("the module for pages", { concurrency: 4 }, () => {
     await round("kill");
     await broker.crash();
     await ends();
-    await ben.until(() => traffic.received.includes("User Authentication Expired"));
+    await ben.until(() => traffic.sent.includes("keep_subscriptions"));
     await round("last");
     await ends();
 
@@ -223,6 +219,29 @@ describe("the module for pages", { concurrency: 4 }, () => {
     await first.until(() => localStorage.length === 2);
     line.heal();
     await shows(first, [...by("ann", ["a", "b", "c"]), "ben: from a closed tab"]);
+  });
+
+  test("tabs that share a login renew it once, also if a session is good for only one renewal", async (t) => {
+    const { broker, site, visit } = await world(t);
+    site.rotates = true;
+    const mia = await visit("mia", { servers: broker.websocketUrl, subject: null });
+    const tabs = [await visit("ann", { shared: true, subject: null })];
+    while (tabs.length < 3) {
+      const tab = await site.open(chromium);
+      t.after(tab.leave);
+      await tab.until(() => localStorage["pipit login"]);
+      tabs.push(await visit(null, { shared: true, subject: null }, tab));
+    }
+    for (let round = 0; round < 2; ++round) {
+      for (const tab of tabs) await reaches(tab, "online");
+      // A logout makes all tabs ask at once.
+      const { tokens } = site;
+      site.claims = { round };
+      await mia.run(() => visitor.pipit.request("$PIPIT.LOGOUT", '{"identity":"login#ann"}').then(() => {}));
+      for (const tab of tabs) await tab.until((number) => visitor.state === "online" && visitor.pipit.state.user.claims.round === number, round);
+      equal(site.tokens, tokens + 1);
+    }
+    for (const tab of tabs) equal(await tab.run(() => visitor.states.lastIndexOf("signed out") > 0), false);
   });
 
   test("a renewal is repeated while the login service fails, and its refusal signs out", async (t) => {
@@ -371,8 +390,9 @@ describe("the module for pages", { concurrency: 4 }, () => {
 
     // A subscription of the official client lasts through the reconnect, and its exception ends nothing.
     await ben.run(() => { visitor.pipit.nats.subscribe("chat.aside", { callback: () => { throw new Error("heard"); } }); });
+    await ben.run(() => { visitor.states = []; });
     await moderate("LOGOUT");
-    await ben.until(() => traffic.received.includes("logged out") && visitor.state === "online");
+    await ben.until(() => traffic.received.includes("logged out") && visitor.states.at(-1) === "online");
     await ben.run(() => visitor.pipit.nats.flush());
     await mia.run(() => visitor.pipit.send("chat.aside", "hello"));
     await ben.until(() => visitor.errors.includes("heard"));

@@ -1,16 +1,29 @@
 // A site for tests of the module for pages: a login service, and a page whose visitors show what the module gives them.
 import { build } from "esbuild";
-import { createHmac } from "node:crypto";
+import { createHmac, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { kTimeLimitMs } from "./deadline.mjs";
 
-const kSecret = "a_secret_of_at_least_thirty_two_bytes";
+export const kSecret = "a_secret_of_at_least_thirty_two_bytes";
 const here = (name) => fileURLToPath(new URL(name, import.meta.url));
-const bundle = await build({ entryPoints: [here("module_visitor.mjs")], nodePaths: [here("node_modules")], bundle: true, write: false,
-                             logLevel: "error" });
+const bundles = {};
+
+// The text of a file of this folder with all that it imports.
+export function bundleOf(name, format = "iife") {
+  return bundles[name] ??= build({ entryPoints: [here(name)], nodePaths: [here("node_modules")], bundle: true, write: false, format,
+                                   logLevel: "error" }).then(({ outputFiles }) => outputFiles[0].text);
+}
+
+export function tokenFor(claims, seconds = 3600) {
+  const iat = Math.floor(Date.now() / 1000);
+  const signed = [{ alg: "HS256" }, { iss: "login", aud: "chat", ...claims, iat, exp: iat + seconds, jti: randomUUID() }]
+    .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+  return `${signed}.${createHmac("sha256", kSecret).update(signed).digest("base64url")}`;
+}
 
 // For Broker.start().
 export const kRooms = 'history: [CHAT], presence { subjects: ["chat.*"], grace: "100ms" }, moderators: ["login#mia"]';
@@ -25,10 +38,15 @@ export class Site {
   team = "blue";
   status = 200;  // of the login service
   tokens = 0;  // that it has signed
+  claims = {};  // further ones
+  rotates = false;  // a session is good for one renewal, whose answer takes a while
+  #sessions = new Map();
   #server;
+  #script;
 
-  static async start() {
+  static async start(script = "module_visitor.mjs") {
     const site = new Site();
+    site.#script = await bundleOf(script);
     site.#server = createServer((request, response) => site.#answer(request, response)).listen(0, "127.0.0.1");
     await once(site.#server, "listening");
     return site;
@@ -55,14 +73,16 @@ export class Site {
   }
 
   async #answer(request, response) {
-    if (request.url === "/visitor.js") return response.setHeader("Content-Type", "text/javascript").end(bundle.outputFiles[0].text);
-    if (request.url !== "/login") return response.setHeader("Content-Type", "text/html").end('<!doctype html><body><script src="visitor.js"></script>');
+    if (request.url === "/visitor.js") return response.setHeader("Content-Type", "text/javascript").end(this.#script);
+    if (request.url !== "/login") return response.setHeader("Content-Type", "text/html; charset=utf-8").end('<!doctype html><body><script src="visitor.js"></script>');
     const { name, session = name } = await json(request).catch(() => ({}));
-    if (this.status !== 200 || !session) return response.writeHead(session ? this.status : 401).end();
+    const sub = this.rotates ? name ?? this.#sessions.get(session) : session, next = this.rotates ? randomUUID() : session;
+    if (this.status !== 200 || !sub) return response.writeHead(sub ? this.status : 401).end();
     ++this.tokens;
-    const iat = Math.floor(Date.now() / 1000);
-    const signed = [{ alg: "HS256" }, { iss: "login", aud: "chat", sub: session, team: this.team, iat, exp: iat + this.tokenSeconds }]
-      .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
-    response.end(JSON.stringify({ session, token: `${signed}.${createHmac("sha256", kSecret).update(signed).digest("base64url")}` }));
+    if (this.rotates) {
+      this.#sessions.set(next, sub).delete(session);
+      await sleep(1100);  // so the token is of a later second than a logout before it
+    }
+    response.end(JSON.stringify({ session: next, token: tokenFor({ sub, team: this.team, ...this.claims }, this.tokenSeconds) }));
   }
 }

@@ -1,0 +1,5 @@
+// All entries of the package for pages, and the copy of Yjs that they use. module_world.mjs bundles them for Node.
+export { Latest } from "../../server/package/page/latest/latest.js";
+export { Pipit } from "../../server/package/page/pipit.js";
+export { PipitProvider } from "../../server/package/page/yjs/provider.js";
+export * as Y from "yjs";

@@ -1,0 +1,101 @@
+// The package for pages with CodeMirror and React, in Chromium, or in Firefox with PIPIT_BROWSER=firefox.
+//
+//   node --test-reporter=tap module_frameworks.test.mjs [seed]       the seed decides who types what, and where
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { after, test } from "node:test";
+import { Chromium } from "./chromium.mjs";
+import { eventually } from "./deadline.mjs";
+import { Firefox } from "./firefox.mjs";
+import { kAuthorization, kRooms, Site } from "./module_site.mjs";
+import { kDocuments, World } from "./module_world.mjs";
+
+const browser = await (process.env.PIPIT_BROWSER === "firefox" ? Firefox : Chromium).start();
+after(() => browser.close());
+
+let randomState = Number(process.argv[2] ?? 1);
+function random(below) {
+  randomState = (Math.imul(randomState, 1664525) + 1013904223) >>> 0;
+  return Math.floor(randomState / 2 ** 32 * below);
+}
+
+for (const fronts of [0, 2]) {
+  test(`five editors converge through cuts, reloads, snapshots and a killed server, ${fronts ? "on two fronts" : "on one server"}`, async (t) => {
+    const world = await World.start(t, { ...kDocuments, fronts }), site = world.own(await Site.start("module_frameworks.mjs"));
+    site.claims = { reads: ["plan"], edits: ["plan"] };
+    const editors = [], markup = "<img src=x onerror=errors.push('ran')>", kept = new Set();
+    const open = ({ tab, name, lines }) => tab.run((...values) => openEditor(...values), name, lines.map(({ url }) => url), 20);
+    const inAll = (method, ...values) => Promise.all(editors.map(({ tab }) => tab[method](...values)));
+    for (const name of ["ann", "ben", "cy", "dan", "eve"]) {
+      const tab = await site.open(browser), lines = await Promise.all((fronts ? world.fronts : [world.hub]).map((server) => world.lineTo(server)));
+      editors.push({ tab: world.own(tab, tab.leave), name, lines });
+      await open(editors.at(-1));
+    }
+    await inAll("until", () => provider.synced);
+
+    // Each keystroke is a character of its own, so the end shows whether one is lost or repeated.
+    let typed = 0;
+    async function type(count, among = editors) {
+      for (let number = 0; number < count; ++number) {
+        const character = String.fromCharCode(0x4e00 + typed++);
+        kept.add(character).delete(await among[random(among.length)].tab.run((insert, place, replaces) => {
+          const from = Math.floor(place * view.state.doc.length), to = Math.min(from + Number(replaces), view.state.doc.length), old = view.state.sliceDoc(from, to);
+          view.dispatch({ changes: { from, to, insert } });
+          return old;
+        }, character, random(1000) / 1000, random(5) === 0));
+      }
+    }
+    async function reload(editor) {
+      deepEqual(await editor.tab.run(() => errors), []);
+      await editor.tab.reload();
+      await open(editor);
+    }
+    const [ann, ben, cy] = editors;
+    await type(40);
+    for (const line of [...ann.lines, ...ben.lines]) line.cut();
+    await type(40);
+    await type(10, [ann]);
+    await reload(ann);  // offline, with edits that wait
+    await type(10, [ann, ben]);
+    for (const line of [...ann.lines, ...ben.lines]) line.heal();
+    await type(20);
+    await reload(cy);
+    await (world.fronts[0] ?? world.hub).crash(() => type(30));
+    await type(20);
+    if (fronts) {
+      await world.hub.crash(() => type(20));
+      await type(20);
+    }
+    await inAll("until", () => provider.synced && provider.saved);
+    await eventually(async () => await world.stored("SNAPSHOTS") > 0);
+    await reload(ben);
+    const expected = [...kept].sort().join("");
+    await inAll("until", (sorted) => provider.synced && [...view.state.doc.toString()].sort().join("") === sorted, expected);
+    equal(new Set(await inAll("run", () => view.state.doc.toString())).size, 1);
+
+    await cy.tab.run((insert) => { view.dispatch({ changes: { from: 0, insert } }); showCursor(); }, markup);
+    await ben.tab.until((text) => view.state.doc.toString().startsWith(text) && document.querySelector(".cm-ySelectionInfo")?.textContent === "<b>cy</b>", markup);
+    ok(await ben.tab.run(() => view.contentDOM.textContent.includes("<img src=x") && !document.querySelector("b, img[src=x]")));
+    deepEqual((await inAll("run", () => errors)).flat(), []);
+  });
+}
+
+test("in StrictMode, React signs in and connects once, and shows the state, the waiting messages, a feed and the latest values", async (t) => {
+  const world = await World.start(t, { streams: 'streams: [ { name: CHAT, subjects: ["chat.*"] } ]', more: kRooms, authorization: kAuthorization });
+  const site = world.own(await Site.start("module_frameworks.mjs")), line = await world.lineTo(), tab = await site.open(browser);
+  const shows = (text) => tab.until((expected) => document.body.textContent === expected, text);
+  await world.ask("chat.lobby", "one");
+  await tab.run((url) => renderApp(url), line.url);
+  await shows("online; waiting ; messages one; latest one");
+  deepEqual([site.tokens, await tab.run(() => sockets)], [1, 1]);
+  await tab.reload();  // now the instance that StrictMode closes has a login, too
+  await tab.run((url) => renderApp(url), line.url);
+  await shows("online; waiting ; messages one; latest one");
+  equal(await tab.run(() => sockets), 1);
+  line.cut();
+  await tab.run(() => { pipit.send("chat.lobby", "two"); pipit.send("chat.lobby", "three"); });
+  await shows("offline; waiting two,three; messages one; latest one");
+  equal(await tab.run(() => { pipit.waiting.reverse(); return pipit.waiting[0].text; }), "two");
+  line.heal();
+  await shows("online; waiting ; messages one,two,three; latest three");
+  deepEqual(await tab.run(() => { root.unmount(); return [pipit.state.name, errors]; }), ["signed out", []]);
+});

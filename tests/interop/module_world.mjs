@@ -1,0 +1,93 @@
+// Servers for one test of the package for pages, and pages that run in Node, which needs --experimental-websocket for them.
+import { equal } from "node:assert/strict";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { connect } from "@nats-io/transport-node";
+import { Broker } from "./broker.mjs";
+import { eventually, kTimeLimitMs } from "./deadline.mjs";
+import { Line } from "./line.mjs";
+import { bundleOf, kSecret, tokenFor } from "./module_site.mjs";
+
+const kBackend = "users: [ { user: backend, password: secret } ]";
+
+// The server for documents, as the manual has it.
+const [, streams, history, openid] = /^# documents\.conf$.*?(streams: \[.*?^ {2}\]).*?^(history: .*?)$.*?(openid \{.*?^ {2}\})/ms
+  .exec(readFileSync(new URL("../../docs/APPS.md", import.meta.url), "utf8"));
+export const kDocuments = { streams, more: history, authorization: `${kBackend}\n${openid.replace("$CHAT_SECRET", `"${kSecret}"`)}` };
+
+export async function importPackage() {
+  // The server writes small frames only to browsers.
+  globalThis.WebSocket = class extends WebSocket {
+    constructor(url) { super(url, { headers: { "User-Agent": "Mozilla/5.0" } }); }
+  };
+  const folder = mkdtempSync(join(tmpdir(), "pipit-page-")), file = join(folder, "entries.mjs");
+  writeFileSync(file, await bundleOf("module_entries.mjs", "esm"));
+  return import(file).finally(() => rmSync(folder, { recursive: true }));
+}
+
+export class MemoryStorage extends Map {
+  get length() { return this.size; }
+  key(index) { return [...this.keys()][index] ?? null; }
+  getItem(key) { return this.get(key) ?? null; }
+  setItem(key, value) { this.set(key, value); }
+  removeItem(key) { this.delete(key); }
+}
+
+export class World {
+  hub;  // it has the streams
+  fronts = [];  // each has `toHub`, a Line
+  backend;  // a client of the hub
+  #closers = [];
+
+  // Without fronts, pages connect to the hub.
+  static async start(t, { streams: own, more, authorization, fronts = 0 }) {
+    const world = new World();
+    t.after(async () => { for (const close of world.#closers.reverse()) await close(); });
+    const start = async (options) => world.own(await Broker.start(options));
+    world.hub = await start(fronts === 0 ? { jetstream: own, more, authorization } : {
+      jetstream: `domain: hub\n${own}`, authorization: kBackend, more: 'server_name: hub\nleafnodes { listen: "127.0.0.1:-1", no_advertise: true }',
+    });
+    while (world.fronts.length < fronts) {
+      const toHub = await world.lineTo(world.hub);  // to the WebSocket port, which stays the same over a restart
+      const remote = `leafnodes { remotes: [ { url: "${toHub.url.replace("//", "//backend:secret@")}", rooms: true } ] }`;
+      const front = await start({ jetstream: true, authorization, more: `server_name: front${world.fronts.length}\n${more}\n${remote}` });
+      world.fronts.push(Object.assign(front, { toHub }));
+    }
+    world.backend = world.own(await connect({ servers: world.hub.url, user: "backend", pass: "secret", maxReconnectAttempts: -1, reconnectTimeWait: 50 }));
+    return world;
+  }
+
+  own(thing, close = () => thing.close()) {
+    this.#closers.push(close);
+    return thing;
+  }
+
+  async lineTo(broker = this.hub) { return this.own(await Line.to(broker.websocketUrl)); }
+
+  // The JSON of a successful answer.
+  async ask(subject, data = "") {
+    await eventually(() => this.backend.rtt().then(() => true, () => false));  // the hub may just have started again
+    const answer = (await this.backend.request(subject, data, { timeout: kTimeLimitMs })).json();
+    equal(answer.error, undefined);
+    return answer;
+  }
+
+  async stored(stream) { return (await this.ask(`$JS.API.STREAM.INFO.${stream}`)).state.messages; }
+
+  // A page whose login gives a token for any claims, with the options of Pipit. It records its errors and states.
+  async page(Pipit, claims, options = {}) {
+    const errors = [], states = [];
+    const pipit = this.own(new Pipit({
+      login: async ({ session, seconds, ...given }) => ({ token: tokenFor(session ?? given, seconds), session: session ?? given }),
+      servers: this.hub.websocketUrl, storage: null, onError: (error) => errors.push(error.message), onState: ({ name }) => states.push(name), ...options,
+    }));
+    if (claims) await pipit.signIn(claims);
+    return Object.assign(pipit, { errors, states });
+  }
+}
+
+export async function cut(line, ...pages) {
+  line.cut();
+  for (const page of pages) await eventually(() => page.state.name === "offline");
+}
