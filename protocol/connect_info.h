@@ -24,7 +24,7 @@ struct Connect {
   // Relics: the server refuses whoever sets one of them to something else than this.
   std::string account;
   bool new_account = false;
-  bool keep_subscriptions = false;  // Pipit's own: a later CONNECT that renews a token
+  bool keep_subscriptions = false;  // Pipit's own field, for a later CONNECT that renews a token
 };
 
 // Parses the JSON of CONNECT as Go's decoder does; see JsonReader. Unknown fields are ignored, and `null` counts as `{}`.

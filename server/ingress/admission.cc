@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cstdint>
 #include <utility>
 
 #include "protocol/quote.h"
@@ -232,6 +233,11 @@ void Admission::add_cookies(proto::Connect& connect) const {
   }
 }
 
+// A reload checks a configured or unnamed user by the kind of its credentials, which log_in() overwrites.
+bool Admission::may_renew() const {
+  return client_.accepted_ && !by_settings_ && !unnamed_ && !client_.details().identity.empty();
+}
+
 void Admission::log_in(proto::Connect&& connect, bool connected) {
   auto request = std::make_shared<LoginRequest>();
   request->connect = std::move(connect);
@@ -254,7 +260,8 @@ void Admission::log_in(proto::Connect&& connect, bool connected) {
     // An earlier CONNECT may have named the proxy.
     if (request->connect.proxy_signature.empty()) request->proxy = info.proxy;
   }
-  client_.edit_details().user = request->shown_user();
+  // During a renewal, events and presence show the name that was proved.
+  if (!client_.accepted_) client_.edit_details().user = request->shown_user();
   client_.edit_details().token = !request->connect.auth_token.empty();
   unnamed_ = request->unnamed();
   if (lacks_name()) return deny("no_auth_user does not count on the monitoring port");
@@ -299,7 +306,8 @@ void Admission::authenticate(const RequestRef& request) {
 void Admission::await_decision(const LoginDecision& decision) {
   decision_ = std::make_unique<LoginDecision>(decision);
   client_.pauses().pause(Pause::login);
-  reactor().timers().arm(*this, reactor().after(settings().auth_timeout_ns(client_.way_)));
+  const int64_t timeout_ns = reactor().after(settings().auth_timeout_ns(client_.way_));
+  reactor().timers().arm(*this, std::min(timeout_ns, expiry_ns()));
 }
 
 void Admission::finish_login(const LoginRequest& request, AuthResult result) {
@@ -340,7 +348,16 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
       (request.connect.password.empty() || !request.connect.nkey.empty()))
     return deny("the monitoring port lets in users with a password only");
   if (is_stopped_by_bans(request, result)) return;
+  const bool renews = client_.accepted_;
+  if (renews && (result.grant.identity != client_.details().identity ||
+                 &client_.broker_.accounts.get(result.grant.account) != client_.account_)) {
+    client_.drop_subscriptions();
+    client_.set_rights(nullptr);  // another user may not answer the requests that reached this one
+  }
+  client_.accepted_ = false;  // until enter() has counted the new login
   apply_grant(request, std::move(result.grant));
+  if (renews && client_.subscriptions_.exceeds_limit())
+    return client_.reject(CloseReason::max_subscriptions, proto::err::kMaxSubscriptions);
   client_.on_logged_in(request.connected);
   check_proof();  // it may have changed while the answer was on its way
   client_.pauses().resume(Pause::login);
@@ -439,18 +456,27 @@ void Admission::set_expiry(int64_t unix_ns) {
     reactor().timers().arm(*this, expires_ns);
 }
 
+// By the reactor's clock. INT64_MAX: the client has no login, or one that never ends.
+int64_t Admission::expiry_ns() const {
+  const int64_t expires_ns = client_.details().expires_ns;
+  return client_.accepted_ && expires_ns != 0 ? expires_ns : INT64_MAX;
+}
+
 void Admission::check_proof() {
   if (client_.closing_ || !client_.accepted_ || client_.details().proof == nullptr) return;
   const LoginProof::State state = client_.details().proof->now(net::Loop::unix_ns());
-  if (state.holds)
-    set_expiry(state.expires_ns);
-  else
+  if (!state.holds)
     client_.reject(state.reason, state.error);
+  else if (decision_ == nullptr)  // a renewal needs the timer for its deadline
+    set_expiry(state.expires_ns);
 }
 
-void Admission::on_timer(int64_t) {
-  if (decision_ != nullptr) {
-    if (!decision_->timed()) return;  // its authenticator has a deadline of its own
+void Admission::on_timer(int64_t now_ns) {
+  if (decision_ != nullptr && now_ns < expiry_ns()) {
+    if (!decision_->timed()) {  // its authenticator has a deadline of its own
+      if (expiry_ns() != INT64_MAX) reactor().timers().arm(*this, expiry_ns());
+      return;
+    }
     // The client has done all that it can, so it gets no error and comes back.
     log_denial("nobody has decided about the login in time");
     return client_.reject(CloseReason::auth_timeout, {});
@@ -563,8 +589,8 @@ void Admission::turn_away() {
 void Admission::check_login_again(const Settings& before) {
   const Settings& now = settings();
   const WayIn way = client_.way_;
-  if (decision_ != nullptr) return;  // authenticate() asks again when the answer comes
   if (!client_.accepted_) {
+    if (decision_ != nullptr) return;  // authenticate() asks again when the answer comes
     // It has not sent a CONNECT, because it needed none.
     if (awaits_login_ || !now.login_required(way)) return;
     client_.drop_subscriptions();

@@ -60,6 +60,9 @@ class Admission final : private net::Timer {
   void add_cookies(proto::Connect& connect) const;
   // Has the authenticators decide, and pauses reading meanwhile. `connected`: see LoginRequest.
   void log_in(proto::Connect&& connect, bool connected = true);
+  // True if the client may stay accepted during another log_in(). Its present login then applies until the decision, and can
+  // expire or be withdrawn. If the new login has the same identity and account, it keeps the subscriptions that it allows.
+  bool may_renew() const;
   // Logs the refusal of a login, and rejects the client. `why` is for the log only.
   void deny(std::string_view why = {},
             proto::CloseReason reason = proto::CloseReason::auth_violation);
@@ -149,6 +152,7 @@ class Admission final : private net::Timer {
   bool lacks_name() const;
 
   void set_expiry(int64_t unix_ns);
+  int64_t expiry_ns() const;
   void check_proof();
   void on_timer(int64_t now_ns) override;
 

@@ -104,9 +104,7 @@ void Connection::on_connect() {
   if (reactor_.tracing()) trace("<<-", {"CONNECT {...}"});  // credentials stay out of the log
   proto::Connect& c = *parsed;
   admission_.add_cookies(c);
-  // The old login then holds until the new one is decided, whose rights end the subscriptions that they do not allow.
-  // A configured user cannot do this: a reload meanwhile would give it the rights of the name that it claims.
-  const bool keeps = accepted_ && c.keep_subscriptions && !admission_.by_settings();
+  const bool keeps = c.keep_subscriptions && admission_.may_renew();
   if (accepted_ && !keeps) drop_subscriptions();
   verbose_ = c.verbose;
   pedantic_ = c.pedantic;
@@ -125,7 +123,7 @@ void Connection::on_connect() {
   given_details.name = c.name;
   given_details.lang = c.lang;
   given_details.version = c.version;
-  given_details.user = c.user;
+  if (!keeps) given_details.user = c.user;
   if (!same_login && !keeps) {
     accepted_ = false;    // nobody is who it says yet
     set_rights(nullptr);  // nor answers the requests that reached another

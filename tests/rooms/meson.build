@@ -13,6 +13,10 @@ if get_option('mqtt').allowed() and sodium.found()
       protocol: 'tap', timeout: 120)
   endforeach
 endif
+if sodium.found()
+  test('rooms, renewal of a login', python, args: [files('renewal_test.py'), pipit], env: python_env,
+    suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)
+endif
 if find_program('node', required: false).found()
   test('rooms, senders with the official client', find_program('node'),
     args: ['--test-reporter=tap', files('senders.test.mjs')], env: {'PIPIT_SERVER': pipit.full_path()}, depends: pipit,
