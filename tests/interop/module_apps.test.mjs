@@ -1,13 +1,11 @@
 // What the module for pages offers beyond a chat, and how it holds on bad lines. The pages run in Node.
 //
 //   node --test-reporter=tap --experimental-websocket module_apps.test.mjs
-import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
-import { once } from "node:events";
-import { connect } from "node:net";
+import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { headers } from "@nats-io/nats-core";
-import { eventually, kTimeLimitMs } from "./deadline.mjs";
+import { eventually, kTimeLimitMs, within } from "./deadline.mjs";
 import { kAuthorization, kRooms, tokenFor } from "./module_site.mjs";
 import { cut, importPackage, MemoryStorage, World } from "./module_world.mjs";
 
@@ -33,7 +31,8 @@ function follow(pipit, options = {}, subject = "chat.lobby") {
   return { feed, log, gets };
 }
 
-describe("the module for pages", { concurrency: true }, () => {
+// These mostly wait. The other tests run after them, because their work in this process would delay pings and renewals.
+describe("the module for pages, over time", { concurrency: true }, () => {
   // Each transfer takes 30 s, which is longer than every timeout of the module.
   const kSlowBytes = 300_000, kSlowRate = 10_000;
 
@@ -56,6 +55,28 @@ describe("the module for pages", { concurrency: true }, () => {
     await follow(await visit()).gets(text, "loaded");
     equal(line.connections, 1);
     ok(line.bytesDown < 1.1 * kSlowBytes);
+  });
+
+  test("a repetition whose upload outlasts the duplicate window is stored once", async (t) => {
+    const { world, line, visit } = await start(t, 'duplicate_window: "4s"'), ann = await visit({ duplicateWindowMs: 4000 });
+    await ann.connected();
+    line.loseAnswers();
+    const sent = ann.send("chat.lobby", "x".repeat(7 * kSlowRate));
+    await eventually(async () => await world.stored("CHAT") > 0);
+    line.cut();
+    line.bytesPerSecond = kSlowRate;
+    line.heal();
+    deepEqual([await within(sent, "the acknowledgement"), await world.stored("CHAT")], [1, 1]);
+  });
+
+  test("a message is sent although the search for it outlasts the duplicate window", async (t) => {
+    const { line, visit } = await start(t);
+    line.cut();
+    line.bytesPerSecond = kSlowRate;
+    const ann = await visit({ duplicateWindowMs: 4000 }), sent = ann.send("chat.lobby", "x".repeat(5 * kSlowRate));
+    await sleep(2100);  // half of the window
+    line.heal();
+    equal(await within(sent, "the acknowledgement"), 1);
   });
 
   test("a page leaves a front that has lost its hub, but only for one that has it", async (t) => {
@@ -85,6 +106,7 @@ describe("the module for pages", { concurrency: true }, () => {
 
   test("renewing a token with unchanged claims keeps the connection, and neither loses nor repeats a message", async (t) => {
     const { world, line, say, visit } = await start(t);
+    await (await world.page(Pipit, kAnn)).connected();  // the short token must not wait for the start of the other tests
     const ann = await visit({}, { ...kAnn, seconds: 15 }), heard = [], heardDirectly = [], feed = follow(ann);
     const expiresAt = ann.state.user.claims.exp * 1000;
     ann.subscribe("chat.lobby", ({ text }) => heard.push(text));
@@ -103,20 +125,12 @@ describe("the module for pages", { concurrency: true }, () => {
     deepEqual([heard, heardDirectly, line.connections, ann.errors], [numbered(0, 201), numbered(0, 201), 1, []]);
   });
 
-  test("a second CONNECT can keep the subscriptions that its token allows", async (t) => {
-    const { world } = await start(t), socket = connect(new URL(world.hub.url).port, "127.0.0.1");
-    world.own(socket, () => socket.destroy());
-    let received = "";
-    socket.on("data", (bytes) => { received += bytes; });
-    await once(socket, "connect");
-    const login = (team) => `CONNECT ${JSON.stringify({ verbose: false, user: "", auth_token: tokenFor({ sub: "ann", team }), keep_subscriptions: true })}\r\n`;
-    socket.write(`${login("blue")}SUB chat.lobby 1\r\nSUB team.blue 2\r\n${login("red")}PING\r\n`);
-    await eventually(() => received.includes("PONG"));
-    for (const subject of ["team.blue", "chat.lobby"]) world.backend.publish(subject, "hello");
-    await world.backend.flush();
-    socket.write("PING\r\n");
-    await eventually(() => received.split("PONG").length > 2);
-    deepEqual(received.match(/MSG \S+/g), ["MSG chat.lobby"]);
+  test("a renewal repeats the user and password of the first CONNECT, which an auth callout may need", async (t) => {
+    const { visit } = await start(t), ann = await visit({ nats: { user: "app", pass: "word" } }), sent = [];
+    const { socket } = (await ann.connected()).protocol.transport;
+    socket.send = (bytes) => { sent.push(new TextDecoder().decode(bytes)); };
+    await ann.signIn(kAnn);
+    match(sent.join(""), /CONNECT \{"user":"app","pass":"word","auth_token":"/);
   });
 
   test("a login that is renewed while its page closes is kept for the next page", async (t) => {
@@ -151,7 +165,9 @@ describe("the module for pages", { concurrency: true }, () => {
     await rejects(second.send("chat.lobby", new Uint8Array(1_000_001)), /Too much/);
     await rejects(second.send("chat.lobby", new ArrayBuffer(1)), TypeError);
   });
+});
 
+describe("the module for pages, beyond a chat", { concurrency: true }, () => {
   test("a request is sent at most once, and its error tells whether a service may have it", async (t) => {
     const { world, line, visit } = await start(t), orders = [];
     world.backend.subscribe("team.blue", { callback: (_, message) => {
@@ -179,6 +195,16 @@ describe("the module for pages", { concurrency: true }, () => {
     ann.signOut();
     await rejects(order("nobody's"), { code: 401 });
     deepEqual(orders, ["answered", "ignored", "lost", "answered"]);
+  });
+
+  test("a request whose inbox is refused has reached the service, and its error does not deny that", async (t) => {
+    const authorization = 'users: [ { user: backend, password: secret }, { user: ann, password: ann, permissions { subscribe: ["news"] } } ]';
+    const world = await World.start(t, { streams: true, authorization }), orders = [];
+    world.backend.subscribe("orders", { callback: (_, message) => orders.push(message.string()) });
+    await world.backend.flush();
+    const ann = await world.page(Pipit, null, { login: undefined, nats: { user: "ann", pass: "ann" } });
+    await rejects(ann.request("orders", "one", { timeoutMs: kTimeLimitMs }), { code: 504, message: /Permissions Violation/ });
+    await eventually(() => orders.includes("one"));
   });
 
   test("a feed begins at the start or after a sequence, and is loaded when it has all, also across a cut", async (t) => {

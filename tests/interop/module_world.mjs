@@ -81,6 +81,7 @@ export class World {
     const pipit = this.own(new Pipit({
       login: async ({ session, seconds, ...given }) => ({ token: tokenFor(session ?? given, seconds), session: session ?? given }),
       servers: this.hub.websocketUrl, storage: null, onError: (error) => errors.push(error.message), onState: ({ name }) => states.push(name), ...options,
+      nats: { timeout: kTimeLimitMs, ...options.nats },  // tests count connections, and a busy machine may need long for one
     }));
     if (claims) await pipit.signIn(claims);
     return Object.assign(pipit, { errors, states });

@@ -189,6 +189,20 @@ describe("the provider for Yjs", { concurrency: 4 }, () => {
     for (const editor of [ann, cy]) await editor.shows("ccccccccbefore lost");
   });
 
+  test("an editor who types after a purge stores the whole document again, and writes snapshots again", async (t) => {
+    const { world, synced, head } = await start(t), ann = await synced(editorOf("ann"), { snapshotEvery: 4 });
+    await ann.store("before the purge ");
+    await eventually(async () => (await head())?.mark.count > 11);
+    for (const stream of ["EDITS", "SNAPSHOTS"]) await world.ask(`$JS.API.STREAM.PURGE.${stream}`);
+    await ann.store("a");
+    const ben = await synced(editorOf("ben"), { readOnly: true });
+    await ben.shows("before the purge a");
+    await ann.store("fter it");
+    await eventually(async () => (await head())?.mark.count < 11);
+    equal((await synced(editorOf("cy"))).text.toString(), "before the purge after it");
+    deepEqual([ann.errors, ben.errors], [[], []]);
+  });
+
   test("only editors write; refused edits wait for the right, and never go out under another login", async (t) => {
     const { world, open, synced } = await start(t), ann = await synced(editorOf("ann")), reads = { sub: "ben", reads: ["plan"] };
     const ben = await synced(reads, { snapshotEvery: 1 });

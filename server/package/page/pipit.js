@@ -516,13 +516,13 @@ class Connection {
    * @param {string} token
    */
   renew(token) {
-    const table = /** @type {any} */ (this.nats)?.protocol?.subscriptions;
+    const protocol = /** @type {any} */ (this.nats)?.protocol, table = protocol?.subscriptions;
     if (!table?.all || this.#socket?.readyState !== WebSocket.OPEN) return false;
     this.session?.advance();
     this.nats?.flush().catch(() => {});  // writes what the client has buffered
     /** @type {(NatsSubscription & { queue?: string })[]} */ const subscriptions = table.all();
     const lines = subscriptions.filter((each) => !each.isDraining()).map((each) => `SUB ${each.getSubject()} ${each.queue ?? ""} ${each.getID()}\r\n`);
-    const login = { user: "", auth_token: token, keep_subscriptions: true };
+    const { user = "", pass } = protocol.options, login = { user, pass, auth_token: token, keep_subscriptions: true };
     this.#socket.send(new TextEncoder().encode(`CONNECT ${JSON.stringify(login)}\r\n${lines.join("")}`));
     return true;
   }
@@ -850,6 +850,7 @@ export class SendError extends Error {
  * @property {string} text
  * @property {Uint8Array} [data] In place of the text. The storage has it as `base64`.
  * @property {boolean} [isUnordered]
+ * @property {boolean} [mayBeStored] It may have been sent since `checked`.
  * @property {number} time When it was written, by the page's clock. It differs from those of this tab's other entries.
  * @property {number} checked It was not stored before this time of the page's clock.
  * @property {number} since It was not stored before this time of the server's clock.
@@ -895,7 +896,7 @@ class Outbox {
   #load() {
     /** @type {(Entry & { base64?: string })[]} */ const stored = this.#store.list("waiting").filter(({ owner }) => owner === this.#owner);
     for (const { base64, ...entry } of stored.sort((a, b) => a.time - b.time)) {
-      if (!this.#entries.has(entry.id)) this.#entries.set(entry.id, base64 === undefined ? entry : { ...entry, data: fromBase64(base64) });
+      if (!this.#entries.has(entry.id)) this.#entries.set(entry.id, { ...entry, data: base64 === undefined ? undefined : fromBase64(base64), mayBeStored: true });
       this.#lastTime = Math.max(this.#lastTime, entry.time);
     }
     this.#page.changed();
@@ -966,7 +967,8 @@ class Outbox {
       try {
         if (!entry.resolve && !this.#store.get(nameOf(entry))) {
           this.#settle(entry, 0);  // the tab that wrote it has settled it
-        } else if (Math.abs(Date.now() - entry.checked) <= this.#windowMs / 2) {
+        } else if (this.#arrivesInWindow(entry)) {
+          entry.mayBeStored = true;
           this.#settle(entry, await this.#publish(session, entry));
         } else if (searches.has(subject)) {
           await searches.get(subject);
@@ -991,6 +993,12 @@ class Outbox {
     }
     ids.delete(id);
     queueMicrotask(() => this.#send(subject));
+  }
+
+  /** Whether the stream would still know the id of an earlier attempt, even after an upload on the slowest line. @param {Entry} entry */
+  #arrivesInWindow(entry) {
+    const ageMs = Math.abs(Date.now() - entry.checked), bytes = entry.mayBeStored ? this.own.reduce((sum, each) => sum + sizeOf(each), 0) : 0;
+    return ageMs <= this.#windowMs / 2 && ageMs + bytes / kSlowestBytesPerMs <= this.#windowMs;
   }
 
   /** @param {Session} session @param {Entry} entry @param {Record<string, string>} more @returns {Promise<number>} */
@@ -1032,7 +1040,9 @@ class Outbox {
         await sleep(backoffMs(failures++));
       }
     }
-    for (const entry of entries) Object.assign(entry, { checked: began, since: Math.max(entry.since, newestTime) });
+    // On a slow line a search takes longer than the window. Its result must still allow an attempt, or it would repeat for ever.
+    const checked = Math.max(began, Date.now() - this.#windowMs / 4);
+    for (const entry of entries) Object.assign(entry, { checked, since: Math.max(entry.since, newestTime), mayBeStored: false });
   }
 }
 
@@ -1134,8 +1144,9 @@ export class Pipit {
     try {
       return messageOf(await this.#session.exchange(subject, payload, fields, timeoutMs));
     } catch (cause) {
-      const code = cause instanceof InvalidArgumentError ? 400 : cause instanceof PermissionViolationError ? 403 :
-        cause instanceof NoRespondersError ? 503 : 504;
+      // If only the subscription to the inbox is refused, the request has been delivered.
+      const isForbidden = cause instanceof PermissionViolationError && cause.operation === "publish";
+      const code = cause instanceof InvalidArgumentError ? 400 : isForbidden ? 403 : cause instanceof NoRespondersError ? 503 : 504;
       throw Object.assign(new Error(textOf(cause), { cause }), { code });
     }
   }

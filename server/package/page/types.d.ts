@@ -219,8 +219,8 @@ export class Pipit {
    * Asks a service, and resolves with its reply. The request is sent at most once, and is not kept over a reload.
    *
    * The `code` of an error tells what has happened. No service has got the request after 400 (too large, or a bad header),
-   * 401 (nobody is signed in), 403 (no permission) and 503 (offline, or no service subscribes). After 504 (no reply in time, or
-   * the connection was lost) the service may have acted.
+   * 401 (nobody is signed in), 403 (no permission to publish) and 503 (offline, or no service subscribes). After 504 (no reply in
+   * time, a lost connection, or no permission for the inbox) the service may have acted.
    */
   request(subject: string, data?: string | Uint8Array, options?: RequestOptions): Promise<Message>;
   /** Gives up a waiting message, whose `send` rejects. An earlier attempt may still be stored. */

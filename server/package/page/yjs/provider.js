@@ -28,7 +28,8 @@ export class PipitProvider {
   #isReadOnly;
   #snapshotEvery;
   #snapshotAt;  // each editor draws its own number of recent edits, so that usually only one writes
-  #noSnapshotBefore = 0;  // a count of all edits
+  #isWritingSnapshot = false;
+  #triedAt = -Infinity;  // the count of all edits at the last snapshot; the count starts again after a purge
   /** @type {string | undefined} */ #user;
   /** @type {AbortController | undefined} */ #connection;
   /** @type {{ status: "connecting" | "connected" | "disconnected", synced: boolean, saved: boolean }} */
@@ -53,7 +54,9 @@ export class PipitProvider {
     this.#writer = new Writer(pipit, subject, {
       maySend: () => this.shouldConnect && this.#isUserSignedIn(), changed, report: (error) => report("cannot be saved", error),
     });
-    this.#reader = new Reader(pipit, subject, doc, snapshotEvery, { origin: this, changed, report, lacks: (update) => this.#store(update) });
+    this.#reader = new Reader(pipit, subject, doc, snapshotEvery, {
+      origin: this, isReadOnly: readOnly, changed, report, lacks: (update) => this.#store(update),
+    });
     this.#cursors = new Cursors(pipit, subject, this.awareness, {
       origin: this, report, isOnline: () => pipit.state.name === "online" && this.#isUserSignedIn(),
     });
@@ -165,21 +168,22 @@ export class PipitProvider {
   /** @param {AbortSignal} signal */
   async #writeSnapshotIfDue(signal) {
     const { all, recent } = this.#reader.counts;
-    if (this.#isReadOnly || recent < this.#snapshotAt || all < this.#noSnapshotBefore || !this.#writer.keepsUp) return;
+    const isPaused = this.#isWritingSnapshot || (all >= this.#triedAt && all < this.#triedAt + this.#snapshotEvery);
+    if (this.#isReadOnly || recent < this.#snapshotAt || isPaused || !this.#writer.keepsUp) return;
     const { claim } = this.#reader;
     if (!claim) return;
-    this.#noSnapshotBefore = Infinity;
-    let pause = this.#snapshotEvery;
+    this.#isWritingSnapshot = true;
+    this.#triedAt = all;
     try {
       const state = encodeStateAsUpdateV2(this.doc);
       // The state includes this page's newest edits. Unless they are stored, the editors who have the document open would lack them.
       if (await this.#writer.flush()) await writeSnapshot(this.#pipit, this.roomname, claim, state, signal);
     } catch (error) {
       const { code } = /** @type {{ code?: number }} */ (error);
-      if (signal.aborted) pause = 0;
+      if (signal.aborted) this.#triedAt = -Infinity;
       else if (code !== 403 && code !== 503 && code !== 504) this.#report("got no new snapshot", error);  // edits meet these, too
     }
-    this.#noSnapshotBefore = all + pause;
+    this.#isWritingSnapshot = false;
     this.#snapshotAt = this.#snapshotEvery * (1 + Math.random() / 2);
     this.#updateSoon();  // the next one may be due already
   }

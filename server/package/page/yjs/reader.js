@@ -3,14 +3,18 @@
 // It goes on from a mark: the last edit that it has read, or that of a snapshot. It reads the marked edit again. If that is
 // another one now, the stream was recreated, purged or restored, and the reader loads the document anew. After each such load
 // it passes on what only the document has, so editors bring back what the stream has lost.
+// A feed does not report a purge, so while edits arrive, an editor also asks whether an earlier mark is still stored.
 /** @import { Pipit, StoredMessage } from "../types.js" */
 /** @import { Head, Mark } from "./snapshots.js" */
 import { applyUpdate, applyUpdateV2, Doc, encodeStateAsUpdate, encodeStateVector, transact } from "yjs";
 import { Assembler, keyOf } from "./frames.js";
 import { headOf, readSnapshot } from "./snapshots.js";
 
+const kVerifyAfterMs = 5000;
+
 /**
  * @typedef {object} Owner
+ * @property {boolean} isReadOnly
  * @property {unknown} origin Of the transactions.
  * @property {() => void} changed The document has new edits, or `isSynced` has changed.
  * @property {(update: Uint8Array) => void} lacks The stream lacks this part of the document.
@@ -25,6 +29,8 @@ export class Reader {
   #farBehind;
   #owner;
   /** @type {Mark | undefined} */ #mark;
+  /** @type {Mark | undefined} */ #verified;  // an earlier mark; all edits up to it were stored when it was set
+  /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;  // of #verify()
   /** @type {Head & { id: string } | undefined} */ #head;  // of the newest snapshot, unless that is unusable
   /** @type {Head & { id: string } | undefined} */ #source;  // of the snapshot with which the last load began
   #unusableId = "";
@@ -92,7 +98,13 @@ export class Reader {
 
   stop() {
     this.#stopHeads();
+    this.#stopReading();
+  }
+
+  #stopReading() {
     this.#reading.abort();
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
     this.isSynced = false;
   }
 
@@ -109,9 +121,8 @@ export class Reader {
   }
 
   #begin() {
-    this.#reading.abort();
+    this.#stopReading();
     const { signal } = this.#reading = new AbortController(), head = this.#head;
-    this.isSynced = false;
     this.#apply();
     if (signal.aborted) return;
     if (this.#load && this.#source && !this.#load.state) this.#mark = undefined;  // a cut has ended the reading of its snapshot
@@ -119,6 +130,7 @@ export class Reader {
     this.#load = { updates: [], hasMore: encodeStateVector(this.#doc).length > 1 };
     this.#assembler = new Assembler();
     this.#mark = head?.mark;
+    this.#verified = undefined;
     this.#source = head;
     this.#follow(signal, head && this.#applySnapshot(head, this.#load, signal));
   }
@@ -182,6 +194,7 @@ export class Reader {
     } catch (error) {
       this.#owner.report("has an unreadable edit", error);
     }
+    this.#verifySoon();
     if (!message.gap) return;
     this.#hasGap = true;  // a snapshot of this page could replace one that has the removed edits
     this.#owner.report("may lack edits that its stream has removed");
@@ -195,7 +208,29 @@ export class Reader {
     this.#wasLoaded = true;
     if (load?.hasMore) this.#compare(load);
     this.isSynced = !signal.aborted;
+    this.#verifySoon();
     this.#owner.changed();
+  }
+
+  #verifySoon() {
+    if (!this.isSynced || this.#owner.isReadOnly) return;
+    const old = this.#verified ??= this.#mark;
+    if (old && old !== this.#mark) this.#timer ??= setTimeout(() => this.#verify(old, this.#reading.signal), kVerifyAfterMs);
+  }
+
+  /** After a purge, new edits build on edits that other pages cannot read. @param {Mark} old @param {AbortSignal} signal */
+  async #verify(old, signal) {
+    const next = this.#mark;
+    const messages = await this.#pipit.request(`$PIPIT.BEFORE.${old.seq + 1}.1.${this.#subject}.edits`)
+      .then(({ text }) => JSON.parse(text).messages).catch(() => undefined);
+    if (signal.aborted) return;
+    this.#timer = undefined;
+    if (messages && messages[0]?.seq !== old.seq) {
+      this.#head = undefined;  // its mark or its parts were purged, too
+      return this.#loadAgain();
+    }
+    if (messages) this.#verified = next;
+    this.#verifySoon();
   }
 
   /** Builds the stored document, and passes on what this one adds to it. @param {{ state?: Uint8Array, updates: Uint8Array[] }} load */
