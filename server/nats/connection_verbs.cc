@@ -104,7 +104,8 @@ void Connection::on_connect() {
   if (reactor_.tracing()) trace("<<-", {"CONNECT {...}"});  // credentials stay out of the log
   proto::Connect& c = *parsed;
   admission_.add_cookies(c);
-  if (accepted_) drop_subscriptions();
+  const bool keeps = c.keep_subscriptions && admission_.may_renew();
+  if (accepted_ && !keeps) drop_subscriptions();
   verbose_ = c.verbose;
   pedantic_ = c.pedantic;
   wants_.echo = c.echo;
@@ -122,8 +123,8 @@ void Connection::on_connect() {
   given_details.name = c.name;
   given_details.lang = c.lang;
   given_details.version = c.version;
-  given_details.user = c.user;
-  if (!same_login) {
+  if (!keeps) given_details.user = c.user;
+  if (!same_login && !keeps) {
     accepted_ = false;    // nobody is who it says yet
     set_rights(nullptr);  // nor answers the requests that reached another
   }
