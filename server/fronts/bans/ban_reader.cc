@@ -57,6 +57,7 @@ void BanReader::stop() {
 void BanReader::fail(std::string why) {
   ++attempt_;
   is_running_ = false;
+  puller_.forget();
   if (pull_ != 0) front_.api().stop(std::exchange(pull_, 0));
   close_consumer();
   fault_ = std::move(why);
@@ -172,9 +173,9 @@ void BanReader::close_consumer() {
 }
 
 void BanReader::pull() {
-  js::api::Request request = js::api::pull(BanBucket::kStream, consumer_,
-                                           {.batch = kBansOfPull, .expires_ns = kBanPullNs});
-  outstanding_ = kBansOfPull;
+  const js::api::Request request =
+      js::api::pull(BanBucket::kStream, consumer_,
+                    puller_.next({.batch = kBansOfPull, .expires_ns = kBanPullNs}));
   pull_ = front_.api().pull(
       request, 2 * kBanPullNs, [this](const JsApiClient::Answer* answer) { on_delivery(answer); },
       front_.hub_api());
@@ -182,11 +183,14 @@ void BanReader::pull() {
 
 // Called inside a delivery.
 void BanReader::on_delivery(const JsApiClient::Answer* answer) {
-  if (outstanding_ == 0) return;
+  if (puller_.is_due()) return;  // the request has ended
   if (answer == nullptr) return end_pull([this] { fail("the hub did not answer in time"); });
   if (answer->reply.empty()) {
-    if (js::parse_pull_status(answer->headers).kind == js::PullStatus::Kind::timeout)
-      return end_pull([this] { on_idle(); });
+    using Step = js::Puller::Step;
+    const Step step = puller_.on_status(js::parse_pull_status(answer->headers));
+    if (step == Step::wait) return;
+    if (step == Step::drained) return end_pull([this] { on_idle(); });
+    if (step == Step::ask) return end_pull([this] { inspect(); });
     const std::string status(answer->headers.substr(0, answer->headers.find('\r')));
     return end_pull([this, status] { fail("the hub answers " + status); });
   }
@@ -201,10 +205,8 @@ void BanReader::on_delivery(const JsApiClient::Answer* answer) {
   has_caught_up_ = has_caught_up_ || pending_ == 0 || read_.seq >= last_seq_;
   // Each merge writes the whole file, so a backlog is merged at its end.
   if (has_caught_up_) merge_soon();
-  if (outstanding_ > 1)
-    --outstanding_;
-  else
-    end_pull([this] { inspect(); });
+  puller_.on_message();
+  if (puller_.is_due()) end_pull([this] { inspect(); });
 }
 
 void BanReader::store(BanEntry entry, uint64_t seq) {
@@ -221,7 +223,7 @@ void BanReader::store(BanEntry entry, uint64_t seq) {
 }
 
 void BanReader::end_pull(std::function<void()> next) {
-  outstanding_ = 0;
+  puller_.forget();
   front_.later([this, attempt = attempt_, next = std::move(next)] {
     if (attempt != attempt_) return;
     front_.api().stop(std::exchange(pull_, 0));

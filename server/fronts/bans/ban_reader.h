@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "pipit/jetstream.h"
+#include "protocol/jetstream/puller.h"
 #include "server/auth/bans/bans.h"
 #include "server/buffers/memory/ledger.h"
 #include "server/fronts/bans/ban_bucket.h"
@@ -88,7 +89,7 @@ class BanReader {
   std::string consumer_;  // empty: there is none
   uint64_t consumer_seq_ = 0;
   uint64_t pull_ = 0;  // see JsApiClient::pull(); 0: none is open
-  int64_t outstanding_ = 0;
+  js::Puller puller_;
   uint64_t pending_ = 0;
   uint64_t last_seq_ = 0;    // of the bucket, before the current pull
   uint64_t purged_seq_ = 0;  // a `last_seq_` up to which a new consumer has found nothing
