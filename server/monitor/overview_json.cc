@@ -14,6 +14,7 @@
 #include "server/monitor/monitor_fronts.h"
 #include "server/monitor/monitor_json.h"
 #include "server/monitor/status_sources.h"
+#include "transport/platform/address.h"
 
 namespace pipit {
 namespace {
@@ -49,6 +50,7 @@ void write_server(JsonWriter& w, const Broker& broker, const Overview::Picture& 
   const Options& o = settings->options;
   w.key("server").begin_object();
   w.field("name", settings->tcp_info.server_name).field("id", broker.server_id);
+  if (o.server_name.empty()) w.field("host_name", net::host_name());
   w.field("version", PIPIT_VERSION).field("nats", settings->tcp_info.version);
   w.field("start", ms(broker.start_wall_ns)).field("cores", std::thread::hardware_concurrency());
   w.field("host", settings->tcp_info.host).field("port", settings->tcp_info.port);

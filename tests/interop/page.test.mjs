@@ -14,6 +14,7 @@ import { webcrypto } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:net";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -55,6 +56,10 @@ test("an empty broker says how to connect", async () => {
   match(await shows("#state", /Healthy/), /Ready\. No client is connected/);
   match(await shows("main", /Connect a first client/), new RegExp(broker.url));
   await shows("title", /^✓ Healthy/);
+  equal(await chromium.evaluate(`document.querySelector("h1").textContent`), hostname());
+  ok(await chromium.evaluate(`{
+    const line = document.querySelector("#hour path:not(.area)");
+    line.getBoundingClientRect().width > 0.95 * line.ownerSVGElement.getBoundingClientRect().width }`), "a chart fills its width");
   await look("empty");
 });
 

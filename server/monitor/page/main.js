@@ -30,7 +30,7 @@ function header() {
     title}${n === undefined ? "" : ` <small>${num(n)}</small>`}</a>`;
   const user = who ? `<span class="soft">${who.user ? own(who.user) + " in " : ""}${own(who.account ?? "")}</span><button id="out">Sign out</button>`
     : data.server.login ? `<a href="${href("live")}">Sign in</a>` : '<span class="soft">everybody may connect</span>';
-  return `<h1 title="${esc(data.server.name)}">${own(data.server.name)}</h1><nav aria-label="Views">${tab("overview", "Overview")}${data.server.jetstream ? tab("streams", "Streams", data.streams_total) : ""}${
+  return `<h1 title="${esc(data.server.name)}">${own(serverName())}</h1><nav aria-label="Views">${tab("overview", "Overview")}${data.server.jetstream ? tab("streams", "Streams", data.streams_total) : ""}${
     tab("clients", "Clients", data.clients)}${data.links_total || data.outboxes_total ? tab("links", "Links", data.links_total) : ""}${tab("live", "Live")}</nav>${user}<button id="theme">${isDark() ? "Light" : "Dark"}</button>`;
 }
 function draw() {
@@ -168,9 +168,9 @@ document.addEventListener("input", event => {
   typing = setTimeout(() => { listAt = 0; ask(); }, 250);
 });
 document.addEventListener("pointermove", event => {
-  const plot = event.target.closest?.("#hour svg"), box = plot?.getBoundingClientRect();
-  const next = box ? Math.round((event.clientX - box.left) / box.width * (kPoints - 1)) : document.activeElement?.id === "when" ? cursor : kPoints - 1;
-  if (next !== cursor) { cursor = Math.min(kPoints - 1, Math.max(0, next)); draw(); }
+  const plot = event.target.closest?.("#hour svg"), box = plot?.getBoundingClientRect(), first = firstPoint();
+  const next = box ? Math.round(first + (event.clientX - box.left) / box.width * (kPoints - 1 - first)) : document.activeElement?.id === "when" ? cursor : kPoints - 1;
+  if (next !== cursor) { cursor = Math.min(kPoints - 1, Math.max(first, next)); draw(); }
 });
 
 try { document.documentElement.className = localStorage.getItem("pipit theme") ?? ""; } catch { /* as the system has it */ }

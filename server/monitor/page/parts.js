@@ -12,6 +12,13 @@ const hour = { last: 0, rows: {} };         // the points of the last hour, by r
 const href = (...path) => "#/" + path.map(encodeURIComponent).join("/");
 // Accounts may have streams of the same name.
 const inAccount = account => account === "$G" ? "" : ` in ${own(account)}`;
+// A server without a name has its id in that place, which means nothing to people.
+const serverName = () => data.server.host_name || data.server.name;
+// Charts begin with the first figures, so that they fill their width during the first hour, too.
+function firstPoint() {
+  const first = (hour.rows.clients ?? []).findIndex(v => v !== null);
+  return first < 0 ? kPoints - 2 : Math.min(first, kPoints - 2);
+}
 const ago = ms => Math.max(0, data.at - ms);
 
 // ---- the pace of what only counts up: from two answers
@@ -95,7 +102,7 @@ const filterBox = `<label class="inline">Filter <input type="search" id="filter"
 const kWords = { ok: "Healthy", warn: "Needs attention", bad: "In trouble", gone: "No answer" };
 const kLevels = { healthy: "ok", attention: "warn", trouble: "bad" };
 function tell(worst) {
-  document.title = `${{ ok: "✓", warn: "!", bad: "✕", gone: "?" }[worst]} ${kWords[worst]} – ${data.server.name}`;
+  document.title = `${{ ok: "✓", warn: "!", bad: "✕", gone: "?" }[worst]} ${kWords[worst]} – ${serverName()}`;
   const colour = { ok: "0b6b38", warn: "e0a000", bad: "b0201a", gone: "3d4751" }[worst];
   const icon = `data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 24 24' fill='%23${colour}'>${
     kRims[worst].replace(/"/g, "'")}</svg>`;

@@ -7,17 +7,20 @@ const rowsOfHour = s => [
     : ["Disk used", "disk", b => (b / GB).toFixed(1), `GB of ${num(s.disk_size / GB)}`, s.disk_size]] : []),
   ["CPU", "cpu", v => v.toFixed(0), `% of ${s.cores > 1 ? s.cores + " cores" : "a core"}`], ["Memory", "memory", b => num(b / MB), `MB of ${(b => b < 10 * GB ? num(b / MB) : num(b / GB) + " GB")(s.memory.limit || s.mem_limit)}`]];
 
+const axisSpan = ms => ms >= 60000 && ms < 120000 ? Math.round(ms / 1000) + " s" : span(ms);
 function hourTable() {
   const s = data.server, i = cursor, step = data.history.step, back = (kPoints - 1 - i) * step;
+  const first = firstPoint(), width = kPoints - 1 - first, shown = first ? width * step : kPoints * step;
   const values = key => { const row = [...(hour.rows[key] ?? new Array(kPoints).fill(null))]; row[kPoints - 1] = data.now[key];
+    if (width === 1) row[first] ??= data.now[key];  // a line needs two points
     return key === "cpu" ? row.map(v => v === null ? v : v / s.cores) : row; };
-  const marks = data.events.filter(e => e.level === "trouble").map(e => kPoints - 1 - (data.at - e.at) / step).filter(x => x >= 0);
+  const marks = data.events.filter(e => e.level === "trouble").map(e => kPoints - 1 - (data.at - e.at) / step).filter(x => x >= first);
   const plot = (row, limit) => {
     const known = row.filter(v => v !== null), top = Math.max(limit ?? 0, ...known) * 1.05 || 1;
     const y = v => (100 - 96 * v / top).toFixed(1), pieces = [];
     row.forEach((v, x) => { if (v === null) return; if (!x || row[x - 1] === null) pieces.push([]); pieces.at(-1).push(`${x} ${y(v)}`); });
     const mark = (css, x, y1 = 0, x2 = x, y2 = 100) => `<line class="${css}" x1="${x}" y1="${y1}" x2="${x2}" y2="${y2}"/>`;
-    return `<svg viewBox="0 0 ${kPoints - 1} 100" preserveAspectRatio="none" aria-hidden="true">${pieces.map(p =>
+    return `<svg viewBox="${first} 0 ${width} 100" preserveAspectRatio="none" aria-hidden="true">${pieces.map(p =>
       `<path class="area" d="M${p[0].split(" ")[0]} 100L${p.join("L")}L${p.at(-1).split(" ")[0]} 100z"/><path d="M${p.join("L")}"/>`).join("")}${
       limit ? mark("limit", 0, y(limit), kPoints, y(limit)) : ""}${marks.map(x => mark("event", x.toFixed(1))).join("")}${back ? mark("", i) : ""}</svg>`;
   };
@@ -29,8 +32,8 @@ function hourTable() {
   });
   return `<section aria-labelledby="h-hour"><table id="hour"><col class="w1"><col class="w2"><col><col class="w5 wideonly"><thead><tr><th scope="col"><h2 id="h-hour">Last hour</h2></th>` +
     `<th scope="col" class="n">${back ? time(data.at - back) : "Now"}</th><td></td><th scope="col" class="n wideonly">Highest</th></tr></thead><tbody>${body.join("")}` +
-    `<tr><td colspan="2" class="soft">Earlier figures</td><td class="plot"><input type="range" max="${kPoints - 1}" id="when" aria-label="Time of the figures" aria-valuetext="${
-      back ? span(back) + " ago" : "now"}"><div class="axis"><span>1 h ago</span><span>30 min</span><span>now</span></div></td><td class="wideonly"></td></tr></tbody></table></section>`;
+    `<tr><td colspan="2" class="soft">Earlier figures</td><td class="plot"><input type="range" min="${first}" max="${kPoints - 1}" id="when" aria-label="Time of the figures" aria-valuetext="${
+      back ? span(back) + " ago" : "now"}"><div class="axis"><span>${first ? axisSpan(shown) : "1 h"} ago</span><span>${axisSpan(shown / 2)}</span><span>now</span></div></td><td class="wideonly"></td></tr></tbody></table></section>`;
 }
 
 const consumerColumns = (...more) => [
