@@ -11,6 +11,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/ingress/ingress.h"
+#include "server/ingress/refused_origin.h"
 #include "server/ingress/remote_endpoint.h"
 #include "transport/proxy_stream.h"
 
@@ -219,6 +220,9 @@ void Handshake::on_upgrade(const net::WsUpgrade& request) {
       ingress_.count_memory(reactor_);
       reason = reactor_.broker().memory.request_heads()->refuse(request.excess_head_bytes);
     }
+    if (reason.starts_with(kOriginNotAllowed))
+      reason = refused_origin_line(reason.substr(kOriginNotAllowed.size()),
+                                   reactor_.settings().options.websocket, reactor_.now_ns());
     if (!reason.empty()) log(LogLevel::error, "websocket handshake error: " + reason);
     return;
   }

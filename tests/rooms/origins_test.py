@@ -3,11 +3,15 @@
 
     origins_test.py PIPIT
 """
+import http.client
 import sys
+import time
 
 from tests.support.server_process import ServerProcess, WebSocket, check, equal, tap
 
 PIPIT = sys.argv[1]
+UPGRADE = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13",
+           "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="}
 
 
 def config(origins):
@@ -29,6 +33,23 @@ def test_matches():
             page.close()
 
 
+def test_the_log():
+    """Also for a request of the HTTP API, which gets an endpoint of its own."""
+    for more, path in (("", "/"), (", http_api: true", "/sub/news")):
+        text = config('"https://example.org"').replace("no_tls: true", "no_tls: true" + more) + "\nreactors: 1"
+        with ServerProcess(PIPIT, config=text) as server:
+            port, start = server.ready().port("websocket clients"), time.monotonic()
+            for _ in range(50):
+                page = http.client.HTTPConnection("127.0.0.1", port)
+                page.request("GET", path, headers={"Origin": "http://localhost:5173"} | ({} if more else UPGRADE))
+                equal(page.getresponse().status, 403)
+                page.close()
+            seconds, log = time.monotonic() - start, server.stop()[1]
+            lines = [line for line in log.splitlines() if "origin not allowed" in line]
+            check(1 <= len(lines) <= seconds + 1, log)
+            check("'http://localhost:5173'" in lines[0] and "`allowed_origins`" in lines[0], log)
+
+
 def test_patterns_that_cannot_match():
     """Such a wildcard does not stop the start, because nats-server accepts it."""
     for origin in ("https://*", "https://app.*.org", "https://*example.org"):
@@ -39,4 +60,5 @@ def test_patterns_that_cannot_match():
         check(code != 0 and "server.conf:2:" in log and "is no origin" in log, log)
 
 
-tap([("matches", test_matches), ("patterns that cannot match", test_patterns_that_cannot_match)])
+tap([("matches", test_matches), ("the log names the origin and the key, once a second", test_the_log),
+     ("patterns that cannot match", test_patterns_that_cannot_match)])

@@ -199,7 +199,7 @@ Refusal HttpConnection::route(const net::HttpHead& head) {
   const bool asks_health = options.healthz && head.path() == "/healthz";
   if (asks_health || !options.http_api || (!options.files.empty() && !is_api_path(head.path())))
     return serve_public(head, asks_health);
-  if (fault) return {403, "origin not allowed: " + *fault};
+  if (fault) return refuse_origin(*this, *fault);
   if (head.method == "OPTIONS") {
     answer(preflight_answer(head, !keeps_alive_));
     return {};

@@ -10,6 +10,8 @@
 #include "protocol/headers.h"
 #include "protocol/quote.h"
 #include "protocol/subject.h"
+#include "server/broker/reactor.h"
+#include "server/ingress/refused_origin.h"
 #include "server/web/http_text.h"
 
 namespace pipit::http_api {
@@ -180,6 +182,14 @@ std::optional<std::string> fault_of_page(const net::HttpHead& head,
   own_pages.same_origin = own_pages.proxied = true;
   own_pages.tls = rules.tls;
   return net::origin_fault(head, own_pages);
+}
+
+Refusal refuse_origin(const Endpoint& client, const std::string& fault) {
+  const Reactor& home = client.reactor();
+  const std::string line =
+      refused_origin_line(fault, home.settings().options.websocket, home.now_ns());
+  if (!line.empty()) client.say(LogLevel::error, line);
+  return {403, std::string(kOriginNotAllowed) + fault};
 }
 
 Refusal read_request(const net::HttpHead& head, Request& request) {

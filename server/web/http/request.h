@@ -16,6 +16,7 @@
 
 #include "pipit/slow_consumer.h"
 #include "server/accounts/auth.h"
+#include "server/broker/endpoint.h"
 #include "server/web/http/event_format.h"
 #include "transport/http/head.h"
 #include "transport/ws_handshake.h"
@@ -53,6 +54,8 @@ bool is_api_path(std::string_view path);
 // Why the page that has sent the request may not use the API; nothing: it may, or no page has.
 std::optional<std::string> fault_of_page(const net::HttpHead& head,
                                          const net::WsHandshakeRules& rules);
+// `fault`: of fault_of_page(). Also tells the log.
+Refusal refuse_origin(const Endpoint& client, const std::string& fault);
 
 // Fills in `request`.
 Refusal read_request(const net::HttpHead& head, Request& request);
