@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "jetstream/follow/resumptions.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/header_edit.h"
@@ -57,6 +58,8 @@ RemoteOrigin::Start Mirror::begin_remote(bool /*anew*/) {
 
 void Mirror::opened_remote(const RemoteOrigin::Opened& opened) {
   if (opened.passed > last_seq_) skip_to_ = opened.passed;
+  if (last_seq_ > 0 && stream_->config.metadata.contains(kOriginCreatedKey))
+    Resumptions(*stream_).add(last_seq_, world_.clock.monotonic_ns());
 }
 
 void Mirror::adapt(store::StoredMessage& message) {

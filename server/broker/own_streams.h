@@ -1,4 +1,5 @@
-// How to recognise the streams that parts of the server keep for themselves. An outbox has js::kOutboxKey.
+// How to recognise the streams that parts of the server keep for themselves. An outbox has js::kOutboxKey, and a
+// front's copy js::kOriginCreatedKey.
 #pragma once
 #include <string_view>
 
@@ -7,7 +8,5 @@ namespace pipit {
 inline constexpr std::string_view kMqttStreamPrefix = "$MQTT_";
 // The bucket in which fronts share their bans.
 inline constexpr std::string_view kBanStream = "KV_PIPIT_BANS";
-// In the metadata of a front's copy of a stream.
-inline constexpr const char* kOriginCreatedKey = "pipit.origin.created";
 
 }  // namespace pipit

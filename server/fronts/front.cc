@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <functional>
+#include <initializer_list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -62,7 +63,7 @@ void Front::start() {
     if (std::optional<Heartbeat> heartbeat = Heartbeat::read(payload))
       later([this, heard = std::move(*heartbeat)] { on_heartbeat(heard); });
   });
-  reactor_.timers().arm(timer_, reactor_.after(heartbeat_ns() / kTicksOfHeartbeat));
+  reactor_.timers().arm(timer_, reactor_.after(tick_ns()));
   if (!is_hub_) return report();
   hub_api_ = js::api::kPrefix;
   set_line(Line::up);
@@ -84,8 +85,10 @@ void Front::on_settings(const Settings&) {
 
 int64_t Front::heartbeat_ns() const { return broker_.health_minute_ns / kHeartbeatsOfMinute; }
 
+int64_t Front::tick_ns() const { return heartbeat_ns() / kTicksOfHeartbeat; }
+
 void Front::on_timer() {
-  reactor_.timers().arm(timer_, reactor_.after(heartbeat_ns() / kTicksOfHeartbeat));
+  reactor_.timers().arm(timer_, reactor_.after(tick_ns()));
   const bool is_due = ++ticks_ % kTicksOfHeartbeat == 0;
   if (is_due) probe_line();
   if (is_due || asks_again_) send_heartbeat_soon(std::exchange(asks_again_, false));
@@ -102,6 +105,14 @@ void Front::link_up(HubLink link) {
   link_ = std::move(link);
   if (!link_.domain.empty() && link_.domain != broker_.options.jetstream.domain)
     hub_api_ = "$JS." + link_.domain + ".API.";
+  const std::initializer_list<std::string_view> of_fronts = {
+      kHeartbeatSubject, "$PIPIT.FRONTS.PRESENCE", "$PIPIT.FRONTS.PRESENCE.*"};
+  denied_ = denied_right(of_fronts, of_fronts);
+  reaches_others_ = denied_.empty();
+  if (reaches_others_)
+    denied_ = denied_right({"STREAM.INFO.KV_PIPIT_BANS", "CONSUMER.CREATE.KV_PIPIT_BANS.*",
+                            "CONSUMER.MSG.NEXT.KV_PIPIT_BANS.*"},
+                           {"$PIPIT.FRONTS.INBOX.*.*.*"});
   set_line(Line::up);
 }
 
@@ -109,6 +120,7 @@ void Front::link_down(uint64_t link_cid) {
   if (is_hub_ || link_cid != link_.cid) return;
   link_ = {};
   hub_api_.clear();
+  denied_.clear();
   awaits_round_trip_ = false;
   set_line(Line::down);
 }
@@ -136,6 +148,22 @@ void Front::probe_line() {
 size_t Front::max_payload() const {
   const size_t own = to_size(reactor_.settings().options.max_payload);
   return link_.max_payload == 0 ? own : std::min(own, link_.max_payload);
+}
+
+std::string Front::denied_right(std::initializer_list<std::string_view> publish,
+                                std::initializer_list<std::string_view> subscribe) const {
+  if (!link_.allows) return {};
+  for (const bool publishes : {true, false})
+    for (const std::string_view each : publishes ? publish : subscribe) {
+      const bool is_of_api = !each.starts_with('$');
+      if (is_of_api && hub_api_.empty()) continue;
+      const std::string pattern = (is_of_api ? hub_api_ : std::string()) + std::string(each);
+      std::string sample = pattern;
+      std::ranges::replace(sample, '*', 'x');
+      if (!link_.allows(sample, publishes))
+        return (publishes ? "publish to " : "subscribe to ") + pattern;
+    }
+  return {};
 }
 
 // ---- The other fronts.
@@ -216,7 +244,7 @@ void Front::later(std::function<void()> task) {
 
 // ---- Health.
 
-void Front::report_domain(FrontStatus& status) const {
+void Front::report_settings(FrontStatus& status) const {
   const std::string& own = broker_.options.jetstream.domain;
   if (is_hub_ ? own.empty() : line_ != Line::down && link_.domain.empty())
     status.troubles.push_back(
@@ -228,19 +256,23 @@ void Front::report_domain(FrontStatus& status) const {
         {"This front has the JetStream domain of its hub",
          "It cannot reach the hub's streams, so history and bans are not shared.",
          "Remove `domain` from the `jetstream` block of this front."});
+  if (!denied_.empty())
+    status.troubles.push_back({"The hub denies this front the right to " + denied_,
+                               "Bans or presence are not shared.",
+                               "Give that right to the user of the remote."});
 }
 
 void Front::report() {
   if (closing_) return;
   FrontStatus status{account().name, name_, line_, revision_};
-  report_domain(status);
-  const bool lacks_domain = !status.troubles.empty();
+  report_settings(status);
+  const bool has_wrong_settings = !status.troubles.empty();
   if (line_ == Line::stalled)
     status.troubles.push_back({"The hub does not answer", "Rooms are served from the copies.",
                                "Check the hub and the network."});
   for (const auto& part : parts_) part->report(status);
   // /healthz names the cause first.
-  if (lacks_domain && std::ranges::any_of(status.troubles, &Trouble::fails_health))
+  if (has_wrong_settings && std::ranges::any_of(status.troubles, &Trouble::fails_health))
     status.troubles.front().fails_health = true;
   for (const OtherFront& front : others_.all())
     if (!front.is_replaced) status.others.push_back(front);

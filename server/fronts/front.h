@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <initializer_list>
 #include <map>
 #include <memory>
 #include <string>
@@ -66,6 +67,10 @@ class Front final : public InternalEndpoint {
   const std::string& hub_api() const { return hub_api_; }
   // The bytes of the largest message that passes the link in both directions.
   size_t max_payload() const;
+  // The first of these rights that the hub denies, such as "publish to x.*"; empty: none, or the line is down. A subject
+  // that begins with a letter follows hub_api(). The only wildcard is `*`.
+  std::string denied_right(std::initializer_list<std::string_view> publish,
+                           std::initializer_list<std::string_view> subscribe) const;
   // For requests to the hub's JetStream and to this server's. It may write to the bucket of bans.
   JsApiClient& api() const { return *api_; }
 
@@ -74,6 +79,9 @@ class Front final : public InternalEndpoint {
   const std::string& run() const { return run_; }    // one subject token, new with each Front
   // A front is silent after three of these. It is 5 s, a twelfth of Broker::health_minute_ns.
   int64_t heartbeat_ns() const;
+  int64_t tick_ns() const;  // between two calls of Part::on_tick()
+  // False if the hub's permissions keep the messages between fronts from this one.
+  bool reaches_others() const { return reaches_others_; }
   const FrontList& others() const { return others_; }
   // The revision of the bucket of bans that is in force here. A new one is sent at once. `bucket`: see Heartbeat.
   void set_revision(int64_t bucket, uint64_t revision);
@@ -107,7 +115,7 @@ class Front final : public InternalEndpoint {
   void send_heartbeat_soon(bool asks);
   void on_heartbeat(const Heartbeat& heartbeat);
   void notify(const std::vector<OtherFront>& changed);
-  void report_domain(FrontStatus& status) const;
+  void report_settings(FrontStatus& status) const;
 
   Fronts& owner_;
   const bool is_hub_;
@@ -116,7 +124,8 @@ class Front final : public InternalEndpoint {
   Line line_ = Line::down;
   HubLink link_;
   std::string hub_api_;
-  bool awaits_round_trip_ = false;
+  std::string denied_;  // a right that bans or presence need
+  bool reaches_others_ = true, awaits_round_trip_ = false;
   FrontList others_;
   uint64_t revision_ = 0, lag_ = 0;
   int64_t bucket_ = 0;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "server/fronts/front_status.h"
@@ -24,6 +25,8 @@ struct HubLink {
   size_t max_payload = 0;
   // Calls its argument when the hub has read all that was sent so far; never if the link closes before.
   std::function<void(std::function<void()>)> after_round_trip;
+  // Whether the hub's permissions let this server publish to a literal subject, or else subscribe to it.
+  std::function<bool(std::string_view subject, bool publishes)> allows;
 };
 
 class FrontService {

@@ -34,4 +34,17 @@ OriginState Origins::get(const Account& account, const std::string& stream, int6
   return entry.state;
 }
 
+void Origins::set_condition(const Account& account, const std::string& stream,
+                            CopyCondition condition) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = entries_.find({&account, stream}); found != entries_.end())
+    found->second.condition = std::move(condition);
+}
+
+CopyCondition Origins::condition(const Account& account, const std::string& stream) {
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find({&account, stream});
+  return found == entries_.end() ? CopyCondition() : found->second.condition;
+}
+
 }  // namespace pipit::fronts

@@ -23,6 +23,15 @@ struct OriginState {
   bool is_missing() const { return asked_ns != 0 && created_ns == 0; }
 };
 
+// How far pages can rely on a copy.
+struct CopyCondition {
+  std::string fault;        // why it does not follow the hub; empty: it does, or the line is down
+  bool is_blocked = false;  // that fault keeps new messages from it, and will not pass by itself
+  bool has_gap = false;     // it lacks messages before its last one
+  // Monotonic. A position from before this time may belong to messages that the hub has lost.
+  int64_t rewound_ns = 0;
+};
+
 class Origins {
  public:
   // `ask` is called with a lock, on any thread, and has the hub asked soon. It is not called again before the next set().
@@ -33,11 +42,15 @@ class Origins {
   // Also has the hub asked, unless the state is of `since_ns` or later.
   OriginState get(const Account& account, const std::string& stream, int64_t since_ns = 0);
 
+  void set_condition(const Account& account, const std::string& stream, CopyCondition condition);
+  CopyCondition condition(const Account& account, const std::string& stream);
+
  private:
   struct Entry {
     std::function<void()> ask;
     OriginState state = {};
     bool is_asked = false;
+    CopyCondition condition = {};
   };
 
   std::mutex mutex_;

@@ -207,7 +207,7 @@ def test_a_limit_for_subjects_hides_no_deletion():
         store(site.backend, "chat.a", 1004)
         front.launch()
         client = front.ready().backend()
-        wait_until(lambda: [each["seq"] for each in older(client)["messages"]] in ([1003, 1004], [1001, 1003, 1004]))
+        await_history(client, [1001, 1003, 1004])
 
 
 def test_the_limits_of_the_hub():
@@ -216,14 +216,14 @@ def test_the_limits_of_the_hub():
         front = site.front()
         client = front.backend()
         site.api("STREAM.UPDATE.CHAT", name="CHAT", subjects=["chat.*"], max_msgs=4)
-        wait_until(lambda: copy_info(client)["config"]["max_msgs"] == 4)
+        wait_until(lambda: copy_info(client)["config"]["max_msgs"] == 8)
         await_history(client, [3, 4, 5, 6])
-        # Both have four messages afterwards, but not the same ones.
+        # The new message arrives before the deletion is known.
         front.line.freeze()
         site.api("STREAM.MSG.DELETE.CHAT", seq=5)
         store(site.backend, "chat.a", 7)
         front.line.heal()
-        wait_until(lambda: [each["seq"] for each in older(client)["messages"]][-3:] == [4, 6, 7])
+        wait_until(lambda: [each["seq"] for each in older(client)["messages"]] == [3, 4, 6, 7])
         site.api("STREAM.UPDATE.CHAT", name="CHAT", subjects=["chat.*"], allow_rollup_hdrs=True)
         site.backend.request("chat.a", "8", header_block([(b"Nats-Rollup", b"sub")]))
         wait_until(lambda: copy_info(client).get("config", {}).get("allow_rollup_hdrs"))
@@ -289,6 +289,8 @@ def test_lag_is_shown():
                   for line in second.get("/metrics")[2].splitlines()), lag)
         wait_until(lambda: '\\"CHAT\\" is behind the hub' in second.get("/overviewz")[2])
         equal(older(second.backend(), 11)["error"]["code"], 503)
+        wait_until(lambda: "the hub has new messages, and none can be copied" in second.get("/healthz?details=true")[2])
+        equal(older(second.backend())["error"]["code"], 503)
 
 
 def test_two_possible_mirrors_are_refused():

@@ -33,7 +33,7 @@ foreach name : ['configured_streams', 'origins'] + (tls_found ? ['bans'] : [])
     env: python_env, suite: ['process', 'rooms'], protocol: 'tap', timeout: 120)
 endforeach
 if not sanitized and tls_found
-  foreach name : ['fronts', 'front_history', 'presence_fronts']
+  foreach name : ['fronts', 'front_history', 'front_copies', 'presence_fronts']
     test('rooms, ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), short_minutes], env: python_env,
       suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)
   endforeach
@@ -42,6 +42,8 @@ endif
 if sanitized and tls_found
   test('rooms, front history', python, args: [files('front_history_test.py'), pipit, 'many_deletions_at_a_pipit',
     'the_choice_of_a_copy'], env: python_env, suite: ['process', 'rooms', 'threads'], protocol: 'tap', timeout: 180)
+  test('rooms, front copies', python, args: [files('front_copies_test.py'), pipit, 'pages_learn_of_a_restore',
+    'the_rights_at_a_pipit'], env: python_env, suite: ['process', 'rooms', 'threads'], protocol: 'tap', timeout: 180)
   test('rooms, presence fronts', python,
     args: [files('presence_fronts_test.py'), pipit, 'all_fronts_see_the_union', 'a_short_cut_loses_no_change'],
     env: python_env, suite: ['process', 'rooms', 'threads'], protocol: 'tap', timeout: 300)

@@ -14,6 +14,8 @@ js::StreamConfig copy_config(const js::StreamConfig& origin, int64_t created_ns,
 
 // The Unix time at which the origin was created; 0: the stream is no copy. The other functions are for copies only.
 int64_t origin_created_ns(const js::StreamConfig& config);
+// Lowers max_bytes to that of the origin. False: nothing has changed.
+bool drop_spare_bytes(js::StreamConfig& config);
 // True once it has had all that the origin had when the copy began.
 bool is_complete_copy(const js::StreamConfig& config);
 // Whether the origin listens to a subject that `pattern` matches.

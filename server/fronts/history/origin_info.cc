@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "jetstream/config/stream_config_json.h"
+#include "jetstream/formats/message_ttl.h"
 #include "protocol/jetstream/api_errors.h"
 #include "protocol/json_reader.h"
 
@@ -22,7 +23,18 @@ struct InfoAnswer {
   std::vector<int64_t> deleted;
 };
 
+void read_unix_ns(proto::JsonReader& json, int64_t& unix_ns) {
+  std::optional<proto::Timestamp> time;
+  js::read_timestamp(json, time);
+  unix_ns = time ? time->unix_ns() : 0;
+}
+
 constexpr proto::JsonField<InfoAnswer> kInfoStateFields[] = {
+    {"bytes", [](proto::JsonReader& json, InfoAnswer& out) { json.read(out.counts.bytes); }},
+    {"first_ts",
+     [](proto::JsonReader& json, InfoAnswer& out) { read_unix_ns(json, out.counts.first_ts_ns); }},
+    {"last_ts",
+     [](proto::JsonReader& json, InfoAnswer& out) { read_unix_ns(json, out.counts.last_ts_ns); }},
     {"messages", [](proto::JsonReader& json, InfoAnswer& out) { json.read(out.counts.messages); }},
     {"first_seq",
      [](proto::JsonReader& json, InfoAnswer& out) { json.read(out.counts.first_seq); }},
@@ -69,12 +81,21 @@ Result<OriginInfo> OriginInfo::read(std::string_view json) {
   return info;
 }
 
+uint64_t OriginInfo::list_bytes() const {
+  return bytes + counts.deleted() * (std::to_string(counts.last_seq).size() + 1);
+}
+
 // Half of the room is left for messages that are deleted between the two requests.
 bool OriginInfo::may_list_deleted(size_t max_payload) const {
   constexpr uint64_t kMaxListed = 50'000;
-  const uint64_t bytes_of_one = std::to_string(counts.last_seq).size() + 1;
-  return counts.deleted() <= kMaxListed &&
-         bytes + counts.deleted() * bytes_of_one <= max_payload / 2;
+  return counts.deleted() <= kMaxListed && list_bytes() <= max_payload / 2;
+}
+
+bool OriginInfo::is_expired(int64_t ts_ns, int64_t ttl_ns, int64_t now_ns) const {
+  const auto has_run_out = [&](int64_t span_ns) {
+    return span_ns > 0 && js::store::later(ts_ns, span_ns) <= now_ns;
+  };
+  return ttl_ns != js::kTtlNever && (has_run_out(ttl_ns) || has_run_out(config.max_age_ns));
 }
 
 }  // namespace pipit::fronts

@@ -1,7 +1,9 @@
-// OriginInfo: the hub's answer to STREAM.INFO. Pure.
+// What a front learns of a stream of its hub: OriginInfo, the answer to STREAM.INFO, and OriginPiece. Pure.
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -15,7 +17,8 @@ using SequenceRanges = std::vector<js::store::SequenceRange>;  // ascending
 
 struct OriginInfo {
   struct Counts {
-    uint64_t messages = 0, first_seq = 0, last_seq = 0;
+    uint64_t messages = 0, first_seq = 0, last_seq = 0, bytes = 0;
+    int64_t first_ts_ns = 0, last_ts_ns = 0;
     bool operator==(const Counts&) const = default;
     // Of the messages after the first one.
     uint64_t deleted() const { return messages == 0 ? 0 : last_seq - first_seq + 1 - messages; }
@@ -30,9 +33,26 @@ struct OriginInfo {
   // The error has the text of the hub's.
   static Result<OriginInfo> read(std::string_view json);
 
+  // An estimate of the bytes of an answer that lists the deleted messages.
+  uint64_t list_bytes() const;
   // Whether the list of deleted messages is short, and an answer with it stays far below `max_payload`. A larger answer would
   // close the link.
   bool may_list_deleted(size_t max_payload) const;
+  // Whether max_age, or the message's own `ttl_ns`, has run out at `now_ns` for a message of that time.
+  bool is_expired(int64_t ts_ns, int64_t ttl_ns, int64_t now_ns) const;
+};
+
+// Consecutive sequences of the origin.
+struct OriginPiece {
+  struct Message {
+    uint64_t seq = 0;
+    int64_t ts_ns = 0, ttl_ns = 0;
+    std::string subject;
+  };
+  SequenceRanges deleted;
+  std::vector<Message> messages = {};  // ascending
+  // The last sequences of the origin, if a consumer has delivered nothing of them. They are probably deleted.
+  std::optional<js::store::SequenceRange> undelivered = {};
 };
 
 }  // namespace pipit::fronts

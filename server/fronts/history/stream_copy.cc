@@ -14,6 +14,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/fronts/history/copy_config.h"
+#include "transport/platform/clock.h"
 
 namespace pipit::fronts {
 namespace {
@@ -28,7 +29,15 @@ constexpr int64_t kAskPauseNs = 100 * kNsPerMs;
 constexpr int64_t kLostRoundNs = 90 * kNsPerSecond;
 // A cluster may give one wrong answer, or none, while a leader changes.
 constexpr int kAnswersToBelieve = 2;
-constexpr int64_t kHeartbeatsOfScan = 120;  // ten minutes
+// Twice the time for which a mirror waits for its consumer.
+constexpr int64_t kStalledNs = 20 * kNsPerSecond;
+// The copy may expire a message while the hub's answer about it is on its way.
+constexpr int64_t kExpiryMarginNs = 2 * kNsPerSecond;
+// Pages wait while a copy is made again. So that is done for a small stream, or for a large part of a stream, and takes
+// a small part of the link.
+constexpr uint64_t kSmallStreamBytes = uint64_t{16} << 20, kLargePart = 16;
+constexpr uint64_t kFilledBytesPerSecond = 256 << 10;
+constexpr int kMaxFillDoublings = 10;
 
 Result<OriginInfo> origin_in(const JsApiClient::Answer* answer) {
   if (answer == nullptr || answer->body.empty())
@@ -47,6 +56,7 @@ StreamCopy::StreamCopy(Front& front, Origins& origins, std::string name)
             home.timers().arm(ask_timer_, std::max(home.now_ns(), origin_.asked_ns + kAskPauseNs));
         });
       });
+  check_rights();
 }
 
 StreamCopy::~StreamCopy() {
@@ -61,11 +71,11 @@ js::SetupRef StreamCopy::stream() const {
   return found != nullptr && origin_created_ns(found->config) != 0 ? found : nullptr;
 }
 
-uint64_t StreamCopy::last_seq() const {
+js::store::StreamState StreamCopy::state() const {
   const js::SetupRef copy = stream();
-  if (copy == nullptr) return 0;
-  const auto state = copy->store->state(copy->id);
-  return state ? state.value().committed_seq : 0;
+  if (copy == nullptr) return {};
+  const auto found = copy->store->state(copy->id);
+  return found ? found.value() : js::store::StreamState();
 }
 
 // ---- A round.
@@ -73,10 +83,13 @@ uint64_t StreamCopy::last_seq() const {
 void StreamCopy::on_tick() {
   if (round_ != nullptr && front_.reactor().now_ns() - round_->active_ns > kLostRoundNs)
     end_round("JetStream of this server does not answer");
+  audit_.on_tick();
+  watch_progress();
   if (++ticks_ % kTicksOfRound == 0 && round_ == nullptr) compare();
 }
 
 void StreamCopy::on_line() {
+  check_rights();
   if (front_.line() == Line::up) return compare();
   // The hub may create the stream meanwhile.
   if (origin_.is_missing()) origins_.set(front_.account(), name_, {});
@@ -90,7 +103,7 @@ void StreamCopy::compare() {
   is_due_ = round_ != nullptr;
   if (is_due_) return;
   round_ = std::make_shared<Round>();
-  round_->last_seq_before = last_seq();
+  round_->before = state();
   ask_hub({}, [this, asked_ns = front_.reactor().after(0)](OriginInfo origin) {
     on_origin(std::move(origin), asked_ns);
   });
@@ -109,6 +122,7 @@ void StreamCopy::end_round(const std::string& fault) {
   front_.reactor().timers().cancel(wait_timer_);
   fault_ = fault;
   failures_ = fault.empty() ? 0 : std::min(failures_ + 1, kAnswersToBelieve);
+  set_condition();
   front_.report();
   if (is_due_) compare();
 }
@@ -150,27 +164,25 @@ void StreamCopy::on_worker(std::function<Result<void>(js::Manager&)> work,
 void StreamCopy::on_origin(OriginInfo origin, int64_t asked_ns) {
   const js::SetupRef copy = stream();
   const bool is_same = copy != nullptr && origin_created_ns(copy->config) == origin.created_ns;
-  if (!is_same) round_->last_seq_before = 0;
+  if (!is_same) round_->before = {};
   // The origin was deleted, or restored from an older backup.
-  const bool has_lost =
-      origin.created_ns == 0 ? copy != nullptr : origin.counts.last_seq < round_->last_seq_before;
+  const bool has_lost = origin.created_ns == 0
+                            ? copy != nullptr
+                            : origin.counts.last_seq < round_->before.committed_seq;
   doubts_ = has_lost ? doubts_ + 1 : 0;
   if (has_lost && doubts_ < kAnswersToBelieve) return end_round({});
-  if (has_lost || origin.created_ns != origin_.created_ns) {
+  if (!is_same) {
     complete_at_.reset();
-    searched_ = {};
-    deleted_end_ = {};
+    audit_ = {};
     lag_ = 0;
   }
+  if (origin.created_ns != origin_.created_ns) deleted_end_ = {};
   set_origin_state(origin, asked_ns);
   if (has_lost)
-    return on_worker([name = name_](js::Manager& manager) { return delete_copy(manager, name); },
-                     [this] {
-                       is_due_ = true;
-                       end_round({});
-                     });
+    return copy_again(origin.created_ns == 0 ? "" : "the hub's stream ends before the copy", true);
   if (origin.created_ns == 0) return end_round({});
   if (!complete_at_) complete_at_ = origin.counts.last_seq;
+  audit_.begin_round(origin);
   round_->origin = std::move(origin);
   settle();
 }
@@ -186,9 +198,14 @@ void StreamCopy::set_origin_state(const OriginInfo& origin, int64_t asked_ns) {
 }
 
 void StreamCopy::settle() {
+  // Pages that have subscribed while the copy was made again have their positions from the lost past, too.
+  if (is_rewinding_) {
+    rewound_ns_ = front_.reactor().after(0);
+    set_condition();
+  }
   const auto copy = std::make_shared<CopyState>();
   const uint64_t complete_at =
-      std::min(complete_at_.value_or(0), newest_seq(round_->origin.counts));
+      std::min(complete_at_.value_or(UINT64_MAX), newest_seq(round_->origin.counts));
   on_worker(
       [copy, origin = round_->origin, hub_api = front_.hub_api(),
        complete_at](js::Manager& manager) -> Result<void> {
@@ -203,81 +220,200 @@ void StreamCopy::settle() {
 // ---- Step 2.
 
 void StreamCopy::on_settled(const CopyState& copy) {
-  const OriginInfo::Counts& counts = round_->origin.counts;
-  const uint64_t newest = newest_seq(counts);
-  const bool is_behind = copy.last_seq < newest;
-  if (is_behind && ++round_->waits <= kMaxWaits)
+  Round& round = *round_;
+  const OriginInfo::Counts& counts = round.origin.counts;
+  if (copy.is_complete) {
+    complete_at_.reset();
+    is_rewinding_ = false;
+  }
+  if (copy.was_updated) audit_.on_new_settings();
+  const uint64_t newest = newest_seq(counts), last_seq = copy.stream.committed_seq;
+  const bool is_behind = last_seq < newest;
+  if (is_behind && ++round.waits <= kMaxWaits)
     return front_.reactor().timers().arm(wait_timer_, front_.reactor().after(kWaitNs));
-  lag_ = is_behind ? std::min(newest - copy.last_seq, counts.messages) : 0;
-  if (counts.deleted() == 0 || round_->has_deleted || counts == searched_) return end_round({});
-  // The mirror never reaches the origin's last sequence if that message was deleted before it was copied.
-  const bool is_stuck = is_behind && copy.last_seq == round_->last_seq_before;
-  // After a deletion a full origin has room for one more message. The copy has removed its oldest for that one.
-  const bool is_shifted = copy.last_seq == counts.last_seq && copy.first_seq > counts.first_seq &&
-                          counts.deleted() != searched_.deleted();
-  if (is_stuck || is_shifted || copy.messages > counts.messages) return find_deleted(true);
-  const bool is_as_before = copy.messages == counts.messages &&
-                            counts.deleted() == searched_.deleted() &&
-                            counts.first_seq == searched_.first_seq;
-  if (is_behind || is_as_before) return end_round({});
-  find_deleted(false);
+  lag_ = is_behind ? std::min(newest - last_seq, counts.messages) : 0;
+  round.rules = {round.before.first_seq, copy.messages - std::min(copy.messages, counts.messages),
+                 net::unix_clock_ns() + kExpiryMarginNs};
+  const CopyAudit::Facts facts{round.origin,
+                               copy,
+                               round.rules.now_ns,
+                               is_behind,
+                               is_behind && last_seq == round.before.committed_seq,
+                               round.origin.may_list_deleted(front_.max_payload()),
+                               round.scan_fault.empty()};
+  if (!std::exchange(round.has_read_resumptions, true)) round.resumed = copy.resumed;
+  // One that is newer than the hub's answer is left to the next round.
+  if (round.resumed && round.resumed->seqs.last <= counts.last_seq && facts.may_scan) {
+    const CopyAudit::Search wanted = audit_.next_for_resumption(facts, round.resumed->seqs);
+    round.rules.compares_times = wanted.kind != CopyAudit::Search::Kind::none;
+    if (round.rules.compares_times) return search(wanted);
+    return on_worker(
+        [name = name_, id = std::exchange(round.resumed, {})->id](js::Manager& manager) {
+          if (const js::SetupRef checked = manager.catalogue().find(name))
+            js::Resumptions(*checked).mark_checked(id);
+          return Result<void>();
+        },
+        [this] { settle(); });
+  }
+  round.resumed.reset();
+  const CopyAudit::Search wanted = audit_.next(facts);
+  if (wanted.kind != CopyAudit::Search::Kind::none) return search(wanted);
+  if (audit_.is_equal()) fills_ = 0;
+  fill_gap();
 }
 
 // ---- Step 3.
 
-// Equal counts may hide a deletion: the copy's limit for a subject has removed an older message in its place. A busy stream
-// with that limit looks so in each round, so scans for it are rare.
-void StreamCopy::find_deleted(bool has_surplus) {
-  if (round_->origin.may_list_deleted(front_.max_payload()))
+void StreamCopy::search(const CopyAudit::Search& wanted) {
+  if (wanted.kind == CopyAudit::Search::Kind::list)
     return ask_hub(R"({"deleted_details":true})", [this](OriginInfo origin) {
-      if (origin.created_ns != round_->origin.created_ns) return end_round({});
+      if (origin.created_ns != round_->origin.created_ns ||
+          origin.counts.last_seq < round_->origin.counts.last_seq)
+        return end_round({});
       round_->origin.counts = origin.counts;
-      on_deleted(std::move(origin.deleted), true);
+      on_piece({std::move(origin.deleted)}, true);
     });
-  const Reactor& home = front_.reactor();
-  if (!has_surplus &&
-      (round_->origin.config.max_msgs_per_subject <= 0 || home.now_ns() < next_scan_ns_))
-    return end_round({});
-  next_scan_ns_ = home.now_ns() + kHeartbeatsOfScan * front_.heartbeat_ns();
-  round_->scan = std::make_shared<DeletionScan>(
-      front_.api(), front_.hub_api(), round_->origin,
-      [this](SequenceRanges ranges, bool is_last) { on_deleted(std::move(ranges), is_last); },
+  round_->scan = std::make_shared<OriginScan>(
+      front_.api(), front_.hub_api(), round_->origin, wanted.range,
+      [this](OriginPiece piece, bool is_last) { on_piece(std::move(piece), is_last); },
       [this](const std::string& error) {
-        end_round("the search for deleted messages has failed: " + error);
+        round_->scan_fault = "the hub's messages cannot be compared: " +
+                             (denied_for_scans_.empty() ? error : denied_for_scans_);
+        audit_.on_failed_scan();
+        settle();
       });
   round_->scan->start();
 }
 
-void StreamCopy::on_deleted(SequenceRanges ranges, bool is_last) {
-  if (!ranges.empty()) deleted_end_ = ranges.back();
+void StreamCopy::on_piece(OriginPiece piece, bool is_last) {
+  const auto found = std::make_shared<PieceFindings>();
   on_worker(
-      [name = name_, created_ns = round_->origin.created_ns, ranges = std::move(ranges)](
-          js::Manager& manager) { return delete_from_copy(manager, name, created_ns, ranges); },
-      [this, is_last] {
-        if (!is_last) return round_->scan->read();
-        round_->has_deleted = true;
-        searched_ = round_->origin.counts;
-        settle();
+      [found, origin = round_->origin, piece = std::move(piece),
+       rules = round_->rules](js::Manager& manager) -> Result<void> {
+        const Result<PieceFindings> applied = apply_piece(manager, origin, piece, rules);
+        if (!applied) return applied.error();
+        *found = applied.value();
+        return {};
+      },
+      [this, found, is_last] {
+        if (found->has_other_message)
+          return copy_again("the hub has other messages at the same sequences", true);
+        if (found->last_deleted.last == round_->origin.counts.last_seq)
+          deleted_end_ = found->last_deleted;
+        audit_.on_piece(*found);
+        is_last ? settle() : round_->scan->read();
       });
 }
 
+// ---- Step 4.
+
+void StreamCopy::fill_gap() {
+  const OriginInfo::Counts& counts = round_->origin.counts;
+  const uint64_t missing = audit_.missing();
+  const Reactor& home = front_.reactor();
+  if (missing == 0 || home.now_ns() < next_fill_ns_ ||
+      (counts.bytes > kSmallStreamBytes && missing < counts.messages / kLargePart))
+    return end_round(round_->scan_fault);
+  // A gap that returns at once must not keep pages waiting again and again.
+  const int64_t pause_ns = front_.tick_ns() * (int64_t{1} << fills_);
+  fills_ = std::min(fills_ + 1, kMaxFillDoublings);
+  const uint64_t seconds = std::min<uint64_t>(counts.bytes / kFilledBytesPerSecond, INT32_MAX);
+  next_fill_ns_ = home.now_ns() + std::max(pause_ns, static_cast<int64_t>(seconds) * kNsPerSecond);
+  copy_again("it lacks " + std::to_string(missing) + " of the hub's messages", false);
+}
+
+// An empty `why` is not logged.
+void StreamCopy::copy_again(const std::string& why, bool is_rewound) {
+  if (!why.empty())
+    front_.reactor().broker().log.line(LogLevel::warning,
+                                       "Rooms of account " + proto::quoted(front_.account().name) +
+                                           ": The copy of " + proto::quoted(name_) +
+                                           " is made again, because " + why +
+                                           (is_rewound ? ". The hub was probably restored" : ""));
+  is_rewinding_ |= is_rewound;
+  audit_ = {};
+  deleted_end_ = {};
+  lag_ = 0;
+  on_worker([name = name_](js::Manager& manager) { return delete_copy(manager, name); },
+            [this] {
+              is_due_ = true;
+              end_round({});
+            });
+}
+
 // ---- Health.
+
+void StreamCopy::check_rights() {
+  const auto denial = [](const std::string& right) {
+    return right.empty() ? right : "the hub denies this front the right to " + right;
+  };
+  denied_ = denial(front_.denied_right({"STREAM.INFO." + name_, "CONSUMER.CREATE." + name_},
+                                       {"$PIPIT.FRONTS.INBOX.*.*.*", "$JSC.R.*", "$JS.M.*"}));
+  denied_for_scans_ = denial(front_.denied_right(
+      {"CONSUMER.CREATE." + name_ + ".*", "CONSUMER.MSG.NEXT." + name_ + ".*"}, {}));
+  set_condition();
+}
+
+// Time counts only while the hub answers. A front that is merely cut off goes on serving its copy.
+void StreamCopy::watch_progress() {
+  const uint64_t last_seq = state().committed_seq;
+  if (std::exchange(ticked_seq_, last_seq) != last_seq || lag_ == 0)
+    stalled_ns_ = 0;
+  else if (front_.line() == Line::up &&
+           front_.reactor().now_ns() - origin_.asked_ns < kStalledNs / 4)
+    stalled_ns_ += front_.tick_ns();
+  set_condition();
+}
+
+CopyCondition StreamCopy::condition() const {
+  CopyCondition now{denied_, true, audit_.missing() > 0, rewound_ns_};
+  if (front_.line() != Line::down && front_.hub_api().empty())
+    now.fault = "the hub has no JetStream domain of its own";
+  if (!now.fault.empty()) return now;
+  if (stalled_ns_ < kStalledNs) {
+    now.is_blocked = false;
+    if (failures_ >= kAnswersToBelieve) now.fault = fault_;
+    return now;
+  }
+  now.fault = "the hub has new messages, and none can be copied";
+  const js::Manager* const manager =
+      front_.reactor().broker().jetstream->find(front_.account().name);
+  if (const js::SetupRef copy = stream(); copy != nullptr && manager != nullptr)
+    for (const js::Followers::Report& mirror : manager->followers().reports(*copy))
+      if (mirror.progress.error) now.fault += " (" + mirror.progress.error->description + ")";
+  return now;
+}
+
+void StreamCopy::set_condition() { origins_.set_condition(front_.account(), name_, condition()); }
 
 void StreamCopy::report(FrontStatus& status) const {
   const js::SetupRef copy = stream();
   const bool is_complete = copy != nullptr && is_complete_copy(copy->config);
   const int64_t compared_ns =
       origin_.asked_ns == 0 ? 0 : front_.reactor().broker().wall_ns(origin_.asked_ns);
-  status.copies.push_back({name_, lag_, compared_ns, is_complete || origin_.is_missing()});
+  status.copies.push_back(
+      {name_, lag_ + audit_.missing(), compared_ns, is_complete || origin_.is_missing()});
   const std::string named = proto::quoted(name_);
   if (origin_.is_missing())
     return status.troubles.push_back({"The hub has no stream " + named,
                                       "Pages that ask for its history wait.",
                                       "Create it at the hub, or remove it from `history`."});
-  if (failures_ >= kAnswersToBelieve)
+  const CopyCondition now = condition();
+  // /healthz shows only the first sentence.
+  if (now.is_blocked)
+    status.troubles.push_back(
+        {"The copy of " + named + " cannot follow the hub: " + now.fault,
+         "Requests for its newest messages get error 503.",
+         "Check the rights and limits at the hub, and max_payload and the disk here.", true});
+  else if (!now.fault.empty())
     status.troubles.push_back({"The copy of " + named + " does not follow the hub",
-                               "The reason: " + fault_ + ".",
+                               "The reason: " + now.fault + ".",
                                "Remove the cause. The front keeps trying.", !is_complete});
+  if (now.has_gap)
+    status.troubles.push_back(
+        {"The copy of " + named + " has a gap",
+         "It lacks " + std::to_string(audit_.missing()) + " older messages that the hub has.",
+         "Delete that stream on this front, which then copies it again."});
   if (!is_complete)
     status.troubles.push_back(
         {"The first copy of " + named + " is not complete", "Pages that ask for its history wait.",

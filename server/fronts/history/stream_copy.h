@@ -3,7 +3,8 @@
 //
 //   1. The copy is created, begun again, or given the origin's limits, and loses what precedes the origin's first message.
 //   2. The counts up to the origin's last sequence are compared, as soon as the copy has reached it.
-//   3. If they may differ, the hub lists its deleted messages, or a DeletionScan finds them.
+//   3. If CopyAudit has a reason, the hub lists its deleted messages, or an OriginScan reads headers. Then step 1 follows.
+//   4. A store cannot insert a message. So a copy that lacks some, or has others than the origin, is deleted and made again.
 //
 // On the reactor of its front, which outlives it.
 #pragma once
@@ -15,9 +16,10 @@
 #include <string_view>
 
 #include "server/fronts/front.h"
+#include "server/fronts/history/copy_audit.h"
 #include "server/fronts/history/copy_store.h"
-#include "server/fronts/history/deletion_scan.h"
 #include "server/fronts/history/origin_info.h"
+#include "server/fronts/history/origin_scan.h"
 #include "server/fronts/origins.h"
 
 namespace pipit::fronts {
@@ -39,11 +41,14 @@ class StreamCopy {
   // What it waits for ends with it.
   struct Round {
     OriginInfo origin;
-    uint64_t last_seq_before = 0;  // of the copy, when the hub was asked
-    int waits = 0;                 // for the copy to reach the origin's end
-    bool has_deleted = false;
+    js::store::StreamState before;  // of the copy, when the hub was asked
+    int waits = 0;                  // for the copy to reach the origin's end
     int64_t active_ns = 0;
-    std::shared_ptr<DeletionScan> scan;
+    std::optional<js::Resumptions::Unchecked> resumed;  // until it is checked
+    bool has_read_resumptions = false;
+    PieceRules rules;
+    std::shared_ptr<OriginScan> scan;
+    std::string scan_fault;  // the round then does without scans
   };
 
   void ask_hub(std::string_view body, std::function<void(OriginInfo)> then);
@@ -52,14 +57,20 @@ class StreamCopy {
   void on_origin(OriginInfo origin, int64_t asked_ns);
   void set_origin_state(const OriginInfo& origin, int64_t asked_ns);
   void on_ask();
+  void check_rights();
   void settle();
   void on_settled(const CopyState& copy);
-  void find_deleted(bool has_surplus);
-  void on_deleted(SequenceRanges ranges, bool is_last);
+  void search(const CopyAudit::Search& wanted);
+  void on_piece(OriginPiece piece, bool is_last);
+  void fill_gap();
+  void copy_again(const std::string& why, bool is_rewound);
   void end_round(const std::string& fault);
+  void watch_progress();
+  CopyCondition condition() const;
+  void set_condition();
   uint64_t newest_seq(const OriginInfo::Counts& counts) const;
   js::SetupRef stream() const;
-  uint64_t last_seq() const;
+  js::store::StreamState state() const;
 
   Front& front_;
   Origins& origins_;
@@ -68,10 +79,16 @@ class StreamCopy {
   std::shared_ptr<Round> round_;  // null: none runs
   OriginState origin_;
   std::optional<uint64_t> complete_at_;   // the origin's last sequence when the first copy began
-  OriginInfo::Counts searched_;           // the origin when its deleted messages were last found
-  js::store::SequenceRange deleted_end_;  // its last deleted range then
+  js::store::SequenceRange deleted_end_;  // a deleted range with which the origin has ended
+  CopyAudit audit_;
   uint64_t lag_ = 0, ticks_ = 0;
-  int64_t next_scan_ns_ = 0;  // monotonic: no scan without a surplus begins before it
+  uint64_t ticked_seq_ = 0;    // the last sequence of the copy at the last tick
+  int64_t stalled_ns_ = 0;     // for how long it has got none of the messages that the hub reports
+  int64_t next_fill_ns_ = 0;   // monotonic: no gap is filled before it
+  int fills_ = 0;              // since the copy last equalled the origin
+  int64_t rewound_ns_ = 0;     // as in CopyCondition
+  bool is_rewinding_ = false;  // until the new copy is complete
+  std::string denied_, denied_for_scans_;  // see Front::denied_right()
   int doubts_ = 0;  // answers in a row by which the copy has more than the origin ever had
   int failures_ = 0;
   std::string fault_;

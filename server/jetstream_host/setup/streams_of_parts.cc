@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 
+#include "jetstream/follow/resumptions.h"
 #include "jetstream/manager.h"
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
@@ -14,7 +15,7 @@ namespace {
 std::optional<PartId> part_of_stream(const js::StreamConfig& config) {
   if (config.name.starts_with(kMqttStreamPrefix)) return PartId::mqtt;
   if (config.metadata.contains(js::kOutboxKey)) return PartId::outbox;
-  if (config.metadata.contains(kOriginCreatedKey) || config.name == kBanStream)
+  if (config.metadata.contains(js::kOriginCreatedKey) || config.name == kBanStream)
     return PartId::fronts;
   return std::nullopt;
 }

@@ -280,8 +280,14 @@ void HubRemote::tell_front(OutboundLeafLink& link) {
     if (Endpoint* const open = home->find(id))
       static_cast<LeafLink*>(open)->after_round_trip(std::move(then));
   };
-  broker_.fronts->link_up(account_,
-                          {link.cid(), link.domain(), link.max_message(), after_round_trip});
+  const auto allows = [home = &home_, id = link.origin()](std::string_view subject,
+                                                          bool publishes) {
+    const auto* const open = static_cast<const OutboundLeafLink*>(home->find(id));
+    return open == nullptr ||
+           (publishes ? open->may_publish_at_hub(subject) : open->hears(subject));
+  };
+  broker_.fronts->link_up(
+      account_, {link.cid(), link.domain(), link.max_message(), after_round_trip, allows});
 }
 
 void HubRemote::lower_max_payload(size_t refused) {

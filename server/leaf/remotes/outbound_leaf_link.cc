@@ -89,6 +89,7 @@ void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
   was_accepted_ = true;
   events_.on_joined();
   imports_ = info.import_rules;
+  exports_ = info.export_rules;
   int64_t max_payload = 0;
   for (const int64_t max : {first_info_.max_payload, info.max_payload, events_.max_payload})
     if (max > 0 && (max_payload == 0 || max < max_payload)) max_payload = max;
@@ -111,9 +112,9 @@ void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
   allow_forwarding({info.export_rules.allow, info.export_rules.deny});
 }
 
-bool OutboundLeafLink::hears(std::string_view subject) const {
+bool OutboundLeafLink::allows(const proto::LeafSubjects& rules, std::string_view subject) {
   Permissions rights;
-  rights.publish = {imports_.allow, imports_.deny};
+  rights.publish = {rules.allow, rules.deny};
   return PermissionSet(rights).may_publish(subject);
 }
 

@@ -59,9 +59,12 @@ class OutboundLeafLink final : public LeafLink {
     return max > 0 ? to_size(max) : SIZE_MAX;
   }
   // Whether the hub's permissions let it send this literal subject.
-  bool hears(std::string_view subject) const;
+  bool hears(std::string_view subject) const { return allows(imports_, subject); }
+  // Whether they let this server send it.
+  bool may_publish_at_hub(std::string_view subject) const { return allows(exports_, subject); }
 
  private:
+  static bool allows(const proto::LeafSubjects& rules, std::string_view subject);
   // The hub logs this server in, so no rule of Admission applies.
   void start() override { stream_->start(this); }
   void on_info(const proto::LeafInfo& info) override;
@@ -79,9 +82,9 @@ class OutboundLeafLink final : public LeafLink {
   const bool by_websocket_;
   const proto::LeafInfo first_info_;
   const Events events_;
-  proto::LeafSubjects imports_;  // the rules of the hub
-  std::string connect_;          // while it waits for the first compressed INFO
-  std::string error_;            // the last one that the hub has sent
+  proto::LeafSubjects imports_, exports_;  // the rules of the hub
+  std::string connect_;                    // while it waits for the first compressed INFO
+  std::string error_;                      // the last one that the hub has sent
   int64_t pause_ns_ = 0;
   bool was_accepted_ = false;
 };

@@ -33,6 +33,7 @@ struct HistorySubscription : HistoryReader {
   bool has_start = true;  // false: it begins at the end of the stream, once that is here
   js::SetupRef ahead_of;  // the copy that has not reached `position` yet; null: none
   int64_t ahead_since_ns = 0;
+  int64_t placed_ns = 0;  // monotonic: when `position` was given, or last accepted for a stream
 };
 
 class History final : public HistoryService {
@@ -61,6 +62,7 @@ class History final : public HistoryService {
     reader->record = &sub;
     reader->stream_id = asked.stream_id;
     reader->position = asked.sequence;
+    reader->placed_ns = reactor_.after(0);
     reader->wants_start = asked.kind == ServedSubject::Kind::new_events;
     // All messages of a stream that is created later are new.
     if (reader->wants_start || asked.kind == ServedSubject::Kind::last)
@@ -153,14 +155,18 @@ class History final : public HistoryService {
     if (source == nullptr) return;
     const uint64_t id = identity_of_stream(account, *choice.stream);
     const js::store::StreamState state = state_of(*choice.stream);
+    const bool is_rewound =
+        reader.has_start && reader.position > 0 &&
+        condition_of_copy(reactor_.broker(), account, choice.stream->name()).rewound_ns >
+            reader.placed_ns;
     if (!std::exchange(reader.has_start, true)) {
       reader.position = state.committed_seq;
       reader.count = static_cast<uint32_t>(asked.count);
     }
     const bool is_other = reader.stream_id != 0 && reader.stream_id != id;
     const bool of_copy = is_copy(account, *choice.stream);
-    bool is_beyond_end = reader.position > state.last_seq;
-    if (of_copy) {
+    bool is_beyond_end = is_rewound || reader.position > state.last_seq;
+    if (of_copy && (is_other || !is_rewound)) {
       if (!was_ahead) reader.ahead_since_ns = reactor_.after(0);
       const CopyReach reach = reach_of(reader, *choice.stream);
       if (reach == CopyReach::behind) return wait_for_copy(reader, source);
@@ -175,6 +181,7 @@ class History final : public HistoryService {
       reader.knows_previous = false;
     }
     reader.stream_id = id;
+    reader.placed_ns = reactor_.after(0);
     source->add(reader, asked.inner, is_event_stream(asked),
                 limiting_rights(*reader.client, asked.inner));
   }

@@ -41,8 +41,18 @@ void refuse_requester(Endpoint& client, std::string_view reply, int64_t code,
   reply_to_requester(client, reply, text);
 }
 
-std::string older_json(const Account& account, const js::StreamSetup& stream,
+// For a request that the copy of `stream` cannot answer yet.
+void refuse_for_copy(Endpoint& client, std::string_view reply, const std::string& stream,
+                     std::string why) {
+  const std::string fault =
+      condition_of_copy(client.reactor().broker(), client.account(), stream).fault;
+  why += fault.empty() ? ": ask again" : ": " + fault;
+  refuse_requester(client, reply, 503, why);
+}
+
+std::string older_json(Endpoint& client, const js::StreamSetup& stream,
                        const js::HistoryBatch& batch) {
+  const Account& account = client.account();
   std::string text;
   proto::JsonWriter json(text);
   json.begin_object().field("stream", std::to_string(identity_of_stream(account, stream)));
@@ -53,21 +63,25 @@ std::string older_json(const Account& account, const js::StreamSetup& stream,
     write_content(json, publishers_headers(message.headers), message.payload);
     json.end_object();
   }
-  json.end_array().field("more", batch.previous != 0).end_object();
+  json.end_array().field("more", batch.previous != 0);
+  const fronts::CopyCondition copy =
+      condition_of_copy(client.reactor().broker(), account, stream.name());
+  if (copy.has_gap || !copy.fault.empty()) json.field("partial", true);
+  json.end_object();
   return text;
 }
 
 void send_older(Endpoint& client, std::string_view reply, const js::StreamSetup& stream,
                 std::string_view subject, const js::HistoryBatch& batch) {
   if (batch.messages.empty())
-    return reply_to_requester(client, reply, older_json(client.account(), stream, batch));
+    return reply_to_requester(client, reply, older_json(client, stream, batch));
   const HistoryMeter meter(client, stream, subject);
   const uint64_t first = batch.messages.front().seq, last = batch.messages.back().seq;
   if (const int64_t wait_ns = meter.wait_ns(first, last); wait_ns > 0)
     return refuse_requester(client, reply, 429,
                             "this user has asked too often for the same messages: ask again in " +
                                 std::to_string(wait_ns / kNsPerSecond + 1) + " s");
-  const std::string json = older_json(client.account(), stream, batch);
+  const std::string json = older_json(client, stream, batch);
   meter.count(first, last, batch.messages.size(), json.size());
   reply_to_requester(client, reply, json);
 }
@@ -82,11 +96,16 @@ void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::s
                                 std::to_string(kMaxCount));
   StreamChoice choice = choose_stream(reactor_.broker(), client, asked);
   if (awaits_copy(reactor_.broker(), client.account(), choice))
-    return refuse_requester(client, reply, 503,
-                            "this server has no complete copy of the stream yet: ask again");
+    return refuse_for_copy(client, reply, choice.awaited.front().name,
+                           "this server has no complete copy of the stream yet");
   if (choice.stream == nullptr)
     return refuse_requester(client, reply, 404,
                             choice.awaited.empty() ? choice.refusal : "there is no such stream");
+  if (condition_of_copy(reactor_.broker(), client.account(), choice.stream->name()).is_blocked)
+    if (const auto state = choice.stream->store->state(choice.stream->id);
+        state && asked.sequence > state.value().committed_seq + 1)
+      return refuse_for_copy(client, reply, choice.stream->name(),
+                             "the copy of this server gets no new messages");
   start_reads();
   const auto own = std::ranges::count_if(
       requests_, [&client](const Request& each) { return each.client.cid == client.cid(); });
@@ -136,9 +155,9 @@ void OlderMessages::start_reads() {
     if (!has_reached(*at)) {
       const bool is_late = reactor_.now_ns() - at->ahead_since_ns > kCopyPatienceNs;
       if (is_late)
-        refuse_requester(*client, at->reply, 503,
-                         "the copy of this server ends before that sequence, and the hub may have "
-                         "more: ask again");
+        refuse_for_copy(*client, at->reply, at->stream->name(),
+                        "the copy of this server ends before that sequence, and the hub may have "
+                        "more");
       at = is_late ? requests_.erase(at) : std::next(at);
       continue;
     }

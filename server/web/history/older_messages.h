@@ -4,7 +4,8 @@
 //
 // or {"error":{"code":404,"description":"..."}}. The reply is not published: it goes only to a subscription of the requester.
 //
-// A front answers 503 until its first copy is complete, and if it cannot be sure of all messages before the sequence.
+// A front answers 503 until its first copy is complete, and if it cannot be sure of all messages before the sequence. It adds
+// "partial":true while its copy has a gap, or cannot be compared with the hub's stream.
 #pragma once
 #include <cstddef>
 #include <cstdint>

@@ -117,6 +117,12 @@ bool is_copy(const Account& account, const js::StreamSetup& stream) {
   return account.has_fronts() && fronts::origin_created_ns(stream.config) != 0;
 }
 
+fronts::CopyCondition condition_of_copy(const Broker& broker, const Account& account,
+                                        const std::string& stream) {
+  if (!account.has_fronts()) return {};
+  return broker.fronts->origins().condition(account, stream);
+}
+
 uint64_t identity_of_stream(const Account& account, const js::StreamSetup& stream) {
   if (!account.has_fronts()) return static_cast<uint64_t>(stream.life_ns());
   const int64_t of_origin = fronts::origin_created_ns(stream.config);

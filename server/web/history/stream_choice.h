@@ -12,6 +12,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/served_subject.h"
+#include "server/fronts/origins.h"
 #include "server/web/history/history.h"
 
 namespace pipit::rooms {
@@ -38,6 +39,9 @@ StreamChoice choose_stream(const Broker& broker, Endpoint& client, const ServedS
 bool awaits_copy(const Broker& broker, const Account& account, const StreamChoice& choice);
 // True for the copy that a front keeps of a stream of its hub.
 bool is_copy(const Account& account, const js::StreamSetup& stream);
+// All is in order for a stream that this server does not copy.
+fronts::CopyCondition condition_of_copy(const Broker& broker, const Account& account,
+                                        const std::string& stream);
 
 // Whether a copy has all that a page has seen, which may come from another front.
 enum class CopyReach : uint8_t {

@@ -215,7 +215,8 @@ bool SharedPresence::wants(std::string_view room) const {
 
 void SharedPresence::update(const Interests::value_type& interest) {
   const std::string& subject = interest.first;
-  if (front_.line() != fronts::Line::up || interest.second.listener == 0)
+  if (front_.line() != fronts::Line::up || !front_.reaches_others() ||
+      interest.second.listener == 0)
     return table_->set_incomplete(account_, subject, 0);
   bool is_awaited = !knows_others_;
   for (const auto& [run, peer] : peers_) {
