@@ -99,6 +99,8 @@ class RandomHub:
         choices = {"max_msgs": [5, 20], "max_bytes": [400, 1000], "max_msgs_per_subject": [1, 3], "discard": ["new"],
                    "max_age": [2 * SECOND_NS, 3600 * SECOND_NS], "allow_rollup_hdrs": [True]}
         limits = {key: self.random.choice(values) for key, values in choices.items() if self.random.random() < 0.35}
+        if self.site.backend.info["version"].startswith("2.9."):
+            limits.pop("max_msgs_per_subject", None)  # it reports the new limit without obeying it, so fronts report a gap
         self.ask("$JS.API.STREAM.UPDATE.CHAT", json.dumps({"name": "CHAT", "subjects": ["chat.*"], **limits}))
 
     def back_up(self):
