@@ -243,6 +243,8 @@ if get_option('tests') and not meson.is_subproject()
   endforeach
   subdir('docs/examples')
   subdir('tests')
+elif not meson.is_subproject() and import('fs').is_dir('docs/examples')
+  subdir('docs/examples')
 endif
 if get_option('benchmarks') and not windows and not meson.is_subproject()
   subdir('bench')

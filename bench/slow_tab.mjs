@@ -8,7 +8,7 @@
 //
 // For comparison, the age after 30 s for a reader that takes a fifth of 10,000 messages a second on 500 subjects (one run
 // each, on an AMD EPYC): this tab 40 s and more, and 0.3 s with --per-frame; events read from the socket 0.1 s, but behind
-// nginx 24 to 40 s (8 s with sndbuf=64k). By WebSocket: docs/examples/prices.html 0.3 to 0.7 s; behind nginx 0.7 s; a client
+// nginx 24 to 40 s (8 s with sndbuf=64k). By WebSocket: a page with keep_newest 0.3 to 0.7 s; behind nginx 0.7 s; a client
 // that takes a quarter, with a round trip of 200 ms, 2.6 s.
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,5 @@
 # Each is a program as an embedder writes it: public headers only. tests/examples runs them.
+# Without the tests they are built only by name, as `./dev demo` does.
 examples = {}
 example_needs = {'hello_embed': [], 'game_loop': [], 'uv_host': [libuv]}
 if not windows
@@ -11,5 +12,9 @@ if get_option('jetstream')
   endif
 endif
 foreach name, needs : example_needs
-  examples += {name: executable(name, name + '.cc', dependencies: [server] + needs, cpp_args: coroutine_args)}
+  examples += {name: executable(name, name + '.cc', dependencies: [server] + needs, cpp_args: coroutine_args,
+    build_by_default: get_option('tests'))}
 endforeach
+if has_part['http'] and not windows
+  examples += {'floe': executable('floe', 'floe/floe.cc', dependencies: server, build_by_default: get_option('tests'))}
+endif

@@ -82,7 +82,7 @@ def stranger_may_publish(kind, scheme, port):
 
 def open_ports(config=None, flags=()):
     if config:  # it runs in a folder of its own
-        config = re.sub(r'"(site\.\w+|public|keys\.json)"', r'"/tmp/\1"', alone(config))
+        config = re.sub(r'"(site\.\w+|public|docs/examples|keys\.json)"', r'"/tmp/\1"', alone(config))
     with ServerProcess("/usr/bin/pipit", config, flags) as server:
         log = server.wait_log(r"(?s)\A.*Server is ready")[0]
         listeners = LISTENER.findall(log)
@@ -107,7 +107,8 @@ def open_ports_are_found():
 def programs_stay_on_this_machine():
     """Each kind of port has a host of its own, and all addresses are the default."""
     programs = {str(block): block.text for page in PAGES.values() for block in page.blocks if block.language == "cpp"}
-    programs |= {file.name: file.read_text() for file in [*EXAMPLES.glob("*.cc"), *(ROOT / "server/package").rglob("*.cc")]}
+    programs |= {file.name: file.read_text() for file in [*EXAMPLES.glob("*.cc"), *EXAMPLES.glob("*/*.cc"),
+                                                           *(ROOT / "server/package").rglob("*.cc")]}
     for place, text in programs.items():
         code = re.sub(r"//.*", "", text)
         blocks = re.findall(r"options\.(\w+\.)port =", code)
@@ -132,7 +133,8 @@ def main():
         return run_inside(sys.argv[1], sys.executable, __file__, "inside")
     os.chdir("/tmp")
     os.environ.update(VARIABLES)
-    Path("public").mkdir()
+    for folder in "public", "docs/examples":
+        Path(folder).mkdir(parents=True)
     make_certificates()
     key = {"kty": "RSA", "e": "AQAB", "n": "_" * 341 + "w"}  # nobody logs in by it
     Path("keys.json").write_text(json.dumps({"keys": [key]}))

@@ -20,7 +20,8 @@ OTHER_NAMES = set(re.findall(r"\w+", """
     ignoreAuthErrorAbort AckSync uv_read_start uv_tcp_t decoded_jwt max_fragment_length s2_auto tls_peer_certs PIPIT_OPTIONS
     PIPIT_PARTS    my_loop Dcmake_prefix_path Dpkg_config_path PascalCase kLikeThis snake_case EnvironmentFile StatefulSet
     worker_connections acl_file allow_anonymous password_file persistence_location require_certificate
-    use_identity_as_username mount_point"""))
+    use_identity_as_username mount_point
+    getStates yUndoManagerKeymap EditorState"""))
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = pages(ROOT)

@@ -18,7 +18,7 @@ import { fileURLToPath } from "node:url";
 import { headers } from "@nats-io/nats-core";
 import { connect } from "@nats-io/transport-node";
 import { Chromium } from "./chromium.mjs";
-import { kTimeLimitMs, within } from "./deadline.mjs";
+import { eventually, kTimeLimitMs, within } from "./deadline.mjs";
 import { Line } from "./line.mjs";
 
 const kSite = "http://127.0.0.1:8080", kTokenSeconds = 6;
@@ -239,6 +239,8 @@ test("nobody writes in another's name, or deletes the messages of others", async
     // The stream's acknowledgement would be stored as a message of the room.
     nats.publish("chat.lobby", "aside", { reply: "chat.lobby" });
     await rejects(nats.request("$PIPIT.BAN", '{"identity":"login#ann","duration":"1h"}', { timeout: kTimeLimitMs }), /Permissions Violation/);
+    for (const subject of ["$JS.API.STREAM.MSG.DELETE.CHAT", "removed.CHAT"])
+      await rejects(nats.request(subject, '{"seq":1}', { timeout: kTimeLimitMs }), /Permissions Violation/);
     await store(nats, "chat.lobby", "done");
   });
   await shows([...shown, "ben: forged", "ben: done"]);
@@ -266,7 +268,7 @@ test("the command ends all that it has started", async () => {
   await rejects(fetch("http://127.0.0.1:8000/"));
 });
 
-test("on two fronts and a hub, visitors talk, and a moderator bans one of the other front", async () => {
+test("on two fronts and a hub, visitors talk, and a moderator removes a message and bans one of the other front", async () => {
   run = await ready(spawn("./run", ["fronts"], { ...options, detached: true }), 3);
   const blocksStorage = 'Object.defineProperty(globalThis, "localStorage", { get() { throw new Error("blocked"); } })';
   const tabs = { ann: await signIn(kSite, "ann", blocksStorage), ben: await signIn("http://127.0.0.1:8081", "ben"), mia: await signIn(kSite, "mia") };
@@ -296,6 +298,26 @@ test("on two fronts and a hub, visitors talk, and a moderator bans one of the ot
   await until(`${find("#rooms")}.offsetParent && !${find("#say")}.offsetParent`);
   await look("rooms");
   await isHere("Ann", "Ben", "Mia");
+
+  // The second removal finds the message deleted, as when two moderators act at once.
+  await chromium.evaluate(`void (globalThis.removeButton = ${find(".messages .remove")})`);
+  for (let round = 0; round < 2; ++round) {
+    await chromium.evaluate("removeButton.click()");
+    await click("#remove .danger");
+    await says(".messages li", /Removed by a moderator$/);
+  }
+  chromium.show(tabs.ben);
+  await says(".messages li", /Removed by a moderator$/);
+  // His front deletes its copy a little later.
+  await eventually(async () => {
+    await chromium.go("http://127.0.0.1:8081");
+    await until(`${kMessages}.length > 0`);
+    return await chromium.evaluate(`${kMessages}.length`) === talk.length - 1 || sleep(500);
+  });
+  await shows(talk.slice(1).map((said) => said.join(": ")));
+  chromium.show(tabs.mia);
+  await isHere("Ann", "Ben", "Mia");
+  equal(await chromium.evaluate(`${find("#note")}.textContent`), "");
 
   await chromium.evaluate(`${find('[aria-label="Ban Ben"]')}.focus()`);
   await chromium.press("Enter");

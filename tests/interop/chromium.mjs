@@ -63,6 +63,17 @@ export class Chromium {
     this.#session = page;
   }
 
+  async closeWindow() {
+    const { targetInfo: { targetId } } = await this.#call("Target.getTargetInfo");
+    this.#session = undefined;
+    await this.#call("Target.closeTarget", { targetId });
+  }
+
+  // The page has the focus from now on, also after other windows were opened.
+  async keepFocus() {
+    await this.#call("Emulation.setFocusEmulationEnabled", { enabled: true });
+  }
+
   // Makes the current tab the visible one of its window.
   async bringToFront() {
     await this.#call("Page.bringToFront");
@@ -108,6 +119,16 @@ export class Chromium {
     await this.#call("Emulation.setEmulatedMedia", { features: [{ name: "prefers-color-scheme", value: scheme }] });
   }
 
+  // As if the device had a touch screen in place of a mouse.
+  async emulateTouch(enabled) {
+    await this.#call("Emulation.setTouchEmulationEnabled", { enabled, maxTouchPoints: 5 });
+  }
+
+  // `type` is "touchStart", "touchMove" or "touchEnd". `points` has [x, y] of each finger that is down.
+  async touch(type, points) {
+    await this.#call("Input.dispatchTouchEvent", { type, touchPoints: points.map(([x, y], id) => ({ x, y, id })) });
+  }
+
   // What the page keeps: bytes of JavaScript, and nodes, those outside the document too.
   async memory() {
     await this.#call("HeapProfiler.collectGarbage");
@@ -120,9 +141,9 @@ export class Chromium {
     await this.#call("Input.insertText", { text });
   }
 
-  // A key of the keyboard, by its name: "Tab", "Enter", "ArrowDown".
-  async press(key, { alt = false, shift = false } = {}) {
-    const code = { Tab: 9, Enter: 13, ArrowDown: 40 }[key], modifiers = (alt ? 1 : 0) + (shift ? 8 : 0);
+  // A key of the keyboard, by its name: "Tab", "Enter", "Home", "ArrowDown".
+  async press(key, { alt = false, control = false, shift = false } = {}) {
+    const code = { Tab: 9, Enter: 13, End: 35, Home: 36, ArrowDown: 40 }[key], modifiers = (alt ? 1 : 0) + (control ? 2 : 0) + (shift ? 8 : 0);
     for (const type of ["keyDown", "keyUp"]) {
       await this.#call("Input.dispatchKeyEvent",
         { type, key, modifiers, code: key, windowsVirtualKeyCode: code, text: type === "keyDown" && key === "Enter" ? "\r" : undefined });

@@ -1,23 +1,15 @@
-// The example pages in a real browser, as their visitors use them: several people, pages that go and come
-// back, and a broker that is restarted.
+// The pages of `./dev run` in a real browser, as their visitors use them: several people, pages that go and come
+// back, and a broker that is restarted. demo.test.mjs has the other examples.
 //
-//   node --test-reporter=tap examples.test.mjs [reactors [tabs of the dashboard [further readers of it]]]
+//   node --test-reporter=tap examples.test.mjs [reactors]
 //
-// With a number of tabs it also prints what they cost, and how old their prices are.
 // With PICTURES=folder it leaves there what the pages look like.
 import * as transport from "@nats-io/transport-node";
 import { deepEqual, equal, match, ok } from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { webcrypto } from "node:crypto";
-import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { after, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { isDeepStrictEqual } from "node:util";
-import { WebSocket } from "ws";
 import { Broker } from "./broker.mjs";
 import { isBack } from "./buckets.mjs";
 import { Chromium } from "./chromium.mjs";
@@ -29,9 +21,7 @@ const broker = await Broker.start({ reactors: Number(process.argv[2] ?? 1), jets
 const connection = await transport.connect({
   servers: broker.url, maxReconnectAttempts: -1, reconnectTimeWait: 20,
 });
-const [tabCount, readerCount] = [Number(process.argv[3] ?? 3), Number(process.argv[4] ?? 4)];
-// Many tabs share processes, as in a browser that is short of memory.
-const chromium = await Chromium.start(tabCount > 10 ? ["--renderer-process-limit=8"] : []);
+const chromium = await Chromium.start();
 after(async () => {
   await chromium.close();
   await connection.close();
@@ -149,65 +139,6 @@ test("notifications wait for a page that is away, and what was read stays read",
   await texts("#list .read p", unread);
 });
 
-// Types into the note with this text, or into the last one.
-const type = (from, to) => chromium.evaluate(`(() => {
-  const area = [...document.querySelectorAll(".note textarea")].findLast((one) => one.value === ${JSON.stringify(from)});
-  area.focus();
-  area.value = ${JSON.stringify(to)};
-  area.dispatchEvent(new Event("input"));
-})()`);
-
-// Resolves once the page shows these notes and people.
-const board = (expected, faces) => chromium.evaluate(`new Promise((resolve) => {
-  const look = () => {
-    const texts = [...document.querySelectorAll(".note textarea")].map((one) => one.value);
-    if (JSON.stringify(texts) !== ${JSON.stringify(JSON.stringify(expected))} ||
-        document.querySelectorAll("#people li").length !== ${faces}) return;
-    clearInterval(timer);
-    resolve();
-  };
-  const timer = setInterval(look, 20);  // what a text area holds is no part of the document
-})`);
-
-test("several people write on a board at once", async () => {
-  // Notes are in the order of the milliseconds in which they were made.
-  const add = `for (const now = Date.now(); Date.now() === now;); document.getElementById("add").click()`;
-  const ann = await open(address("board"));
-  await chromium.shown("status", "connected to");
-  const milk = "Buy <i>milk</i>";
-  for (const text of [milk, "Water the plants", "Call Cleo about Saturday"]) {
-    await chromium.evaluate(add);
-    await type("", text);
-  }
-  const ben = await open(address("board"));
-  await board([milk, "Water the plants", "Call Cleo about Saturday"], 2);
-  await type("Water the plants", "Water the plants, but not the cactus");
-
-  chromium.show(ann);
-  await board([milk, "Water the plants, but not the cactus", "Call Cleo about Saturday"], 2);
-  await look("board");
-
-  // Ann has not heard of Ben's change when she saves hers: both stay.
-  await chromium.evaluate(`nats.unsubscribe(watching)`);
-  chromium.show(ben);
-  await type(milk, "Buy oat milk");
-  await chromium.evaluate(`new Promise((resolve) => {
-    const timer = setInterval(() => { if (![...notes.values()].some((note) => note.changed)) resolve(clearInterval(timer)); }, 20);
-  })`);
-  chromium.show(ann);
-  await type(milk, "Buy two bottles of milk");
-  await chromium.shown("status", "What you wrote is a new one");
-  await broker.restart();
-  const all = ["Buy oat milk", "Water the plants, but not the cactus", "Call Cleo about Saturday",
-               "Buy two bottles of milk"];
-  await board(all, 2);
-  await chromium.evaluate(`document.querySelector(".note button").click()`);
-  await board(all.slice(1), 2);
-  await chromium.evaluate(`setTimeout(() => { location.href = "about:blank"; }), 0`);
-  chromium.show(ben);
-  await board(all.slice(1), 1);
-});
-
 // Draws a line in the page, a point in each frame, and lifts the pen or not.
 const drawLine = (points, isWhole) => chromium.evaluate(`(async () => {
   const sheet = element("sheet"), { left, top, width, height } = sheet.getBoundingClientRect();
@@ -284,23 +215,6 @@ test("a line that freezes neither loses nor doubles what is written on the pages
     equal(await chromium.evaluate(`element("send").elements.text.value`), "");
     const sent = await stored("notifications", "notify.ann");
     deepEqual(sent.filter((one) => one.includes(text)), [JSON.stringify({ from: "cleo", text })]);
-
-    await open(address("board", "", line.url));
-    await chromium.shown("status", "connected to");
-    await chromium.evaluate(`element("add").click()`);
-    await comesTrue("[...notes.values()].every((note) => !note.changed)");
-    // The rest is typed, and is due to be saved, while the first word still waits for its answer.
-    await chromium.evaluate("nats.limitMs = 4 * kSaveAfterMs");
-    line.freeze();
-    await type("", "Bring");
-    await chromium.evaluate("notes.forEach((note) => note.save())");
-    await type("Bring", "Bring the cake");
-    await chromium.shown("status", "not saved yet");
-    await chromium.evaluate("nats.limitMs = 60_000");
-    line.thaw();
-    await chromium.shown("status", "connected to");
-    deepEqual((await stored("KV_board", "$KV.board.note.*")).filter((one) => one.startsWith("Bring")),
-              ["Bring the cake"]);
   } finally {
     line.close();
   }
@@ -314,215 +228,4 @@ test("the page of notifications catches up after a restart of the broker, and sa
   await texts("#list .unread p", ["The broker is back", "The tea is ready"]);
   await broker.close();
   await chromium.shown("status", "No broker at ws://");
-});
-
-// Reads what the page of prices.py reads, at less cost than a tab. It keeps the bytes until it is asked.
-class PriceReader {
-  #chunks = [];
-  #rest = "";
-  #prices = {};
-
-  static async open(page) {
-    const reader = new PriceReader(), { origin, searchParams } = new URL(page);
-    reader.socket = new WebSocket(searchParams.get("server"), { origin });
-    reader.socket.on("message", (chunk) => {
-      if (chunk.includes("PING\r\n")) reader.socket.send("PONG\r\n");
-      reader.#chunks.push(chunk);
-      if (reader.#chunks.length > 1000) reader.prices();
-    });
-    await within(once(reader.socket, "message"), "greeting of the broker");
-    reader.socket.send('CONNECT {"verbose":false}\r\nSUB price.* 1\r\n');
-    return reader;
-  }
-
-  // The newest of each share, by its name.
-  prices() {
-    const text = this.#rest + Buffer.concat(this.#chunks.splice(0)).toString("latin1");
-    for (const [, name, price] of text.matchAll(/MSG price\.(\w+) 1 \d+\r\n(\S+) \d+\r\n/g)) this.#prices[name] = Number(price);
-    this.#rest = text.slice(-64);
-    return this.#prices;
-  }
-}
-
-// Runs `work` with prices.py, its page, and lists for the tabs and readers that have to be closed.
-async function withPrices(work) {
-  const script = fileURLToPath(new URL("../../docs/examples/prices.py", import.meta.url));
-  const program = spawn("python3", [script, "--port", "0", "--broker", process.env.PIPIT_SERVER],
-                        { stdio: ["ignore", "pipe", "inherit"] });
-  const exit = once(program, "close");
-  const tabs = [], readers = [];
-  let waits = true;
-  const comesAbout = (what, probe) => within((async () => { while (waits && !await probe()) await sleep(50); })(), what);
-  try {
-    const [line] = await within(once(createInterface({ input: program.stdout }), "line"), "start of prices.py");
-    await work({ program, page: line.split(" ")[0], tabs, readers, comesAbout });
-  } finally {
-    waits = false;
-    for (const { socket } of readers) socket.terminate();
-    program.kill("SIGTERM");
-    program.kill("SIGCONT");
-    equal((await within(exit, "end of prices.py"))[0], 0);
-    for (const tab of tabs) {
-      chromium.show(tab);
-      await chromium.evaluate(`setTimeout(() => { location.href = "about:blank"; }), 0`);
-    }
-  }
-}
-const kAllDrawn = "[...shares.values()].every(({ price, drawn }) => price > 0 && drawn > 0)";
-
-test("prices.py: every window and reader ends with the newest prices, also those that stood still", () =>
-  withPrices(async ({ program, page, tabs, readers, comesAbout }) => {
-    while (tabs.length < 2) {
-      tabs.push(await open(page));
-      await comesTrue(kAllDrawn);
-      if (tabs.length === 1) await look("prices");
-    }
-    // This window is too slow, until the broker has dropped prices for it.
-    await chromium.evaluate(`(async () => {
-      while (dropped() < 2000) {
-        for (const end = performance.now() + 700; performance.now() < end;);
-        await new Promise((resolve) => setTimeout(resolve));
-      }
-    })()`);
-    while (readers.length < readerCount) readers.push(await PriceReader.open(page));
-    await comesAbout("a price of each share", () => readers.every((one) => Object.keys(one.prices()).length === 500));
-    // The market closes while a window and a reader stand still.
-    readers.at(-1).socket.pause();
-    await chromium.evaluate(`void setTimeout(() => { for (const end = performance.now() + 1000; performance.now() < end;); })`);
-    await sleep(700);
-    program.kill("SIGSTOP");
-    readers.at(-1).socket.resume();
-    await comesAbout("the same prices everywhere", async () => {
-      const newest = readers[0].prices();
-      for (const tab of tabs) {
-        chromium.show(tab);
-        const drawn = await chromium.evaluate("Object.fromEntries([...shares].map(([name, { drawn }]) => [name, drawn]))");
-        if (!isDeepStrictEqual(drawn, newest)) return false;
-      }
-      return readers.every((one) => isDeepStrictEqual(one.prices(), newest));
-    });
-  }));
-
-// What the tab in view and its browser do in ten seconds.
-async function figuresOfPrices() {
-  await comesTrue("age() < 100");  // to open many tabs at once has kept the browser busy
-  const before = await chromium.seconds();
-  const { seconds, ages, updates } = await chromium.evaluate(`(async () => {
-    const ages = [], start = performance.now(), had = received;
-    while (performance.now() - start < 10_000) {
-      await new Promise(requestAnimationFrame);
-      ages.push(age());
-    }
-    return { seconds: (performance.now() - start) / 1000, ages: ages.sort((a, b) => a - b), updates: received - had };
-  })()`);
-  const now = await chromium.seconds(), percent = (name) => (100 * (now[name] - before[name]) / seconds).toFixed();
-  return `${(ages.length / seconds).toFixed()} frames and ${(updates / seconds).toFixed()} updates a second; the newest ` +
-         `price is ${ages[ages.length >> 1].toFixed()} ms old (median), ${ages.at(-1).toFixed()} ms at most; ` +
-         `the tab takes ${percent("page")} % of a core, the whole browser ${percent("browser")} %`;
-}
-
-test("prices.py: of many tabs only the one in view reads, and each shows new prices when its turn comes", (t) =>
-  withPrices(async ({ page, tabs, comesAbout }) => {
-    const measure = async (what) => { if (process.argv[3]) t.diagnostic(`${what}: ${await figuresOfPrices()}`); };
-    tabs.push(await open(page));
-    await comesTrue(kAllDrawn);
-    await measure("1 tab");
-    while (tabs.length < tabCount) tabs.push(await open(page, { behind: true }));
-    for (const tab of tabs.slice(1)) {
-      chromium.show(tab);
-      await comesAbout("a hidden tab with a connection", () => chromium.evaluate("document.hidden && nats.connected"));
-    }
-    chromium.show(tabs[0]);
-    await measure(`${tabCount} tabs`);
-    const delays = [];
-    let left = tabs[0];
-    for (const tab of tabs.slice(1).slice(-5).concat(tabs[0])) {
-      if (tab === left) break;
-      const start = performance.now();
-      chromium.show(tab);
-      await chromium.bringToFront();
-      await comesAbout("new prices in the tab in view", () => chromium.evaluate(kAllDrawn));
-      delays.push(performance.now() - start);
-      chromium.show(left);
-      await comesAbout("a hidden tab without a picture", () => chromium.evaluate(`element("shares").width === 0`));
-      left = tab;
-    }
-    delays.sort((a, b) => a - b);
-    if (process.argv[3] > 1) t.diagnostic(`a click on a tab shows 500 new prices after ${delays[delays.length >> 1].toFixed()} ms (median)`);
-    for (const tab of tabs.slice(1)) {
-      chromium.show(tab);
-      await chromium.evaluate("nats.flush()");
-      ok(await chromium.evaluate("[...shares.values()].every(({ price }) => price === undefined)"), "a hidden tab reads");
-    }
-  }));
-
-test("fleet.py: what a van measures without a line arrives later, once and in order", async () => {
-  const script = fileURLToPath(new URL("../../docs/examples/fleet/fleet.py", import.meta.url));
-  const program = spawn("python3", [script, "--port", "0", "--broker", process.env.PIPIT_SERVER],
-                        { stdio: ["ignore", "pipe", "inherit"] });
-  const exit = once(program, "close");
-  // Resolves once the card of the first van matches `pattern`.
-  const card = (pattern) => chromium.evaluate(`new Promise((resolve) => {
-    const vans = document.getElementById("vans");
-    const look = () => { if (${pattern}.test(vans.firstChild?.textContent)) resolve(); };
-    new MutationObserver(look).observe(vans, { childList: true, subtree: true });
-    look();
-  })`);
-  const press = () => chromium.evaluate(`document.querySelector("#vans button").click()`);
-  try {
-    const [line] = await within(once(createInterface({ input: program.stdout }), "line"), "start of fleet.py");
-    await open(line.split(" ")[0]);
-    await card(/[1-9]\d* measurements arrived/);
-    await press();
-    await card(/No line/);
-    await chromium.evaluate("new Promise((resolve) => setTimeout(resolve, 3000))");
-    await press();
-    await card(/[1-9]\d* of them later, 0 missing/);
-    await look("fleet");
-  } finally {
-    program.kill("SIGTERM");
-    equal((await within(exit, "end of fleet.py"))[0], 0);
-  }
-});
-
-test("services.py: a page logs in, orders for itself, and may do nothing else", async () => {
-  const script = fileURLToPath(new URL("../../docs/examples/services.py", import.meta.url));
-  const program = spawn("python3", [script, "--port", "0", "--broker", process.env.PIPIT_SERVER],
-                        { stdio: ["ignore", "pipe", "inherit"] });
-  const exit = once(program, "close");
-  try {
-    const [line] = await within(once(createInterface({ input: program.stdout }), "line"), "start of services.py");
-    await open(line.split(" ")[0]);
-    await chromium.evaluate(`document.querySelector("[name=password]").value = "tea"; 0`);
-    const submitLogin = `document.getElementById("login").requestSubmit()`;
-    await chromium.evaluate(submitLogin);
-    await chromium.shown("status", "Wrong name or password.");
-    await chromium.evaluate(`document.querySelector("[name=password]").value = "coffee"; 0`);
-    await chromium.evaluate(submitLogin);
-    await chromium.shown("menu", "Flat white");
-    await chromium.evaluate(`document.querySelector("#menu button").click()`);
-    await chromium.shown("orders", "Your flat white is ready.");
-
-    const attempts = await chromium.evaluate(`document.querySelectorAll("#tries button").length`);
-    for (let i = 0; i < attempts; ++i)
-      await chromium.evaluate(`document.querySelectorAll("#tries button")[${i}].click()`);
-    await texts("#tries .refused output", [
-      'Permissions Violation for Publish to "order.ben"',
-      'Permissions Violation for Subscription to "notify.ben"',
-      'Permissions Violation for Subscription to ">"',
-      'Permissions Violation for Subscription to "order.*"',
-      'Permissions Violation for Publish to "notify.ben"',
-    ]);
-    await look("services");
-    // Without a token, or with one that somebody has changed, there is no way in.
-    for (const token of [undefined, "eyJhbGciOiJub25lIn0.e30."])
-      match(await chromium.evaluate(`new Promise((resolve) => {
-        const stranger = new Nats(nats.url, { token: ${JSON.stringify(token)} });
-        stranger.onconnect = () => resolve("let in");
-        stranger.ondisconnect = (reason) => { stranger.close(); resolve(reason); };
-      })`), /Authorization Violation/);
-  } finally {
-    program.kill("SIGTERM");
-    equal((await within(exit, "end of services.py"))[0], 0);
-  }
 });

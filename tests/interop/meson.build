@@ -50,6 +50,11 @@ if node.found()
     env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('interop examples', node, args: ['--test-reporter=tap', files('examples.test.mjs'), '4'],
     env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 400)
+  if 'floe' in examples
+    test('interop demo', node, args: ['--test-reporter=tap', files('demo.test.mjs')],
+      env: interop_env + {'FLOE': examples['floe'].full_path()}, depends: [pipit, examples['floe']],
+      suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 400)
+  endif
   test('interop events', node, args: ['--test-reporter=tap', files('events.test.mjs')], env: interop_env, depends: pipit,
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('interop page', node, args: ['--test-reporter=tap', files('page.test.mjs')],

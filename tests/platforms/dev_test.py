@@ -46,15 +46,25 @@ def goes_on_if_they_are_there():
     equal(status, 0)
     check("broker -c docs/examples/quickstart.conf" in said and " by c++\n" in said, said)
     check("werror=true" not in said and "brew" not in said and "was called" not in said, said)
+    equal(said.count("http://"), 1)
     equal(dev("build", programs)[0], 0)
+
+
+def only_the_demo_needs_npm():
+    programs = {"meson": MESON, "ninja": NINJA}
+    status, said = dev("demo", programs)
+    check(status == 1 and "needs Node" in said and "meson" not in said, said)
+    status, said = dev("demo", {**programs, "npm": "", "node": "", "meson": MESON + "; mkdir -p docs/examples"})
+    check(status == 0 and "+ npm install" in said and "+ exec node docs/examples/demo.mjs" in said, said)
 
 
 def an_error_of_the_compiler_is_not_blamed_on_packages():
     status, said = dev("run", {"dnf": "", "meson": MESON, "ninja": "exit 1"})
-    check(status == 1 and "dnf" not in said and "nats://" not in said, said)
+    check(status == 1 and "dnf" not in said and "http://" not in said, said)
 
 
 tap([*((f"names the packages for {manager}", partial(names_the_packages, manager, package)) for manager, package in
        [("apt-get", "libuv1-dev"), ("dnf", "libuv-devel"), ("apk", "libuv-dev"), ("brew", "libuv")]),
      ("goes on if they are there", goes_on_if_they_are_there),
+     ("only the demo needs npm", only_the_demo_needs_npm),
      ("an error of the compiler is not blamed on packages", an_error_of_the_compiler_is_not_blamed_on_packages)])

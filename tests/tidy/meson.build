@@ -18,7 +18,7 @@ if node.found() and not sanitized
   node_tools = meson.project_source_root() / 'tests/interop/node_modules'
   test('eslint', node, suite: 'tidy', timeout: 120, workdir: meson.project_source_root(),
     args: [node_tools / 'eslint/bin/eslint.js', '--config', meson.current_source_dir() / 'page/eslint.config.mjs',
-           'server/package/page', 'docs/examples/chat'])
+           'server/package/page', 'docs/examples'])
   test('types of the module for pages', node, suite: 'tidy', timeout: 120,
     args: [node_tools / 'typescript/bin/tsc', '--project', files('page/tsconfig.json')])
 endif

@@ -1,26 +1,26 @@
-// The login service of the chat. It checks a password or a session, and answers with a token for Pipit.
+// The login service of the chat, the editor and the coffee bar. It checks a password or a session, and answers with a token for Pipit.
 import { createHmac, randomUUID } from "node:crypto";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
 
 // A real service has a database, with hashes of the passwords, and limits the attempts and sizes of requests.
 const people = new Map([
-  ["ann", { password: "annann", rooms: ["lobby", "garden", "kitchen"] }],
-  ["ben", { password: "benben", rooms: ["lobby", "kitchen"] }],
-  ["mia", { password: "miamia", rooms: ["lobby", "garden", "kitchen"], role: "moderator" }],
+  ["ann", { password: "annann", rooms: ["lobby", "garden", "kitchen"], reads: ["plan"], edits: ["plan"] }],
+  ["ben", { password: "benben", rooms: ["lobby", "kitchen"], reads: ["plan"], edits: ["plan"] }],
+  ["mia", { password: "miamia", rooms: ["lobby", "garden", "kitchen"], reads: ["plan"], role: "moderator", moderates: "CHAT" }],
 ]);
 const sessions = new Map();
 const lifetime = Number(process.env.TOKEN_SECONDS ?? 3600);
 
-function tokenFor(sub, { rooms, role }) {
+function tokenFor(sub, { rooms, reads, edits, role, moderates }) {
   const encode = (part) => Buffer.from(JSON.stringify(part)).toString("base64url");
   const iat = Math.floor(Date.now() / 1000);
-  const claims = { iss: "login", aud: "chat", sub, rooms, role, iat, exp: iat + lifetime };
+  const claims = { iss: "login", aud: "chat", sub, rooms, reads, edits, role, moderates, iat, exp: iat + lifetime };
   const signed = `${encode({ alg: "HS256", typ: "JWT" })}.${encode(claims)}`;
   return `${signed}.${createHmac("sha256", process.env.CHAT_SECRET).update(signed).digest("base64url")}`;
 }
 
-createServer(async (request, response) => {
+const server = createServer(async (request, response) => {
   response.setHeader("Access-Control-Allow-Origin", "*");  // it uses no cookie
   let { name, password, session } = (await json(request).catch(() => null)) ?? {};
   if (people.has(name) && people.get(name).password === password) sessions.set(session = randomUUID(), name);
@@ -28,4 +28,5 @@ createServer(async (request, response) => {
   if (!name) return response.writeHead(401).end();
   const person = people.get(name);
   response.end(JSON.stringify({ session, token: tokenFor(name, person), rooms: person.rooms, expires_in: lifetime }));
-}).listen(8000, "127.0.0.1");
+});
+server.listen(Number(process.env.LOGIN_PORT ?? 8000), "127.0.0.1", () => console.error(`The login service is at http://127.0.0.1:${server.address().port}/`));

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Three vans on a map, and lines that you can cut. Start it, and open the address that it prints:
+"""Three vans on a map, and lines that you can cut. `./dev demo` bundles the page, and starts this program:
 
-    python3 docs/examples/fleet/fleet.py [--port 8000] [--broker build/release/pipit]
+    fleet.py PIPIT PAGES
 
 Each van has a broker of its own (van.conf), to which its sensors publish. The broker keeps what it has in an outbox, and
 passes it to a stream of the hub (hub.conf), which the page reads. Cut the line of a van, and it goes on measuring. When the
@@ -12,7 +12,6 @@ import contextlib
 import json
 import math
 import os
-import shutil
 import signal
 import socket
 import subprocess
@@ -23,7 +22,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-FILES = {"/": (HERE / "fleet.html", "text/html"), "/nats.js": (HERE.parent / "nats.js", "text/javascript")}
+FILES = {"/": ("index.html", "text/html"), "/page.js": ("page.js", "text/javascript")}
 VANS = ("ada", "ben", "cleo")
 MEASURE_S = 0.25
 STREAM = {"name": "telemetry", "subjects": ["telemetry.*"], "max_msgs_per_subject": 2000, "allow_direct": True}
@@ -156,7 +155,7 @@ class Page(BaseHTTPRequestHandler):
         if self.path not in FILES:
             return self.respond(404, "text/plain", b"no such page\n")
         file, kind = FILES[self.path]
-        return self.respond(200, kind, file.read_bytes())
+        return self.respond(200, kind, (self.server.pages / file).read_bytes())
 
     def do_POST(self) -> None:
         """/cut/ada and /mend/ada"""
@@ -173,26 +172,23 @@ class Page(BaseHTTPRequestHandler):
 class PageServer(ThreadingHTTPServer):
     hub: str  # its address for pages
     lines: dict[str, Line]
-
-
-def find_broker() -> str:
-    built = HERE.parents[2] / "build/release/pipit"
-    return str(built) if built.exists() else shutil.which("pipit") or str(built)
+    pages: Path
 
 
 def main() -> None:
     parser = argparse.ArgumentParser()
-    parser.add_argument("--port", type=int, default=8000, help="of the page; 0 is any free one")
-    parser.add_argument("--broker", default=find_broker())
+    parser.add_argument("broker")
+    parser.add_argument("pages", type=Path, help="the folder of the bundled page")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
-    with (tempfile.TemporaryDirectory() as name, PageServer(("127.0.0.1", options.port), Page) as web,
+    with (tempfile.TemporaryDirectory() as name, PageServer(("127.0.0.1", 0), Page) as web,
           Brokers(options.broker, Path(name)) as brokers):
         page = f"http://127.0.0.1:{web.server_port}"
         hub = brokers.start("hub", "hub.conf", PAGE=page)
         told = json.loads(Client(hub["nats"][0]).request("$JS.API.STREAM.CREATE.telemetry", STREAM))
         if "error" in told:
             raise SystemExit(told["error"]["description"])
+        web.pages = options.pages
         web.hub = hub["websocket"][0]
         web.lines = {van: Line(int(hub["leafnodes"][0].rpartition(":")[2])) for van in VANS}
         for van, line in web.lines.items():

@@ -1,11 +1,11 @@
-// For the module for pages and the example chat. Run from the root.
+// For the module for pages and the examples. Run from the root.
 import { createRequire } from "node:module";
 
 const require = createRequire(new URL("../../interop/", import.meta.url));
 const globals = require("globals");
 
 export default [
-  { ignores: ["docs/examples/chat/public/pipit.js"] },
+  { ignores: ["docs/examples/chat/public/pipit.js", "docs/examples/nats.js"] },
   require("@eslint/js").configs.recommended,
   { files: ["**/*.js"], languageOptions: { globals: globals.browser } },
   { files: ["**/*.mjs"], languageOptions: { globals: globals.node } },

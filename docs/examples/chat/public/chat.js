@@ -1,5 +1,6 @@
-// The page of the chat: signing in, the choice of the room, writing and bans. pipit.js is the module for pages, as `run` bundles it.
+// The page of the chat: signing in, the choice of the room, writing and moderating. pipit.js is the module for pages, as `run` bundles it.
 import { $, avatar, dayOf, element, nameOf, note, timeOf } from "./elements.js";
+import { kLoginService } from "./login.js";
 import { Pipit, SendError } from "./pipit.js";
 import { Room } from "./room.js";
 
@@ -9,10 +10,21 @@ const rooms = new Map();
 let me, current, shownPeople;
 
 const pipit = new Pipit({
-  login: "http://127.0.0.1:8000/",
+  login: kLoginService,
   onState: showState,
   onWaiting: (waiting) => { for (const room of rooms.values()) room.showWaiting(waiting); },
   onError: showError,
+});
+
+// The stream deletes a removed message, so later pages never get it. Open pages, and those that are offline, learn of it by a
+// stored notice. The last notices also cover a front whose copy still has the message.
+const removals = { sequences: new Set(), ask: askToRemove };
+pipit.follow("removed.CHAT", {
+  onMessage: ({ text }) => {
+    removals.sequences.add(Number(text));
+    for (const room of rooms.values()) room.showRemoved(Number(text));
+  },
+  onReset: () => removals.sequences.clear(),
 });
 
 function showError(error) {
@@ -21,7 +33,7 @@ function showError(error) {
     note(error.message);
   } else if (!error.isDiscarded) {
     note(`Not sent: ${error.message}`);
-    $("text").value ||= error.unsent.text;
+    if (error.unsent.subject.startsWith("chat.")) $("text").value ||= error.unsent.text;
   }
 }
 
@@ -29,6 +41,7 @@ function showState({ name, user, ban }) {
   const isOther = user?.id !== me?.id;
   me = user;
   [$("welcome").hidden, $("app").hidden] = [Boolean(user), !user];
+  $("app").classList.toggle("moderates", Boolean(user?.claims.moderates));  // the server decides by the same claim
   $("app").dataset.state = $("state").textContent = name;
   $("banner").textContent = ban ? `You are banned until ${dayOf(ban.until).replace("Today", "")} ${timeOf(ban.until)}. ${ban.reason && `Reason: ${ban.reason}`}`
     : name === "offline" ? kOffline : "";
@@ -39,7 +52,7 @@ function showState({ name, user, ban }) {
   if (isOther || String(names) !== String([...rooms.keys()])) {
     for (const room of rooms.values()) room.close();
     rooms.clear();
-    for (const roomName of names) rooms.set(roomName, new Room(pipit, roomName, draw));
+    for (const roomName of names) rooms.set(roomName, new Room(pipit, roomName, draw, removals));
     for (const room of rooms.values()) room.showWaiting(pipit.waiting);
     $("rooms").replaceChildren(...[...rooms.values()].map(({ link }) => element("li", {}, link)));
     $("logs").append(...[...rooms.values()].map(({ log }) => log));
@@ -111,6 +124,24 @@ function askToBan(identity) {
   $("ban").showModal();
 }
 
+async function remove(seq) {
+  const { error } = JSON.parse((await pipit.request("$JS.API.STREAM.MSG.DELETE.CHAT", JSON.stringify({ seq }))).text);
+  // It may be deleted already, by another moderator or by an attempt whose answer was lost.
+  if (error && !/^(no message found|sequence \d+ not found)$/.test(error.description)) throw new Error(error.description);
+  await pipit.send("removed.CHAT", String(seq));
+}
+
+function askToRemove({ seq, sender, text }) {
+  $("remove").querySelector("form").onsubmit = (event) => {
+    event.preventDefault();
+    $("remove").close();
+    remove(seq).catch((error) => note(`The message may not be removed yet, so try again: ${error.message}`));
+  };
+  $("remove-title").textContent = `Remove this message of ${nameOf(sender)}?`;
+  $("remove-text").textContent = text;
+  $("remove").showModal();
+}
+
 async function signIn(proof) {
   $("login-error").textContent = "";
   try {
@@ -129,6 +160,7 @@ $("guests").append(...["ann", "ben", "mia"].map((name) =>
   element("button", { type: "button", onclick: () => signIn({ name, password: name + name }) }, avatar(`login#${name}`), nameOf(name))));
 $("sign-out").onclick = () => pipit.signOut();
 $("ban-cancel").onclick = () => $("ban").close();
+$("remove-cancel").onclick = () => $("remove").close();
 $("show-people").onclick = () => { $("show-people").ariaExpanded = $("show-people").ariaExpanded !== "true"; };
 
 $("say").onsubmit = (event) => {
@@ -148,7 +180,7 @@ $("text").onkeydown = (event) => {
 addEventListener("keydown", (event) => {
   if (event.key === "Escape") $("show-people").ariaExpanded = "false";
   const step = event.altKey && { ArrowDown: 1, ArrowUp: -1 }[event.key], names = [...rooms.keys()];
-  if (!step || names.length === 0 || $("ban").open) return;
+  if (!step || names.length === 0 || document.querySelector("dialog[open]")) return;
   event.preventDefault();
   location.hash = names.at((names.indexOf(current?.name) + step) % names.length);
 });

@@ -2,6 +2,7 @@
 import { $, avatar, dayOf, element, isSameDay, nameOf, note, timeOf } from "./elements.js";
 
 const kTypingMs = 4000, kGroupMs = 5 * 60_000;
+const kRemoved = "Removed by a moderator";
 
 // Without a storage, or with a full one, a reload forgets what was read.
 function withStorage(use) {
@@ -21,6 +22,8 @@ export class Room {
   #pipit;
   #me;
   #feed;
+  #removals;
+  #bodies = new Map();  // of the rows, by the sequences of their messages
   #subscriptions;
   #first;  // the oldest message that is shown, and its row
   #last;
@@ -38,7 +41,9 @@ export class Room {
   #observer;
 
   // Calls `changed` when a message has arrived, or when the people or the typists have changed.
-  constructor(pipit, name, changed) {
+  // `removals` has the sequences of removed messages, and `ask(message)`, which offers a moderator to remove one.
+  constructor(pipit, name, changed, removals) {
+    this.#removals = removals;
     [this.#pipit, this.#me, this.name, this.subject] = [pipit, pipit.state.user.id, name, `chat.${name}`];
     this.#readKey = `read ${this.#me} ${name}`;
     this.#readUntil = Number(withStorage((storage) => storage.getItem(this.#readKey)));
@@ -97,10 +102,19 @@ export class Room {
     for (const { id, text } of own.filter((message) => !this.#waitingRows.has(message.id))) {
       const discard = element("button", { onclick: () => { this.#pipit.discard(id); this.#removeWaiting(id); } }, "Discard");
       this.#waitingRows.set(id, this.#waiting.appendChild(element("li", { className: "message own" },
-        element("p", { className: "text", dir: "auto" }, text), element("small", {}, "Waiting to be sent", discard))));
+        element("div", { className: "body" }, element("p", { className: "text", dir: "auto" }, text)),
+        element("small", {}, "Waiting to be sent", discard))));
     }
     // The acknowledgement may arrive a moment before the message, and the row should not blink.
     for (const id of this.#waitingRows.keys()) if (!own.some((message) => message.id === id)) setTimeout(() => this.#removeWaiting(id), 1000);
+  }
+
+  // Replaces the text of a message, if this room shows it.
+  showRemoved(seq) {
+    const body = this.#bodies.get(seq);
+    if (body?.contains(document.activeElement)) this.log.focus();
+    body?.replaceChildren(element("p", { className: "text removed" }, kRemoved));
+    if (seq === this.#last?.seq) this.#preview.textContent = kRemoved;
   }
 
   #removeWaiting(id) {
@@ -116,18 +130,22 @@ export class Room {
   }
 
   #row(message, previous) {
-    const { sender, time, text, gap } = message, isOwn = sender === this.#me;
+    const { seq, sender, time, text, gap } = message, isOwn = sender === this.#me;
+    const body = element("div", { className: "body" }, element("p", { className: "text", dir: "auto" }, text),
+      element("button", { className: "remove", title: "Remove", ariaLabel: `Remove this message of ${nameOf(sender)}`, onclick: () => this.#removals.ask(message) }));
+    this.#bodies.set(seq, body);
+    if (this.#removals.sequences.has(seq)) this.showRemoved(seq);
     const isNewDay = !previous || !isSameDay(previous.time, time);
     const continues = !isNewDay && !gap && previous.sender === sender && time - previous.time < kGroupMs;
     return element("li", { className: `message${isOwn ? " own" : ""}${continues ? " continues" : ""}` },
       gap || isNewDay ? element("span", { className: "divider" }, gap ? "Some messages may have expired" : dayOf(time)) : "",
       avatar(sender),
       element("span", { className: "meta" }, element("b", {}, nameOf(sender)), element("time", { dateTime: time.toISOString() }, timeOf(time))),
-      element("p", { className: "text", dir: "auto" }, text));
+      body);
   }
 
   #append(message) {
-    const { id, sender, time, text } = message, isOwn = sender === this.#me;
+    const { id, seq, sender, time, text } = message, isOwn = sender === this.#me;
     const row = this.#messages.appendChild(this.#row(message, this.#last));
     this.#first ??= { message, row };
     this.#last = message;
@@ -135,7 +153,7 @@ export class Room {
     else if (time > this.#readUntil) this.#setUnread(this.unread + 1);
     clearTimeout(this.typists.get(sender));
     this.typists.delete(sender);
-    this.#preview.textContent = `${isOwn ? "You" : nameOf(sender)}: ${text}`;
+    this.#preview.textContent = this.#removals.sequences.has(seq) ? kRemoved : `${isOwn ? "You" : nameOf(sender)}: ${text}`;
     this.#time.textContent = isSameDay(time, new Date()) ? timeOf(time) : dayOf(time);
   }
 
@@ -148,6 +166,7 @@ export class Room {
 
   #clear() {
     this.#first = this.#last = undefined;
+    this.#bodies.clear();
     this.#messages.ariaLive = "off";
     for (const part of [this.#messages, this.#preview, this.#time]) part.replaceChildren();
     this.#setUnread(0);

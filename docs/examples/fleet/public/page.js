@@ -1,46 +1,5 @@
-<!doctype html>
-<!-- The page of fleet.py: a map of the vans, and a button for each that cuts its line. -->
-<html lang="en">
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<title>Fleet</title>
-<style>
-  :root { color-scheme: light dark; --ink: #1f2933; --soft: #66727f; --page: #f3f5f7; --card: #fff; --line: #dde3e8;
-          --land: #e8eee4; --road: #fff; --late: #d9822b; --bad: #b3372b; }
-  @media (prefers-color-scheme: dark) {
-    :root { --ink: #e6ebef; --soft: #9aa7b3; --page: #12171c; --card: #1b2229; --line: #2c363f; --land: #1d2a24;
-            --road: #2f3d44; --late: #f0a75a; --bad: #f0958b; }
-  }
-  * { box-sizing: border-box; }
-  body { font: 16px/1.5 system-ui, sans-serif; color: var(--ink); background: var(--page); max-width: 62rem;
-         margin: 0 auto; padding: 1.25rem 1rem; }
-  h1 { font-size: 1.5rem; margin: 0; }
-  p { margin: 0 0 1rem; color: var(--soft); }
-  svg { display: block; width: 100%; max-height: 58vh; background: var(--land); border: 1px solid var(--line); border-radius: 1rem; }
-  svg .road { fill: none; stroke: var(--road); stroke-width: 16; stroke-linejoin: round; }
-  svg text { font: 600 20px system-ui, sans-serif; fill: var(--ink); text-anchor: middle; }
-  .late { fill: var(--late) !important; }
-  .away { opacity: .45; }
-  #vans { display: grid; grid-template-columns: repeat(auto-fit, minmax(16rem, 1fr)); gap: .9rem; margin-top: 1rem; }
-  #vans section { background: var(--card); border: 1px solid var(--line); border-radius: 1rem; padding: .9rem 1.1rem; }
-  #vans h2 { font-size: 1.1rem; margin: 0; display: flex; align-items: center; gap: .5rem; }
-  #vans i { width: .8rem; height: .8rem; border-radius: 50%; }
-  #vans output { display: block; color: var(--soft); font-size: .92rem; min-height: 3em; }
-  button { font: inherit; color: inherit; padding: .45rem .9rem; border-radius: .6rem; border: 1px solid var(--line);
-           background: var(--page); cursor: pointer; width: 100%; }
-  .cut button { border-color: var(--bad); color: var(--bad); font-weight: 600; }
-</style>
-
-<h1>Fleet</h1>
-<p id="status" role="status">connecting …</p>
-<svg viewBox="0 0 1000 600" role="img" aria-label="Map of the vans">
-  <g id="roads"></g><g id="trails"></g><g id="markers"></g>
-</svg>
-<div id="vans"></div>
-
-<script src="nats.js"></script>
-<script>
-"use strict";
+// The page of fleet.py. It follows the hub's stream, and draws each measurement on the map.
+import { Pipit } from "pipit-page";
 
 const kColours = ["#2f6fde", "#1f9d68", "#a04bd1"];
 const kTrail = 160;      // points of a van on the map
@@ -88,11 +47,11 @@ class Van {
     this.show();
   }
 
-  take({ number, time, x, y, celsius }) {
+  take({ number, time, x, y, celsius }, storedAt) {
     if (this.next !== undefined && number !== this.next) ++this.missing;
     this.next = number + 1;
     ++this.arrived;
-    const isLate = Date.now() / 1000 - time > kLateS;
+    const isLate = storedAt / 1000 - time > kLateS;
     if (isLate) ++this.late;
     this.celsius = celsius;
     const point = draw(element("trails"), "circle", { cx: x, cy: y, r: isLate ? 5 : 4, fill: this.colour });
@@ -116,11 +75,12 @@ class Van {
 async function open() {
   const { server, vans: known } = await (await fetch("fleet")).json();
   const vans = Object.fromEntries(known.map((van, i) => [van.name, new Van(van, kColours[i])]));
-  const nats = new Nats(server);
-  nats.subscribe("telemetry.*", ({ subject, text }) => vans[subject.split(".")[1]]?.take(JSON.parse(text)));
-  nats.onconnect = () => { element("status").textContent = "Cut a line, wait, and mend it. Orange: measured without a line."; };
-  nats.ondisconnect = (reason) => { element("status").textContent = `No hub: ${reason}`; };
+  const pipit = new Pipit({ servers: server, onState: ({ name }) => {
+    element("status").textContent = name === "online" ? "Cut a line, wait, and mend it. Orange: measured without a line." : `The hub: ${name}.`;
+  } });
+  pipit.follow("telemetry.*", {
+    last: kTrail * known.length,
+    onMessage: ({ subject, text, time }) => vans[subject.split(".")[1]]?.take(JSON.parse(text), time),
+  });
 }
 open().catch((error) => { element("status").textContent = error.message; });
-</script>
-</html>

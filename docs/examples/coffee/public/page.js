@@ -1,0 +1,87 @@
+// The page of the coffee bar. It asks the services of bar.mjs by `request`, which never repeats an order.
+import { Pipit } from "pipit-page";
+import { kLoginService } from "./login.js";
+
+const $ = (id) => document.getElementById(id);
+const status = (text = "") => { $("status").textContent = text; };
+const price = new Intl.NumberFormat([], { style: "currency", currency: "EUR" });
+const nameOf = (name) => name.replace(/^./u, (first) => first.toUpperCase());
+
+function make(tag, properties, ...children) {
+  const made = Object.assign(document.createElement(tag), properties);
+  made.append(...children);
+  return made;
+}
+
+const pipit = new Pipit({ login: kLoginService, onState: showState, onError: (error) => status(error.message) });
+const orders = new Map();  // the rows, by the numbers of their orders
+let me, notifications;
+
+async function showState({ name, user }) {
+  [$("login").hidden, $("head").hidden, $("bar").hidden] = [Boolean(user), !user, !user];
+  status(name === "offline" ? "No connection." : "");
+  if (user?.claims.sub !== me) {
+    me = user?.claims.sub;
+    orders.clear();
+    $("orders").replaceChildren();
+    notifications?.stop();
+    if (!me) return;
+    notifications = pipit.subscribe(`notify.${me}`, ({ text }) => showReady(JSON.parse(text)));
+    $("who").textContent = nameOf(me);
+    $("tries").replaceChildren(...forbidden(me === "ann" ? "ben" : "ann").map(attempt));
+  }
+  if (name !== "online") return;
+  const menu = JSON.parse((await pipit.request("menu")).text);
+  $("menu").replaceChildren(...menu.map(([drink, cost]) =>
+    make("button", { onclick: () => order(drink) }, make("b", {}, drink), make("span", {}, price.format(cost)))));
+}
+
+async function order(drink) {
+  try {
+    const answer = JSON.parse((await pipit.request(`order.${me}`, drink)).text);
+    status(answer.error);
+    if (answer.error) return;
+    orders.set(answer.order, make("li", {}, make("span", {}, `No. ${answer.order}, ${answer.drink}`), make("em", {}, "in the making")));
+    $("orders").prepend(orders.get(answer.order));
+  } catch (error) {
+    status(error.code === 504 ? "The bar has not answered. The order may have been placed." : "The order was not placed.");
+  }
+}
+
+function showReady({ order: number, text }) {
+  const row = orders.get(number);
+  if (!row) return status(text);  // it was ordered in another window
+  row.className = "ready";
+  row.lastChild.textContent = text;
+}
+
+// Rejects if the server refuses the subscription.
+async function listen(subject) {
+  let refusal;
+  const nats = await pipit.connected(), subscription = nats.subscribe(subject, { callback: (error) => { refusal ??= error; } });
+  await nats.flush();
+  subscription.unsubscribe();
+  if (refusal) throw refusal;
+}
+
+// The server refuses each of these, whatever the page's script tries.
+const forbidden = (other) => [
+  [`Order as ${nameOf(other)}`, () => pipit.request(`order.${other}`, "Espresso")],
+  [`Read ${nameOf(other)}'s notifications`, () => listen(`notify.${other}`)],
+  ["Read everything", () => listen(">")],
+  ["Answer all orders", () => listen("order.*")],
+  [`Send ${nameOf(other)} a notification`, () => pipit.request(`notify.${other}`, "{}")],
+];
+
+function attempt([title, act]) {
+  const outcome = make("output"), show = (className, textContent) => Object.assign(outcome, { className, textContent });
+  const onclick = () => act().then(() => show("", "The server allowed it!"), (error) => show("refused", error.message));
+  return make("li", {}, make("button", { onclick }, title), outcome);
+}
+
+$("login").onsubmit = (event) => {
+  event.preventDefault();
+  pipit.signIn(Object.fromEntries(new FormData($("login"))))
+    .catch((error) => status(error.code === 401 ? "The name or the password is wrong." : "The login service does not answer."));
+};
+$("leave").onclick = () => pipit.signOut();

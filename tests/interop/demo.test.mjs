@@ -1,0 +1,356 @@
+// The examples of `./dev demo` in a real browser, reached by the links of the gallery. chat.test.mjs has more on the chat, and
+// tests/examples/floe_test.py more on the game's server.
+//
+//   PIPIT_SERVER=build/debug/pipit FLOE=build/debug/docs/examples/floe node --test-reporter=tap demo.test.mjs
+//
+// With PICTURES=folder it leaves there what the pages look like, and the gallery's pictures as NAME.webp.
+import { wsconnect } from "@nats-io/nats-core";
+import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, mkdtempSync, readFileSync, readdirSync, readlinkSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, afterEach, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { WebSocket } from "ws";
+import { Awareness, encodeAwarenessUpdate } from "y-protocols/awareness";
+import { Doc } from "yjs";
+import { Chromium } from "./chromium.mjs";
+import { kTimeLimitMs, within } from "./deadline.mjs";
+
+globalThis.WebSocket ??= WebSocket;
+const pictures = process.env.PICTURES;
+const here = (name) => fileURLToPath(new URL(name, import.meta.url));
+const root = realpathSync(mkdtempSync(join(tmpdir(), "pipit-demo-"))), examples = join(root, "docs/examples");
+for (const part of ["docs/examples", "server/package/page"])
+  cpSync(here(`../../${part}`), join(root, part), { recursive: true, filter: (path) => !/\/(node_modules|streams)$/.test(path) });
+symlinkSync(here("node_modules"), join(examples, "node_modules"));
+
+function startDemo(folder, floe) {
+  const child = spawn(process.execPath, [join(examples, "demo.mjs"), process.env.PIPIT_SERVER, floe, join(root, folder)]);
+  child.said = "";
+  child.closed = once(child, "close");
+  for (const output of [child.stdout, child.stderr]) output.on("data", (chunk) => { child.said += chunk; });
+  return child;
+}
+
+const demo = startDemo("demo", process.env.FLOE);
+const chromium = await Chromium.start();
+after(async () => {
+  demo.kill();
+  await chromium.close();
+  await within(demo.closed, "end of the demo");
+  rmSync(root, { recursive: true, force: true });
+});
+let gallery, links, windows = [];
+
+async function open(address) {
+  // The small client gives the server five seconds for an answer, which an overloaded machine may exceed.
+  windows.push(await chromium.open(address, { first: `globalThis.errors = [];
+    addEventListener("error", ({ message }) => errors.push(message));
+    addEventListener("unhandledrejection", ({ reason }) => errors.push(String(reason)));
+    console.error = (...words) => errors.push(words.join(" "));
+    addEventListener("DOMContentLoaded", () => { if (typeof nats === "object") nats.limitMs = 60_000; })` }));
+  return windows.at(-1);
+}
+
+afterEach(async () => {
+  const errors = [];
+  for (const window of windows.splice(0).reverse()) {  // each was opened through the one before it
+    chromium.show(window);
+    errors.push(...await chromium.evaluate("errors"));
+    await chromium.closeWindow();
+  }
+  deepEqual(errors, []);
+});
+
+const until = (condition) => chromium.evaluate(`new Promise((resolve) => {
+  const timer = setInterval(() => { if (${condition}) resolve(clearInterval(timer)); }, 50);
+})`).catch((error) => { throw new Error(`${condition}: ${error.message}`); });
+const find = (selector) => `document.querySelector(${JSON.stringify(selector)})`;
+const textsOf = (selector) => `[...document.querySelectorAll(${JSON.stringify(selector)})].map((one) => one.textContent)`;
+const says = (selector, pattern) => until(`${pattern}.test(${find(selector)}?.textContent)`);
+const click = (selector) => until(`${find(selector)}?.offsetParent && !${find(selector)}.click()`);
+
+// Nothing is cut off on a phone. `isPortrait`: this is also the example's picture in the gallery.
+async function look(name, isPortrait = true) {
+  for (const [width, height] of pictures ? [[390, 760], [960, 600]] : [[390, 760]]) {
+    await chromium.emulateTouch(width < 500);
+    for (const scheme of pictures ? ["dark", "light"] : ["light"]) {
+      await chromium.prefer(scheme);
+      if (pictures && await chromium.evaluate(`Boolean(${find("canvas")})`)) await chromium.picture(width, height).then(() => sleep(100));  // canvases are drawn again
+      const picture = await chromium.picture(width, height);
+      if (pictures) writeFileSync(join(pictures, `${name}-${width}-${scheme}.png`), picture);
+    }
+    ok(await chromium.evaluate("document.documentElement.scrollWidth") <= width, `${name} is too wide for ${width}`);
+  }
+  if (!pictures || !isPortrait) return;
+  const small = await chromium.evaluate(`(async () => {
+    const png = await (await fetch("data:image/png;base64,${readFileSync(join(pictures, `${name}-960-light.png`), "base64")}")).blob();
+    const canvas = Object.assign(document.createElement("canvas"), { width: 600, height: 375 });
+    canvas.getContext("2d").drawImage(await createImageBitmap(png, { resizeWidth: 600, resizeHeight: 375, resizeQuality: "high" }), 0, 0);
+    return canvas.toDataURL("image/webp", 0.7).split(",")[1];
+  })()`);
+  writeFileSync(join(pictures, `${name}.webp`), small, "base64");
+}
+
+const kLinks = `Object.fromEntries([...document.querySelectorAll(".cards a")].map(({ id, href }) => [id, href]))`;
+
+test("it prints one address, whose gallery has a picture and a link on loopback for each example", async () => {
+  await within(Promise.race([once(demo.stdout, "data"), demo.closed]), "start of the demo");
+  equal(demo.said.match(/http:\S+/g)?.length, 1, demo.said);
+  await open(gallery = /http:\S+/.exec(demo.said)[0]);
+  await until(`${find("#hint")}.hidden`);
+  links = await chromium.evaluate(kLinks);
+  equal(Object.keys(links).length, 9);
+  for (const link of [...Object.values(links), await chromium.evaluate(`${find("#monitor")}.href`)]) {
+    match(link, /^http:\/\/127\.0\.0\.1:\d+\//);
+    equal((await fetch(link)).status, 200, link);
+  }
+  await look("gallery", false);
+  deepEqual(await chromium.evaluate("[...document.images].map((image) => image.naturalWidth)"), Array(9).fill(600));
+});
+
+test("with the addresses of ./dev run, the gallery links only to the pages that need no npm", async () => {
+  cpSync(join(examples, "addresses.json"), join(root, "demo/gallery/docs/examples/addresses.json"));
+  await open(gallery);
+  await says("#nats", /4222/);
+  deepEqual(Object.entries(await chromium.evaluate(kLinks)).filter(([, link]) => link).map(([id]) => id), ["draw", "notifications", "hello"]);
+  await look("gallery-of-run", false);
+  await open(links.hello);
+  await says("#status", /listening to hello/);
+  await click("#publish button");
+  await says("#messages", /Hello from a browser/);
+  await look("hello");
+});
+
+test("the examples name the versions that these tests use", () => {
+  const tested = JSON.parse(readFileSync(here("package.json"))).devDependencies;
+  for (const [name, version] of Object.entries(JSON.parse(readFileSync(join(examples, "package.json"))).dependencies)) equal(version, tested[name], name);
+});
+
+test("editors see each other's text and cursors, and merge what was written offline; a reader changes nothing", async () => {
+  const kText = `[...document.querySelectorAll(".cm-line")].map((line) => {
+    const copy = line.cloneNode(true);
+    for (const caret of copy.querySelectorAll(".cm-ySelectionCaret")) caret.remove();
+    return copy.textContent;
+  }).join("\\n")`;
+  const has = (text) => until(`${kText}.includes(${JSON.stringify(text)})`);
+  async function enter(name, state) {
+    const window = await open(links.editor);
+    await chromium.keepFocus();
+    if (pictures && name === "ann") await look("editor-welcome", false);
+    await click(`#guests [name=${name}]`);
+    await says("#state", state);
+    return window;
+  }
+  const ann = await enter("ann", /Saved/), ben = await enter("ben", /Saved/);
+  await chromium.type("At the old bridge");
+  chromium.show(ann);
+  await has("At the old bridge");
+  await says(".cm-ySelectionInfo", /^Ben$/);
+  await click("#line");
+  await says("#banner", /You are offline/);
+  await chromium.press("Home", { control: true });
+  for (const key of ["ArrowDown", "ArrowDown", "End"]) await chromium.press(key);
+  const addition = pictures ? " Even offline." : " Even <b>offline</b>.";
+  await chromium.type(addition);
+  chromium.show(ben);
+  await chromium.type(", at eleven");
+  await says("#state", /Saved/);
+  ok(!(await chromium.evaluate(kText)).includes(addition));
+  chromium.show(ann);
+  await click("#line");
+  await has("At the old bridge, at eleven");
+  await says("#state", /Saved/);
+  const merged = await chromium.evaluate(kText);
+  equal(merged.split("# Picnic").length, 2);
+
+  await enter("mia", /Read only/);
+  await chromium.type("scribble");
+  await has(addition);
+  equal(await chromium.evaluate(kText), merged);
+  await until(`${textsOf("#people li")}.join("") === "ABM" && ${textsOf(".cm-ySelectionInfo")}.length === 2`);
+  await look("editor");
+
+  // A reader's page may claim anything about its cursor.
+  const login = /http[^"]+/.exec(await (await fetch(`${links.editor}login.js`)).text())[0];
+  const { token } = await (await fetch(login, { method: "POST", body: '{"name":"mia","password":"miamia"}' })).json();
+  const nats = await wsconnect({ servers: links.editor.replace("http", "ws"), token, inboxPrefix: "_INBOX.mia" });
+  try {
+    const start = { type: null, tname: "text", item: null, assoc: -1 };
+    for (const state of [{ user: 7, cursor: { anchor: { item: 1 }, head: {} } },
+                         { user: { name: "<i>Eve</i>", color: "red; position: fixed" }, cursor: { anchor: start, head: start } }]) {
+      const awareness = new Awareness(new Doc());
+      awareness.setLocalState(state);
+      nats.publish("doc.plan.cursors", Uint8Array.of(0, ...encodeAwarenessUpdate(awareness, [awareness.clientID])));
+      awareness.destroy();
+    }
+    await rejects(nats.request("doc.plan.edits", "", { timeout: kTimeLimitMs }), /Permissions Violation/);
+  } finally {
+    await nats.close();
+  }
+  await until(`${textsOf(".cm-ySelectionInfo")}.includes("<i>Eve</i>")`);
+  equal(await chromium.evaluate(find('.cm-content :is(b, i, [style*="fixed"])')), null);
+  await click("#sign-out");
+  await until(`!${find("#welcome")}.hidden && !${find(".cm-editor")}`);
+});
+
+test("a player steers a bird by the keyboard and by touch", async () => {
+  await open(links.floe);
+  await chromium.picture(390, 760);
+  if (pictures) await look("floe-welcome", false);
+  await click("#play");
+  await says("#scores .own", /^Robinyou/);
+  // A spectator sees what the server has made of the controls.
+  const user = "0".repeat(32), nats = await wsconnect({ servers: links.floe.replace("http", "ws"), user, pass: "" });
+  const birdIs = (holds) => within((async () => {
+    for await (const message of nats.subscribe("game.world")) if (holds(message.json().birds[0])) return;
+  })(), String(holds));
+  try {
+    const key = (type, code) => chromium.evaluate(`dispatchEvent(new KeyboardEvent("${type}", { code: "${code}" }))`);
+    await key("keydown", "ArrowUp");
+    await birdIs(({ heading }) => heading[1] === -100);
+    await key("keyup", "ArrowUp");
+    await chromium.picture(390, 760);
+    await chromium.emulateTouch(true);
+    await chromium.touch("touchStart", [[100, 400]]);
+    await chromium.touch("touchMove", [[100, 480]]);
+    await birdIs(({ heading }) => heading[1] === 100);
+    const button = await chromium.evaluate(`(({ x, y }) => [x + 40, y + 40])(${find("#dash")}.getBoundingClientRect())`);
+    // A bird in the water cannot dash, so the second finger taps until it does.
+    for (const dashed = birdIs(({ chargeMs }) => chargeMs > 0).then(() => true); ;) {
+      await chromium.touch("touchStart", [[100, 480], button]);
+      await chromium.touch("touchEnd", []);
+      if (await Promise.race([dashed, sleep(300)])) break;
+    }
+    if (pictures) await birdIs(({ swimMs }) => swimMs > 0).then(() => birdIs(({ swimMs }) => swimMs === 0));
+  } finally {
+    await nats.close();
+  }
+  await look("floe");
+});
+
+test("a moderator removes a message from an open page, and a later page never gets it", async () => {
+  async function enter(number) {
+    const window = await open(`${links.chat}#lobby`);
+    await click(`#guests button:nth-child(${number})`);
+    await says("#state", /online/);
+    await until(`!${find(".start")}.hidden`);
+    return window;
+  }
+  async function say(window, text) {
+    chromium.show(window);
+    await chromium.evaluate(`${find("#text")}.value = ${JSON.stringify(text)}; ${find("#say")}.requestSubmit()`);
+    await until(`${textsOf(".messages .text")}.includes(${JSON.stringify(text)})`);
+  }
+  const ben = await enter(2), mia = await enter(3);
+  const kept = ["Is the picnic still on for Saturday?", "It is. Shall we meet at the old bridge?", "Perfect, eleven o'clock."];
+  await say(ben, kept[0]);
+  await say(mia, kept[1]);
+  await say(ben, "Buy <b>cheap</b> watches");
+  equal(await chromium.evaluate(`${find(".remove")}.offsetParent`), null);
+  chromium.show(mia);
+  await click(".messages li:nth-child(3) .remove");
+  await says("#remove-text", /^Buy <b>cheap<\/b> watches$/);
+  if (pictures) await look("chat-remove", false);
+  await click("#remove .danger");
+  chromium.show(ben);
+  await says(".messages li:nth-child(3)", /Removed by a moderator$/);
+  ok(!await chromium.evaluate("document.body.textContent.includes('watches')"));
+  await say(ben, kept[2]);
+  deepEqual(await chromium.evaluate(textsOf(".divider")), ["Today"]);
+  chromium.show(mia);
+  await look("chat");
+  await enter(1);
+  deepEqual(await chromium.evaluate(textsOf(".messages .text")), kept);
+});
+
+test("the dashboard shows all prices, and keeps them current", async () => {
+  await open(links.prices);
+  await says("#count", /^500$/);
+  const first = await chromium.evaluate(`${find("#price")}.textContent`);
+  await until(`${find("#price")}.textContent !== "${first}" && /^[1-9]/.test(${find("#rate")}.textContent)`);
+  if (pictures) await until(`${find("polyline")}.points.length > 8`);
+  await look("prices");
+});
+
+test("a guest of the coffee bar orders in its own name, and may do nothing else", async () => {
+  await open(links.coffee);
+  for (const [password, selector, pattern] of [["tea", "#status", /is wrong/], ["annann", "#menu", /Flat white/]]) {
+    await chromium.evaluate(`${find("[name=password]")}.value = "${password}"; ${find("#login")}.requestSubmit()`);
+    await says(selector, pattern);
+  }
+  await click("#menu button");
+  await says("#orders", /Your flat white is ready/);
+  await chromium.evaluate('for (const button of document.querySelectorAll("#tries button")) button.click()');
+  await until(`${textsOf("#tries output")}.every(Boolean)`);
+  deepEqual(await chromium.evaluate(textsOf("#tries .refused")), [
+    'Publish to "order.ben"', 'Subscription to "notify.ben"', 'Subscription to ">"', 'Subscription to "order.*"', 'Publish to "notify.ben"',
+  ].map((what) => `Permissions Violation for ${what}`));
+  await look("coffee");
+  for (const token of [undefined, "eyJhbGciOiJub25lIn0.e30."])
+    await rejects(wsconnect({ servers: links.coffee.replace("http", "ws"), token }), /Authorization Violation/);
+});
+
+test("what a van measures without a line arrives later, once and in order", async () => {
+  await open(links.fleet);
+  await says("#vans section", /[1-9]\d* measurements arrived/);
+  await click("#vans button");
+  await says("#vans section", /No line/);
+  await sleep(3000);  // the page calls a measurement late after two seconds
+  await click("#vans button");
+  await says("#vans section", /[1-9]\d* of them later, 0 missing/);
+  await look("fleet");
+});
+
+if (pictures) test("pictures of the pages that examples.test.mjs tests", async () => {
+  await open(links.notifications);
+  await says("#status", /connected to/);
+  for (const text of ["The build is green", "Lunch at noon?", "The kettle boils"]) {
+    await chromium.evaluate(`{ const form = ${find("#send")}; form.to.value = "ann"; form.text.value = "${text}"; form.requestSubmit(); }`);
+    await says("#list", new RegExp(text));
+  }
+  await look("notifications");
+  await open(links.draw);
+  await says("#status", /connected to/);
+  const curves = [[1, "250 + 90 * Math.cos(t), 220 + 90 * Math.sin(t)"], [2, "190 * t, 700 - 70 * Math.sin(1.5 * t)"], [3, "190 * t, 810 + 18 * Math.sin(6 * t)"],
+                  [0, "800 + 190 * Math.sin(t) ** 3, 300 - 155 * Math.cos(t) + 60 * Math.cos(2 * t) + 24 * Math.cos(3 * t)"]];
+  for (const [colour, curve] of curves) await chromium.evaluate(`{
+    const sheet = ${find("#sheet")}, { left, top, width } = sheet.getBoundingClientRect();
+    sheet.setPointerCapture = () => {};
+    ${find("#colours")}.children[${colour}].click();
+    for (let step = 0; step <= 101; ++step) {
+      const t = step * Math.PI / 50, [x, y] = [${curve}];
+      sheet.dispatchEvent(new PointerEvent(step === 0 ? "pointerdown" : step > 100 ? "pointerup" : "pointermove",
+                                           { clientX: left + x * width / 1200, clientY: top + y * width / 1200 }));
+    }
+  }`);
+  await until("lines.length === 4");
+  await look("draw");
+});
+
+// The processes whose working folder is in `folder`.
+const processesIn = (folder) => readdirSync("/proc").filter((pid) => {
+  try {
+    return readlinkSync(`/proc/${pid}/cwd`).startsWith(join(root, folder));
+  } catch {
+    return false;
+  }
+});
+
+test("Ctrl-C ends all that it has started", async () => {
+  ok(processesIn("demo").length >= 10);
+  demo.kill("SIGINT");
+  equal((await within(demo.closed, "end of the demo"))[0], 0, demo.said);
+  deepEqual(processesIn("demo"), []);
+});
+
+test("if an example cannot start, it says which, and ends the others", async () => {
+  const broken = startDemo("broken", join(root, "missing"));
+  equal((await within(broken.closed, "end of the demo"))[0], 1);
+  match(broken.said, /^floe: .*ENOENT/s);
+  deepEqual(processesIn("broken"), []);
+});
