@@ -110,11 +110,16 @@ def the_program_of_the_readme_runs(debian):
 
 
 def the_first_command_starts_a_broker(debian):
-    start, test = lines(README, "Pipit")
+    start, demo, test = lines(README, "Pipit")
+    check(demo.startswith("./dev demo "), demo)  # demo.test.mjs runs what it starts
     check(test.startswith("./dev test "), test)  # the first step of `./dev all`
     with debian.serving(start) as said:
-        debian.run(f"nats --server {re.search(r'nats://[0-9.:]+', said)[0]} publish hello world")
-        equal([(debian.root / page).is_file() for page in re.findall(r"file:///(\S+)", said)], [True] * 4)
+        def fetched(address):
+            return debian.run(f"python3 -c 'import urllib.request as web; print(web.urlopen(\"{address}\").read().decode())'")
+
+        gallery = re.search(r"Open (http://\S+)", said)[1]
+        equal(fetched(gallery).count("<img "), 9)
+        debian.run(f"nats --server {json.loads(fetched(gallery + 'addresses.json'))['nats']} publish hello world")
 
 
 def the_package_starts_its_service(debian, folder):

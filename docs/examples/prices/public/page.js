@@ -11,7 +11,7 @@ const pipit = new Pipit({ nats: { inboxPrefix: "_INBOX.page" }, onState: showSta
 const latest = new Latest(pipit, "price.*");
 const sheet = $("shares").getContext("2d", { alpha: false });
 const shares = new Map();  // by name: {price, change, points, place}
-const changed = new Set();  // shares whose tiles are out of date
+const changed = new Set();  // subjects whose tiles are out of date
 let names = [], columns, tileWidth, colours, stopReading;
 let updates = 0, countedAt = performance.now(), newest;
 
@@ -20,19 +20,19 @@ function showState({ name }) {
     : name === "offline" ? "No connection. These are the last known prices." : "Connecting …";
 }
 
-// Only keeps what has arrived, so drawing costs the same however much that is.
-function take(subjects) {
-  const { values } = latest;
-  for (const subject of subjects) {
-    const message = values.get(subject), name = subject.slice("price.".length);
-    if (!message) continue;
-    if (!shares.has(name)) shares.set(name, { name, points: [] });
-    const share = Object.assign(shares.get(name), JSON.parse(message.text));
-    if (share.points.push(share.price) > kPoints) share.points.shift();
-    changed.add(share);
-    newest = Math.max(newest ?? 0, message.time);
-  }
+// Only notes what has arrived, so drawing costs the same however much that is.
+function note(subjects) {
+  for (const subject of subjects) changed.add(subject);
   updates += subjects.length;
+}
+
+function take({ subject, text, time }) {
+  const name = subject.slice("price.".length);
+  if (!shares.has(name)) shares.set(name, { name, points: [] });
+  const share = Object.assign(shares.get(name), JSON.parse(text));
+  if (share.points.push(share.price) > kPoints) share.points.shift();
+  newest = Math.max(newest ?? 0, time);
+  return share;
 }
 
 // For the number of shares, the width of the window, and light or dark.
@@ -73,10 +73,11 @@ function drawChart({ price, change, points }) {
 }
 
 function draw() {
+  const taken = [...changed].flatMap((subject) => latest.values.get(subject) ?? []).map(take);
+  changed.clear();
   if (document.hidden || shares.size === 0) return;
   if (names.length !== shares.size) layOut();
-  changed.forEach(drawTile);
-  changed.clear();
+  else taken.forEach(drawTile);
   drawChart(shares.get($("choice").value));
   const now = performance.now(), ageMs = Math.max(Date.now() - newest, 0);
   if (now - countedAt < 1000) return;
@@ -88,7 +89,7 @@ function draw() {
 // A hidden tab reads nothing. When it is shown again, it gets the current prices, and not those between.
 function readIfVisible() {
   stopReading?.();
-  stopReading = document.hidden ? undefined : latest.watch(take);
+  stopReading = document.hidden ? undefined : latest.watch(note);
   [updates, countedAt] = [0, performance.now()];
 }
 
