@@ -178,7 +178,9 @@ void ReactorLoop::turn() {
   } else {
     // Not from the turn's begin: what is due at once would sleep for as long as the turn took, a whole
     // millisecond at least.
-    const int64_t left = std::max<int64_t>(deadline - net::Loop::now_ns(), 0);
+    // No event reports a step of the system's clock, by which some deadlines move.
+    const int64_t left =
+        std::clamp<int64_t>(deadline - net::Loop::now_ns(), 0, ClockWatch::kLookEveryNs);
     loop_.arm_timer((left + kNsPerMs - 1) / kNsPerMs);
   }
 }

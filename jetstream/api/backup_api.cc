@@ -181,9 +181,15 @@ std::optional<ApiError> BackupApi::finish(const SetupRef& stream, const NewStrea
       return api_error(JsErr::restore_failed,
                        "consumer " + each.config.name + ": " + fault->description);
     DeliveryState state(each.config.ack_policy, 1);
-    state.set_values(each.state);
+    DeliveryState::Values values = each.state;
+    // If this clock is behind that of the backup, waits begin now, and not when the clock has caught up.
+    const int64_t now_ns = clock_.wall_ns();
+    const auto stored = stream->store->state(stream->id);
+    if (each.created_ns > now_ns || (stored && stored.value().last_ts_ns > now_ns))
+      for (auto& [seq, pending] : values.pending) pending.at_ns = std::min(pending.at_ns, now_ns);
+    state.set_values(values);
     state.roll_back(filled.last_seq());
-    const int64_t created_ns = each.created_ns != 0 ? each.created_ns : clock_.wall_ns();
+    const int64_t created_ns = each.created_ns != 0 ? each.created_ns : now_ns;
     restored.consumers.push_back(
         {stream->consumers->make(config, created_ns, 0), std::move(state)});
   }

@@ -42,12 +42,13 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
   if (world.settings().memory->limit != 0)
     memory_.set_owner(new_consumer_owner(world.settings(), world.stream().name(), name()));
   count_memory();
-  waiting_.is_active(world.now_ns());
+  state_.use_clock(world.clock());
+  waiting_.is_active(world.now());
   if (config().flow_control) extras_.make().window.emplace();
   set_pace();
   set_keys();
   has_permit_ = !setup_->permit().empty();
-  if (!state_.pending().empty()) expire_ns_ = 1;
+  if (!state_.pending().empty()) expire_at_ = Instant::past();
 }
 
 Consumer::~Consumer() = default;
@@ -69,12 +70,12 @@ void Consumer::update(ConsumerRef setup) {
   set_keys();
   if (target) state_.expire_all();
   // The state measures a delay against ack_wait or the backoff, which may have changed.
-  for (const auto& [seq, left_ns] : delays) state_.nak(seq, left_ns, config(), world_.now_ns());
+  for (const auto& [seq, left_ns] : delays) state_.nak(seq, left_ns, config(), world_.now());
   state_.look_anew();
   if (extras_ && config().priority_policy != PriorityPolicy::pinned_client) extras_->pin.reset();
   set_pace();
   was_paused_ = false;
-  expire_ns_ = 1;
+  expire_at_ = Instant::past();
   world_.wake(*this);
 }
 
@@ -107,7 +108,7 @@ void Consumer::advise(const Advisory& advisory) {
 
 void Consumer::unpin(std::string_view group, std::string_view reason) {
   const ConsumerPlace place{world_.settings(), world_.stream().name(), name()};
-  advise(pin_advisory(place, world_.now_ns(), group, {}, reason));
+  advise(pin_advisory(place, world_.date_ns(), group, {}, reason));
   if (extras_) extras_->pin.reset();
   world_.wake(*this);
 }
@@ -148,7 +149,7 @@ size_t Consumer::messages_went() {
   }
   if (jobs_ && jobs_->keys() != nullptr && jobs_->keys()->has_invalid()) world_.wake(*this);
   if (gone.empty()) return looked;
-  acked_ns_ = world_.now_ns();
+  acked_at_ = world_.now();
   world_.wake(*this);
   return looked;
 }
@@ -157,7 +158,7 @@ void Consumer::deleted(uint64_t seq) {
   if (searching_ || seq < feed_.next_seq()) return;
   // With a filter, counting a long backlog is expensive, so a series of deletions must not repeat it each time.
   constexpr uint64_t kShortBacklog = 4096;
-  if (filter().takes_all() || world_.now_ns() >= recount_ns_ ||
+  if (filter().takes_all() || world_.now() >= recount_at_ ||
       stream_end() - feed_.next_seq() < kShortBacklog)
     feed_.want_recount();
 }
@@ -169,7 +170,7 @@ void Consumer::purged(uint64_t below) {
   // As a change, the purge would be applied before the pending replays are known.
   if (jobs_) noted_bytes_ = SIZE_MAX / 2, jobs_->invalidate(UINT64_MAX);
   for (const uint64_t seq : find_gone()) state_.removed(seq);
-  if (state_.pending().size() < before) acked_ns_ = world_.now_ns();
+  if (state_.pending().size() < before) acked_at_ = world_.now();
   forget_search();  // what it brings was counted before
   feed_.drop_lasts(world_.stream(), world_.recent());
   feed_.recount(world_.stream(), filter(), world_.recent());
@@ -188,7 +189,7 @@ void Consumer::tell() {
   for (const ConsumerEvent& event : std::exchange(transient_->events, {})) {
     const std::string subject = subject_of(place, event.kind);
     if (!world_.is_heard(subject)) continue;
-    world_.publish({subject, {}, {}, event_json(place, world_.now_ns(), event)});
+    world_.publish({subject, {}, {}, event_json(place, world_.date_ns(), event)});
   }
 }
 
@@ -206,13 +207,13 @@ void Consumer::set_pace() {
 void Consumer::reset(uint64_t seq, const ConsumerStart& start) {
   if (jobs_) jobs_->reset();
   state_.reset(seq);
-  extras_.make().reset_ns = world_.now_ns();
+  extras_.make().reset_ns = world_.date_ns();
   feed_ = MessageFeed(start);
   proven_from_ = start.first_seq;
   if (transient_) transient_->again.clear(), transient_->advised.clear();
   forget_search();
   looked_through_ = 0;
-  delivered_ns_ = acked_ns_ = 0;
+  delivered_at_ = acked_at_ = {};
   world_.wake(*this);
 }
 
@@ -234,7 +235,7 @@ void Consumer::note_exceeded(const DeliveryState::Exceeded& exceeded) {
 void Consumer::give_up(uint64_t seq) {
   if (jobs_ && jobs_->die(seq, Death::Reason::max_deliver)) return;
   state_.exceed(seq);
-  extras_.make().given_up_ns = world_.now_ns();
+  extras_.make().given_up_at = world_.now();
 }
 
 // Call it after tell().
@@ -244,7 +245,7 @@ void Consumer::await_advisories() {
   if (world_.await_advisories(*this, transient_->advised))
     transient_->advised.clear();
   else
-    plan(world_.now_ns() + kAskAgainNs);
+    plan(world_.now() + kAskAgainNs);
 }
 
 void Consumer::advised(const std::vector<uint64_t>& seqs, bool is_safe) {
@@ -257,16 +258,14 @@ void Consumer::advised(const std::vector<uint64_t>& seqs, bool is_safe) {
   }
   // The store refuses messages for some time after a failure.
   constexpr int64_t kAdviseAgainNs = 2'000'000'000;
-  if (!is_safe) expire_ns_ = world_.now_ns() + kAdviseAgainNs;
+  if (!is_safe) expire_at_ = world_.now() + kAdviseAgainNs;
   world_.wake(*this);
 }
 
-void Consumer::plan(int64_t at_ns) {
-  if (at_ns != 0) next_ns_ = next_ns_ == 0 ? at_ns : std::min(next_ns_, at_ns);
-}
+void Consumer::plan(Instant at) { next_at_ = earlier(next_at_, at); }
 
 Consumer::Then Consumer::run() {
-  next_ns_ = 0;
+  next_at_ = {};
   count_memory();
   const size_t bytes_of_each = DeliveryState::kBytesOfPending +
                                (jobs_ && jobs_->keys() != nullptr ? KeyOrder::kBytesOfKey : 0);
@@ -279,18 +278,18 @@ Consumer::Then Consumer::run() {
   if (lacks_right) end(PullQueue::kRevoked);
   if (jobs_) jobs_->settle();
   accept_all();
-  const int64_t now = world_.now_ns();
-  if (expire_ns_ != 0 && expire_ns_ <= now) {
+  const Instant now = world_.now();
+  if (expire_at_ && expire_at_ <= now) {
     std::vector<DeliveryState::Exceeded> exceeded;
-    expire_ns_ = state_.expire(config(), now, exceeded);
+    expire_at_ = state_.expire(config(), now, exceeded);
     for (const DeliveryState::Exceeded& each : exceeded) note_exceeded(each);
   }
-  if (pin() && pin()->until_ns <= now) unpin(pin()->group, "timeout");
+  if (pin() && pin()->until <= now) unpin(pin()->group, "timeout");
   if (config().is_push()) {
     heard_ = !lacks_right && world_.is_bound(config());
     if (heard_) waiting_.is_active(now);
     if (!heard_)
-      plan(now + std::clamp((now - waiting_.active_ns()) / 8, kFirstLookNs, kLastLookNs));
+      plan(now + std::clamp((now - waiting_.active_at()) / 8, kFirstLookNs, kLastLookNs));
   }
   if (transient_) tell();
   if (jobs_) jobs_->prepare(!searching_);
@@ -303,14 +302,14 @@ Consumer::Then Consumer::run() {
   if (rests && !searching_) feed_.rest();
   // Its read-ahead counts as free, so a stalled consumer has to notice when memory becomes short.
   if (memory_.owner() != nullptr && feed_.ahead_bytes() != 0) plan(now + kCheckReadAheadNs);
-  if (pin()) plan(pin()->until_ns);
+  if (pin()) plan(pin()->until);
   if (!config().is_push()) {
     const auto none = at_end && stop != Stop::at_end ? UINT64_MAX : looked_through(stop, now);
-    plan(waiting_.sweep(none.has_value(), now, place(), *this, none.value_or(0)).next_ns);
+    plan(waiting_.sweep(none.has_value(), now, place(), *this, none.value_or(0)).next_at);
   } else {
     beat();
   }
-  plan(expire_ns_);
+  plan(expire_at_);
   if (transient_) tell();
   await_advisories();
   if (jobs_) plan(jobs_->run(stop == Stop::budget));
@@ -345,10 +344,10 @@ bool Consumer::is_due_before_feed() const {
 
 // After deliver(), which returned `stop`: there is nothing to deliver now up to the returned sequence. Nothing: there may
 // be.
-std::optional<uint64_t> Consumer::looked_through(Stop stop, int64_t now_ns) const {
+std::optional<uint64_t> Consumer::looked_through(Stop stop, Instant now) const {
   // A request with no_wait waits while too much is unacknowledged, until one expires or a heartbeat is due, as
   // with nats-server.
-  if (stop == Stop::stalled && waiting_.is_due(now_ns)) return UINT64_MAX;
+  if (stop == Stop::stalled && waiting_.is_due(now)) return UINT64_MAX;
   // While others write fast, each search ends before the stream does.
   if (stop != Stop::at_end && (stop != Stop::searching || is_due_before_feed())) return {};
   const uint64_t through = feed_.looked_through();
@@ -359,18 +358,18 @@ std::optional<uint64_t> Consumer::looked_through(Stop stop, int64_t now_ns) cons
 bool Consumer::is_unused() {
   const int64_t threshold = config().inactive_threshold_ns;
   if (threshold <= 0) return false;
-  const int64_t now = world_.now_ns();
-  int64_t last_ns = waiting_.active_ns();
-  if (config().is_push() ? heard_ : !waiting_.empty()) last_ns = now;
+  const Instant now = world_.now();
+  Instant last = waiting_.active_at();
+  if (config().is_push() ? heard_ : !waiting_.empty()) last = now;
   // A little more, as who uses it may wait as long.
   constexpr int64_t kMoreNs = 100'000'000;
   // Who has messages may still be at work with them.
-  if (!config().is_push() && now >= later(later(last_ns, threshold), kMoreNs))
+  if (!config().is_push() && now >= later(later(last, threshold), kMoreNs))
     for (const auto& [seq, pending] : state_.pending())
-      last_ns = std::max(last_ns, later(pending.at_ns, state_.wait_of(config(), seq)));
-  const int64_t ends_ns = later(later(last_ns, threshold), kMoreNs);
-  if (now >= ends_ns) return !world_.settings().is_importing();
-  plan(ends_ns);
+      last = std::max(last, state_.due_at(config(), seq, pending));
+  const Instant ends = later(later(last, threshold), kMoreNs);
+  if (now >= ends) return !world_.settings().is_importing();
+  plan(ends);
   return false;
 }
 
@@ -378,7 +377,7 @@ void Consumer::free_transient() {
   if (searching_ || has_arrived() || !transient_->events.empty() || !transient_->again.empty())
     return;
   if (transient_->line_pause != 0 || !transient_->advised.empty()) return;
-  if (transient_->retry_ns == 0 || transient_->retry_ns <= world_.now_ns()) transient_.reset();
+  if (!transient_->retry_at || transient_->retry_at <= world_.now()) transient_.reset();
 }
 
 Result<store::Ticket> Consumer::save(Save what) {
@@ -409,7 +408,7 @@ Result<store::Ticket> Consumer::write_notes(Save what, bool is_awaited) {
       what != Save::changes || state_.forgotten() > kForgottenMost || changes_version;
   if (!state_.has_changed() && job_changes.empty() && !is_whole && !is_awaited && !is_synced)
     return store::Ticket{0};
-  ConsumerLog notes(*world_.stream().store, setup_->notes(), is_synced);
+  ConsumerLog notes(*world_.stream().store, setup_->notes(), is_synced, world_.date_ns());
   const std::string changes = state_.take_changes();
   noted_bytes_ += changes.size() + job_changes.size() + kNoteBytes;
   // The records of Jobs take a small part of what they take in memory.
@@ -442,21 +441,24 @@ ConsumerReport Consumer::report() {
   if (state) state_.removed_below(state.value().first_seq);
   if (jobs_) jobs_->settle();
   // That may have freed a key or begun its time, of which messages_went() then knows nothing.
-  if (jobs_ && (jobs_->has_due() || (jobs_->keys() && jobs_->keys()->first_linger_ns() != 0)))
+  if (jobs_ && (jobs_->has_due() || (jobs_->keys() && jobs_->keys()->first_linger())))
     world_.wake(*this);
   ConsumerReport report;
   report.delivered = state_.delivered();
   report.ack_floor = state_.exact_floor();
-  report.delivered_ns = delivered_ns_;
-  report.acked_ns = acked_ns_;
+  const ClockOffset& clock = world_.clock();
+  report.delivered_at = delivered_at_;
+  report.acked_at = acked_at_;
+  report.delivered_ns = clock.date_of(delivered_at_);
+  report.acked_ns = clock.date_of(acked_at_);
   report.ack_pending = state_.pending().size();
   report.redelivered = config().max_deliver == 1 ? 0 : state_.redelivered();
-  waiting_.sweep(false, world_.now_ns(), place(), *this);
+  waiting_.sweep(false, world_.now(), place(), *this);
   report.waiting = waiting_.size();
   report.push_bound = config().is_push() && world_.is_bound(config());
   if (pin()) {
     report.pinned = pin()->id;
-    report.pinned_ns = pin()->since_ns;
+    report.pinned_ns = clock.date_of(pin()->since);
   }
   report.next_seq = feed_.next_seq();
   report.lasts = feed_.lasts_left();
@@ -490,11 +492,12 @@ ConsumerStats Consumer::stats() const {
   stats.ack_pending = state_.pending().size();
   stats.redelivered = config().max_deliver == 1 ? 0 : state_.redelivered();
   stats.requests = waiting_.size();
-  stats.delivered_ns = delivered_ns_;
-  stats.acked_ns = acked_ns_;
+  const ClockOffset& clock = world_.clock();
+  stats.delivered_ns = clock.date_of(delivered_at_);
+  stats.acked_ns = clock.date_of(acked_at_);
   stats.paused = was_paused_;
   stats.given_up.count = state_.given_up();
-  if (extras_) stats.given_up.last_ns = extras_->given_up_ns;
+  if (extras_) stats.given_up.last_ns = clock.date_of(extras_->given_up_at);
   std::vector<uint64_t>& seqs = stats.given_up.seqs;
   for (auto run = state_.next_given_up(0); run && seqs.size() < GivenUp::kListed;
        run = state_.next_given_up(run->first + 1))

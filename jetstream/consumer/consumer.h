@@ -11,6 +11,8 @@
 //
 // If a stream stores the advisory MAX_DELIVERIES, a message is given up only when that stream has committed or refused the
 // advisory. Until then it is parked, so a restart may repeat the advisory, but cannot lose it.
+//
+// All waits run on the monotonic clock. The store gets them as dates, so it needs the whole state again after a step.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -31,10 +33,12 @@
 #include "jetstream/consumer/pull_queue.h"
 #include "jetstream/consumer/push_window.h"
 #include "jetstream/formats/consumer_advisory.h"
+#include "jetstream/runtime/clock_offset.h"
 #include "jetstream/runtime/host.h"
 #include "jetstream/runtime/timer_queue.h"
 #include "jetstream/setup/consumer_setup.h"
 #include "jetstream/setup/stream_setup.h"
+#include "protocol/instant.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "server/buffers/budget/memory_tally.h"
 
@@ -48,7 +52,8 @@ struct ReplayOrder;
 // What a ConsumerInfo says of one that is at work.
 struct ConsumerReport {
   SequencePair delivered, ack_floor;
-  int64_t delivered_ns = 0, acked_ns = 0;  // when that was last; 0: never
+  Instant delivered_at, acked_at;          // when that was last; none: never
+  int64_t delivered_ns = 0, acked_ns = 0;  // the same as dates
   uint64_t ack_pending = 0, redelivered = 0, waiting = 0;
   bool push_bound = false;
   std::string pinned;  // the client that a priority group is for; empty: none
@@ -68,7 +73,10 @@ class Consumer final : private PullQueue::Wire {
     virtual ~World() = default;
     virtual const StreamSetup& stream() const = 0;
     virtual const Settings& settings() const = 0;
-    virtual int64_t now_ns() = 0;
+    virtual Instant now() = 0;
+    // Converts between now() and dates. It outlives the consumers.
+    virtual const ClockOffset& clock() const = 0;
+    int64_t date_ns() { return clock().date_of(now()); }
     virtual void publish(const HostMessage& message) = 0;
     virtual bool is_heard(std::string_view subject) = 0;
     // Does somebody listen where this push consumer delivers? With a group: one of its members.
@@ -119,7 +127,7 @@ class Consumer final : private PullQueue::Wire {
   void flow(const HostMessage& message);
 
   enum class Then : uint8_t {
-    wait,     // for something new, or next_ns()
+    wait,     // for something new, or next_at()
     go_on,    // there is more to deliver
     new_one,  // everything was delivered: a new message in the stream is wanted
     match,    // the same, but only one that its filters take
@@ -127,7 +135,7 @@ class Consumer final : private PullQueue::Wire {
   };
   // Delivers what it may. Late in a turn.
   Then run();
-  int64_t next_ns() const { return next_ns_; }
+  Instant next_at() const { return next_at_; }
   bool takes(std::string_view subject) const { return filter().takes(subject); }
   // After run() has said Then::match: there is no message for it up to this sequence.
   uint64_t looked_through() const { return looked_through_; }
@@ -184,7 +192,7 @@ class Consumer final : private PullQueue::Wire {
     notes_.whole = whole;
     if (proven_from != 0 && proven_from < proven_from_) proven_from_ = proven_from;
   }
-  void restore_jobs(std::string_view records);
+  void restore_jobs(std::string_view records, int64_t ahead_ns);
   // True: the caller has to wake it.
   bool set_receivers(LetterStreams streams);
   void letters_sent(const LetterOrder& order);
@@ -213,17 +221,17 @@ class Consumer final : private PullQueue::Wire {
   enum class From : uint8_t { feed, again, jobs };
   struct Pin {
     std::string id, group;
-    int64_t since_ns = 0, until_ns = 0;
+    Instant since, until;
   };
   // What a consumer needs only with certain settings, or after it has given up a message. It stays once it is made.
   struct Extras {
     std::optional<PushWindow> window;  // of push consumers with flow control
     std::optional<Pace> pace;
     std::optional<Pin> pin;
-    int64_t given_up_ns = 0;  // of the latest message
-    int64_t beats_ns = 0;     // the next heartbeat of a push consumer
-    int64_t repeats_ns = 0;   // its owner's rate allows no redelivery and no history before
-    int64_t reset_ns = 0;     // of the last reset()
+    Instant given_up_at;   // of the latest message
+    Instant beats_at;      // the next heartbeat of a push consumer
+    Instant repeats_at;    // its owner's rate allows no redelivery and no history before
+    int64_t reset_ns = 0;  // the date of the last reset()
   };
   // What a consumer needs for a short time. save() frees it when nothing of it is in use.
   struct Transient {
@@ -233,8 +241,8 @@ class Consumer final : private PullQueue::Wire {
     std::vector<std::string> answers;   // to acknowledgements that want one
     std::vector<MessageRef> again;      // read for redelivery
     uint64_t sought_again = 0;          // as search() was told
-    int64_t searched_ns = 0;            // when the search began
-    int64_t retry_ns = 0;               // no search before that: the last one failed
+    Instant searched_at;                // when the search began
+    Instant retry_at;                   // no search before that: the last one failed
     uint64_t line_pause = 0;            // Host::pause_of() where the last message went
   };
 
@@ -259,10 +267,10 @@ class Consumer final : private PullQueue::Wire {
   void set_keys();
   std::shared_ptr<const JobFigures> job_figures() const;
   Result<store::Ticket> write_notes(Save what, bool is_awaited);
-  void take_ack(const AckPlace& place, const AckWord& word, int64_t now);
+  void take_ack(const AckPlace& place, const AckWord& word, Instant now);
   bool is_due_before_feed() const;
-  void acknowledge(const AckPlace& place, bool sampled, int64_t now);
-  bool nak(uint64_t seq, std::optional<int64_t> delay_ns, int64_t now);
+  void acknowledge(const AckPlace& place, bool sampled, Instant now);
+  bool nak(uint64_t seq, std::optional<int64_t> delay_ns, Instant now);
   std::string_view check_group(PullRequest& request);
   std::optional<PullQueue::Taker> next_taker(size_t size, uint64_t pending, bool may_repeat);
   void advise(const Advisory& advisory);
@@ -281,7 +289,7 @@ class Consumer final : private PullQueue::Wire {
   size_t wanted();
   uint64_t stream_end() const;
   bool has_none(uint64_t through) const;
-  std::optional<uint64_t> looked_through(Stop stop, int64_t now_ns) const;
+  std::optional<uint64_t> looked_through(Stop stop, Instant now) const;
   Stop deliver();
   bool waits_for_line();
   Stop wait_for_client();
@@ -300,7 +308,7 @@ class Consumer final : private PullQueue::Wire {
   void forget_search();
   void beat();
   SequencePair place() const;
-  void plan(int64_t at_ns);
+  void plan(Instant at);
   bool is_unused();
   void count_memory();
 
@@ -327,11 +335,12 @@ class Consumer final : private PullQueue::Wire {
   bool was_paused_ = false;
   bool lacks_memory_ = false;  // the log has been told
   bool has_skipped_ = false;   // a client that is backed up, since this was last reset
-  int64_t next_ns_ = 0, due_ns_ = 0;
-  int64_t turn_ns_ = 0;     // the time of what is delivered together, which was read at once
-  int64_t recount_ns_ = 0;  // when it may count again
-  int64_t expire_ns_ = 0;   // when state_ has something to do
-  int64_t delivered_ns_ = 0, acked_ns_ = 0;
+  int64_t due_ns_ = 0;         // of the TimerQueue
+  Instant next_at_;
+  Instant turn_at_;     // the time of what is delivered together, which was read at once
+  Instant recount_at_;  // when it may count again
+  Instant expire_at_;   // when state_ has something to do
+  Instant delivered_at_, acked_at_;
   uint64_t looked_through_ = 0;  // there was nothing more for it up to there
   // From this sequence on it has skipped no message that its present filters take: see interest.h.
   uint64_t proven_from_;

@@ -30,11 +30,12 @@ size_t Consumer::wanted() {
 // Also tells when a pause has run out. Other ends of pauses are updates, which are told there.
 bool Consumer::is_paused() {
   const auto& until = config().pause_until;
-  const int64_t now = world_.now_ns();
-  const bool paused = until && until->unix_ns() > now;
+  if (!until && !was_paused_) return false;
+  const int64_t date_ns = world_.date_ns();
+  const bool paused = until && until->unix_ns() > date_ns;
   if (std::exchange(was_paused_, paused) && !paused) {
     const Advisory over =
-        pause_advisory({world_.settings(), world_.stream().name(), name()}, now, until);
+        pause_advisory({world_.settings(), world_.stream().name(), name()}, date_ns, until);
     if (world_.is_heard(over.subject)) world_.publish({over.subject, {}, {}, over.json});
   }
   return paused;
@@ -48,7 +49,7 @@ bool Consumer::waits_for_line() {
     return false;
   }
   constexpr int64_t kLookAgainNs = 10'000'000;
-  plan(turn_ns_ + kLookAgainNs);
+  plan(turn_at_ + kLookAgainNs);
   return true;
 }
 
@@ -56,20 +57,20 @@ bool Consumer::waits_for_line() {
 // otherwise the same one of a client's consumers would always find its room first.
 Consumer::Stop Consumer::wait_for_client() {
   constexpr int64_t kLeastNs = 1'000'000, kMostNs = 10'000'000;
-  const int64_t span_ns = std::clamp(turn_ns_ - delivered_ns_, kLeastNs, kMostNs);
+  const int64_t span_ns = std::clamp(turn_at_ - delivered_at_, kLeastNs, kMostNs);
   const uint64_t mixed =
-      (static_cast<uint64_t>(turn_ns_) + state_.delivered().consumer) * 0x9e3779b97f4a7c15;
-  plan(turn_ns_ + span_ns + static_cast<int64_t>(mixed >> 32) % span_ns);
+      (static_cast<uint64_t>(turn_at_.ns()) + state_.delivered().consumer) * 0x9e3779b97f4a7c15;
+  plan(turn_at_ + span_ns + static_cast<int64_t>(mixed >> 32) % span_ns);
   return Stop::backed_up;
 }
 
 Consumer::Stop Consumer::deliver() {
   if (is_paused()) {
-    plan(config().pause_until->unix_ns());
+    plan(world_.clock().instant_of(config().pause_until->unix_ns()));
     return Stop::stalled;
   }
   if (!searching_ && wanted() > 0) feed_.count_new(world_.stream(), filter(), world_.recent());
-  turn_ns_ = world_.now_ns();
+  turn_at_ = world_.now();
   // A message that was read in an earlier turn may have been deleted since.
   size_t old = feed_.ahead();
   size_t bytes = 0;
@@ -113,7 +114,7 @@ Consumer::Stop Consumer::deliver() {
         continue;
       }
     }
-    if (is_new && jobs_ && jobs_->hold(*message, turn_ns_)) {
+    if (is_new && jobs_ && jobs_->hold(*message, turn_at_)) {
       bytes += message->headers.size() + message->payload.size();
       feed_.pop();
       continue;
@@ -132,9 +133,9 @@ Consumer::Stop Consumer::deliver() {
     }
     if (has_permit_ && is_history(*message) && waits_for_rate()) return Stop::stalled;
     if (pace() && !again) {
-      const int64_t at_ns = pace()->may_go_ns(config(), message->seq, message->ts_ns);
-      if (at_ns > world_.now_ns()) {
-        plan(at_ns);
+      const Instant at = pace()->may_go_at(config(), message->seq, message->ts_ns);
+      if (at > world_.now()) {
+        plan(at);
         return Stop::stalled;
       }
     }
@@ -205,7 +206,7 @@ Consumer::Stop Consumer::next_new(size_t wanted) {
       return Stop::stalled;
     // Nothing wakes this consumer when others release memory.
     constexpr int64_t kLookAgainNs = 1'000'000'000;
-    plan(turn_ns_ + kLookAgainNs);
+    plan(turn_at_ + kLookAgainNs);
     count_memory();
     if (!std::exchange(lacks_memory_, true))
       (void)memory_.owner()->refuse(DeliveryState::kBytesOfPending);
@@ -214,10 +215,10 @@ Consumer::Stop Consumer::next_new(size_t wanted) {
   if (unanswered() < ack_window_ / 2) lacks_memory_ = false;
   if (searching_) return Stop::searching;
   if (jobs_) wanted = std::max(wanted, jobs_->held_in_a_row());
-  if (feed_.is_empty()) turn_ns_ = world_.now_ns();
+  if (feed_.is_empty()) turn_at_ = world_.now();
   // In work queues what goes was consumed.
   if (feed_.is_empty() && world_.stream().config.retention == Retention::limits &&
-      turn_ns_ >= recount_ns_)
+      turn_at_ >= recount_at_)
     feed_.recount(world_.stream(), filter(), world_.recent());
   switch (feed_.step(world_.stream(), filter(), wanted, world_.recent())) {
     case MessageFeed::Step::ready:
@@ -235,16 +236,16 @@ Consumer::Stop Consumer::next_new(size_t wanted) {
 // False: the last search has failed, and the next one has to wait.
 bool Consumer::begin_search() {
   Transient& transient = transient_.make();
-  transient.searched_ns = world_.now_ns();
-  searching_ = transient.searched_ns >= transient.retry_ns;
-  if (!searching_) plan(transient.retry_ns);
+  transient.searched_at = world_.now();
+  searching_ = transient.searched_at >= transient.retry_at;
+  if (!searching_) plan(transient.retry_at);
   return searching_;
 }
 
 void Consumer::end_search(bool has_failed) {
   constexpr int64_t kRetryNs = 250'000'000;
   searching_ = false;
-  if (has_failed) transient_.make().retry_ns = world_.now_ns() + kRetryNs;
+  if (has_failed) transient_.make().retry_at = world_.now() + kRetryNs;
   world_.wake(*this);
 }
 
@@ -270,8 +271,8 @@ void Consumer::found(FoundMessages found, uint64_t search) {
   } else {
     // To count may mean to look at very many subjects.
     constexpr int64_t kRestTimes = 20;
-    const int64_t now = world_.now_ns();
-    if (found.counted) recount_ns_ = now + kRestTimes * (now - transient.searched_ns);
+    const Instant now = world_.now();
+    if (found.counted) recount_at_ = now + kRestTimes * (now - transient.searched_at);
     feed_.found(std::move(found));
   }
   end_search(has_failed);
@@ -287,7 +288,7 @@ SequencePair Consumer::place() const {
 // The request that gets a message of `size` bytes while `pending` messages wait for delivery.
 std::optional<PullQueue::Taker> Consumer::next_taker(size_t size, uint64_t pending,
                                                      bool may_repeat) {
-  const int64_t now = turn_ns_;
+  const Instant now = turn_at_;
   PullQueue::Turn turn;
   turn.policy = config().priority_policy;
   turn.may_repeat = may_repeat;
@@ -303,7 +304,7 @@ std::optional<PullQueue::Taker> Consumer::next_taker(size_t size, uint64_t pendi
   extras_.make().pin = Pin{std::move(new_pin), std::string(taker->group), now,
                            later(now, config().priority_timeout_ns)};
   const ConsumerPlace place{world_.settings(), world_.stream().name(), name()};
-  advise(pin_advisory(place, now, pin()->group, pin()->id, {}));
+  advise(pin_advisory(place, world_.date_ns(), pin()->group, pin()->id, {}));
   return taker;
 }
 
@@ -333,7 +334,7 @@ bool Consumer::send(const store::MessageView& message, From from) {
   }
   const size_t size =
       out.subject.size() + out.reply.size() + out.headers.size() + out.payload.size();
-  const int64_t now = turn_ns_;
+  const Instant now = turn_at_;
   const bool may_repeat = again || is_history(message);
   std::optional<PullQueue::Taker> taker;
   if (config().is_push()) {
@@ -360,7 +361,7 @@ bool Consumer::send(const store::MessageView& message, From from) {
       out.only_by_links = world_.settings().is_revoked(*parsed);
     }
     if (const int64_t wait_ns = may_repeat ? charge(*parsed, place.stream_seq, size, again) : 0)
-      (has_permit_ ? extras_.make().repeats_ns : *taker->repeats_ns) = later(now, wait_ns);
+      (has_permit_ ? extras_.make().repeats_at : *taker->repeats_at) = later(now, wait_ns);
   }
   if (again)
     state_.deliver_again(message.seq, now);
@@ -369,7 +370,7 @@ bool Consumer::send(const store::MessageView& message, From from) {
   else
     state_.deliver(message.seq, now);
   if (jobs_ && from == From::feed) jobs_->begin(message, now);
-  delivered_ns_ = now;
+  delivered_at_ = now;
   if (config().ack_policy == AckPolicy::none) {
     world_.consumed(message.seq);
   } else {
@@ -377,8 +378,8 @@ bool Consumer::send(const store::MessageView& message, From from) {
         config().backoff_ns.empty()
             ? config().ack_wait_ns
             : *std::min_element(config().backoff_ns.begin(), config().backoff_ns.end());
-    if (wait_ns > 0 && (expire_ns_ == 0 || later(now, wait_ns) < expire_ns_))
-      expire_ns_ = later(now, wait_ns);
+    if (wait_ns > 0 && (!expire_at_ || later(now, wait_ns) < expire_at_))
+      expire_at_ = later(now, wait_ns);
   }
   world_.publish(out);
   if (const uint64_t pause = world_.pause_of(out.to); pause != 0) [[unlikely]]
@@ -388,7 +389,7 @@ bool Consumer::send(const store::MessageView& message, From from) {
     send_status(taker->reply,
                 status_headers("409 Batch Completed", taker->messages_left, taker->bytes_left));
   if (config().idle_heartbeat_ns > 0)
-    extras_.make().beats_ns = later(now, config().idle_heartbeat_ns);
+    extras_.make().beats_at = later(now, config().idle_heartbeat_ns);
   if (PushWindow* const flow = window()) {
     flow->sent(size);
     const bool stalls = config().ack_policy == AckPolicy::flow_control && is_full();
@@ -405,8 +406,8 @@ bool Consumer::is_history(const store::MessageView& message) {
 }
 
 bool Consumer::waits_for_rate() {
-  if (!extras_ || extras_->repeats_ns <= turn_ns_) return false;
-  plan(extras_->repeats_ns);
+  if (!extras_ || extras_->repeats_at <= turn_at_) return false;
+  plan(extras_->repeats_at);
   return true;
 }
 
@@ -424,7 +425,7 @@ void Consumer::ask_for_flow() {
   constexpr std::string_view kDigits =
       "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
   std::string reply = "$JS.FC." + world_.stream().name() + '.' + name() + '.';
-  auto number = static_cast<uint64_t>(world_.now_ns()) + state_.delivered().consumer;
+  auto number = static_cast<uint64_t>(world_.now().ns()) + state_.delivered().consumer;
   for (int i = 0; i < 4; ++i, number /= kDigits.size())
     reply += kDigits[to_size(number % kDigits.size())];
   world_.publish({config().deliver_subject, reply, "NATS/1.0 100 FlowControl Request\r\n\r\n", {}});
@@ -435,19 +436,19 @@ void Consumer::ask_for_flow() {
 void Consumer::beat() {
   const int64_t span = config().idle_heartbeat_ns;
   if (span == 0 || !heard_) return;
-  const int64_t now = world_.now_ns();
-  int64_t& beats_ns = extras_.make().beats_ns;
-  if (beats_ns == 0) beats_ns = later(now, span);
-  if (beats_ns <= now) {
+  const Instant now = world_.now();
+  Instant& beats_at = extras_.make().beats_at;
+  if (!beats_at) beats_at = later(now, span);
+  if (beats_at <= now) {
     const std::string_view stalled = window() ? window()->open_question() : std::string_view();
     send_status(config().deliver_subject, heartbeat_headers(place(), stalled));
     // The end of what there is has to be acknowledged, too.
     if (config().ack_policy == AckPolicy::flow_control && stalled.empty() &&
         !state_.pending().empty())
       ask_for_flow();
-    beats_ns = later(now, span);
+    beats_at = later(now, span);
   }
-  plan(beats_ns);
+  plan(beats_at);
 }
 
 }  // namespace pipit::js

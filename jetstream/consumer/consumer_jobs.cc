@@ -57,9 +57,9 @@ std::string Consumer::check_update(const ConsumerSetup& setup) const {
          ": neither it nor the filters can be updated while jobs are pending or held";
 }
 
-void Consumer::restore_jobs(std::string_view records) {
+void Consumer::restore_jobs(std::string_view records, int64_t ahead_ns) {
   if (records.empty()) return;
-  make_jobs().restore(records);
+  make_jobs().restore(records, ahead_ns);
   if (jobs_->held() > 0)
     feed_ = MessageFeed(std::max(jobs_->keys()->passed(), state_.delivered().stream) + 1);
 }
@@ -80,7 +80,7 @@ bool Consumer::set_receivers(LetterStreams streams) {
 }
 
 void Consumer::letters_sent(const LetterOrder& order) {
-  if (jobs_->finished(order)) acked_ns_ = world_.now_ns();
+  if (jobs_->finished(order)) acked_at_ = world_.now();
   world_.wake(*this);
 }
 

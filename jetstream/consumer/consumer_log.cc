@@ -1,5 +1,6 @@
 #include "jetstream/consumer/consumer_log.h"
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <utility>
@@ -71,6 +72,7 @@ Result<store::Ticket> ConsumerLog::keep(const ConsumerSetup& consumer, const Del
   message.more_comes = true;
   message.awaited = true;
   message.synced = synced_;
+  message.ts_ns = date_ns_;
   const auto kept = store_.append(id_, message);
   if (!kept) return kept.error();
   store::SubjectFilter older;
@@ -94,6 +96,7 @@ Result<store::Ticket> ConsumerLog::add(std::string_view name, Chain& chain,
   message.more_comes = true;
   message.awaited = awaited;
   message.synced = synced_;
+  message.ts_ns = date_ns_;
   const auto kept = store_.append(id_, message);
   if (!kept) return kept.error();
   ++chain.changes;
@@ -148,6 +151,8 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover() {
       (void)all.state.apply(
           take_jobs(text.substr(text.size() - reader.left()), kJobsChanges, all.jobs));
     }
+    if (const auto one = found.find(name); one != found.end())
+      one->second.all.written_ns = std::max(one->second.all.written_ns, message.value().ts_ns);
   }
   std::vector<Remembered> all;
   for (auto& [name, one] : found) {

@@ -21,9 +21,10 @@ class ConsumerLog {
   // The kind of the internal stream that holds the notes.
   static constexpr std::string_view kKind = "consumers";
 
-  // `synced`: its notes are synced at once, also in a store that is synced by an interval.
-  ConsumerLog(store::Store& store, store::StreamId id, bool synced = false)
-      : store_(store), id_(id), synced_(synced) {}
+  // `synced`: its notes are synced at once, also in a store that is synced by an interval. `date_ns`: the timestamp
+  // of its notes, by the clock that has converted their waits; 0: now.
+  ConsumerLog(store::Store& store, store::StreamId id, bool synced = false, int64_t date_ns = 0)
+      : store_(store), id_(id), synced_(synced), date_ns_(date_ns) {}
 
   // [worker] Finds or makes the internal stream of `stream`; 0: its consumers end with the process.
   static Result<store::StreamId> open(const StreamSetup& stream);
@@ -54,6 +55,7 @@ class ConsumerLog {
     uint64_t whole = 0;        // as in Chain
     uint64_t proven_from = 0;  // as in StoredConsumer
     std::string jobs = {};     // all records, in their order
+    int64_t written_ns = 0;    // the latest timestamp of its notes
   };
   // [start] By name. What cannot be read is left out.
   std::vector<Remembered> recover();
@@ -62,6 +64,7 @@ class ConsumerLog {
   store::Store& store_;
   const store::StreamId id_;
   const bool synced_;
+  const int64_t date_ns_;
 };
 
 }  // namespace pipit::js

@@ -52,7 +52,7 @@ std::string_view Consumer::check_group(PullRequest& request) {
     return "400 Bad Request - Invalid Priority Group";
   if (!pin() || request.pin_id.empty()) return {};
   if (request.pin_id != pin()->id) return "423 Nats-Pin-Id mismatch";
-  pin()->until_ns = later(world_.now_ns(), config().priority_timeout_ns);
+  pin()->until = later(world_.now(), config().priority_timeout_ns);
   return {};
 }
 
@@ -93,7 +93,7 @@ bool Consumer::accept(const Arrived& arrived, bool may_search) {
   constexpr int64_t kLeastHeartbeatNs = 100'000'000;
   if (!arrived.permit.empty() && request.heartbeat_ns > 0)
     request.heartbeat_ns = std::max(request.heartbeat_ns, kLeastHeartbeatNs);
-  const int64_t now = world_.now_ns();
+  const Instant now = world_.now();
   const size_t most = to_size(config().max_waiting);
   if (waiting_.size() >= most) waiting_.sweep(false, now, place(), *this);
   // If nothing waits and messages may be delivered, deliver() finds out whether there are any.
@@ -150,7 +150,7 @@ void Consumer::ack(const HostMessage& message) {
     const bool settles =
         word.kind == AckKind::ack || word.kind == AckKind::next || word.kind == AckKind::term;
     ahead = settles && place->stream_seq > this->place().stream;
-    take_ack(*place, word, world_.now_ns());
+    take_ack(*place, word, world_.now());
   }
   if (word.kind == AckKind::next)
     pull(message.reply, word.rest, message.headers);
@@ -159,7 +159,7 @@ void Consumer::ack(const HostMessage& message) {
   world_.wake(*this);
 }
 
-void Consumer::take_ack(const AckPlace& place, const AckWord& word, int64_t now) {
+void Consumer::take_ack(const AckPlace& place, const AckWord& word, Instant now) {
   const uint64_t seq = place.stream_seq;
   const auto note_event = [&](ConsumerEvent::Kind kind, std::string_view reason) {
     note({kind, seq, place.consumer_seq, place.deliveries, std::string(reason), 0});
@@ -189,11 +189,11 @@ void Consumer::take_ack(const AckPlace& place, const AckWord& word, int64_t now)
         if (jobs_ && jobs_->has_receiver())
           if (const auto exceeded = state_.give_up(config(), seq)) note_exceeded(*exceeded);
       }
-      expire_ns_ = 1;
+      expire_at_ = Instant::past();
       break;
     }
     case AckKind::progress:
-      if (state_.progress(seq, now)) delivered_ns_ = now;  // as nats-server tells it
+      if (state_.progress(seq, now)) delivered_at_ = now;  // as nats-server tells it
       break;
     case AckKind::unknown:
       break;
@@ -201,7 +201,7 @@ void Consumer::take_ack(const AckPlace& place, const AckWord& word, int64_t now)
 }
 
 // False: the message does not wait for an acknowledgement.
-bool Consumer::nak(uint64_t seq, std::optional<int64_t> delay_ns, int64_t now) {
+bool Consumer::nak(uint64_t seq, std::optional<int64_t> delay_ns, Instant now) {
   const std::vector<int64_t> delays = nak_delays_of(config());
   if (!delay_ns && !delays.empty())
     delay_ns = delays[to_size(std::clamp<uint64_t>(state_.deliveries(seq), 1, delays.size())) - 1];
@@ -211,7 +211,7 @@ bool Consumer::nak(uint64_t seq, std::optional<int64_t> delay_ns, int64_t now) {
   return true;
 }
 
-void Consumer::acknowledge(const AckPlace& place, bool sampled, int64_t now) {
+void Consumer::acknowledge(const AckPlace& place, bool sampled, Instant now) {
   const uint64_t seq = place.stream_seq, before = state_.ack_floor().stream;
   const bool heeded = config().ack_policy == AckPolicy::explicitly ||
                       (seq > before && place.consumer_seq > state_.ack_floor().consumer);
@@ -223,9 +223,9 @@ void Consumer::acknowledge(const AckPlace& place, bool sampled, int64_t now) {
   int64_t took_ns = 0;
   if (is_sample)
     if (const auto waited = state_.pending().find(seq); waited != state_.pending().end())
-      took_ns = now - waited->second.at_ns;
+      took_ns = now - waited->second.at;
   const bool passed = seq <= this->place().stream;
-  if (heeded && passed) acked_ns_ = now;
+  if (heeded && passed) acked_at_ = now;
   // Its position will be no proof for those that it has delivered with earlier filters.
   if (config().ack_policy != AckPolicy::explicitly && heeded && passed)
     for (const auto& [waiting, pending] : state_.pending()) {
@@ -265,7 +265,7 @@ void Consumer::flow(const HostMessage& message) {
   place.deliveries = 1;
   place.stream_seq = number("Nats-Last-Stream");
   place.consumer_seq = number("Nats-Last-Consumer");
-  if (place.stream_seq > 0) acknowledge(place, false, world_.now_ns());
+  if (place.stream_seq > 0) acknowledge(place, false, world_.now());
 }
 
 }  // namespace pipit::js

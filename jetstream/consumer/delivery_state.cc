@@ -43,7 +43,7 @@ void DeliveryState::reset(uint64_t seq) {
 }
 
 void DeliveryState::look_anew() {
-  if (repeats_) repeats_->looked_to = 0, repeats_->due_ns = 0, repeats_->look_again = false;
+  if (repeats_) repeats_->looked_to = 0, repeats_->due = {}, repeats_->look_again = false;
 }
 
 void DeliveryState::has_new_time(uint64_t seq) {
@@ -89,14 +89,14 @@ std::optional<DeliveryState::PendingMap::iterator> DeliveryState::find(uint64_t 
   return found;
 }
 
-void DeliveryState::note(char what, uint64_t seq, int64_t at_ns) {
+void DeliveryState::note(char what, uint64_t seq, Instant at) {
   std::string& changes = open_.make().changes;
   changes.push_back(what);
   put_signed(changes, static_cast<int64_t>(delivered_.stream - seq));
-  if (has_time(what)) put_signed(changes, at_ns / kMillisNs);
+  if (has_time(what)) put_signed(changes, clock_->date_of(at) / kMillisNs);
 }
 
-uint64_t DeliveryState::deliver(uint64_t seq, int64_t now_ns) {
+uint64_t DeliveryState::deliver(uint64_t seq, Instant now) {
   if (policy_ == AckPolicy::none) {
     delivered_.stream = std::max(delivered_.stream, seq);
     ++delivered_.consumer;
@@ -104,17 +104,17 @@ uint64_t DeliveryState::deliver(uint64_t seq, int64_t now_ns) {
     has_told_ = true;
     return delivered_.consumer;
   }
-  note(kDelivered, seq, now_ns);
+  note(kDelivered, seq, now);
   if (seq <= delivered_.stream) open_->is_unordered = true;
   delivered_.stream = std::max(delivered_.stream, seq);
-  open_->pending.emplace_hint(open_->pending.end(), seq, Pending{++delivered_.consumer, now_ns, 0});
+  open_->pending.emplace_hint(open_->pending.end(), seq, Pending{++delivered_.consumer, now, 0});
   has_new_time(seq);
   return delivered_.consumer;
 }
 
-void DeliveryState::deliver_replay(uint64_t seq, int64_t now_ns) {
-  note(kReplayed, seq, now_ns);
-  open_->pending.emplace(seq, Pending{++delivered_.consumer, now_ns, 0});
+void DeliveryState::deliver_replay(uint64_t seq, Instant now) {
+  note(kReplayed, seq, now);
+  open_->pending.emplace(seq, Pending{++delivered_.consumer, now, 0});
   mark_replay(seq);
   has_new_time(seq);
 }
@@ -128,20 +128,20 @@ std::optional<uint64_t> DeliveryState::next_again() const {
   return repeats_->queue.begin()->second;
 }
 
-uint64_t DeliveryState::deliver_again(uint64_t seq, int64_t now_ns) {
+uint64_t DeliveryState::deliver_again(uint64_t seq, Instant now) {
   const auto found = find(seq);
-  note(kAgain, seq, now_ns);
+  note(kAgain, seq, now);
   if (found) {
     dequeue((*found)->second);
-    set_time(seq, (*found)->second, now_ns);
+    set_time(seq, (*found)->second, now);
   }
   Repeats& repeats = repeats_.make();
   if (repeats.unseen.erase(seq) == 0) repeats.counts.set(seq, repeats.counts.times(seq) + 1);
   return ++delivered_.consumer;
 }
 
-void DeliveryState::set_time(uint64_t seq, Pending& pending, int64_t at_ns) {
-  pending.at_ns = at_ns;
+void DeliveryState::set_time(uint64_t seq, Pending& pending, Instant at) {
+  pending.at = at;
   has_new_time(seq);
 }
 
@@ -159,7 +159,7 @@ void DeliveryState::erase(PendingMap::iterator found) {
   auto& [seq, pending] = *found;
   if (tracks_ended_)
     open_->ended.push_back(
-        {seq, deliveries(seq), pending.queued != 0 || pending.is_parked ? 0 : pending.at_ns});
+        {seq, deliveries(seq), pending.queued != 0 || pending.is_parked ? Instant() : pending.at});
   dequeue(pending);
   if (repeats_) repeats_->unseen.erase(seq);
   open_->pending.erase(found);
@@ -218,8 +218,8 @@ bool DeliveryState::nak(uint64_t seq) {
   const auto found = find(seq);
   if (!found || (*found)->second.is_parked) return false;
   enqueue(seq, (*found)->second);
-  (*found)->second.at_ns = 0;  // due at once after a restart, too
-  note(kTime, seq, 0);
+  (*found)->second.at = {};  // due at once after a restart, too
+  note(kTime, seq);
   return true;
 }
 
@@ -236,22 +236,21 @@ bool DeliveryState::give_back(uint64_t seq) {
   return true;
 }
 
-bool DeliveryState::nak(uint64_t seq, int64_t delay_ns, const ConsumerRules& config,
-                        int64_t now_ns) {
+bool DeliveryState::nak(uint64_t seq, int64_t delay_ns, const ConsumerRules& config, Instant now) {
   const auto found = find(seq);
   if (!found || (*found)->second.is_parked) return false;
   dequeue((*found)->second);
   if (delay_ns < 0 || is_last_delivery(config, seq)) delay_ns = 0;
-  set_time(seq, (*found)->second, later(now_ns - wait_of(config, seq), delay_ns));
-  note(kTime, seq, (*found)->second.at_ns);
+  set_time(seq, (*found)->second, later(now - wait_of(config, seq), delay_ns));
+  note(kTime, seq, (*found)->second.at);
   return true;
 }
 
-bool DeliveryState::progress(uint64_t seq, int64_t now_ns) {
+bool DeliveryState::progress(uint64_t seq, Instant now) {
   const auto found = find(seq);
   if (!found) return false;
-  set_time(seq, (*found)->second, now_ns);
-  note(kTime, seq, now_ns);
+  set_time(seq, (*found)->second, now);
+  note(kTime, seq, now);
   return true;
 }
 
@@ -325,6 +324,11 @@ int64_t DeliveryState::wait_of(const ConsumerRules& config, uint64_t seq) const 
   return config.backoff_ns.empty() ? config.ack_wait_ns : wait_after(config, deliveries(seq));
 }
 
+Instant DeliveryState::due_at(const ConsumerRules& config, uint64_t seq,
+                              const Pending& pending) const {
+  return pending.at ? later(pending.at, wait_of(config, seq)) : Instant::past();
+}
+
 int64_t DeliveryState::wait_after(const ConsumerRules& config, uint64_t deliveries) {
   if (config.backoff_ns.empty()) return config.ack_wait_ns;
   return config
@@ -335,20 +339,20 @@ bool DeliveryState::is_last_delivery(const ConsumerRules& config, uint64_t seq) 
   return config.max_deliver > 0 && deliveries(seq) >= static_cast<uint64_t>(config.max_deliver);
 }
 
-int64_t DeliveryState::expire(const ConsumerRules& config, int64_t now_ns,
+Instant DeliveryState::expire(const ConsumerRules& config, Instant now,
                               std::vector<Exceeded>& exceeded) {
-  if (config.ack_wait_ns == 0) return 0;
+  if (config.ack_wait_ns == 0) return {};
   PendingMap none;
   PendingMap& all = open_ ? open_->pending : none;
-  int64_t next_ns = repeats_ ? std::exchange(repeats_->due_ns, 0) : 0;
+  Instant next = repeats_ ? std::exchange(repeats_->due, {}) : Instant();
   size_t looked = 0;
   auto at = all.lower_bound(repeats_ ? std::exchange(repeats_->looked_to, 0) : 0);
   for (; at != all.end() && looked < kLookedAtOnce; ++at, ++looked) {
     auto& [seq, pending] = *at;
     if (pending.queued != 0 || pending.is_parked) continue;
-    const int64_t due_ns = later(pending.at_ns, wait_of(config, seq));
-    if (due_ns > now_ns) {
-      next_ns = next_ns == 0 ? due_ns : std::min(next_ns, due_ns);
+    const Instant due = due_at(config, seq, pending);
+    if (due > now) {
+      next = earlier(next, due);
     } else if (is_last_delivery(config, seq)) {
       pending.is_parked = true;
       exceeded.push_back({seq, deliveries(seq)});
@@ -358,12 +362,12 @@ int64_t DeliveryState::expire(const ConsumerRules& config, int64_t now_ns,
   }
   if (at != all.end()) repeats_.make().looked_to = at->first;
   if (repeats_ && repeats_->looked_to != 0) {
-    repeats_->due_ns = next_ns;
-    return now_ns + kMillisNs;
+    repeats_->due = next;
+    return now + kMillisNs;
   }
-  if (repeats_ && std::exchange(repeats_->look_again, false)) next_ns = now_ns + kMillisNs;
+  if (repeats_ && std::exchange(repeats_->look_again, false)) next = now + kMillisNs;
   const auto rest_ns = static_cast<int64_t>(pending().size()) * kRestForEachNs;
-  return next_ns == 0 ? 0 : std::max(next_ns, now_ns + std::max(rest_ns, kMillisNs));
+  return next ? std::max(next, now + std::max(rest_ns, kMillisNs)) : next;
 }
 
 std::optional<DeliveryState::Exceeded> DeliveryState::give_up(const ConsumerRules& config,
@@ -436,21 +440,21 @@ bool DeliveryState::apply(std::string_view changes) {
       continue;
     }
     const uint64_t seq = delivered_.stream - static_cast<uint64_t>(reader.signed_number());
-    const int64_t at_ns = has_time(what) ? reader.signed_number() * kMillisNs : 0;
+    const Instant at = clock_->instant_of(has_time(what) ? reader.signed_number() * kMillisNs : 0);
     const uint64_t consumer_seq = what == kAckedAll ? reader.number() : 0;
     if (!reader.ok()) break;
     switch (what) {
       case kDelivered:
-        deliver(seq, at_ns);
+        deliver(seq, at);
         break;
       case kReplayed:
-        deliver_replay(seq, at_ns);
+        deliver_replay(seq, at);
         break;
       case kAgain:
-        deliver_again(seq, at_ns);
+        deliver_again(seq, at);
         break;
       case kTime:
-        progress(seq, at_ns);
+        progress(seq, at);
         break;
       case kAcked:
         removed(seq);

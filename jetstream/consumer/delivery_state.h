@@ -3,7 +3,8 @@
 // the time, and what happens; whoever owns it reads and sends messages.
 //
 // What happens is noted as changes, so that a store need not keep the whole state each time:
-// apply(take_changes()) makes an earlier copy equal to this one. One thread.
+// apply(take_changes()) makes an earlier copy equal to this one. Times are Instants inside, and dates in
+// changes, encoded states and Values. One thread.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -18,6 +19,8 @@
 #include "jetstream/consumer/delivery_counts.h"
 #include "jetstream/consumer/given_up.h"
 #include "jetstream/consumer/lazy.h"
+#include "jetstream/runtime/clock_offset.h"
+#include "protocol/instant.h"
 
 namespace pipit::js {
 
@@ -31,7 +34,7 @@ class DeliveryState {
  public:
   struct Pending {
     uint64_t consumer_seq = 0;  // of its first delivery
-    int64_t at_ns = 0;          // of the latest one; its time to acknowledge runs from then
+    Instant at;                 // of the latest one, from which its wait runs; none: it is due
     uint64_t queued = 0;        // its place among those to deliver again; 0: it is none
     bool is_parked = false;     // see park()
     bool is_replay = false;     // see deliver_replay()
@@ -64,11 +67,15 @@ class DeliveryState {
   // A message that has stopped being pending.
   struct Ended {
     uint64_t seq = 0, deliveries = 0;
-    int64_t at_ns = 0;  // as in Pending; 0: it was queued or parked
+    Instant at;  // as in Pending; none: it was queued or parked
   };
 
   // `policy` cannot change. Delivers from `first_seq` on.
   DeliveryState(AckPolicy policy, uint64_t first_seq);
+
+  // From now on `clock`, which outlives this, converts its times. Until then a state only holds dates, and must not be
+  // given the time. `ahead_ns`: by how much the clock that made these dates was ahead.
+  void use_clock(const ClockOffset& clock, int64_t ahead_ns = 0);
 
   const SequencePair& delivered() const { return delivered_; }
   // After a delivery out of order this one stays behind until nothing is pending.
@@ -91,8 +98,10 @@ class DeliveryState {
   }
   // How often a message was delivered; 0: its only delivery was returned by give_back().
   uint64_t deliveries(uint64_t seq) const;
-  // How long after Pending::at_ns a message is due again: ack_wait, or the backoff of its latest delivery.
+  // How long after Pending::at a message is due again: ack_wait, or the backoff of its latest delivery.
   int64_t wait_of(const ConsumerRules& config, uint64_t seq) const;
+  // When the wait of a pending message ends.
+  Instant due_at(const ConsumerRules& config, uint64_t seq, const Pending& pending) const;
   static int64_t wait_after(const ConsumerRules& config, uint64_t deliveries);
 
   // It was told to begin here; what lies below was skipped, not done. 0: nobody has told it so.
@@ -104,17 +113,17 @@ class DeliveryState {
 
   // A new message was delivered; its consumer sequence. `seq` is past delivered().stream, but for
   // messages that were skipped.
-  uint64_t deliver(uint64_t seq, int64_t now_ns);
+  uint64_t deliver(uint64_t seq, Instant now);
   // The same for a job that was read from its dead letter. It moves neither delivered().stream nor the floor, and stays
   // pending when the stream loses messages. That mark is not encoded: mark_replay() restores it.
-  void deliver_replay(uint64_t seq, int64_t now_ns);
+  void deliver_replay(uint64_t seq, Instant now);
   void mark_replay(uint64_t seq);
 
   // The next message to be delivered again; nothing: none is due.
   std::optional<uint64_t> next_again() const;
   size_t to_deliver_again() const { return repeats_ ? repeats_->queue.size() : 0; }
   // It was; its new consumer sequence. `seq` is what next_again() named.
-  uint64_t deliver_again(uint64_t seq, int64_t now_ns);
+  uint64_t deliver_again(uint64_t seq, Instant now);
 
   // What became of a message. False: it did not wait for that. `consumer_seq` as the ack subject
   // says; only the policy `all` minds.
@@ -123,11 +132,11 @@ class DeliveryState {
   bool nak(uint64_t seq);
   // The message is due for expire() after `delay_ns`, whatever its backoff is. After its last permitted delivery it is
   // due at once, so that it does not count towards max_ack_pending for a delivery that never comes.
-  bool nak(uint64_t seq, int64_t delay_ns, const ConsumerRules& config, int64_t now_ns);
+  bool nak(uint64_t seq, int64_t delay_ns, const ConsumerRules& config, Instant now);
   // The client has returned this message unseen: it is delivered again at once, and the latest delivery
   // does not count. encode() contains the corrected count, take_changes() does not.
   bool give_back(uint64_t seq);
-  bool progress(uint64_t seq, int64_t now_ns);
+  bool progress(uint64_t seq, Instant now);
   // The stream does not have it any more. False: it did not wait for an acknowledgement.
   bool removed(uint64_t seq);
   // ... nor any message before this one.
@@ -143,9 +152,9 @@ class DeliveryState {
   void purged_below(uint64_t seq);
 
   // Queues those whose time to acknowledge is over, and parks those that were delivered as often as
-  // they may be. Returns when to ask again; 0: when something else happens. Where very many wait it looks at some
+  // they may be. Returns when to ask again; none: when something else happens. Where very many wait it looks at some
   // thousand of them at a time.
-  int64_t expire(const ConsumerRules& config, int64_t now_ns, std::vector<Exceeded>& exceeded);
+  Instant expire(const ConsumerRules& config, Instant now, std::vector<Exceeded>& exceeded);
   // With another configuration all have to be looked at again.
   void look_anew();
   // A message that is due again was delivered as often as it may be: it is parked.
@@ -186,8 +195,12 @@ class DeliveryState {
 
   // The whole state as plain values, for backups and those of other servers.
   struct Values {
+    struct Delivered {
+      uint64_t consumer_seq = 0;
+      int64_t at_ns = 0;  // the date of Pending::at
+    };
     SequencePair delivered, ack_floor;
-    PendingMap pending;
+    std::map<uint64_t, Delivered> pending;
     std::map<uint64_t, uint64_t> redelivered;  // deliveries beyond the first
   };
   Values values() const;
@@ -213,10 +226,10 @@ class DeliveryState {
     std::map<uint64_t, uint64_t> queue;  // to deliver again: the message of each place
     uint64_t last_place = 0;
     uint64_t forgotten = 0;
-    // expire() continues at the sequence `looked_to` (0: at the first), and `due_ns` is the earliest time that it has
-    // found (0: none). `look_again`: the time of an earlier message has changed, so another pass has to follow.
+    // expire() continues at the sequence `looked_to` (0: at the first), and `due` is the earliest time that it has
+    // found, if any. `look_again`: the time of an earlier message has changed, so another pass has to follow.
     uint64_t looked_to = 0;
-    int64_t due_ns = 0;
+    Instant due;
     bool look_again = false;
 
     bool is_unused() const {
@@ -231,9 +244,9 @@ class DeliveryState {
   // Nothing: the message does not wait for an acknowledgement.
   std::optional<PendingMap::iterator> find(uint64_t seq);
   void drop_changes();
-  void note(char what, uint64_t seq, int64_t at_ns = 0);
+  void note(char what, uint64_t seq, Instant at = {});
   void has_new_time(uint64_t seq);
-  void set_time(uint64_t seq, Pending& pending, int64_t at_ns);
+  void set_time(uint64_t seq, Pending& pending, Instant at);
   void enqueue(uint64_t seq, Pending& pending);
   void dequeue(Pending& pending);
   void erase(PendingMap::iterator found);
@@ -247,6 +260,9 @@ class DeliveryState {
   std::vector<uint64_t> pending_below(uint64_t seq) const;
   bool is_last_delivery(const ConsumerRules& config, uint64_t seq) const;
 
+  static constexpr ClockOffset kNoClock{};
+
+  const ClockOffset* clock_ = &kNoClock;
   SequencePair delivered_, floor_;
   uint64_t begins_at_ = 0;
   Lazy<Open> open_;

@@ -55,6 +55,13 @@ void DeliveryState::restore_counts(GivenUpMessages::Run run) {
   if (run.first <= run.last) repeats.given_up.insert(run);
 }
 
+void DeliveryState::use_clock(const ClockOffset& clock, int64_t ahead_ns) {
+  const ClockOffset& before = *std::exchange(clock_, &clock);
+  if (&before == &clock || !open_) return;
+  for (auto& [seq, each] : open_->pending)
+    if (each.at) each.at = clock.instant_of(before.date_of(each.at) - ahead_ns);
+}
+
 size_t DeliveryState::encoded_bytes() const {
   constexpr size_t kPendingBytes = 12, kCountBytes = 2, kRunBytes = 12;
   const size_t counts =
@@ -81,7 +88,7 @@ std::string DeliveryState::encode() const {
   for (const auto& [seq, each] : pending()) {
     put_varint(out, seq - std::exchange(before, seq));
     put_varint(out, each.consumer_seq);
-    put_signed(out, each.at_ns / kStoredTimeUnitNs);
+    put_signed(out, clock_->date_of(each.at) / kStoredTimeUnitNs);
   }
   uint64_t entries = runs ? 0 : redelivered();
   if (runs) visit_counts([&entries](const GivenUpMessages::Run&) { ++entries; });
@@ -110,6 +117,7 @@ bool DeliveryState::decode(std::string_view text) {
   const uint64_t version = reader.number();
   if (version < kStateVersion || version > kUnseenVersion) return false;
   DeliveryState read(policy_, 1);
+  read.clock_ = clock_;
   for (uint64_t* const value : {&read.delivered_.consumer, &read.delivered_.stream,
                                 &read.floor_.consumer, &read.floor_.stream})
     *value = reader.number();
@@ -117,7 +125,8 @@ bool DeliveryState::decode(std::string_view text) {
   for (uint64_t left = reader.number(); left > 0 && reader.ok(); --left) {
     seq += reader.number();
     const uint64_t consumer_seq = reader.number();
-    read.open_.make().pending[seq] = {consumer_seq, reader.signed_number() * kStoredTimeUnitNs, 0};
+    read.open_.make().pending[seq] = {
+        consumer_seq, clock_->instant_of(reader.signed_number() * kStoredTimeUnitNs), 0};
     if (std::exchange(earlier, consumer_seq) > consumer_seq || seq <= read.floor_.stream ||
         seq > read.delivered_.stream)
       read.open_->is_unordered = true;
@@ -142,7 +151,9 @@ bool DeliveryState::decode(std::string_view text) {
 }
 
 DeliveryState::Values DeliveryState::values() const {
-  Values values{delivered_, floor_, {pending().begin(), pending().end()}, {}};
+  Values values{delivered_, floor_, {}, {}};
+  for (const auto& [seq, each] : pending())
+    values.pending[seq] = {each.consumer_seq, clock_->date_of(each.at)};
   visit_counts([&values](const GivenUpMessages::Run& run) {
     for (uint64_t seq = run.first; seq <= run.last; ++seq)
       values.redelivered.emplace_hint(values.redelivered.end(), seq, run.times);
@@ -163,7 +174,7 @@ void DeliveryState::set_values(const Values& values) {
   for (const auto& [seq, pending] : values.pending)
     if (seq > floor_.stream && seq <= delivered_.stream)
       open_.make().pending[seq] = {std::min(pending.consumer_seq, delivered_.consumer),
-                                   pending.at_ns, 0};
+                                   clock_->instant_of(pending.at_ns), 0};
   uint64_t earlier = 0;
   for (const auto& [seq, each] : pending())
     if (std::exchange(earlier, each.consumer_seq) > each.consumer_seq) open_->is_unordered = true;

@@ -44,8 +44,7 @@ void Jobs::answer_key(const AckPlace& place, AckKind kind) {
   if (kind == AckKind::unknown) return;
   if ((kind == AckKind::nak || kind == AckKind::progress) && is_pending(seq)) return;
   if (kind == AckKind::progress)
-    keys_->linger(seq,
-                  later(world_.now_ns(), DeliveryState::wait_after(rules(), place.deliveries)));
+    keys_->linger(seq, later(world_.now(), DeliveryState::wait_after(rules(), place.deliveries)));
   else
     keys_->end(seq);
 }
@@ -89,29 +88,27 @@ void Jobs::delay(uint64_t seq) {
 
 void Jobs::settle() {
   for (const DeliveryState::Ended& job : state_.take_ended()) {
-    const bool was_in_work = job.at_ns != 0 && !is_delayed(job.seq, job.deliveries);
+    const bool was_in_work = job.at && !is_delayed(job.seq, job.deliveries);
     if (delayed_.erase(job.seq) != 0) write_delay(changes_, job.seq, 0);
     if (!dying_.empty() && !is_given_up(job.seq)) dying_.erase(job.seq);
     replays_.erase(job.seq);
     if (!keys_) continue;
     // An answer has freed the key already. So if the job still has its key, its message was removed.
     if (was_in_work)
-      keys_->linger(job.seq, later(job.at_ns, DeliveryState::wait_after(rules(), job.deliveries)));
+      keys_->linger(job.seq, later(job.at, DeliveryState::wait_after(rules(), job.deliveries)));
     else
       keys_->end(job.seq);
   }
 }
 
-int64_t Jobs::run(bool goes_on) {
+Instant Jobs::run(bool goes_on) {
   if (!goes_on) loaded_.clear();
   settle();
   if (!dying_.empty() || !terminated_.empty() || backlog() > 0 || !refusal_.empty()) tend_letters();
-  int64_t next_ns = sending_ || dying_.empty() || !has_receiver() ? 0 : retry_ns_;
-  if (!keys_) return next_ns;
-  const bool rests = keys_->has_invalid() && recount_ns_ != 0;
-  for (const int64_t at_ns : {keys_->first_linger_ns(), rests ? recount_ns_ : 0})
-    if (at_ns != 0 && (next_ns == 0 || at_ns < next_ns)) next_ns = at_ns;
-  return next_ns;
+  const Instant next = sending_ || dying_.empty() || !has_receiver() ? Instant() : retry_at_;
+  if (!keys_) return next;
+  return earlier(earlier(next, keys_->first_linger()),
+                 keys_->has_invalid() ? recount_at_ : Instant());
 }
 
 bool Jobs::stores_expectation() const {
@@ -121,7 +118,7 @@ bool Jobs::stores_expectation() const {
 
 bool Jobs::is_empty() const {
   return dying_.empty() && terminated_.empty() && replays_.all().empty() && delayed_.empty() &&
-         !stores_expectation() && held() == 0 && !(keys_ && keys_->first_linger_ns() != 0);
+         !stores_expectation() && held() == 0 && !(keys_ && keys_->first_linger());
 }
 
 std::string Jobs::take_changes() {

@@ -72,9 +72,9 @@ class Jobs {
   size_t parked() const { return dying_.parked(); }
   // Forgets the jobs that are not pending any more.
   void settle();
-  // At the end of Consumer::run(). Returns when it has to run again; 0: no time. If wants_sync() afterwards, saved() has to
+  // At the end of Consumer::run(). Returns when it has to run again, if ever. If wants_sync() afterwards, saved() has to
   // follow with the result of a synced note.
-  int64_t run(bool goes_on);
+  Instant run(bool goes_on);
   bool wants_sync() const { return wants_sync_; }
   // True if encode() has no records.
   bool is_empty() const;
@@ -82,8 +82,9 @@ class Jobs {
   size_t memory_bytes() const;
 
   // -- jobs_state.cc: the stored state, settings and reports
-  // [start] Continues from the records that were written with the consumer's DeliveryState.
-  void restore(std::string_view records);
+  // [start] Continues from the records that were written with the consumer's DeliveryState. `ahead_ns` as in its
+  // use_clock().
+  void restore(std::string_view records, int64_t ahead_ns);
   std::string encode() const;
   // The DeliveryState for a backup, which has no records of Jobs.
   DeliveryState plain_state() const;
@@ -140,11 +141,11 @@ class Jobs {
   // Like next(), for the redelivery of a replayed job. `message` is null if its letter was deleted.
   bool load_again(uint64_t seq, MessageRef& message);
   // Notes the delivery of what next() has returned.
-  void deliver(const store::MessageView& job, int64_t now_ns);
+  void deliver(const store::MessageView& job, Instant now);
   // For the next message of the stream. False: it may be delivered, and begin() follows then.
-  bool hold(const store::MessageView& job, int64_t now_ns);
-  void begin(const store::MessageView& job, int64_t now_ns) {
-    if (keys_) keys_->begin(job.seq, job.subject, now_ns);
+  bool hold(const store::MessageView& job, Instant now);
+  void begin(const store::MessageView& job, Instant now) {
+    if (keys_) keys_->begin(job.seq, job.subject, now);
   }
   // How many were held since the last one that was not. As many are likely to follow.
   size_t held_in_a_row() const { return held_in_a_row_; }
@@ -202,13 +203,13 @@ class Jobs {
   std::string changes_;            // its own records
   std::vector<uint64_t> unknown_;  // pending jobs whose keys have still to be read
   size_t held_in_a_row_ = 0;
-  int64_t recount_ns_ = 0;  // invalid keys are not counted before
+  Instant recount_at_;  // invalid keys are not counted before
   bool wants_sync_ = false;
   LetterOrderRef sending_;  // under way; of its items only the deaths may be read meanwhile
-  int64_t retry_ns_ = 0;    // no LetterOrder begins before
+  Instant retry_at_;        // no LetterOrder begins before
   std::string refusal_;     // of the latest one
   uint64_t max_deliver_letters_ = 0, terminated_letters_ = 0;
-  int64_t letter_ns_ = 0;
+  Instant letter_at_;
   // The jobs that load_far() has read, kept until the consumer pauses. Null: the stream no longer has the job.
   std::map<uint64_t, MessageRef> loaded_;
   size_t loaded_bytes_ = 0;

@@ -17,11 +17,11 @@ constexpr size_t kLoadedAtOnce = 256;
 
 void Jobs::prepare(bool may_read) {
   if (!keys_) return;
-  if (keys_->first_linger_ns() != 0) keys_->end_lingering(world_.now_ns());
-  if (recount_ns_ != 0 && recount_ns_ <= world_.now_ns()) recount_ns_ = 0;
+  if (keys_->first_linger()) keys_->end_lingering(world_.now());
+  if (recount_at_ && recount_at_ <= world_.now()) recount_at_ = {};
   if (!may_read) return;
   if (!unknown_.empty()) return learn_keys();
-  if (keys_->has_invalid() && recount_ns_ == 0) list_keys(true);
+  if (keys_->has_invalid() && !recount_at_) list_keys(true);
 }
 
 bool Jobs::next(size_t wanted, MessageRef& message) {
@@ -70,19 +70,19 @@ bool Jobs::load_again(uint64_t seq, MessageRef& message) {
   return true;
 }
 
-void Jobs::deliver(const store::MessageView& job, int64_t now_ns) {
+void Jobs::deliver(const store::MessageView& job, Instant now) {
   if (!replays_.has_queued()) keys_->pop();
   if (replay_of(job.seq) != nullptr) {
     replays_.deliver(job.seq);
-    state_.deliver_replay(job.seq, now_ns);
+    state_.deliver_replay(job.seq, now);
   } else {
-    state_.deliver(job.seq, now_ns);
+    state_.deliver(job.seq, now);
   }
-  begin(job, now_ns);
+  begin(job, now);
 }
 
-bool Jobs::hold(const store::MessageView& job, int64_t now_ns) {
-  const bool is_held = keys_ && keys_->hold(job.seq, job.subject, now_ns);
+bool Jobs::hold(const store::MessageView& job, Instant now) {
+  const bool is_held = keys_ && keys_->hold(job.seq, job.subject, now);
   held_in_a_row_ = is_held ? std::min(held_in_a_row_ + 1, kLoadedAtOnce) : 0;
   return is_held;
 }
@@ -161,7 +161,7 @@ void Jobs::learn_keys() {
       jobs.settle();
       for (const Job& job : known)
         if (!job.subject.empty() && jobs.is_pending(job.seq) && !jobs.is_dying(job.seq))
-          jobs.keys_->begin(job.seq, job.subject, jobs.world_.now_ns());
+          jobs.keys_->begin(job.seq, job.subject, jobs.world_.now());
       jobs.unknown_.resize(jobs.unknown_.size() - known.size());
       return !known.empty();
     };
@@ -171,14 +171,14 @@ void Jobs::learn_keys() {
 // A count takes as long as the backlog is, and no job is delivered meanwhile. A limit may ask for one with each new message.
 void Jobs::list_keys(bool counts) {
   constexpr int64_t kRestTimes = 20;
-  owner_->read_far([counts, began_ns = world_.now_ns(), consumer = owner_->setup(),
+  owner_->read_far([counts, began = world_.now(), consumer = owner_->setup(),
                     tokens = keys_->tokens(),
                     wanted = keys_->wanted_listings(counts)](const StreamSetup& stream) {
     std::vector<HeldListing> listings = wanted;
     const bool is_listed = list_held(stream, consumer->filter(), tokens, listings).ok();
-    return [counts, began_ns, is_listed, listings = std::move(listings)](Jobs& jobs) {
-      const int64_t now = jobs.world_.now_ns();
-      if (counts) jobs.recount_ns_ = now + kRestTimes * (now - began_ns);
+    return [counts, began, is_listed, listings = std::move(listings)](Jobs& jobs) {
+      const Instant now = jobs.world_.now();
+      if (counts) jobs.recount_at_ = now + kRestTimes * (now - began);
       if (is_listed) jobs.keys_->listed(listings);
       return is_listed;
     };

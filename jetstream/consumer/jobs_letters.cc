@@ -46,7 +46,7 @@ bool Jobs::set_receivers(LetterStreams streams) {
   if (receiver && former && receiver->name() != former->name())
     log(" now sends its dead letters to " + proto::quoted(receiver->name()) +
         ", and no longer to " + proto::quoted(former->name()));
-  retry_ns_ = 0;
+  retry_at_ = {};
   if (!receiver || !former || !receiver->is_same(*former)) refusal_.clear();
   // A job in work stays until its worker answers, because it keeps its key.
   std::vector<uint64_t> homeless;
@@ -105,10 +105,10 @@ bool Jobs::die(uint64_t seq, Death::Reason reason, std::string_view text) {
   if (keys_) keys_->end(seq);
   if (is_replay || (has_receiver() && is_pending(seq) && dying_.size() < kLettersAtOnce)) {
     dying_.add({seq, 0, reason, state_.deliveries(seq), header_text(text), is_replay, true},
-               world_.now_ns());
+               world_.date_ns());
     if (!is_replay) return true;
     dying_.set_needs_room(seq, home_of(seq) != streams_.receiver);
-    retry_ns_ = 0;  // the receiver may take it although it is full
+    retry_at_ = {};  // the receiver may take it although it is full
     return true;
   }
   state_.exceed(seq);
@@ -132,24 +132,24 @@ void Jobs::adopt_given_up(size_t most) {
       death.reason = Death::Reason::terminated;
       death.text = terminated_.text_of(seq);
     }
-    dying_.add(std::move(death), world_.now_ns());
+    dying_.add(std::move(death), world_.date_ns());
   }
 }
 
 void Jobs::tend_letters() {
   const auto first = state_.next_given_up(0);
   terminated_.drop_below(first ? first->first : UINT64_MAX);
-  const int64_t now = world_.now_ns();
+  const Instant now = world_.now();
   if (sending_) return;
   // The stream has lost these jobs.
-  if (dying_.size() > parked() && (!first || (has_receiver() && retry_ns_ <= now)))
+  if (dying_.size() > parked() && (!first || (has_receiver() && retry_at_ <= now)))
     for (const Death& death : dying_.first(SIZE_MAX))
       if (!death.is_parked && !is_given_up(death.seq)) dying_.erase(death.seq);
   adopt_given_up(kLettersAtOnce);
   if (dying_.empty() || !has_receiver()) return refusal_.clear();
-  if (now < retry_ns_) return;
+  if (now < retry_at_) return;
   wants_sync_ = true;
-  retry_ns_ = now + kLettersRetryNs;
+  retry_at_ = now + kLettersRetryNs;
 }
 
 // The items of an order are of one kind, and concern the same streams.
@@ -186,27 +186,27 @@ void Jobs::finish(uint64_t seq) {
 }
 
 bool Jobs::finished(const LetterOrder& order) {
-  const int64_t now = world_.now_ns();
+  const Instant now = world_.now();
   sending_ = nullptr;
   const bool is_of_receiver = has_receiver() && order.receiver->is_same(*streams_.receiver);
   // The success of an order for replayed jobs does not show that the receiver has room.
   if (order.old_home ? !order.refusal.empty() : is_of_receiver) refusal_ = order.refusal;
   // A replayed job that has ended meanwhile may make room.
-  if (retry_ns_ != 0) retry_ns_ = order.refusal.empty() ? 0 : now + kLettersRetryNs;
+  if (retry_at_) retry_at_ = order.refusal.empty() ? Instant() : now + kLettersRetryNs;
   bool has_finished = false;
   for (const LetterOrder::Item& item : order.items) {
     const Death& death = item.death;
     const bool is_lettered = item.fate == LetterOrder::Fate::lettered;
     if (is_lettered) {
       ++(death.reason == Death::Reason::terminated ? terminated_letters_ : max_deliver_letters_);
-      letter_ns_ = now;
+      letter_at_ = now;
     }
     const Death* const same = dying_.find(death.seq);
     if (item.fate == LetterOrder::Fate::open || same == nullptr || same->number != death.number)
       continue;
     has_finished = true;
     if (is_lettered && item.old_letter != 0)
-      dying_.add({death.seq, 0, Death::Reason::acknowledged, 0, {}, true, true}, now);
+      dying_.add({death.seq, 0, Death::Reason::acknowledged, 0, {}, true, true}, world_.date_ns());
     else
       finish(death.seq);
   }

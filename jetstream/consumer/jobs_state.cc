@@ -7,11 +7,10 @@
 
 #include "jetstream/config/job_keys.h"
 #include "jetstream/consumer/jobs.h"
-#include "jetstream/consumer/later.h"
 
 namespace pipit::js {
 
-void Jobs::restore(std::string_view records) {
+void Jobs::restore(std::string_view records, int64_t ahead_ns) {
   for (VarintReader reader(records); !reader.at_end();) {
     const char kind = reader.take();
     if (kind == DyingJobs::kRecord) {
@@ -22,7 +21,7 @@ void Jobs::restore(std::string_view records) {
       const uint64_t seq = reader.number();
       delayed_[seq] = reader.number();
     } else if (!replays_.apply(kind, reader) && !terminated_.apply(kind, reader) &&
-               !(keys_ && keys_->apply(kind, reader))) {
+               !(keys_ && keys_->apply(kind, reader, ahead_ns))) {
       break;
     }
   }
@@ -90,21 +89,20 @@ bool Jobs::set_keys(const std::optional<KeyTokens>& tokens) {
   unknown_.clear();
   keys_.reset();
   if (!tokens) return true;
-  keys_.emplace(*tokens);
+  keys_.emplace(*tokens, world_.clock());
   for (const auto& [seq, pending] : state_.pending()) unknown_.push_back(seq);
   return true;
 }
 
 std::vector<std::pair<uint64_t, int64_t>> Jobs::running_delays() const {
   std::vector<std::pair<uint64_t, int64_t>> delays;
-  const int64_t now = world_.now_ns();
+  const Instant now = world_.now();
   for (const auto& [seq, deliveries] : delayed_) {
     const auto found = state_.pending().find(seq);
     if (found == state_.pending().end() || found->second.queued != 0 ||
         deliveries != state_.deliveries(seq))
       continue;
-    const int64_t due_ns = later(found->second.at_ns, state_.wait_of(rules(), seq));
-    delays.emplace_back(seq, std::max(due_ns, now) - now);
+    delays.emplace_back(seq, std::max(state_.due_at(rules(), seq, found->second), now) - now);
   }
   return delays;
 }
@@ -117,7 +115,7 @@ void Jobs::reset() {
   delayed_.clear();
   loaded_.clear();
   unknown_.clear();
-  if (keys_) keys_.emplace(KeyTokens(keys_->tokens()));
+  if (keys_) keys_.emplace(KeyTokens(keys_->tokens()), world_.clock());
 }
 
 bool Jobs::lacks_receiver() const {
@@ -141,7 +139,7 @@ std::shared_ptr<const JobFigures> Jobs::figures() const {
   figures->replaying = replays_.all().size();
   figures->max_deliver_letters = max_deliver_letters_;
   figures->terminated_letters = terminated_letters_;
-  figures->letter_ns = letter_ns_;
+  figures->letter_ns = world_.clock().date_of(letter_at_);
   if (keys_) keys_->describe(*figures);
   figures->blocker.seq = shown(figures->blocker.seq);
   return figures;

@@ -43,10 +43,11 @@ void KeyOrder::describe(JobFigures& figures) const {
   figures.first_held = first_held();
   for (const auto& [text, key] : keys_) {
     if (key.is_active()) ++figures.active_keys;
+    const int64_t since_ns = clock_.date_of(key.since);
     if (key.held == 0 || key.pending == 0 ||
-        (figures.blocker.seq != 0 && figures.blocker.since_ns <= key.since_ns))
+        (figures.blocker.seq != 0 && figures.blocker.since_ns <= since_ns))
       continue;
-    figures.blocker = {text.substr(0, kShownKeyBytes), key.job, key.held, key.since_ns};
+    figures.blocker = {text.substr(0, kShownKeyBytes), key.job, key.held, since_ns};
   }
 }
 
@@ -97,13 +98,13 @@ void KeyOrder::update(Entry& entry) {
   }
 }
 
-bool KeyOrder::hold(uint64_t seq, std::string_view subject, int64_t now_ns) {
+bool KeyOrder::hold(uint64_t seq, std::string_view subject, Instant now) {
   const auto found = keys_.find(key_of(tokens_, subject, text_));
   if (found == keys_.end() || !found->second.is_active()) return false;
   Key& key = found->second;
   if (key.held == 0) {
     key.from = seq;
-    key.since_ns = now_ns;
+    key.since = now;
     set_prefix(key, subject, true);
   } else if (key.is_literal ? subject != key.prefix : !subject.starts_with(key.prefix)) {
     const auto common = std::ranges::mismatch(subject, key.prefix).in1 - subject.begin();
@@ -123,55 +124,55 @@ bool KeyOrder::hold_replay(uint64_t seq, std::string_view subject) {
   return true;
 }
 
-void KeyOrder::begin(uint64_t seq, std::string_view subject, int64_t now_ns) {
-  if (!pending_.contains(seq)) begin(seq, entry_of(key_of(tokens_, subject, text_)), now_ns);
+void KeyOrder::begin(uint64_t seq, std::string_view subject, Instant now) {
+  if (!pending_.contains(seq)) begin(seq, entry_of(key_of(tokens_, subject, text_)), now);
 }
 
-void KeyOrder::begin(uint64_t seq, Entry& entry, int64_t now_ns) {
+void KeyOrder::begin(uint64_t seq, Entry& entry, Instant now) {
   pending_.emplace(seq, &entry);
   ++entry.second.pending;
   entry.second.job = seq;
-  entry.second.since_ns = now_ns;
+  entry.second.since = now;
   update(entry);
 }
 
 void KeyOrder::end(uint64_t seq) {
   const auto node = pending_.extract(seq);
   if (!node) return;
-  if (lingering_.contains(seq)) set_lingering(seq, 0);
+  if (lingering_.contains(seq)) set_lingering(seq, {});
   --node.mapped()->second.pending;
   update(*node.mapped());
 }
 
-void KeyOrder::linger(uint64_t seq, int64_t until_ns) {
-  if (pending_.contains(seq)) set_lingering(seq, std::max<int64_t>(until_ns, 1));
+void KeyOrder::linger(uint64_t seq, Instant until) {
+  if (pending_.contains(seq)) set_lingering(seq, std::max(until, Instant::past()));
 }
 
-void KeyOrder::end_lingering(int64_t now_ns) {
-  while (!by_end_.empty() && by_end_.begin()->first <= now_ns) end(by_end_.begin()->second);
+void KeyOrder::end_lingering(Instant now) {
+  while (!by_end_.empty() && by_end_.begin()->first <= now) end(by_end_.begin()->second);
 }
 
-// The time 0 ends it.
-void KeyOrder::set_lingering(uint64_t seq, int64_t until_ns) {
+// No time ends it.
+void KeyOrder::set_lingering(uint64_t seq, Instant until) {
   if (const auto old = lingering_.extract(seq)) {
     by_end_.erase({old.mapped(), seq});
     bytes_ -= kBytesOfLingering;
   }
-  write_lingering(linger_changes_, seq, until_ns);
-  if (until_ns == 0) return;
-  lingering_.emplace(seq, until_ns);
-  by_end_.emplace(until_ns, seq);
+  write_lingering(linger_changes_, seq, until);
+  if (!until) return;
+  lingering_.emplace(seq, until);
+  by_end_.emplace(until, seq);
   bytes_ += kBytesOfLingering;
 }
 
-void KeyOrder::write_lingering(std::string& out, uint64_t seq, int64_t until_ns) const {
+void KeyOrder::write_lingering(std::string& out, uint64_t seq, Instant until) const {
   out += kLingerRecord;
   put_varint(out, seq);
-  put_signed(out, until_ns);
-  if (until_ns == 0) return;
+  put_signed(out, clock_.date_of(until));
+  if (!until) return;
   const Entry& entry = *pending_.find(seq)->second;
   put_text(out, entry.first);
-  put_signed(out, entry.second.since_ns);
+  put_signed(out, clock_.date_of(entry.second.since));
 }
 
 KeyOrder::Due KeyOrder::due_of(const Key& key) {
@@ -288,7 +289,7 @@ void KeyOrder::write(std::string& out, const Entry& entry) const {
 void KeyOrder::encode(std::string& out, std::string& newer) const {
   for (const Entry& entry : keys_)
     if (entry.second.held > 0) write(out, entry);
-  for (const auto& [seq, until_ns] : lingering_) write_lingering(newer, seq, until_ns);
+  for (const auto& [seq, until] : lingering_) write_lingering(newer, seq, until);
 }
 
 void KeyOrder::take_changes(std::string& out, std::string& newer) {
@@ -301,18 +302,19 @@ void KeyOrder::take_changes(std::string& out, std::string& newer) {
   newer += std::exchange(linger_changes_, {});
 }
 
-void KeyOrder::apply_lingering(VarintReader& reader) {
+void KeyOrder::apply_lingering(VarintReader& reader, int64_t ahead_ns) {
   const uint64_t seq = reader.number();
-  const int64_t until_ns = reader.signed_number();
+  const ClockOffset stored(clock_.ns() + ahead_ns);
+  const Instant until = stored.instant_of(reader.signed_number());
   end(seq);
-  if (until_ns == 0) return;
+  if (!until) return;
   Entry& entry = entry_of(std::string(reader.text()));
-  begin(seq, entry, reader.signed_number());
-  linger(seq, until_ns);
+  begin(seq, entry, stored.instant_of(reader.signed_number()));
+  linger(seq, until);
 }
 
-bool KeyOrder::apply(char kind, VarintReader& reader) {
-  if (kind == kLingerRecord) apply_lingering(reader);
+bool KeyOrder::apply(char kind, VarintReader& reader, int64_t ahead_ns) {
+  if (kind == kLingerRecord) apply_lingering(reader, ahead_ns);
   if (kind != kKeyRecord) return kind == kLingerRecord;
   Entry& entry = entry_of(std::string(reader.text()));
   Key& key = entry.second;

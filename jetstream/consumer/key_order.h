@@ -22,7 +22,9 @@
 #include "jetstream/config/job_keys.h"
 #include "jetstream/consumer/consumer_stats.h"
 #include "jetstream/consumer/held_listing.h"
+#include "jetstream/runtime/clock_offset.h"
 #include "jetstream/store/varint.h"
+#include "protocol/instant.h"
 
 namespace pipit::js {
 
@@ -34,7 +36,9 @@ class KeyOrder {
   // What an active key counts for, besides its texts. It includes the next held jobs, which cannot be refused.
   static constexpr size_t kBytesOfKey = 896;
 
-  explicit KeyOrder(KeyTokens tokens) : tokens_(std::move(tokens)) {}
+  // `clock` converts its times to the dates of records and figures, and outlives this.
+  KeyOrder(KeyTokens tokens, const ClockOffset& clock)
+      : tokens_(std::move(tokens)), clock_(clock) {}
   KeyOrder(const KeyOrder&) = delete;
 
   const KeyTokens& tokens() const { return tokens_; }
@@ -49,16 +53,16 @@ class KeyOrder {
   void describe(JobFigures& figures) const;
 
   // For the next job of the stream, and for a replayed one. False: it may be delivered now.
-  bool hold(uint64_t seq, std::string_view subject, int64_t now_ns);
+  bool hold(uint64_t seq, std::string_view subject, Instant now);
   bool hold_replay(uint64_t seq, std::string_view subject);
   // The job has become pending, and has stopped being so.
-  void begin(uint64_t seq, std::string_view subject, int64_t now_ns);
+  void begin(uint64_t seq, std::string_view subject, Instant now);
   void end(uint64_t seq);
   // If the job has begun and not ended, it keeps its key until end(), or until end_lingering() has reached that time.
-  void linger(uint64_t seq, int64_t until_ns);
-  void end_lingering(int64_t now_ns);
-  // The earliest of these times; 0: no job lingers.
-  int64_t first_linger_ns() const { return by_end_.empty() ? 0 : by_end_.begin()->first; }
+  void linger(uint64_t seq, Instant until);
+  void end_lingering(Instant now);
+  // The earliest of these times; none: no job lingers.
+  Instant first_linger() const { return by_end_.empty() ? Instant() : by_end_.begin()->first; }
 
   // The next job of a free key.
   struct Due {
@@ -82,9 +86,10 @@ class KeyOrder {
   void roll_back(uint64_t last_seq);
 
   // As in DyingJobs; `newer` is for its wrap(). apply() returns false for a kind of record that is not its own.
+  // `ahead_ns` as in DeliveryState::use_clock().
   void encode(std::string& out, std::string& newer) const;
   void take_changes(std::string& out, std::string& newer);
-  bool apply(char kind, VarintReader& reader);
+  bool apply(char kind, VarintReader& reader, int64_t ahead_ns);
 
  private:
   struct Key;
@@ -94,7 +99,7 @@ class KeyOrder {
   struct Key {
     uint64_t pending = 0;  // more than 1 only if the consumer had them before it got the key
     uint64_t job = 0;      // the latest pending one
-    int64_t since_ns = 0;  // since when that job holds others
+    Instant since;         // since when that job holds others
     uint64_t held = 0, from = 0;
     std::vector<uint64_t> next;  // the first held jobs
     std::vector<uint64_t> replays;
@@ -112,21 +117,22 @@ class KeyOrder {
   void set_prefix(Key& key, std::string_view prefix, bool is_literal);
   bool is_narrow(const Key& key) const;
   void update(Entry& entry);
-  void begin(uint64_t seq, Entry& entry, int64_t now_ns);
+  void begin(uint64_t seq, Entry& entry, Instant now);
   HeldListing listing_of(const Entry& entry, bool counts) const;
-  void set_lingering(uint64_t seq, int64_t until_ns);
-  void write_lingering(std::string& out, uint64_t seq, int64_t until_ns) const;
-  void apply_lingering(VarintReader& reader);
+  void set_lingering(uint64_t seq, Instant until);
+  void write_lingering(std::string& out, uint64_t seq, Instant until) const;
+  void apply_lingering(VarintReader& reader, int64_t ahead_ns);
   void write(std::string& out, const Entry& entry) const;
 
   const KeyTokens tokens_;
+  const ClockOffset& clock_;
   std::unordered_map<std::string, Key> keys_;
   std::unordered_map<uint64_t, Entry*> pending_;
   FreeKeys free_;  // they have jobs to deliver, and none pending
   std::vector<Entry*> changed_, invalid_;
   std::unordered_set<Entry*> short_;       // they are not narrow, and know few of their held jobs
-  std::map<uint64_t, int64_t> lingering_;  // until when
-  std::set<std::pair<int64_t, uint64_t>> by_end_;  // the same, by that time
+  std::map<uint64_t, Instant> lingering_;  // until when
+  std::set<std::pair<Instant, uint64_t>> by_end_;  // the same, by that time
   std::string linger_changes_;
   uint64_t held_ = 0, passed_ = 0;
   size_t bytes_ = 0;

@@ -5,13 +5,14 @@
 #include <cstdint>
 
 #include "pipit/result.h"
+#include "protocol/instant.h"
 
 namespace pipit::js {
 
 // Requires: span_ns >= 0.
-constexpr int64_t later(int64_t from_ns, int64_t span_ns) {
+constexpr Instant later(Instant from, int64_t span_ns) {
   PIPIT_ASSERT(span_ns >= 0);
-  return from_ns < 0 ? from_ns + span_ns : from_ns + std::min(span_ns, INT64_MAX - from_ns);
+  return from + (from.ns() < 0 ? span_ns : std::min(span_ns, INT64_MAX - from.ns()));
 }
 
 }  // namespace pipit::js

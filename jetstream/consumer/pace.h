@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "jetstream/config/consumer_config.h"
+#include "protocol/instant.h"
 
 namespace pipit::js {
 
@@ -18,20 +19,20 @@ class Pace {
   }
 
   // When a message may go that was stored as `seq` at `stored_ns`.
-  int64_t may_go_ns(const ConsumerRules& config, uint64_t seq, int64_t stored_ns) const {
-    int64_t at_ns = 0;
-    if (config.rate_limit_bps > 0) at_ns = paid_ns_ - span_of(config, burst_);
+  Instant may_go_at(const ConsumerRules& config, uint64_t seq, int64_t stored_ns) const {
+    Instant at;
+    if (config.rate_limit_bps > 0) at = paid_at_ - span_of(config, burst_);
     const bool replays = config.replay_policy == ReplayPolicy::original && seq <= last_seq_;
     // Shorter gaps are not worth a wait.
     constexpr int64_t kLeastNs = 1'000'000;
     if (replays && stored_before_ns_ != 0 && stored_ns - stored_before_ns_ > kLeastNs)
-      at_ns = std::max(at_ns, sent_ns_ + stored_ns - stored_before_ns_);
-    return at_ns;
+      at = std::max(at, sent_at_ + (stored_ns - stored_before_ns_));
+    return at;
   }
-  void sent(const ConsumerRules& config, uint64_t bytes, int64_t stored_ns, int64_t now_ns) {
-    if (config.rate_limit_bps > 0) paid_ns_ = std::max(paid_ns_, now_ns) + span_of(config, bytes);
+  void sent(const ConsumerRules& config, uint64_t bytes, int64_t stored_ns, Instant now) {
+    if (config.rate_limit_bps > 0) paid_at_ = std::max(paid_at_, now) + span_of(config, bytes);
     stored_before_ns_ = stored_ns;
-    sent_ns_ = now_ns;
+    sent_at_ = now;
   }
 
  private:
@@ -43,8 +44,9 @@ class Pace {
   }
 
   uint64_t last_seq_, burst_;
-  int64_t paid_ns_ = 0;  // what was sent is paid for by then
-  int64_t stored_before_ns_ = 0, sent_ns_ = 0;
+  Instant paid_at_;  // what was sent is paid for by then
+  Instant sent_at_;
+  int64_t stored_before_ns_ = 0;
 };
 
 }  // namespace pipit::js

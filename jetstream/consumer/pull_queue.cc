@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "jetstream/consumer/later.h"
+
 namespace pipit::js {
 
 std::string heartbeat_headers(const SequencePair& delivered, std::string_view stalled) {
@@ -27,14 +29,14 @@ bool PullQueue::is_backed_up(Wire& wire) const {
       waiting_, [&wire](const Waiting& each) { return wire.is_backed_up(each.reply); });
 }
 
-bool PullQueue::is_due(int64_t now_ns) const {
-  const auto is_over = [now_ns](int64_t at_ns) { return at_ns != 0 && now_ns >= at_ns; };
+bool PullQueue::is_due(Instant now) const {
+  const auto is_over = [now](Instant at) { return at && now >= at; };
   return std::any_of(waiting_.begin(), waiting_.end(), [&](const Waiting& each) {
-    return is_over(each.expires_ns) || is_over(each.beats_at_ns);
+    return is_over(each.expires_at) || is_over(each.beats_at);
   });
 }
 
-void PullQueue::add(std::string_view reply, const PullRequest& request, int64_t now_ns,
+void PullQueue::add(std::string_view reply, const PullRequest& request, Instant now,
                     uint64_t stream_end, std::string_view permit) {
   Waiting& waiting = waiting_.emplace_back();
   waiting.reply = std::string(reply);  // assigning the view would reserve more
@@ -42,9 +44,9 @@ void PullQueue::add(std::string_view reply, const PullRequest& request, int64_t 
   waiting.bytes_left = request.max_bytes;
   // A client may ask to wait for ever by the longest time there is.
   if (request.expires_ns != 0)
-    waiting.expires_ns = now_ns + std::min(request.expires_ns, INT64_MAX - now_ns);
+    waiting.expires_at = later(now, std::max<int64_t>(request.expires_ns, 0));
   waiting.heartbeat_ns = request.heartbeat_ns;
-  if (request.heartbeat_ns > 0) waiting.beats_at_ns = now_ns + request.heartbeat_ns;
+  if (request.heartbeat_ns > 0) waiting.beats_at = now + request.heartbeat_ns;
   waiting.no_wait = request.no_wait;
   waiting.stream_end = stream_end;
   if (!permit.empty()) waiting.permit.make() = permit;
@@ -56,7 +58,7 @@ void PullQueue::add(std::string_view reply, const PullRequest& request, int64_t 
   Waits added;
   added.splice(added.begin(), waiting_, std::prev(waiting_.end()));
   line_up(added, added.begin());
-  active_ns_ = now_ns;
+  active_at_ = now;
 }
 
 // Behind those of the same priority, which is the same for all but with that policy.
@@ -86,22 +88,22 @@ PullQueue::Claim PullQueue::claim(const Waiting& waiting, const Turn& turn) {
 void PullQueue::time_out(const Waiting& waiting, Wire& wire) {
   wire.send_status(waiting.reply, status_headers("408 Request Timeout", waiting.messages_left,
                                                  waiting.bytes_left));
-  active_ns_ = std::max(active_ns_, waiting.expires_ns);
+  active_at_ = std::max(active_at_, waiting.expires_at);
 }
 
-std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, int64_t now_ns, Wire& wire) {
-  return take(bytes, now_ns, wire, Turn());
+std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, Instant now, Wire& wire) {
+  return take(bytes, now, wire, Turn());
 }
 
-std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, int64_t now_ns, Wire& wire,
+std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, Instant now, Wire& wire,
                                                 const Turn& turn) {
   for (auto next = waiting_.begin(); next != waiting_.end();) {
     const auto first = next++;
     const Claim claim = PullQueue::claim(*first, turn);
-    const bool waits = claim == Claim::waits || (turn.may_repeat && now_ns < first->repeats_ns) ||
+    const bool waits = claim == Claim::waits || (turn.may_repeat && now < first->repeats_at) ||
                        wire.is_backed_up(first->reply);
-    if (waits && (first->expires_ns == 0 || now_ns < first->expires_ns)) continue;
-    if (first->expires_ns != 0 && now_ns >= first->expires_ns) {
+    if (waits && (!first->expires_at || now < first->expires_at)) continue;
+    if (first->expires_at && now >= first->expires_at) {
       time_out(*first, wire);
     } else if (first->permit && wire.is_revoked(first->permit.make())) {
       wire.send_status(first->reply, status_headers(kRevoked));
@@ -118,11 +120,11 @@ std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, int64_t now_ns, 
       }
       --first->messages_left;
       first->got_some = true;
-      if (first->heartbeat_ns > 0) first->beats_at_ns = now_ns + first->heartbeat_ns;
-      active_ns_ = now_ns;
+      if (first->heartbeat_ns > 0) first->beats_at = now + first->heartbeat_ns;
+      active_at_ = now;
       Taker taker{first->reply, first->messages_left, first->bytes_left, {}, false};
       if (first->permit) taker.permit = first->permit.make();
-      taker.repeats_ns = &first->repeats_ns;
+      taker.repeats_at = &first->repeats_at;
       if (first->member) taker.group = first->member->group;
       if (turn.policy == PriorityPolicy::pinned_client && turn.pinned.empty() &&
           !taker.group.empty()) {
@@ -142,33 +144,31 @@ std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, int64_t now_ns, 
   return {};
 }
 
-PullQueue::Swept PullQueue::sweep(bool at_end, int64_t now_ns, const SequencePair& delivered,
+PullQueue::Swept PullQueue::sweep(bool at_end, Instant now, const SequencePair& delivered,
                                   Wire& wire, uint64_t looked_through) {
   Swept swept;
-  const auto plan = [&](int64_t at_ns) {
-    if (at_ns != 0) swept.next_ns = swept.next_ns == 0 ? at_ns : std::min(swept.next_ns, at_ns);
-  };
+  const auto plan = [&](Instant at) { swept.next_at = earlier(swept.next_at, at); };
   for (auto each = waiting_.begin(); each != waiting_.end();) {
-    const bool expired = each->expires_ns != 0 && now_ns >= each->expires_ns;
+    const bool expired = each->expires_at && now >= each->expires_at;
     const bool gives_up = at_end && each->no_wait && each->stream_end <= looked_through &&
-                          (each->expires_ns == 0 || each->got_some) && !expired;
+                          (!each->expires_at || each->got_some) && !expired;
     if (expired) time_out(*each, wire);
     if (gives_up) {
       wire.send_status(each->reply, status_headers("404 No Messages"));
-      active_ns_ = now_ns;
+      active_at_ = now;
     }
     if (expired || gives_up || !wire.is_heard(each->reply)) {
       each = waiting_.erase(each);
       continue;
     }
     swept.wanted += static_cast<uint64_t>(std::max<int64_t>(each->messages_left, 0));
-    if (each->beats_at_ns != 0 && now_ns >= each->beats_at_ns) {
+    if (each->beats_at && now >= each->beats_at) {
       wire.send_status(each->reply, heartbeat_headers(delivered));
-      each->beats_at_ns = now_ns + each->heartbeat_ns;
+      each->beats_at = now + each->heartbeat_ns;
     }
-    plan(each->beats_at_ns);
-    plan(each->expires_ns);
-    if (each->repeats_ns > now_ns) plan(each->repeats_ns);
+    plan(each->beats_at);
+    plan(each->expires_at);
+    if (each->repeats_at > now) plan(each->repeats_at);
     ++each;
   }
   return swept;

@@ -14,6 +14,7 @@
 #include "jetstream/consumer/delivery_state.h"
 #include "jetstream/consumer/lazy.h"
 #include "jetstream/store/store.h"
+#include "protocol/instant.h"
 #include "protocol/jetstream/pull_request.h"
 
 namespace pipit::js {
@@ -40,7 +41,7 @@ class PullQueue {
     std::string_view group;         // as the request named it
     bool is_pinned_now = false;     // as Turn::new_pin says
     std::string_view permit = {};   // as in add()
-    int64_t* repeats_ns = nullptr;  // the caller may set it: the request takes no repeat before
+    Instant* repeats_at = nullptr;  // the caller may set it: the request takes no repeat before
     // The request has ended with this message, though it would have taken more bytes.
     bool ends_early() const { return messages_left <= 0 && bytes_left > 0; }
   };
@@ -52,9 +53,9 @@ class PullQueue {
     std::string_view new_pin = {};          // and who gets this message is called so from now on
     bool may_repeat = false;                // the client may have got the message before
   };
-  // When to sweep() again (0: not before something else happens) and how much is asked for.
+  // When to sweep() again (none: not before something else happens) and how much is asked for.
   struct Swept {
-    int64_t next_ns = 0;
+    Instant next_at;
     uint64_t wanted = 0;
   };
 
@@ -66,25 +67,25 @@ class PullQueue {
   // True if every request has to wait for its client.
   bool is_backed_up(Wire& wire) const;
   // True if the next sweep() ends an expired request or sends a heartbeat.
-  bool is_due(int64_t now_ns) const;
+  bool is_due(Instant now) const;
   // Where the latest requests want their messages: those that wait, and the one that was answered last. At most
   // `most` subjects.
   std::vector<std::string> readers(size_t most) const;
   // When something was last asked for or delivered, or a request ended.
-  int64_t active_ns() const { return active_ns_; }
-  void is_active(int64_t now_ns) { active_ns_ = now_ns; }
+  Instant active_at() const { return active_at_; }
+  void is_active(Instant now) { active_at_ = now; }
 
   // `stream_end`: the stream's last sequence when the request came. A request with no_wait gets the messages up to
   // there, also those that were not committed yet. `permit`: the text of its proto::Permit; empty: it has none.
-  void add(std::string_view reply, const PullRequest& request, int64_t now_ns,
-           uint64_t stream_end = 0, std::string_view permit = {});
+  void add(std::string_view reply, const PullRequest& request, Instant now, uint64_t stream_end = 0,
+           std::string_view permit = {});
   // The request whose turn it is, for a message that weighs `bytes`. Nothing: nobody takes it.
-  std::optional<Taker> take(uint64_t bytes, int64_t now_ns, Wire& wire, const Turn& turn);
-  std::optional<Taker> take(uint64_t bytes, int64_t now_ns, Wire& wire);
+  std::optional<Taker> take(uint64_t bytes, Instant now, Wire& wire, const Turn& turn);
+  std::optional<Taker> take(uint64_t bytes, Instant now, Wire& wire);
   // Ends expired requests, and sends the heartbeats that are due, with the position `delivered`. `at_end`: up to the
   // sequence `looked_through` there is no message to deliver now, so requests with no_wait end if the stream was no
   // longer than that when they came.
-  Swept sweep(bool at_end, int64_t now_ns, const SequencePair& delivered, Wire& wire,
+  Swept sweep(bool at_end, Instant now, const SequencePair& delivered, Wire& wire,
               uint64_t looked_through = 0);
   // The consumer goes: everybody is told.
   void clear(std::string_view status, Wire& wire);
@@ -100,9 +101,10 @@ class PullQueue {
   struct Waiting {
     std::string reply;
     int64_t messages_left = 0, bytes_left = 0;  // bytes_left 0: any
-    int64_t expires_ns = 0;                     // 0: never
-    int64_t heartbeat_ns = 0, beats_at_ns = 0;
-    int64_t repeats_ns = 0;   // as in Taker
+    Instant expires_at;                         // none: never
+    int64_t heartbeat_ns = 0;
+    Instant beats_at;
+    Instant repeats_at;       // as in Taker
     uint64_t stream_end = 0;  // as in add()
     Lazy<Member> member;
     Lazy<std::string> permit;
@@ -118,7 +120,7 @@ class PullQueue {
 
   Waits waiting_;
   Waits served_;  // the latest that got all it asked for; no more
-  int64_t active_ns_ = 0;
+  Instant active_at_;
 };
 
 // "100 Idle Heartbeat"; `stalled` is the flow control request that was not answered yet, if any.

@@ -63,7 +63,7 @@ class Guest {
   virtual ~Guest() = default;
   // Late in every turn of the reactor: answers for what this turn brought, what is due.
   virtual void turn() = 0;
-  // The time of Host::wake_at() has come; turn() follows.
+  // The time of Host::wake_at() has come, or the system's clock was set; turn() follows.
   virtual void alarm() {}
   // So much waits for the disk that whoever publishes to streams should pause.
   virtual bool is_behind() const { return false; }

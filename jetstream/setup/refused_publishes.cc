@@ -17,10 +17,10 @@ RefusedPublishes::Why RefusedPublishes::why(const ApiError& error) {
   return error.description.starts_with("maximum ") ? Why::stream_limit : Why::disk;
 }
 
-void RefusedPublishes::count(const ApiError& error, int64_t now_ns) {
+void RefusedPublishes::count(const ApiError& error, Instant now) {
   Each& each = each_[static_cast<size_t>(why(error))];
   each.count.fetch_add(1, std::memory_order_relaxed);
-  each.last_ns.store(now_ns, std::memory_order_relaxed);
+  each.last_ns.store(now.ns(), std::memory_order_relaxed);
 }
 
 }  // namespace pipit::js

@@ -7,6 +7,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "protocol/instant.h"
+
 namespace pipit::js {
 
 struct ApiError;
@@ -23,11 +25,10 @@ class RefusedPublishes {
   static constexpr size_t kWhys = 5;
   static Why why(const ApiError& error);
 
-  // `now_ns`: Unix time.
-  void count(const ApiError& error, int64_t now_ns);
+  void count(const ApiError& error, Instant now);
   uint64_t of(Why why) const { return at(why).count.load(std::memory_order_relaxed); }
-  // Unix time in nanoseconds; 0: never.
-  int64_t last_ns(Why why) const { return at(why).last_ns.load(std::memory_order_relaxed); }
+  // None: never.
+  Instant last(Why why) const { return Instant(at(why).last_ns.load(std::memory_order_relaxed)); }
 
  private:
   struct Each {

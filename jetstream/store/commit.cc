@@ -1,6 +1,7 @@
 // The writing half of FileStore: batches, segments, and what happens when the disk says no.
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 #include "jetstream/store/checkpoint.h"
 #include "jetstream/store/file_store.h"
@@ -100,7 +101,19 @@ bool FileStore::tighten(uint64_t capacity) {
   return next_capacity() < capacity;
 }
 
-int64_t FileStore::dead_at() const { return full_ ? kNeverExpires : clock_.wall_ns(); }
+int64_t FileStore::dead_at() const {
+  const int64_t now = clock_.wall_ns(), stepped = clock_.stepped_ns();
+  // Segments keep the ids of deleted messages for as long as they would have without a step of the clock.
+  if (const int64_t step = stepped - std::exchange(stepped_ns_, stepped); step != 0) {
+    int64_t longest = 0;
+    for (const auto& [id, stream] : state_.streams)
+      longest = std::max(longest, stream->settings.duplicate_window_ns);
+    for (const auto& segment : state_.segments)
+      if (int64_t& until = segment->ids_until_ns; until != 0)
+        until = std::min(later(until, std::max<int64_t>(step, 0)), later(now, longest));
+  }
+  return full_ ? kNeverExpires : now;
+}
 
 // The caller writes such a batch itself. That saves two thread switches: 31 instead of 57 us of CPU for a single publish.
 bool FileStore::is_quick(const Batch& batch) const {

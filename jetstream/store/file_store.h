@@ -414,6 +414,7 @@ class FileStore final : public Store {
 
   Vfs& vfs_;
   Clock& clock_;
+  mutable int64_t stepped_ns_ = clock_.stepped_ns();  // that dead_at() has applied to the segments
   StoreListener* listener_;
   const FileStoreOptions options_;
   RecoveryReport report_;

@@ -64,7 +64,7 @@ void MemoryStore::set_owner(StreamId id, std::shared_ptr<MemoryOwner> owner) {
 
 int64_t MemoryStore::forget_ids(StreamId id) {
   auto stream = hold(id);
-  return stream ? stream.value()->forget_ids(clock_.wall_ns()) : 0;
+  return stream ? stream.value()->forget_ids(clock_.wall_ns(), clock_) : 0;
 }
 
 uint64_t MemoryStore::given_way(StreamId id) {
@@ -169,7 +169,7 @@ Result<Receipt> MemoryStore::append_all(StreamId id, std::span<const NewMessage>
   PIPIT_TRY(check_sequences(stream->last_seq, messages.size()));
   PIPIT_TRY(stream->admit(messages));
   const int64_t now = clock_.wall_ns();
-  for (const NewMessage& message : messages) stream->append(message, now);
+  for (const NewMessage& message : messages) stream->append(message, now, clock_);
   stream->enforce_bytes();
   return Receipt{stream->last_seq, 0, 0};
 }
@@ -183,7 +183,7 @@ Result<Receipt> MemoryStore::append_at(StreamId id, uint64_t expected_last, uint
   PIPIT_TRY(check_sequences(seq - 1, 1));
   PIPIT_TRY(stream->admit({&message, 1}));
   stream->last_seq = seq - 1;
-  stream->append(message, clock_.wall_ns());
+  stream->append(message, clock_.wall_ns(), clock_);
   stream->enforce_bytes();
   return Receipt{seq, 0, 0};
 }

@@ -118,7 +118,7 @@ Result<void> MemoryStream::check_limits(std::span<const NewMessage> group) const
   return {};
 }
 
-void MemoryStream::append(const NewMessage& message, int64_t now_ns) {
+void MemoryStream::append(const NewMessage& message, int64_t now_ns, Clock& clock) {
   if (message.absent) {
     ++last_seq;
     last_ts_ns = message.ts_ns != 0 ? message.ts_ns : now_ns;
@@ -151,7 +151,7 @@ void MemoryStream::append(const NewMessage& message, int64_t now_ns) {
   if (extras.expires_ns != 0 && extras.expires_ns != kNeverExpires)
     expiring_.emplace(extras.expires_ns, seq);
   if (extras.id) ids_[extras.id] = {seq, added.ts_ns};
-  if (!outlived_.empty()) forget_ids(last_ts_ns);
+  if (!outlived_.empty()) forget_ids(last_ts_ns, clock);
 
   const int64_t most = settings.max_msgs_per_subject;
   if (message.replaces != 0 && messages.contains(message.replaces)) [[unlikely]]
@@ -210,10 +210,15 @@ MemoryStream::Messages::iterator MemoryStream::remove(Messages::iterator message
   return messages.erase(message);
 }
 
-int64_t MemoryStream::forget_ids(int64_t now_ns) {
+int64_t MemoryStream::forget_ids(int64_t now_ns, Clock& clock) {
+  const int64_t window_ns = settings.duplicate_window_ns;
+  const int64_t life_ns = later(window_ns, clock.set_forward_ns(window_ns));
+  // After the clock was set back, ids from the future would keep all later ones.
+  if (!outlived_.empty() && outlived_.front().second.ts_ns > now_ns && clock.stepped_ns() != 0)
+    for (auto& [id, each] : outlived_) each.ts_ns = std::min(each.ts_ns, now_ns);
   while (!outlived_.empty()) {
-    const int64_t end_ns = later(outlived_.front().second.ts_ns, settings.duplicate_window_ns);
-    if (end_ns > now_ns) return end_ns;
+    const int64_t end_ns = later(outlived_.front().second.ts_ns, life_ns);
+    if (end_ns > now_ns) return std::min(end_ns, later(now_ns, window_ns));
     forget_oldest_id();
   }
   return ids_.empty() ? 0 : later(now_ns, settings.duplicate_window_ns);

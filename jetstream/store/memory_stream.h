@@ -90,7 +90,7 @@ class MemoryStream {
   Result<void> admit(std::span<const NewMessage> group);
   // Updates `charge`.
   void report_memory();
-  void append(const NewMessage& message, int64_t now_ns);
+  void append(const NewMessage& message, int64_t now_ns, Clock& clock);
   void enforce_limits();  // after an update
   void enforce_bytes();   // after appends
   // Returns what follows it. `erase`: snapshots do not have it either.
@@ -136,7 +136,7 @@ class MemoryStream {
 
   uint64_t find_id(MessageId id, int64_t since_ns) const;
   // Forgets the ids of removed messages whose duplicate window is over. Returns when to call it again; 0: it has no ids.
-  int64_t forget_ids(int64_t now_ns);
+  int64_t forget_ids(int64_t now_ns, Clock& clock);
   uint64_t first_since(int64_t ts_ns) const;
   std::vector<Due> due(int64_t now_ns, size_t limit);
   int64_t next_due();

@@ -50,7 +50,9 @@ void FileStore::load_scrub() {
 int64_t FileStore::scrub_due_ns(int64_t period_ns) {
   const std::lock_guard lock(mutex_);
   if (scrub_.after != 0) return 0;
-  return std::max<int64_t>(0, scrub_.ended_ns + period_ns - clock_.wall_ns());
+  const int64_t now = clock_.wall_ns();
+  scrub_.ended_ns = std::min(scrub_.ended_ns, now);  // the clock may have been set back
+  return std::max<int64_t>(0, scrub_.ended_ns + period_ns - now);
 }
 
 bool FileStore::scrub() {

@@ -254,7 +254,8 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
       }
       rewrite.targets[id].sources.push_back({part, std::move(gone)});
       base_ns = std::max(base_ns, part->newest_ns);
-      rewrite.targets[id].ids_after_ns = now - stream->settings.duplicate_window_ns;
+      const int64_t window = stream->settings.duplicate_window_ns;
+      rewrite.targets[id].ids_after_ns = now - window - clock_.set_forward_ns(window);
     }
   }
   rewrite.segment = std::make_shared<Segment>();

@@ -68,6 +68,10 @@ class Clock {
   virtual ~Clock() = default;
   virtual int64_t wall_ns() = 0;
   virtual int64_t monotonic_ns() = 0;
+  // The sum of all steps of wall_ns(), and by how much it was set forward within the last `span_ns`. A clock that does not
+  // know returns 0.
+  virtual int64_t stepped_ns() { return 0; }
+  virtual int64_t set_forward_ns([[maybe_unused]] int64_t span_ns) { return 0; }
 };
 
 enum class Patience : uint8_t { wait, now };

@@ -146,7 +146,7 @@ int64_t Backfill::scan(const SetupRef& setup, int64_t now_ns, Schedules& schedul
                          return [&shard, setup, piece] {
                            piece->is_read = true;
                            if (Stream* const same = shard.find_same(*setup))
-                             shard.tend_at(*same, shard.clock().wall_ns());
+                             shard.tend_at(*same, shard.clock().now());
                          };
                        });
   return 0;

@@ -5,7 +5,7 @@
 // read in pieces on another thread. Schedules go to Schedules::replay(). The expiry of a stored record cannot change, so each
 // TTL that is not over yet becomes an entry of the internal stream, which expires in place of its message.
 //
-// Owned by the Stream, on its reactor. Times are those of the shard's clock.
+// Owned by the Stream, on its reactor. Times are dates of the shard's clock.
 #pragma once
 #include <cstdint>
 #include <memory>

@@ -70,7 +70,9 @@ const StreamSetup& Consumers::stream() const { return stream_.setup(); }
 
 const Settings& Consumers::settings() const { return shard_.settings(); }
 
-int64_t Consumers::now_ns() { return shard_.clock().wall_ns(); }
+Instant Consumers::now() { return shard_.clock().now(); }
+
+const ClockOffset& Consumers::clock() const { return shard_.clock().offset(); }
 
 void Consumers::publish(const HostMessage& message) {
   if (shard_.host() != nullptr) shard_.host()->publish(message);
@@ -108,12 +110,15 @@ void Consumers::open() {
     // Damage may have taken the end of the stream.
     if (state && each.state.delivered().consumer > 0) each.state.roll_back(state.value().last_seq);
     if (state && state.value().first_seq > 0) each.state.forget({0, state.value().first_seq - 1});
+    // If the clock was set back since the last run, waits continue from the latest note.
+    const int64_t ahead_ns = std::max<int64_t>(each.written_ns - date_ns(), 0);
+    each.state.use_clock(clock(), ahead_ns);
     const uint64_t next = each.state.delivered().stream + 1;
     auto one = std::make_shared<Consumer>(
         *this, stream.consumers->make(each.config, each.created_ns, notes), std::move(each.state),
         MessageFeed(next));
     one->is_kept_at(each.whole, each.proven_from);
-    one->restore_jobs(each.jobs);
+    one->restore_jobs(each.jobs, ahead_ns);
     wake(*one);
     insert(std::move(one));
     farthest = std::max(farthest, next - 1);
@@ -230,10 +235,18 @@ void Consumers::server_stops() {
   for (const auto& [name, consumer] : all_) consumer->server_stops();
 }
 
+void Consumers::clock_was_set() {
+  for (const auto& [name, each] : all_) {
+    // After a failure the next note has the whole state.
+    if (each->remembers_messages()) (void)save(*each, Consumer::Save::awaited);
+    if (each->setup().rules().pause_until) wake(*each);
+  }
+}
+
 void Consumers::close() {
   for (const auto& [name, consumer] : all_) {
     consumer->end(kDeleted);
-    advise(consumer_advisory({settings(), stream().name(), name}, now_ns(), "delete"));
+    advise(consumer_advisory({settings(), stream().name(), name}, date_ns(), "delete"));
     stream().consumers->remove(name);
   }
   awake_.clear();
@@ -279,11 +292,11 @@ Result<store::Ticket> Consumers::add(ConsumerRef consumer, const ConsumerStart& 
   if (!kept) return kept;
   const ConsumerPlace place{settings(), stream().name(), one->name()};
   const auto until = one->setup().rules().pause_until;
-  const Advisory advisory = consumer_advisory(place, now_ns(), "create");
+  const Advisory advisory = consumer_advisory(place, date_ns(), "create");
   if (!one->setup().rules().is_push()) wake(*one);
   insert(std::move(one));
   advise(advisory);
-  if (until && until->unix_ns() > now_ns()) advise(pause_advisory(place, now_ns(), until));
+  if (until && until->unix_ns() > date_ns()) advise(pause_advisory(place, date_ns(), until));
   return kept;
 }
 
@@ -312,7 +325,7 @@ Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
     return Error{Errc::conflict, 0, "consumer", std::move(fault)};
   const auto& until = consumer->rules().pause_until;
   if (until != one->setup().rules().pause_until)
-    advise(pause_advisory({settings(), stream().name(), one->name()}, now_ns(), until));
+    advise(pause_advisory({settings(), stream().name(), one->name()}, date_ns(), until));
   log_ignored_key(*consumer);
   remove_filters(*one);
   replace_setup(*one, std::move(consumer));
@@ -360,7 +373,7 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name) {
   if (found == all_.end()) return {};
   const Shared gone = std::move(found->second);
   gone->end(kDeleted);
-  advise(consumer_advisory({settings(), stream().name(), gone->name()}, now_ns(), "delete"));
+  advise(consumer_advisory({settings(), stream().name(), gone->name()}, date_ns(), "delete"));
   stream().consumers->remove(name);
   std::erase(awake_, gone.get());
   hungry_.erase(gone.get());
@@ -387,8 +400,8 @@ bool Consumers::unpin(std::string_view name, std::string_view group) {
 }
 
 void Consumers::messages_went() {
-  if (look_ns_ != 0 || remembering_.empty()) return;
-  look_ns_ = std::max(now_ns(), looked_ns_);
+  if (look_at_ || remembering_.empty()) return;
+  look_at_ = std::max(now(), looked_at_);
   shard_.deliver_soon(stream_);
 }
 
@@ -401,11 +414,11 @@ void Consumers::have_gone(const store::StreamState& state, bool all) {
 
 void Consumers::look_for_gone() {
   constexpr int64_t kRestForEachNs = 2'000;
-  look_ns_ = 0;
+  look_at_ = {};
   recent_.forget();
   size_t looked = 0;
   for (Consumer* const each : remembering_) looked += each->messages_went();
-  looked_ns_ = now_ns() + static_cast<int64_t>(looked) * kRestForEachNs;
+  looked_at_ = now() + static_cast<int64_t>(looked) * kRestForEachNs;
   want_gaps();
 }
 
@@ -416,7 +429,7 @@ std::optional<std::string> Consumers::state_of(std::string_view name) {
 }
 
 std::optional<ConsumerReport> Consumers::report(std::string_view name) {
-  if (look_ns_ != 0) look_for_gone();
+  if (look_at_) look_for_gone();
   // Who has asked for a message, and then for this, finds it delivered.
   if ((!awake_.empty() || has_arrived_) && run()) shard_.deliver_soon(stream_);
   Consumer* const one = find(name);
@@ -543,9 +556,9 @@ void Consumers::search(Consumer& consumer, MessageSearch search) {
 
 bool Consumers::run() {
   if (shard_.host() == nullptr) return false;
-  const int64_t now = now_ns();
-  if (look_ns_ != 0 && look_ns_ <= now) look_for_gone();
-  while (Consumer* const consumer = timers_.pop_due(now))
+  const Instant now = this->now();
+  if (look_at_ && look_at_ <= now) look_for_gone();
+  while (Consumer* const consumer = timers_.pop_due(now.ns()))
     if (!std::exchange(consumer->is_awake(), true)) awake_.push_back(consumer);
   const bool lost = std::exchange(lost_, false);
   const store::Ticket readable = stream_.readable();
@@ -574,7 +587,7 @@ bool Consumers::run() {
       remembering_.erase(each);
     if (then == Consumer::Then::go_on) more.push_back(each);
     if (then == Consumer::Then::expire) unused.push_back(each->name());
-    timers_.set(*each, each->next_ns());
+    timers_.set(*each, each->next_at().ns());
     if (!lost) (void)save(*each, Consumer::Save::changes);
   }
   if (lost) {
@@ -586,7 +599,7 @@ bool Consumers::run() {
   }
   for (const std::string& name : unused) (void)remove(name);
   for (Consumer* const each : more) wake(*each);
-  if (gaps_.next_ns != 0 && gaps_.next_ns <= now) look_for_gaps();
+  if (gaps_.next_at && gaps_.next_at <= now) look_for_gaps();
   const bool cleans = clean_up();
   recent_.forget();
   if (want_new()) {

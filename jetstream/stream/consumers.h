@@ -21,9 +21,11 @@
 #include "jetstream/consumer/interest.h"
 #include "jetstream/consumer/message_search.h"
 #include "jetstream/consumer/restored_consumer.h"
+#include "jetstream/runtime/clock_offset.h"
 #include "jetstream/runtime/host.h"
 #include "jetstream/runtime/timer_queue.h"
 #include "jetstream/setup/stream_setup.h"
+#include "protocol/instant.h"
 #include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
@@ -103,17 +105,16 @@ class Consumers final : public Receiver, public Consumer::World {
   // The stream is another one now.
   void stream_changed();
 
+  // Stores the dates of all waits anew, and has pauses end by the new date.
+  void clock_was_set();
   // The store took back what was under way.
   void look_again() { lost_ = true; }
 
   // [Stream, late in a turn] Delivers, and writes down what has changed. True: there is more to do.
   bool run();
-  // When run() is wanted at the latest; 0: not before something happens.
-  int64_t next_ns() const {
-    int64_t next_ns = timers_.next_ns();
-    for (const int64_t at_ns : {look_ns_, gaps_.next_ns})
-      if (at_ns != 0 && (next_ns == 0 || at_ns < next_ns)) next_ns = at_ns;
-    return next_ns;
+  // When run() is wanted at the latest; none: not before something happens.
+  Instant next_at() const {
+    return earlier(Instant(timers_.next_ns()), earlier(look_at_, gaps_.next_at));
   }
 
  private:
@@ -122,7 +123,8 @@ class Consumers final : public Receiver, public Consumer::World {
   // Consumer::World
   const StreamSetup& stream() const override;
   const Settings& settings() const override;
-  int64_t now_ns() override;
+  Instant now() override;
+  const ClockOffset& clock() const override;
   void publish(const HostMessage& message) override;
   bool is_heard(std::string_view subject) override;
   uint64_t pause_of(std::string_view subject) override;
@@ -177,16 +179,16 @@ class Consumers final : public Receiver, public Consumer::World {
   std::map<const Consumer*, std::shared_ptr<NarrowedPatterns>> narrowed_;
   std::set<Consumer*> remembering_;  // they remember single messages
   TimerQueue<Consumer> timers_;
-  int64_t look_ns_ = 0;    // when to look which of their messages have gone; 0: none has
-  int64_t looked_ns_ = 0;  // not before this, as others have work, too
-  uint64_t gone_ = 0;      // sequences without a message when that was known last
+  Instant look_at_;    // when to look which of their messages have gone; none: none has
+  Instant looked_at_;  // not before this, as others have work, too
+  uint64_t gone_ = 0;  // sequences without a message when that was known last
   // The search for deleted messages in the middle of the stream, among those that consumers remember. It runs on
   // another thread, for some thousand messages at a time.
   struct Gaps {
-    bool wanted = false;   // messages may have been deleted since the latest search began
-    uint64_t from = 0;     // the sequence at which the search continues; 0: no search has begun
-    int64_t next_ns = 0;   // when the search begins or continues; 0: not planned
-    int64_t began_ns = 0;  // when the running part of the search began; 0: none is running
+    bool wanted = false;  // messages may have been deleted since the latest search began
+    uint64_t from = 0;    // the sequence at which the search continues; 0: no search has begun
+    Instant next_at;      // when the search begins or continues, if it is planned
+    Instant began_at;     // when the running part of the search began, if one is running
   } gaps_;
   RecentMessages recent_;
   Interest interest_;

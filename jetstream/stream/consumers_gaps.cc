@@ -54,11 +54,11 @@ void Consumers::want_gaps() {
   if (!state || state.value().messages == state.value().last_seq + 1 - state.value().first_seq)
     return;
   gaps_.wanted = true;
-  if (gaps_.next_ns == 0 && gaps_.began_ns == 0) gaps_.next_ns = now_ns();
+  if (!gaps_.next_at && !gaps_.began_at) gaps_.next_at = now();
 }
 
 void Consumers::look_for_gaps() {
-  gaps_.next_ns = 0;
+  gaps_.next_at = {};
   if (gaps_.from == 0) {
     if (!std::exchange(gaps_.wanted, false)) return;
     gaps_.from = 1;
@@ -69,10 +69,10 @@ void Consumers::look_for_gaps() {
       from = from == 0 ? next : std::min(from, next);
   gaps_.from = from;
   if (from == 0) {
-    if (gaps_.wanted) gaps_.next_ns = now_ns() + kSearchRestNs;
+    if (gaps_.wanted) gaps_.next_at = now() + kSearchRestNs;
     return;
   }
-  gaps_.began_ns = now_ns();
+  gaps_.began_at = now();
   shard_.reader().read(shard_.home(), [&shard = shard_, stream = stream_.setup_ref(), from] {
     std::vector<uint64_t> there;
     uint64_t through = 0;  // 0: it could not be found out
@@ -90,8 +90,8 @@ void Consumers::look_for_gaps() {
 
 void Consumers::found_gaps(uint64_t from, uint64_t through, const std::vector<uint64_t>& there) {
   constexpr int64_t kRestTimes = 20;  // most of the time is for other work
-  const int64_t now = now_ns();
-  gaps_.next_ns = now + kRestTimes * (now - std::exchange(gaps_.began_ns, 0)) + 1;
+  const Instant now = this->now();
+  gaps_.next_at = now + kRestTimes * (now - std::exchange(gaps_.began_at, {})) + 1;
   gaps_.from = through < from ? 0 : through + 1;
   shard_.deliver_soon(stream_);
   if (through < from) return;  // it failed, and is repeated when more have left

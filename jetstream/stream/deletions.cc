@@ -36,14 +36,14 @@ bool is_deletion_beyond_limits(const StreamSetup& stream, const Publish& publish
 }
 
 void ExcessMarkers::stored(const StreamSetup& stream, const Publish& publish, uint64_t seq,
-                           int64_t now_ns, uint64_t failures) {
+                           Instant now, uint64_t failures) {
   if (!is_key_marker(publish) || !exceeds_a_limit(stream, 0, 0)) return;
   if (markers_.size() == kExcessMarkersMax) remove_oldest(stream, failures);
-  markers_.push_back({std::string(publish.subject), seq, failures, now_ns + kExcessMarkerLifeNs});
+  markers_.push_back({std::string(publish.subject), seq, failures, now + kExcessMarkerLifeNs});
 }
 
-void ExcessMarkers::remove_due(const StreamSetup& stream, int64_t now_ns, uint64_t failures) {
-  while (!markers_.empty() && markers_.front().due_ns <= now_ns) remove_oldest(stream, failures);
+void ExcessMarkers::remove_due(const StreamSetup& stream, Instant now, uint64_t failures) {
+  while (!markers_.empty() && markers_.front().due <= now) remove_oldest(stream, failures);
 }
 
 // Older values are removed too, or the key would have a value again.

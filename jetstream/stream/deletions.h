@@ -13,28 +13,29 @@
 
 #include "jetstream/setup/stream_setup.h"
 #include "jetstream/stream/ingest.h"
+#include "protocol/instant.h"
 
 namespace pipit::js {
 
 // True if `publish`, which has passed its checks, is one of these two kinds and a limit might refuse it.
 bool is_deletion_beyond_limits(const StreamSetup& stream, const Publish& publish);
 
-// The markers of one stream that exceed a limit. On the stream's reactor; times are of the shard's clock.
+// The markers of one stream that exceed a limit. On the stream's reactor.
 // `failures` is Progress::failures(): a failure takes messages back, and others get their sequences.
 class ExcessMarkers {
  public:
   // Call it after a publish with `beyond_limits` was stored as `seq`, and after its roll-up.
-  void stored(const StreamSetup& stream, const Publish& publish, uint64_t seq, int64_t now_ns,
+  void stored(const StreamSetup& stream, const Publish& publish, uint64_t seq, Instant now,
               uint64_t failures);
-  // When to call remove_due(); 0: no marker waits.
-  int64_t next_ns() const { return markers_.empty() ? 0 : markers_.front().due_ns; }
-  void remove_due(const StreamSetup& stream, int64_t now_ns, uint64_t failures);
+  // When to call remove_due(); none: no marker waits.
+  Instant next_at() const { return markers_.empty() ? Instant() : markers_.front().due; }
+  void remove_due(const StreamSetup& stream, Instant now, uint64_t failures);
 
  private:
   struct Marker {
     std::string subject;
     uint64_t seq = 0, failures = 0;
-    int64_t due_ns = 0;
+    Instant due;
   };
   void remove_oldest(const StreamSetup& stream, uint64_t failures);
 

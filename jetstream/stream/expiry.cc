@@ -5,6 +5,7 @@
 
 #include "jetstream/formats/message_ttl.h"
 #include "jetstream/formats/publish_headers.h"
+#include "jetstream/stream/outbox_age.h"
 #include "protocol/go_duration.h"
 #include "protocol/headers.h"
 
@@ -25,10 +26,12 @@ struct Outcome {
 };
 
 // Removes messages together that follow each other.
-Outcome remove_due(const StreamSetup& setup, int64_t now_ns, size_t limit) {
-  const auto due = setup.store->due(setup.id, now_ns, limit);
+Outcome remove_due(const StreamSetup& setup, int64_t now_ns, size_t limit,
+                   uint64_t through = UINT64_MAX) {
+  auto due = setup.store->due(setup.id, now_ns, limit);
   if (!due) return {false, false};
-  const std::vector<store::Due>& list = due.value();
+  std::vector<store::Due>& list = due.value();
+  while (!list.empty() && list.back().seq > through) list.pop_back();
   for (size_t at = 0; at < list.size();) {
     size_t end = at + 1;
     while (end < list.size() && list[end].seq == list[end - 1].seq + 1) ++end;
@@ -108,8 +111,18 @@ void Expiry::run(const StreamSetup& setup, int64_t now_ns, const Append& append)
   next_ns_ = next.value() == 0 ? 0 : std::max(next.value(), now_ns + kPauseNs);
 }
 
+void Expiry::run_shifted(const StreamSetup& setup, int64_t now_ns, const Shift& shift) {
+  const Outcome outcome = remove_due(setup, now_ns - shift.ns, kPerTurn, shift.through);
+  const auto state = setup.store->state(setup.id);
+  if (!outcome.done || !state) return look_again(now_ns + kRetryNs);
+  if (outcome.more || state.value().first_seq > shift.through) return look_again(now_ns);
+  const int64_t age_ns = setup.config.max_age_ns;
+  const int64_t due_ns = store::later(state.value().first_ts_ns + shift.ns, age_ns);
+  next_ns_ = age_ns == 0 || state.value().messages == 0 ? 0 : std::max(due_ns, now_ns + kPauseNs);
+}
+
 void expire_all(const StreamSetup& setup, int64_t now_ns) {
-  if (setup.config.subject_delete_marker_ttl_ns > 0) return;
+  if (setup.config.subject_delete_marker_ttl_ns > 0 || OutboxAge::has_steps(setup)) return;
   constexpr size_t kAtOnce = 64 * 1024;
   while (remove_due(setup, now_ns, kAtOnce).more) {
   }

@@ -19,10 +19,16 @@ class Expiry {
   // Stores a message of no publisher. False: the stream takes none just now.
   using Append = std::function<bool(std::string_view subject, std::string_view headers)>;
 
+  // The messages up to the sequence `through` count as stored `ns` later than their timestamps say: see outbox_age.h.
+  struct Shift {
+    uint64_t through = UINT64_MAX;
+    int64_t ns = 0;
+  };
+
   // Nothing goes sooner after it came, whatever its TTL; as on nats-server.
   static constexpr int64_t kSoonestNs = 250'000'000;
 
-  // When to run(); not too late for anything. 0: nothing will be due.
+  // The date at which to run(); not too late for anything. 0: nothing will be due.
   int64_t next_ns() const { return next_ns_; }
   // A message was appended; `expires_ns` as in store::NewMessage.
   void appended(const StreamSetup& setup, int64_t ts_ns, int64_t expires_ns) {
@@ -38,6 +44,8 @@ class Expiry {
   void look_again(int64_t at_ns) { next_ns_ = at_ns; }
   // Removes what is due, a bounded amount; the rest is due next.
   void run(const StreamSetup& setup, int64_t now_ns, const Append& append);
+  // The same for the messages of `shift`, which are the oldest of a stream without TTLs and markers.
+  void run_shifted(const StreamSetup& setup, int64_t now_ns, const Shift& shift);
 
  private:
   int64_t next_ns_ = 0;
@@ -51,7 +59,7 @@ bool heeds_ttl(const StreamConfig& config, int64_t ttl_ns);
 bool expire_message(const StreamSetup& setup, const store::Due& due, const Expiry::Append& append);
 
 // Before the stream opens: everything that ran out while nobody looked. A stream with delete
-// markers keeps it for its first turn.
+// markers, and an outbox with messages from before a step of the clock, keep it for their first turn.
 void expire_all(const StreamSetup& setup, int64_t now_ns);
 
 }  // namespace pipit::js

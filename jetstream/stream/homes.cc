@@ -66,7 +66,7 @@ void Homes::await_backfill(std::string_view name) {
   wait(of(name), Behind::no, [name = std::string(name)](Shard& shard, const Done& done) {
     const auto tend = [&shard, name] {
       if (Stream* const stream = shard.find(name))
-        shard.tend_at(*stream, stream->tend(shard.clock().wall_ns()));
+        shard.tend_at(*stream, stream->tend(shard.clock().now()));
     };
     tend();
     // The reader keeps the order of its readings, so the piece arrives first.

@@ -287,9 +287,17 @@ Verdict Ingest::find_duplicate(const StreamSetup& setup, const Publish& publish)
   Verdict verdict;
   if (publish.id.empty()) return verdict;
   const int64_t since_ns = clock_.earliest(publish.ts_ns, setup.config.duplicate_window_ns);
+  const int64_t set_back_ns = clock_.set_back_ns();
+  if (set_back_ns != 0) skipped_.redate(publish.ts_ns);
   if (setup.config.retention == Retention::interest)
     verdict.seq = skipped_.find(publish.id, since_ns);
-  if (verdict.seq == 0) verdict.seq = find_stored_id(setup, publish, since_ns);
+  if (verdict.seq == 0) {
+    verdict.seq = find_stored_id(setup, publish, since_ns);
+    // An id from before the clock was set back lies in the future, and its window ends by the clock as it was.
+    if (verdict.seq != 0 && set_back_ns != 0 &&
+        find_stored_id(setup, publish, publish.ts_ns + kClockStepNs) == verdict.seq)
+      verdict.seq = find_stored_id(setup, publish, since_ns + set_back_ns);
+  }
   if (verdict.seq > 0) verdict.kind = Verdict::Kind::duplicate;
   return verdict;
 }

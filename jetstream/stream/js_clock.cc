@@ -1,6 +1,7 @@
 #include "jetstream/stream/js_clock.h"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "protocol/to_size.h"
 
@@ -9,18 +10,25 @@ namespace {
 
 // Two clocks are read one after the other: less than that is no step of one.
 constexpr int64_t kSmallestStepNs = 1'000'000;
-// Shorter than any duplicate window.
-constexpr int64_t kNotedStepNs = 50'000'000;
 
 }  // namespace
 
-JsClock::JsClock(store::Clock& system)
-    : system_(system), looked_monotonic_ns_(system.monotonic_ns()), looked_ns_(system.wall_ns()) {}
+JsClock::JsClock(store::Clock& system) : system_(system) {
+  const auto [monotonic, now] = read();
+  looked_monotonic_ns_ = monotonic;
+  looked_ns_ = now;
+  offset_.set(now - monotonic);
+}
+
+ClockReading JsClock::read() {
+  return ClockReading::of([this] { return system_.monotonic_ns(); },
+                          [this] { return system_.wall_ns(); });
+}
 
 int64_t JsClock::look() {
   const std::lock_guard lock(mutex_);
-  const int64_t monotonic = system_.monotonic_ns(), now = system_.wall_ns();
-  const int64_t elapsed = monotonic - looked_monotonic_ns_;
+  const auto [monotonic, now] = read();
+  const int64_t elapsed = monotonic - looked_monotonic_ns_.load(std::memory_order_relaxed);
   const int64_t since = now - looked_ns_.load(std::memory_order_relaxed);
   const int64_t step = since - elapsed;
   int64_t ahead = ahead_ns_.load(std::memory_order_relaxed);
@@ -30,7 +38,10 @@ int64_t JsClock::look() {
     // What this clock would say if nobody had set the system's.
     const int64_t before = now - step + ahead;
     ahead = may_be_ahead(before - now, now) ? before - now : 0;
-    if (now + ahead - before >= kNotedStepNs) {
+    const int64_t jump = now + ahead - before;
+    if (std::abs(jump) >= kClockStepNs) stepped_ns_.fetch_add(jump);
+    if (jump <= -kClockStepNs) set_back_ns_.store(-jump, std::memory_order_relaxed);
+    if (jump >= kClockStepNs) {
       const uint64_t count = step_count_.load(std::memory_order_relaxed);
       Step& noted = steps_[to_size(count % steps_.size())];
       noted.monotonic_ns.store(monotonic, std::memory_order_relaxed);
@@ -38,7 +49,12 @@ int64_t JsClock::look() {
       step_count_.store(count + 1, std::memory_order_release);
     }
   }
-  looked_monotonic_ns_ = monotonic;
+  // Dates that were converted twice are equal, unless the clock was set or is catching up.
+  if (const int64_t offset = now + ahead - monotonic;
+      std::abs(offset - offset_.ns()) >= kSmallestStepNs)
+    offset_.set(offset);
+  if (std::abs(step) >= kClockStepNs) system_steps_.fetch_add(1);
+  looked_monotonic_ns_.store(monotonic, std::memory_order_relaxed);
   ahead_ns_.store(ahead, std::memory_order_relaxed);
   looked_ns_.store(now, std::memory_order_release);
   return now + ahead;
@@ -57,12 +73,19 @@ int64_t JsClock::earliest(int64_t now_ns, int64_t span_ns, uint64_t steps) {
   return earliest;
 }
 
+int64_t JsClock::set_forward_ns(int64_t span_ns) {
+  if (step_count_.load(std::memory_order_relaxed) == 0) return 0;
+  const int64_t now = wall_ns(), more = now - span_ns - earliest(now, span_ns);
+  return more < kClockStepNs ? 0 : more;
+}
+
 bool JsClock::start_behind(int64_t newest_ns) {
   const int64_t now = look();
   const std::lock_guard lock(mutex_);
   const int64_t more = newest_ns + 1 - now, ahead = ahead_ns_.load(std::memory_order_relaxed);
   if (more <= 1 || !may_be_ahead(ahead + more, now - ahead)) return false;
   ahead_ns_.store(ahead + more, std::memory_order_relaxed);
+  offset_.set(offset_.ns() + more);
   return true;
 }
 

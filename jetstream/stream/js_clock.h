@@ -7,14 +7,18 @@
 // has caught up: messages of a stream stay in the order of their times. Set back by more, it
 // follows: what was stored in that future was a mistake.
 //
-// Any thread. A call reads the system's wall clock, and every 10 ms its monotonic one.
+// Waits go by now(), on which setting the clock has no effect.
+//
+// Any thread. A call reads one of the system's clocks, and every 10 ms both, to find steps.
 #pragma once
 #include <array>
 #include <atomic>
 #include <cstdint>
 #include <mutex>
 
+#include "jetstream/runtime/clock_offset.h"
 #include "jetstream/store/vfs.h"
+#include "protocol/instant.h"
 
 namespace pipit::js {
 
@@ -31,6 +35,20 @@ class JsClock final : public store::Clock {
     return now + left_ahead(ahead_ns_.load(std::memory_order_relaxed), now, since);
   }
   int64_t monotonic_ns() override { return system_.monotonic_ns(); }
+  Instant now() {
+    const int64_t now_ns = system_.monotonic_ns();
+    if (now_ns - looked_monotonic_ns_.load(std::memory_order_relaxed) >= kLookEveryNs) [[unlikely]]
+      look();
+    return Instant(now_ns);
+  }
+  // Converts between now() and wall_ns(), as of the latest call of either.
+  const ClockOffset& offset() const { return offset_; }
+  // How often the system's clock was found to be set. offset() knows of these steps.
+  uint64_t system_steps() const { return system_steps_.load(std::memory_order_acquire); }
+  int64_t stepped_ns() override { return stepped_ns_.load(std::memory_order_acquire); }
+  int64_t set_forward_ns(int64_t span_ns) override;
+  // By how much wall_ns() has jumped back the last time that it did; 0: never.
+  int64_t set_back_ns() const { return set_back_ns_.load(std::memory_order_relaxed); }
   // The system's wall clock, for what is planned for a time of the day.
   int64_t system_ns() { return system_.wall_ns(); }
 
@@ -64,16 +82,19 @@ class JsClock final : public store::Clock {
   static bool may_be_ahead(int64_t ahead, int64_t system_ns) {
     return ahead > 0 && (ahead <= kBackNs || system_ns < kPlausibleNs);
   }
+  ClockReading read();
   int64_t look();
   int64_t earliest(int64_t now_ns, int64_t span_ns, uint64_t steps);
 
   store::Clock& system_;
   std::mutex mutex_;  // of who looks
-  int64_t looked_monotonic_ns_;
-  std::atomic<int64_t> looked_ns_;  // by the system's clock
+  std::atomic<int64_t> looked_monotonic_ns_{0};
+  std::atomic<int64_t> looked_ns_{0};  // by the system's clock
   std::atomic<int64_t> ahead_ns_{0};
   std::array<Step, 16> steps_;  // the latest
-  std::atomic<uint64_t> step_count_{0};
+  std::atomic<uint64_t> step_count_{0}, system_steps_{0};
+  std::atomic<int64_t> stepped_ns_{0}, set_back_ns_{0};
+  ClockOffset offset_;
 };
 
 }  // namespace pipit::js

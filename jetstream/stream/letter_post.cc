@@ -87,8 +87,11 @@ Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order,
   // No id of a publisher begins with a line end.
   std::string key = '\n' + id + ' ' + std::to_string(death.seq) + ' ' + origin.name() + ' ' +
                     order.consumer->name();
-  const auto known = receiver.store->find_id(receiver.id, key,
-                                             static_cast<int64_t>(death.number) - kLetterIdLifeNs);
+  // The number is the date of the death. If the clock was set back since, the letter has an earlier one.
+  auto died_ns = static_cast<int64_t>(death.number);
+  if (const auto state = receiver.store->state(receiver.id); state && state.value().last_ts_ns != 0)
+    died_ns = std::min(died_ns, state.value().last_ts_ns);
+  const auto known = receiver.store->find_id(receiver.id, key, died_ns - kLetterIdLifeNs);
   if (!known) return known.error();
   if (known.value() != 0) {
     item.fate = Fate::lettered;

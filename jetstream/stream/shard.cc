@@ -10,7 +10,6 @@ namespace {
 
 constexpr int64_t kTendAgainNs = 1'000'000'000;  // after the store failed
 constexpr uint64_t kMemoryStep = uint64_t{16} << 10;
-constexpr int64_t kLookAtLeastEveryNs = 10'000'000'000;
 
 }  // namespace
 
@@ -111,25 +110,35 @@ void Shard::write_out() {
   if (to_write_ != nullptr) std::exchange(to_write_, nullptr)->write_out();
 }
 
-void Shard::tend_at(Stream& stream, int64_t wall_ns) {
-  if (timers_.bring_forward(stream, wall_ns)) set_alarm();
+void Shard::tend_at(Stream& stream, Instant at) {
+  if (timers_.bring_forward(stream, at.ns())) set_alarm();
 }
 
 void Shard::set_alarm() {
-  const int64_t next_ns = !to_deliver_.empty() ? clock_.wall_ns() : timers_.next_ns();
+  const int64_t next_ns = !to_deliver_.empty() ? clock_.monotonic_ns() : timers_.next_ns();
   if (host_ == nullptr || std::exchange(alarm_ns_, next_ns) == next_ns) return;
-  // The system's clock may be set meanwhile, of which nothing tells. The monotonic clock is read
-  // last, so that it is not too early.
-  const int64_t left_ns = std::min(next_ns - clock_.wall_ns(), kLookAtLeastEveryNs);
-  host_->wake_at(next_ns == 0 ? 0 : clock_.monotonic_ns() + left_ns);
+  host_->wake_at(next_ns < 0 ? Instant::past().ns() : next_ns);
+}
+
+void Shard::alarm() {
+  alarm_ns_ = 0;
+  (void)clock_.wall_ns();  // finds a step at once
+}
+
+void Shard::follow_clock() {
+  const uint64_t steps = clock_.system_steps();
+  if (std::exchange(clock_steps_, steps) == steps) return;
+  for (const auto& [name, stream] : streams_) stream->clock_was_set();
 }
 
 // What streams do by themselves when its time has come.
 void Shard::tend() {
   if (host_ == nullptr) return;
   const uint64_t failures = progress_.failures();
-  if (timers_.next_ns() == 0 && failures == failures_) return set_alarm();
-  const int64_t now = clock_.wall_ns();
+  if (timers_.next_ns() == 0 && failures == failures_ && clock_steps_ == clock_.system_steps())
+    return set_alarm();
+  const Instant now = clock_.now();
+  follow_clock();
   if (std::exchange(failures_, failures) != failures)
     for (const auto& [name, stream] : streams_) {
       stream->look_again(now + kTendAgainNs);
@@ -138,7 +147,7 @@ void Shard::tend() {
     }
   // Who wants to go on at once does so in the next turn.
   std::vector<Stream*> due;
-  while (Stream* const stream = timers_.pop_due(now)) {
+  while (Stream* const stream = timers_.pop_due(now.ns())) {
     due.push_back(stream);
     alarm_ns_ = 0;  // it has gone off
   }
@@ -196,6 +205,10 @@ bool Shard::is_behind() const {
 }
 
 void Shard::server_stops() {
+  // The next start could not tell a step of the last moment from the time between the runs.
+  (void)clock_.wall_ns();
+  follow_clock();
+  write_out();
   for (const auto& [name, stream] : streams_) stream->consumers().server_stops();
 }
 

@@ -25,6 +25,7 @@
 #include "jetstream/stream/open_batches.h"
 #include "jetstream/stream/progress.h"
 #include "jetstream/stream/stream_waiters.h"
+#include "protocol/instant.h"
 #include "server/buffers/budget/memory_tally.h"
 
 namespace pipit::js {
@@ -74,8 +75,8 @@ class Shard final : public Guest {
   // the next message.
   void tell_failures();
 
-  // For Stream: its tend() is called by that time of the clock; 0: it need not be.
-  void tend_at(Stream& stream, int64_t wall_ns);
+  // For Stream: its tend() is called by that time; none: it need not be.
+  void tend_at(Stream& stream, Instant at);
   // For Stream: it appended, and has the store write that out at the end of the turn, all at once.
   void write_out(store::Store& store) { to_write_ = &store; }
   // For Stream: its deliver() is called at the end of this turn, or of the next one.
@@ -112,7 +113,7 @@ class Shard final : public Guest {
 
   // Guest
   void turn() override;
-  void alarm() override { alarm_ns_ = 0; }
+  void alarm() override;
   bool is_behind() const override;
   void server_stops() override;
   void closed() override;
@@ -123,6 +124,7 @@ class Shard final : public Guest {
   void release(AckQueue& queue, store::Ticket through, const std::vector<FailedTickets>& failed);
   void bury();
   void tend();
+  void follow_clock();
   void deliver();
   void set_alarm();
 
@@ -145,6 +147,7 @@ class Shard final : public Guest {
   int64_t alarm_ns_ = 0;   // what the host was asked to wake at; 0: not
   uint64_t failures_ = 0;  // that streams know of
   uint64_t failures_told_ = 0;
+  uint64_t clock_steps_ = clock_.system_steps();  // that streams know of
   const store::Store* watched_ = nullptr;
   store::Store* to_write_ = nullptr;  // there is one that writes
   std::atomic<int> deferring_{0};

@@ -1,6 +1,7 @@
 // SkippedIds: ids of messages that were not stored because nobody was interested; duplicates of
 // them are told nevertheless. As on nats-server they do not outlive the process. One thread.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -25,6 +26,11 @@ class SkippedIds {
     charge_.set(order_.size() * kBytesOfId);
     const auto found = seqs_.find(store::hash_id(id));
     return found == seqs_.end() ? 0 : found->second;
+  }
+  // After the clock was set back: ids from the future count as stored at `now_ns`.
+  void redate(int64_t now_ns) {
+    if (order_.empty() || order_.front().ts_ns <= now_ns) return;
+    for (Each& each : order_) each.ts_ns = std::min(each.ts_ns, now_ns);
   }
   void add(std::string_view id, uint64_t seq, int64_t ts_ns) {
     if (order_.size() >= kMost || (!order_.empty() && !charge_.owner()->may_grow(kBytesOfId)))

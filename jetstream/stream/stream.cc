@@ -6,11 +6,13 @@
 
 #include "jetstream/config/consumer_config_check.h"
 #include "jetstream/config/memory_sizes.h"
+#include "jetstream/consumer/later.h"
 #include "jetstream/setup/pattern_set.h"
 #include "jetstream/store/memory_store.h"
 #include "jetstream/store/refusals.h"
 #include "jetstream/stream/backfill.h"
 #include "jetstream/stream/letter_post.h"
+#include "jetstream/stream/outbox_age.h"
 #include "jetstream/stream/room.h"
 #include "jetstream/stream/shard.h"
 #include "protocol/headers.h"
@@ -22,9 +24,7 @@ namespace pipit::js {
 namespace {
 
 constexpr int64_t kForgetIdsEveryNs = 2'000'000'000;  // at most
-
-// Of two times; 0 is none.
-int64_t earlier(int64_t a, int64_t b) { return a == 0 || (b != 0 && b < a) ? b : a; }
+constexpr int64_t kSaveStepsAgainNs = 1'000'000'000;
 
 }  // namespace
 
@@ -61,7 +61,7 @@ bool Stream::open(const RestoredConsumers* restored) {
     consumers_.open(*restored);
   else
     consumers_.open();
-  plan(shard_.clock().wall_ns());
+  plan();
   return true;
 }
 
@@ -111,12 +111,24 @@ void Stream::update(SetupRef setup) {
   answer_for_origin();
   consumers_.stream_changed();
   expect_removals();  // limits may be lower now
-  plan(shard_.clock().wall_ns());
+  plan();
 }
 
-void Stream::plan(int64_t at_ns) {
-  look_again(at_ns);
-  shard_.tend_at(*this, at_ns);
+void Stream::plan() {
+  if (outbox_age_ == nullptr && is_outbox())
+    outbox_age_ = std::make_unique<OutboxAge>(*setup_, shard_.clock());
+  look_again(Instant::past());
+  shard_.tend_at(*this, Instant::past());
+}
+
+void Stream::clock_was_set() {
+  if (outbox_age_ != nullptr) (void)outbox_age_->date_ns(*setup_);
+  consumers_.clock_was_set();
+  plan();
+}
+
+Instant Stream::instant_of(int64_t date_ns) const {
+  return shard_.clock().offset().instant_of(date_ns);
 }
 
 void Stream::close() {
@@ -222,6 +234,7 @@ Schedules::Sent Stream::append(Publish& publish) {
 
 Result<store::Receipt> Stream::put(Publish& publish, const Verdict& verdict, uint64_t failures,
                                    StoredPlace& place) {
+  if (outbox_age_ != nullptr) publish.ts_ns = outbox_age_->date_ns(*setup_);
   place = {0, last_on(publish.subject), publish.ts_ns};
   const bool kept = is_kept(verdict, publish.subject);
   auto appended =
@@ -274,19 +287,19 @@ void Stream::follow_up(const Publish& publish, store::Receipt& receipt) {
   // A dead letter is no marker, whatever headers its job had.
   if (publish.beyond_limits && !(setup_->receives_letters && letter::read(publish.headers)))
       [[unlikely]] {
-    excess_markers_.stored(*setup_, publish, receipt.seq, shard_.clock().wall_ns(),
+    excess_markers_.stored(*setup_, publish, receipt.seq, shard_.clock().now(),
                            shard_.progress().failures());
-    shard_.tend_at(*this, excess_markers_.next_ns());
+    shard_.tend_at(*this, excess_markers_.next_at());
   }
   if (setup_->schedules != 0 || !publish.schedule.purges.empty()) mind_schedules(publish, receipt);
   last_ticket_ = receipt.through;
   if (setup_->config.max_age_ns > 0 || publish.expires_ns != 0) {
     expiry_.appended(*setup_, publish.ts_ns, publish.expires_ns);
-    shard_.tend_at(*this, expiry_.next_ns());
+    shard_.tend_at(*this, instant_of(expiry_.next_ns()));
   }
-  if (!publish.id.empty() && setup_->memory_store != nullptr && forget_ids_ns_ == 0) {
-    forget_ids_ns_ = shard_.clock().wall_ns() + kForgetIdsEveryNs;
-    shard_.tend_at(*this, forget_ids_ns_);
+  if (!publish.id.empty() && setup_->memory_store != nullptr && !forget_ids_at_) {
+    forget_ids_at_ = shard_.clock().now() + kForgetIdsEveryNs;
+    shard_.tend_at(*this, forget_ids_at_);
   }
   if (std::atomic<bool>& resting = *setup_->has_resting_followers;
       resting.load(std::memory_order_relaxed)) [[unlikely]] {
@@ -312,12 +325,12 @@ void Stream::dropped(const ApiError& error) {
   constexpr int64_t kTellAfterNs = 5'000'000'000;
   dropped_why_ = error.description;
   if (++dropped_ > 1) return;
-  tell_dropped_ns_ = shard_.clock().wall_ns() + kTellAfterNs;
-  shard_.tend_at(*this, tell_dropped_ns_);
+  tell_dropped_at_ = shard_.clock().now() + kTellAfterNs;
+  shard_.tend_at(*this, tell_dropped_at_);
 }
 
 void Stream::tell_dropped() {
-  tell_dropped_ns_ = 0;
+  tell_dropped_at_ = {};
   const uint64_t count = std::exchange(dropped_, 0);
   if (count == 0) return;
   shard_.settings().log(Settings::Say::warning, "Stream " + setup_->name() + ": " +
@@ -376,8 +389,10 @@ Schedules::Sent Stream::send(std::string_view subject, std::string_view headers,
   return append(publish);
 }
 
-void Stream::look_again(int64_t at_ns) {
-  expiry_.look_again(at_ns);
+void Stream::look_again(Instant at) {
+  JsClock& clock = shard_.clock();
+  const Instant now = clock.now();
+  expiry_.look_again(clock.offset().date_of(at));
   if (const store::StreamId entries = Backfill::find(*setup_); entries != 0) {
     if (backfill_ == nullptr) backfill_ = std::make_unique<Backfill>(shard_);
     backfill_->look_again(*setup_, entries);
@@ -385,12 +400,12 @@ void Stream::look_again(int64_t at_ns) {
     backfill_.reset();
   }
   if (setup_->schedules != 0)
-    schedules_.look_again(*setup_, shard_.clock().system_ns() + at_ns - shard_.clock().wall_ns());
+    schedules_.look_again(*setup_, clock.system_ns() + std::max<int64_t>(at - now, 0));
 }
 
 void Stream::deliver() {
   if (consumers_.run()) shard_.deliver_soon(*this);
-  shard_.tend_at(*this, consumers_.next_ns());
+  shard_.tend_at(*this, consumers_.next_at());
 }
 
 void Stream::expect_messages() {
@@ -451,51 +466,64 @@ void Stream::answer_when_safe(store::Ticket ticket, std::string_view reply) {
   wait(ack, texts);
 }
 
-int64_t Stream::tend(int64_t now_ns) {
+void Stream::expire(int64_t date_ns, const Expiry::Append& append_marker) {
+  Expiry::Shift shift;
+  if (outbox_age_ != nullptr) {
+    date_ns = outbox_age_->date_ns(*setup_);
+    shift = outbox_age_->shift(*setup_);
+  }
+  if (shift.through == UINT64_MAX)
+    expiry_.run(*setup_, date_ns, append_marker);
+  else
+    expiry_.run_shifted(*setup_, date_ns, shift);
+  expect_removals();
+}
+
+Instant Stream::tend(Instant now) {
   do_deferred();
-  if (consumers_.next_ns() != 0 && consumers_.next_ns() <= now_ns) shard_.deliver_soon(*this);
+  const int64_t date_ns = shard_.clock().offset().date_of(now);
+  const auto is_due = [now](Instant at) { return at && at <= now; };
+  if (is_due(consumers_.next_at())) shard_.deliver_soon(*this);
   const auto append_marker = [this](std::string_view subject, std::string_view headers) {
     return send(subject, headers, {}) == Schedules::Sent::stored;
   };
-  if (expiry_.next_ns() != 0 && expiry_.next_ns() <= now_ns) {
-    expiry_.run(*setup_, now_ns, append_marker);
-    expect_removals();
-  }
-  if (backfill_ != nullptr && backfill_->run(setup_, now_ns, schedules_, append_marker)) {
+  if (is_due(instant_of(expiry_.next_ns()))) expire(date_ns, append_marker);
+  if (backfill_ != nullptr && backfill_->run(setup_, date_ns, schedules_, append_marker)) {
     expect_removals();
     if (backfill_->is_finished()) backfill_.reset();
   }
-  if (excess_markers_.next_ns() != 0 && excess_markers_.next_ns() <= now_ns) {
-    excess_markers_.remove_due(*setup_, now_ns, shard_.progress().failures());
+  if (is_due(excess_markers_.next_at())) {
+    excess_markers_.remove_due(*setup_, now, shard_.progress().failures());
     expect_removals();
   }
-  for (const auto& gone : batches_.run_out(now_ns)) abandoned(gone.id, gone.reason);
-  fast_.run_out(now_ns);
-  if (tell_dropped_ns_ != 0 && tell_dropped_ns_ <= now_ns) tell_dropped();
-  if (forget_ids_ns_ != 0 && forget_ids_ns_ <= now_ns) {
-    const int64_t wanted_ns = setup_->memory_store->forget_ids(setup_->id);
-    forget_ids_ns_ = wanted_ns == 0 ? 0 : std::max(wanted_ns, now_ns + kForgetIdsEveryNs);
+  for (const auto& gone : batches_.run_out(now.ns())) abandoned(gone.id, gone.reason);
+  fast_.run_out(now.ns());
+  if (is_due(tell_dropped_at_)) tell_dropped();
+  if (is_due(forget_ids_at_)) {
+    const Instant wanted = instant_of(setup_->memory_store->forget_ids(setup_->id));
+    forget_ids_at_ = wanted ? std::max(wanted, now + kForgetIdsEveryNs) : Instant();
   }
-  int64_t next_ns = earlier(earlier(expiry_.next_ns(), tell_dropped_ns_),
-                            earlier(batches_.next_ns(), fast_.next_ns()));
-  next_ns = earlier(earlier(next_ns, excess_markers_.next_ns()), forget_ids_ns_);
-  if (consumers_.next_ns() > now_ns) next_ns = earlier(next_ns, consumers_.next_ns());
-  if (backfill_ != nullptr) next_ns = earlier(next_ns, backfill_->next_ns());
-  if (setup_->schedules == 0 || (backfill_ != nullptr && backfill_->holds_schedules()))
-    return next_ns;
+  Instant next;
+  for (const Instant at :
+       {instant_of(expiry_.next_ns()), tell_dropped_at_, Instant(batches_.next_ns()),
+        Instant(fast_.next_ns()), excess_markers_.next_at(), forget_ids_at_})
+    next = earlier(next, at);
+  if (consumers_.next_at() > now) next = earlier(next, consumers_.next_at());
+  if (backfill_ != nullptr) next = earlier(next, instant_of(backfill_->next_ns()));
+  if (outbox_age_ != nullptr && !outbox_age_->save(*setup_))
+    next = earlier(next, now + kSaveStepsAgainNs);
+  if (setup_->schedules == 0 || (backfill_ != nullptr && backfill_->holds_schedules())) return next;
   const int64_t system_ns = shard_.clock().system_ns();
   if (schedules_.next_ns() != 0 && schedules_.next_ns() <= system_ns)
     schedules_.run(*setup_, system_ns, *this);
-  return earlier(next_ns, schedules_wanted());
+  return earlier(next, schedules_wanted());
 }
 
-// When to look at schedules, of the shard's clock. The system's may be set meanwhile, so not too
-// far ahead.
-int64_t Stream::schedules_wanted() {
-  if (schedules_.next_ns() == 0) return 0;
-  constexpr int64_t kAtLeastEveryNs = 10'000'000'000;
+// Schedules go by the system's clock, of which JetStream's may be ahead.
+Instant Stream::schedules_wanted() {
+  if (schedules_.next_ns() == 0) return {};
   const int64_t left_ns = schedules_.next_ns() - shard_.clock().system_ns();
-  return shard_.clock().wall_ns() + std::clamp(left_ns, int64_t{0}, kAtLeastEveryNs);
+  return later(shard_.clock().now(), std::max<int64_t>(left_ns, 0));
 }
 
 void Stream::republish(const Publish& publish, const StoredPlace& place, Again& again) {
@@ -572,7 +600,7 @@ void Stream::answer(std::string_view reply, std::string_view ack) {
 }
 
 void Stream::refuse(std::string_view reply, const ApiError& error) {
-  setup_->refused->count(error, shard_.clock().wall_ns());
+  setup_->refused->count(error, shard_.clock().now());
   if (refusal_ != nullptr) *refusal_ = error;
   answer(reply, acks_.error(error));
 }
@@ -583,9 +611,9 @@ void Stream::too_many(std::string_view reply) {
   if (reply.empty() || shard_.host() == nullptr) return;
   // The text begins as nats-server's, because programs that read logs search for it.
   const Settings& settings = shard_.settings();
-  if (const int64_t now_ns = shard_.clock().wall_ns(); now_ns >= log_too_many_ns_ && settings.log) {
+  if (const Instant now = shard_.clock().now(); now >= log_too_many_at_ && settings.log) {
     constexpr int64_t kLogEveryNs = 5'000'000'000;
-    log_too_many_ns_ = now_ns + kLogEveryNs;
+    log_too_many_at_ = now + kLogEveryNs;
     settings.log(Settings::Say::warning,
                  "Dropping messages due to excessive stream ingest rate on '" + settings.account +
                      "' > '" + setup_->name() +

@@ -32,11 +32,13 @@
 #include "jetstream/stream/fast_batches.h"
 #include "jetstream/stream/ingest.h"
 #include "jetstream/stream/republish.h"
+#include "protocol/instant.h"
 #include "protocol/jetstream/api_errors.h"
 
 namespace pipit::js {
 
 class Backfill;
+class OutboxAge;
 class Shard;
 
 class Stream final : public Receiver, private Schedules::Sink {
@@ -95,11 +97,12 @@ class Stream final : public Receiver, private Schedules::Sink {
     return setup_->schedules != 0 && schedules_.is_active(*setup_, seq, subject);
   }
 
-  // [Shard] Does what is due by now; when it wants to be asked again, of the shard's clock. 0: when
-  // something else happens.
-  int64_t tend(int64_t now_ns);
+  // [Shard] Does what is due by now; when it wants to be asked again. None: when something else happens.
+  Instant tend(Instant now);
   // [Shard] The store took back what was under way: all that was planned is looked at again.
-  void look_again(int64_t at_ns);
+  void look_again(Instant at);
+  // [Shard] Plans dates anew, and corrects the waits that the store has as dates.
+  void clock_was_set();
 
   const StreamSetup& setup() const { return *setup_; }
   const SetupRef& setup_ref() const { return setup_; }
@@ -146,7 +149,9 @@ class Stream final : public Receiver, private Schedules::Sink {
   Schedules::Sent send(std::string_view subject, std::string_view headers,
                        std::string_view payload) override;
   void ended(uint64_t seq) override { consumers_.done({seq, seq}); }
-  int64_t schedules_wanted();
+  Instant schedules_wanted();
+  Instant instant_of(int64_t date_ns) const;
+  void expire(int64_t date_ns, const Expiry::Append& append_marker);
   // A message of a source, on its way into the store with others (stream_copies.cc).
   struct Grouped {
     static constexpr uint64_t kInGroup = uint64_t{1} << 63;
@@ -178,7 +183,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   void wait(const Publish& publish, const store::Receipt& receipt, AckTexts texts);
   PendingAck pending_ack(const Publish& publish, const store::Receipt& receipt) const;
   void wait(PendingAck ack, const AckTexts& texts);
-  void plan(int64_t at_ns);
+  void plan();
   void expect_messages(store::Ticket ticket);
   void expect_removals();
   void have_arrived(store::Ticket ticket);
@@ -212,6 +217,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   PubAckWriter acks_;
   Ingest ingest_;
   Expiry expiry_;
+  std::unique_ptr<OutboxAge> outbox_age_;  // null: it is not the stream of an outbox
   ExcessMarkers excess_markers_;
   Schedules schedules_;
   std::unique_ptr<Backfill> backfill_;  // null: it has nothing to do
@@ -227,10 +233,10 @@ class Stream final : public Receiver, private Schedules::Sink {
   // Publishes without a reply that could not be stored, of which only the log can tell.
   uint64_t dropped_ = 0;
   std::string dropped_why_;
-  int64_t tell_dropped_ns_ = 0;
-  int64_t log_too_many_ns_ = 0;  // too_many() logs nothing before this time
-  int64_t forget_ids_ns_ = 0;    // when a memory stream frees old message ids; 0: it has none
-  bool near_origin_ = false;     // of a mirror
+  Instant tell_dropped_at_;
+  Instant log_too_many_at_;   // too_many() logs nothing before this time
+  Instant forget_ids_at_;     // when a memory stream frees old message ids; none: it has none
+  bool near_origin_ = false;  // of a mirror
   struct Deferred {
     std::function<void()> run;  // empty: it is being run
     size_t bytes = 0;

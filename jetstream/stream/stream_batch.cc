@@ -16,11 +16,11 @@ bool Stream::take_batch(const Publish& publish) {
   const std::string_view id = asks[PublishHeader::batch_id];
   if (id.empty()) return false;
   AtomicBatches::Step step = batches_.take(setup_->config, publish.subject, publish.headers,
-                                           publish.payload, asks, publish.ts_ns);
+                                           publish.payload, asks, instant_of(publish.ts_ns).ns());
   if (!step.abandoned.empty()) abandoned(id, step.abandoned);
   switch (step.kind) {
     case AtomicBatches::Step::Kind::gathered:
-      shard_.tend_at(*this, batches_.next_ns());
+      shard_.tend_at(*this, Instant(batches_.next_ns()));
       answer(publish.reply, {});
       break;
     case AtomicBatches::Step::Kind::commit:

@@ -115,7 +115,7 @@ void Stream::do_deferred() {
     shard_.reader().undefer(next.bytes);
     if (deferred_.empty()) shard_.defers(-1);
   }
-  if (!searches_ && !deferred_.empty()) shard_.tend_at(*this, shard_.clock().wall_ns());
+  if (!searches_ && !deferred_.empty()) shard_.tend_at(*this, shard_.clock().now());
 }
 
 // Gets are answered, and whoever waits for publishes goes on; these are no more for this stream.

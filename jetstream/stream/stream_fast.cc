@@ -17,10 +17,10 @@ void Stream::take_fast(Publish& publish, std::string_view reply, std::string_vie
   const auto said = parse_fast_reply(fast_reply);
   const FastBatches::Step step =
       fast_.take(setup_->config, said ? &*said : nullptr, publish.headers,
-                 publish.headers.size() + publish.payload.size(), publish.ts_ns);
+                 publish.headers.size() + publish.payload.size(), instant_of(publish.ts_ns).ns());
   if (step.batch == nullptr) return refuse_behind(publish.reply, step.error);
   FastBatch& batch = *step.batch;
-  if (said->seq == 1) shard_.tend_at(*this, fast_.next_ns());
+  if (said->seq == 1) shard_.tend_at(*this, Instant(fast_.next_ns()));
   // It alone holds the batch: nothing of it waits for the disk.
   const bool at_once = batch.held == 1;
   for (const FastAnswer& each : step.answers) tell(batch, reply, each, at_once);

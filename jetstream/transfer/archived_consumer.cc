@@ -51,7 +51,7 @@ bool read_state(const dom::object& object, DeliveryState::Values& state) {
       if (!seq || value.get(pending) != simdjson::SUCCESS) return false;
       int64_t at_ns = 0;
       if (pending.at_key("Timestamp").get(at_ns) != simdjson::SUCCESS) return false;
-      state.pending[*seq] = {number_in(pending, "Sequence"), at_ns, 0};
+      state.pending[*seq] = {number_in(pending, "Sequence"), at_ns};
     }
   if (object.at_key("redelivered").get(map) == simdjson::SUCCESS)
     for (const auto [key, value] : map) {

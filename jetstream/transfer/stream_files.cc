@@ -30,7 +30,7 @@ DeliveryState::Values values_of(const archive::ConsumerFile& file) {
   values.delivered = {file.delivered.consumer, file.delivered.stream};
   values.ack_floor = {file.ack_floor.consumer, file.ack_floor.stream};
   for (const auto& each : file.pending)
-    values.pending[each.place.stream] = {each.place.consumer, each.at_ns, 0};
+    values.pending[each.place.stream] = {each.place.consumer, each.at_ns};
   for (const auto& each : file.redelivered) values.redelivered[each.stream] = each.consumer;
   return values;
 }

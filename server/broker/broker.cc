@@ -34,16 +34,15 @@ Broker::Broker(Options given, int64_t minute_ns, uint64_t inherited_memory_limit
       server_id(server_key ? server_key->public_text() : make_server_id()),
       payer_salt(Random().next()),
       log(options),
-      start_wall_ns(net::Loop::unix_ns()),
-      wall_offset_ns(start_wall_ns - net::Loop::now_ns()),
-      memory(
-          memory_limit_of(options, inherited_memory_limit),
-          [this](const std::string& line) { log.line(LogLevel::warning, line); }, wall_offset_ns),
+      started(net::Loop::now_ns()),
+      memory(memory_limit_of(options, inherited_memory_limit),
+             [this](const std::string& line) { log.line(LogLevel::warning, line); }),
       accounts(epoch),
       permission_sets(std::make_shared<PermissionSets>(
           memory.new_owner({}, "the group of shared permissions"))),
       health_minute_ns(minute_ns),
-      settings_(std::make_shared<Settings>(std::move(given), start_wall_ns, permission_sets)) {
+      settings_(
+          std::make_shared<Settings>(std::move(given), net::Loop::unix_ns(), permission_sets)) {
   accounts.on_streams_changed([this](const Account& account) {
     for (Reactor* const reactor : reactors)
       reactor->mailbox().post([reactor, &account] { reactor->take_imports(account); });

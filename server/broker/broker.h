@@ -12,11 +12,13 @@
 #include <vector>
 
 #include "pipit/options.h"
+#include "protocol/instant.h"
 #include "server/accounts/account.h"
 #include "server/accounts/permission_sets.h"
 #include "server/accounts/permits.h"
 #include "server/broker/client_details.h"
 #include "server/broker/client_limits.h"
+#include "server/broker/clock_watch.h"
 #include "server/broker/extensions.h"
 #include "server/broker/incidents.h"
 #include "server/broker/log.h"
@@ -48,7 +50,9 @@ struct Broker {
   explicit Broker(Options given, int64_t minute_ns = kHealthMinuteNs,
                   uint64_t inherited_memory_limit = 0);
 
-  int64_t wall_ns(int64_t monotonic_ns) const { return monotonic_ns + wall_offset_ns; }
+  // [any thread] The date of `at`, by the system's clock as it is set now. It reads the clocks. Keep the Instant and not the
+  // date, if a span is to be measured later.
+  int64_t wall_ns(Instant at) const { return at.ns() + clock.look(); }
   // After the ports are known, before the threads run.
   void build_infos(int client_port, int websocket_port);
   // [any thread] What holds now. A reactor has its own reference: see Reactor::settings().
@@ -80,8 +84,8 @@ struct Broker {
   Log log;
   const net::ThreadAlarm thread_alarm{
       [this](const std::string& line) { log.line(LogLevel::error, line); }};
-  const int64_t start_wall_ns;
-  const int64_t wall_offset_ns;  // Unix time minus the monotonic clock, at start
+  const Instant started;
+  mutable ClockWatch clock{[this](int64_t step_ns) { incidents.shift_dates(step_ns); }};
   mutable MemoryLedger memory;
   router::Epoch epoch;
   Accounts accounts;

@@ -38,9 +38,9 @@ struct ClientDetails {
   std::shared_ptr<const LoginProof> proof;
   std::shared_ptr<const Credentials> given;  // LoginGrant::given
   std::unique_ptr<AccountLimits> limits;     // null: it has none of its own
-  int64_t expires_ns = 0;  // when its login ends, by the reactor's clock; 0: never
-  int64_t issued_ns = 0;   // LoginGrant::issued_ns
-  SenderSettings sender;   // LoginGrant::sender
+  int64_t expires_ns = 0;                    // Unix time at which its login ends; 0: never
+  int64_t issued_ns = 0;                     // LoginGrant::issued_ns
+  SenderSettings sender;                     // LoginGrant::sender
   bool tls_first = false;
   bool token = false;  // it has sent one
 };

@@ -11,6 +11,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
+#include "transport/platform/clock.h"
 
 namespace pipit {
 namespace {
@@ -73,8 +74,7 @@ std::string user_json(const Broker& broker, const Endpoint& client) {
     }
     json.end_object();
   }
-  const int64_t left_ns =
-      details.expires_ns == 0 ? 0 : details.expires_ns - client.reactor().now_ns();
+  const int64_t left_ns = details.expires_ns == 0 ? 0 : details.expires_ns - net::unix_clock_ns();
   if (left_ns > 0) json.field("expires", left_ns / kNsPerSecond * kNsPerSecond);
   json.end_object();
   return text;

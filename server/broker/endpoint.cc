@@ -389,10 +389,10 @@ ConnectionSnapshot Endpoint::snapshot(bool with_subscriptions) const {
   s.way = way_;
   s.ip = peer().host;
   s.port = peer().port;
-  s.start_ns = broker_.wall_ns(stats_.start_ns);
-  s.last_activity_ns = broker_.wall_ns(stats_.last_activity_ns);
+  s.start_ns = broker_.wall_ns(Instant(stats_.start_ns));
+  s.last_activity_ns = broker_.wall_ns(Instant(stats_.last_activity_ns));
   if (closing_) {
-    s.stop_ns = broker_.wall_ns(stats_.stop_ns);
+    s.stop_ns = broker_.wall_ns(Instant(stats_.stop_ns));
     s.reason = proto::reason_text(reason_);
   }
   s.pending_bytes = pending_bytes();

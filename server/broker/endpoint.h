@@ -190,6 +190,8 @@ class Endpoint : private Pauses::Reader {
   virtual void on_settings(const Settings&) {}
   // Called when its LoginProof or the limits of its account may have changed.
   virtual void check_login() {}
+  // The system's clock was set, so timers for dates have to be armed again.
+  virtual void on_clock_step() {}
   // Disconnects the client because its login is not valid any more after a reload.
   virtual void turn_away() { close(proto::CloseReason::auth_violation); }
   // Disconnects the client because a moderator has banned its user or logged it out: see BanEntry::notice().

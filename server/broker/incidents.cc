@@ -80,6 +80,21 @@ void Incidents::set_outdated_import(OutdatedImport outdated) {
   outdated_import_ = std::move(outdated);
 }
 
+void Incidents::shift_dates(int64_t step_ns) {
+  const std::lock_guard lock(mutex_);
+  for (KeptCutOff& each : cut_off_) each.at_ns += step_ns;
+  if (refusal_.at_ns != 0) refusal_.at_ns += step_ns;
+  for (KeptGuesser& each : guessers_) {
+    each.first_ns += step_ns;
+    each.last_ns += step_ns;
+    const int64_t minute = std::max<int64_t>(each.last_ns / minute_ns_, 0);
+    const auto span = static_cast<int64_t>(each.by_minute.size());
+    const auto places = static_cast<ptrdiff_t>((each.minute % span - minute % span + span) % span);
+    std::rotate(each.by_minute.begin(), each.by_minute.begin() + places, each.by_minute.end());
+    each.minute = minute;
+  }
+}
+
 std::vector<Incidents::CutOff> Incidents::cut_off_since(uint64_t number) const {
   const std::lock_guard lock(mutex_);
   std::vector<CutOff> some;

@@ -69,6 +69,8 @@ class Incidents {
   // Replaces those of `account`.
   void set_unapplied_streams(std::string_view account, const std::vector<UnappliedStream>& streams);
   void set_outdated_import(OutdatedImport outdated);
+  // The system's clock was set. The remembered dates move with it, so that incidents keep their age.
+  void shift_dates(int64_t step_ns);
 
   // What happened after the one with this number; 0: all that is remembered.
   std::vector<CutOff> cut_off_since(uint64_t number) const;

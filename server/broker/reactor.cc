@@ -1,8 +1,10 @@
 #include "server/broker/reactor.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
+#include "protocol/go_duration.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
@@ -26,6 +28,7 @@ Reactor::Reactor(Broker& broker, uint16_t index, uint32_t reactors, std::functio
       tracing_(broker.log.trace()),
       clock_(clock),
       now_ns_(clock()),
+      clock_offset_ns_(broker.clock.look()),
       memory_(*this, broker.memory, reactors),
       random_(random),
       mailbox_(index, reactors, std::move(wake), mail_capacity),
@@ -67,6 +70,19 @@ void Reactor::check_logins() {
     if (slots_[i] != nullptr && !slots_[i]->closing()) slots_[i]->check_login();
 }
 
+void Reactor::look_for_clock_step() {
+  clock_look_ns_ = now_ns_ + kClockStepNs;
+  const int64_t offset_ns = broker_.clock.look();
+  if (const int64_t step_ns = broker_.clock.take_steps_ns(); step_ns != 0)
+    broker_.log.line(
+        LogLevel::warning,
+        std::string("The system's clock was set ") + (step_ns > 0 ? "forward by " : "back by ") +
+            proto::format_go_duration((std::abs(step_ns) + kNsPerMs / 2) / kNsPerMs * kNsPerMs));
+  if (std::exchange(clock_offset_ns_, offset_ns) == offset_ns) return;
+  for (size_t i = 0; i < slots_.size(); ++i)
+    if (slots_[i] != nullptr && !slots_[i]->closing()) slots_[i]->on_clock_step();
+}
+
 void Reactor::close_surplus() {
   for (size_t i = 0; i < slots_.size() && broker_.surplus.load(std::memory_order_relaxed) > 0;
        ++i) {
@@ -100,6 +116,8 @@ void Reactor::add(std::unique_ptr<Endpoint> endpoint) {
 void Reactor::turn() {
   awake();
   polled_ns_ = std::exchange(now_ns_, clock_());
+  if (now_ns_ >= clock_look_ns_) [[unlikely]]
+    look_for_clock_step();
   // Who posted them may have seen what the mailbox still has for clients of this reactor.
   const Mailbox::Tasks tasks = mailbox_.take_posted();
   take_mail();

@@ -1,5 +1,5 @@
 // Reactor: one thread's share of the broker: its endpoints, timers, mailbox, match cache, dirty
-// list and counters. It knows no loop and no clock: ReactorLoop (or a test) calls turn().
+// list and counters. It knows no loop, and is given its clock: ReactorLoop (or a test) calls turn().
 //
 // A turn: mail from other reactors, posted tasks, due timers, what in-process clients ask for and
 // their callbacks; then what was staged for others is published, dirty endpoints are flushed, the
@@ -24,6 +24,7 @@
 #include <memory>
 #include <vector>
 
+#include "protocol/instant.h"
 #include "server/broker/backpressure/disk_waits.h"
 #include "server/broker/backpressure/memory_guard.h"
 #include "server/broker/delivery.h"
@@ -180,6 +181,7 @@ class Reactor {
   Broker& broker() { return broker_; }
   uint16_t index() const { return index_; }
   int64_t now_ns() const { return now_ns_; }
+  Instant now() const { return Instant(now_ns_); }
   // now_ns() as it was while the sockets were last read, before this turn.
   int64_t polled_ns() const { return polled_ns_; }
   // When so much time will have passed; more than a century is for ever. By the clock, as the turn
@@ -235,6 +237,7 @@ class Reactor {
   void resume_congested();
   void on_lame_duck_timer();
   void close_surplus();
+  void look_for_clock_step();
 
   Broker& broker_;
   std::shared_ptr<const Settings> settings_;
@@ -243,6 +246,8 @@ class Reactor {
   const Clock clock_;
   int64_t now_ns_;
   int64_t polled_ns_ = 0;
+  int64_t clock_look_ns_ = 0;  // when to look for a step of the system's clock
+  int64_t clock_offset_ns_;    // that its endpoints know of
   uint32_t generation_ = 0;
   bool asleep_ = true;  // and so not in the epoch, until the first turn
   net::TimerHeap timers_;

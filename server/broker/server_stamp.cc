@@ -45,7 +45,7 @@ void ServerStamp::write(proto::JsonWriter& json) {
   const bool jetstream = broker_.jetstream != nullptr;
   json.field("jetstream", jetstream).field("flags", jetstream ? kHasJetStream : 0);
   json.field("seq", ++seq_);
-  json.field("time", proto::format_unix_ns(broker_.wall_ns(broker_.reactors[0]->now_ns())));
+  json.field("time", proto::format_unix_ns(broker_.wall_ns(broker_.reactors[0]->now())));
   json.end_object();
 }
 
@@ -54,7 +54,7 @@ std::string ServerStamp::begin_event(std::string_view type) {
   proto::JsonWriter json(text);
   json.begin_object().field("type", "io.nats.server.advisory.v1." + std::string(type));
   json.field("id", make_unique_id());
-  json.field("timestamp", proto::format_unix_ns(broker_.wall_ns(broker_.reactors[0]->now_ns())));
+  json.field("timestamp", proto::format_unix_ns(broker_.wall_ns(broker_.reactors[0]->now())));
   write(json.key("server"));
   return text += ',';
 }

@@ -42,6 +42,10 @@ InprocClient::InprocClient(Reactor& reactor, uint32_t slot, std::shared_ptr<Clie
   note(ConnectionEvent::Kind::connected);
   accepted_ = true;
   note(ConnectionEvent::Kind::authenticated);
+  arm_expiry();
+}
+
+void InprocClient::arm_expiry() {
   if (const auto& grant = link_->identity().grant; grant != nullptr && grant->expires_ns != 0) {
     const int64_t left_ns = grant->expires_ns - net::Loop::unix_ns();
     reactor_.timers().arm(expiry_timer_, reactor_.after(std::max<int64_t>(left_ns, 0)));

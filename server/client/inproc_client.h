@@ -56,6 +56,8 @@ class InprocClient final : public Endpoint, public ClientHome {
   void flush() override;
   bool send_lame_duck() override { return false; }
   void on_settings(const Settings& before) override;
+  void on_clock_step() override { arm_expiry(); }
+  void arm_expiry();
 
  private:
   // A flush() that came through the queue. It is done when that many entries have left inbox_ and api_window_.

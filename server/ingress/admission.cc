@@ -325,7 +325,7 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
       if (limits_ != nullptr) limits_->address.count_failed_login(reactor());
       Broker& broker = client_.broker_;
       broker.incidents.login_failed(request.host, client_.details().user,
-                                    broker.wall_ns(reactor().now_ns()));
+                                    broker.wall_ns(reactor().now()));
     }
     const std::string_view why = lacks_proxy ? kProxyRequired : result.reason;
     announce_refusal(result, why);
@@ -428,15 +428,18 @@ bool Admission::enter() {
 
 // ---- Expiry.
 
-// Logins end by the system's clock, which may have been set since the server's start. 0: never.
+// Logins end by the system's clock, which may be set at any time. 0: never.
 void Admission::set_expiry(int64_t unix_ns) {
-  int64_t& expires_ns = client_.edit_details().expires_ns;
-  expires_ns =
-      unix_ns == 0 ? 0 : std::max<int64_t>(reactor().now_ns() + unix_ns - net::Loop::unix_ns(), 1);
-  if (expires_ns == 0)
-    reactor().timers().cancel(*this);
-  else
-    reactor().timers().arm(*this, expires_ns);
+  client_.edit_details().expires_ns = unix_ns;
+  if (unix_ns == 0) return reactor().timers().cancel(*this);
+  reactor().timers().arm(*this,
+                         reactor().after(std::max<int64_t>(unix_ns - net::Loop::unix_ns(), 0)));
+}
+
+void Admission::on_clock_step() {
+  const int64_t unix_ns = client_.details().expires_ns;
+  // During a login the timer has another deadline.
+  if (unix_ns != 0 && !awaits_login_ && decision_ == nullptr) set_expiry(unix_ns);
 }
 
 void Admission::check_proof() {

@@ -92,6 +92,7 @@ class Admission final : private net::Timer {
   // ---- Changes.
   void on_reload(const Settings& before);
   void on_account_changed();
+  void on_clock_step();
   // Closes the client, because its login does not hold after a reload.
   void turn_away();
   // See Endpoint::revoke_login().

@@ -81,7 +81,7 @@ Result<void> Listener::start(net::Loop& loop, Broker& broker, const OnAccept& on
         on_accept(fd, std::move(peer), way_);
       },
       [this, &broker](int sys_errno) {
-        broker.incidents.accept_failed(sys_errno, broker.wall_ns(net::Loop::now_ns()));
+        broker.incidents.accept_failed(sys_errno, broker.wall_ns(Instant(net::Loop::now_ns())));
         broker.log.line(LogLevel::error,
                         accept_error_line(way_, "accept " + address_ +
                                                     ": accept4: " + net::error_text(sys_errno)));

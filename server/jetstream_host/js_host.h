@@ -109,6 +109,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   bool lags(size_t reactor) const;
   // `sent`: the part of delivered_bytes_ that is no longer in waiting_.
   void ask_for_progress(uint64_t sent);
+  void on_clock_step() override { on_wake_timer(); }
   void on_wake_timer() {
     if (guest_ != nullptr) guest_->alarm();
     wake();

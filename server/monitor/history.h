@@ -1,5 +1,6 @@
 // History: the key figures of the last hour, a point every ten seconds, in 12 KB. One thread.
 #pragma once
+#include <algorithm>
 #include <array>
 #include <cmath>
 #include <cstddef>
@@ -30,6 +31,16 @@ class History {
       if (count_ < kPoints) ++count_;
     }
     points_[number % kPoints] = point;
+  }
+  // The clock was set, by this many points.
+  void shift(int64_t points) {
+    const auto last =
+        static_cast<uint64_t>(std::max<int64_t>(static_cast<int64_t>(last_) + points, 0));
+    const auto places =
+        static_cast<ptrdiff_t>((last_ % kPoints + kPoints - last % kPoints) % kPoints);
+    std::rotate(points_.begin(), points_.begin() + places, points_.end());
+    last_ = last;
+    count_ = static_cast<size_t>(std::min<uint64_t>(count_, last + 1));
   }
   // The numbers from first() to last() are there; none if count() is 0.
   size_t count() const { return count_; }

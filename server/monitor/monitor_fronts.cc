@@ -56,7 +56,7 @@ void write_fronts(proto::JsonWriter& json, const Broker& broker) {
       json.begin_object().field("name", other.name).field("account", status.account);
       json.field("state", std::string_view(other.is_alive ? "up" : "silent"));
       json.field("lag", other.lag).field("bans_revision", other.revision);
-      json.field("heard", broker.wall_ns(other.heard_ns) / kNsPerMs).end_object();
+      json.field("heard", broker.wall_ns(Instant(other.heard_ns)) / kNsPerMs).end_object();
     }
   }
   json.end_array();

@@ -23,6 +23,7 @@
 #include "server/monitor/status_sources.h"
 #include "server/monitor/stream_reports.h"
 #include "server/mqtt/session_reports.h"
+#include "transport/platform/clock.h"
 
 namespace pipit {
 namespace {
@@ -304,7 +305,7 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
   const std::shared_ptr<const Settings> settings = broker.settings();
   const Options& o = settings->options;
   const Totals t = sum(in.reactors);
-  const int64_t uptime = in.now_ns - broker.start_wall_ns;
+  const int64_t uptime = in.now_ns - broker.wall_ns(broker.started);
   const auto seconds = [&](WayIn way) {
     return static_cast<double>(settings->auth_timeout_ns(way)) / 1e9;
   };
@@ -365,11 +366,11 @@ void write_varz(DocumentWriter& w, const MonitorInput& in) {
   w.field("write_deadline", o.write_deadline_ns);
   if (o.write_timeout != WriteTimeout::standard)
     w.field("write_timeout", o.write_timeout == WriteTimeout::close ? "close" : "retry");
-  w.field("start", proto::format_unix_ns(broker.start_wall_ns))
+  w.field("start", proto::format_unix_ns(broker.wall_ns(broker.started)))
       .field("now", proto::format_unix_ns(in.now_ns));
   w.field("uptime", uptime_text(uptime)).field("mem", resident_bytes());
   w.field("cores", std::thread::hardware_concurrency()).field("gomaxprocs", broker.reactors.size());
-  w.field("cpu", in.status.cpu.percent(in.now_ns, used_cpu_ns()))
+  w.field("cpu", in.status.cpu.percent(net::monotonic_clock_ns(), used_cpu_ns()))
       .field("connections", t.connections);
   w.field("total_connections", broker.total_connections.load(std::memory_order_relaxed));
   w.field("routes", 0).field("remotes", 0).field("leafnodes", leaf_links);

@@ -112,7 +112,7 @@ using PageRequestRef = std::shared_ptr<const PageRequest>;
 // [reactor 0]
 void finish_page(Broker& broker, const PageRequestRef& request) {
   MonitorInput& in = *request->in;
-  in.now_ns = broker.wall_ns(broker.reactors[0]->now_ns());
+  in.now_ns = broker.wall_ns(broker.reactors[0]->now());
   const auto text = std::make_shared<PageText>();
   write_page(*text, request->page, in, request->query);
   size_t bytes = 0;

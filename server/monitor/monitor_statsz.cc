@@ -13,6 +13,7 @@
 #include "server/monitor/process_usage.h"
 #include "server/monitor/status_sources.h"
 #include "server/monitor/stream_reports.h"
+#include "transport/platform/clock.h"
 
 namespace pipit {
 
@@ -33,9 +34,10 @@ std::string statsz_json(const MonitorInput& in) {
   const auto write_data = [&w](std::string_view name, uint64_t msgs, uint64_t bytes) {
     w.key(name).begin_object().field("msgs", msgs).field("bytes", bytes).end_object();
   };
-  w.begin_object().field("start", proto::format_unix_ns(broker.start_wall_ns));
+  w.begin_object().field("start", proto::format_unix_ns(broker.wall_ns(broker.started)));
   w.field("mem", resident_bytes()).field("cores", std::thread::hardware_concurrency());
-  w.field("cpu", in.status.cpu.percent(in.now_ns, used_cpu_ns())).field("connections", connections);
+  w.field("cpu", in.status.cpu.percent(net::monotonic_clock_ns(), used_cpu_ns()))
+      .field("connections", connections);
   w.field("total_connections", broker.total_connections.load(std::memory_order_relaxed));
   w.field("active_accounts", count_active_accounts(broker));
   w.field("subscriptions", broker.accounts.subscriptions());

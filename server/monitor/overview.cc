@@ -124,13 +124,26 @@ Overview::Overview(const StatusSources& status)
       broker_(status.broker),
       timer_(*this, &Overview::on_timer),
       patience_timer_(*this, &Overview::answer_all),
-      cpu_(broker_.start_wall_ns, used_cpu_ns()),
+      cpu_(broker_.started.ns(), used_cpu_ns()),
       streams_(broker_.streams == nullptr ? nullptr : broker_.streams->make_watch()),
-      settings_since_ns_(broker_.settings()->since_wall_ns) {}
+      settings_since_ns_(broker_.settings()->since_wall_ns),
+      clock_offset_ns_(broker_.clock.look()) {}
 
 Overview::~Overview() { stop(); }
 
-int64_t Overview::now_ns() const { return broker_.wall_ns(broker_.reactors[0]->now_ns()); }
+int64_t Overview::now_ns() const { return broker_.wall_ns(broker_.reactors[0]->now()); }
+
+// After a step of the system's clock, moves the dates from which spans are measured.
+void Overview::follow_clock() {
+  const int64_t offset_ns = broker_.clock.look();
+  const int64_t by_ns = offset_ns - std::exchange(clock_offset_ns_, offset_ns);
+  if (by_ns == 0) return;
+  for (int64_t* const date_ns : {&rest_until_ns_, &before_ns_, &previous_ns_, &picture_.at_ns})
+    if (*date_ns != 0) *date_ns += by_ns;
+  for (HealthReason& reason : picture_.reasons) reason.since_ns += by_ns, reason.seen_ns += by_ns;
+  history_.shift(by_ns / step_ns());
+  if (streams_ != nullptr) streams_ = broker_.streams->make_watch();
+}
 
 int64_t Overview::step_ns() const { return broker_.health_minute_ns / 6; }
 
@@ -204,8 +217,10 @@ void Overview::look_at_clients() {
 
 void Overview::look_at_store(ClientsSeen clients) {
   if (stopped_) return;
+  follow_clock();
   if (now_ns() < rest_until_ns_) return take(std::move(clients), picture_.store);
   survey({}, [this, clients = std::move(clients)](StoreFigures store) mutable {
+    follow_clock();
     rest_until_ns_ = now_ns() + std::min(kRestFactor * store.took_ns, kRestMostNs);
     take(std::move(clients), std::move(store));
   });
@@ -277,7 +292,7 @@ void Overview::note_point(const ClientsSeen& clients) {
   previous_ = clients.traffic;
   previous_ns_ = now.at_ns;
   point.clients = static_cast<float>(now.clients);
-  point.cpu = static_cast<float>(cpu_.percent(now.at_ns, used_cpu_ns()));
+  point.cpu = static_cast<float>(cpu_.percent(broker_.reactors[0]->now_ns(), used_cpu_ns()));
   point.memory = static_cast<float>(resident_bytes());
   if (now.store.enabled) {
     point.waiting = static_cast<float>(now.waiting);
@@ -379,6 +394,7 @@ void Overview::note_events(const HealthFigures& figures) {
 void Overview::ask(const OverviewQuery& query, std::function<void(std::string json)> then) {
   if (stopped_) return;
   const auto next = [this, query, then = std::move(then)] { answer(query, then); };
+  follow_clock();
   if (picture_.at_ns != 0 && now_ns() - picture_.at_ns < kFreshNs) return next();
   waiting_.push_back(next);
   Reactor& home = *broker_.reactors[0];

@@ -97,6 +97,7 @@ class Overview {
   void judge_growth(HealthFigures& figures) const;
   void answer(const OverviewQuery& query, const std::function<void(std::string json)>& then);
   int64_t now_ns() const;  // Unix time
+  void follow_clock();
 
   const StatusSources& status_;
   Broker& broker_;
@@ -114,6 +115,7 @@ class Overview {
   RecentEvents events_;
   uint64_t cut_off_told_ = 0;
   int64_t settings_since_ns_ = 0;
+  int64_t clock_offset_ns_;                     // by which the dates here were taken
   std::vector<std::function<void()>> waiting_;  // for the look at hand
 };
 

@@ -50,7 +50,8 @@ void write_server(JsonWriter& w, const Broker& broker, const Overview::Picture& 
   w.key("server").begin_object();
   w.field("name", settings->tcp_info.server_name).field("id", broker.server_id);
   w.field("version", PIPIT_VERSION).field("nats", settings->tcp_info.version);
-  w.field("start", ms(broker.start_wall_ns)).field("cores", std::thread::hardware_concurrency());
+  w.field("start", ms(broker.wall_ns(broker.started)))
+      .field("cores", std::thread::hardware_concurrency());
   w.field("host", settings->tcp_info.host).field("port", settings->tcp_info.port);
   w.field("tls", settings->tcp_info.tls_required);
   if (o.websocket.enabled())
@@ -75,7 +76,7 @@ void write_tally(JsonWriter& w, std::string_view name, const Broker& broker,
   w.key(name).begin_object().field("count", tally.count);
   if (tally.count > 0) {
     w.field("subject", tally.subject).field("account", tally.account);
-    w.field("at", ms(broker.wall_ns(tally.at_ns)));
+    w.field("at", ms(broker.wall_ns(Instant(tally.at_ns))));
   }
   w.end_object();
 }
@@ -256,7 +257,7 @@ void write_absent(JsonWriter& w, const StatusSources& status,
   w.field("absent_total", status.mqtt->figures().absent).key("absent").begin_array();
   for (const mqtt::AbsentSession& each : sessions) {
     w.begin_object().field("name", each.client_id).field("account", each.account);
-    w.field("since", ms(status.broker.wall_ns(each.since_ns)));
+    w.field("since", ms(status.broker.wall_ns(Instant(each.since_ns))));
     w.field("subs", each.subscriptions).field("filter", each.first_filter).end_object();
   }
   w.end_array();

@@ -30,7 +30,7 @@ struct StatusSources {
   std::function<size_t()> other_servers = nullptr;        // that the system account hears from
   int monitor_port = 0;                                   // 0: there is none
   std::map<std::string, uint64_t> monitor_requests = {};  // the number of requests for each path
-  CpuMeter cpu{broker.start_wall_ns, used_cpu_ns()};
+  CpuMeter cpu{broker.started.ns(), used_cpu_ns()};
 };
 
 }  // namespace pipit

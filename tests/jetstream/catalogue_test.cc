@@ -11,6 +11,7 @@
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
+#include "tests/sim/clock_steps.h"
 #include "tests/sim/sim_vfs.h"
 
 namespace catalogue_test {
@@ -308,8 +309,60 @@ TEST_CASE("what comes after the clock was set forward is there after the next st
   CHECK(is_duplicate(server.publish("S", "known", "NATS/1.0\r\nNats-Msg-Id: two\r\n\r\n")));
   // As everybody sees it, it is an hour old then.
   disk.system.wall += kHour;
+  server.shard.alarm();
   server.settle();
   CHECK(server.messages("S") == 0);
+}
+
+TEST_CASE("the messages of an outbox age by the time that passes, however the clock is set") {
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
+    CAPTURE(seed);
+    Disk disk;
+    sim::ClockSteps steps(disk.system, seed);
+    StreamConfig config = config_of("S");
+    config.max_age_ns = 10 * kSecond;
+    config.duplicate_window_ns = kSecond;
+    config.metadata.emplace(kOutboxKey, "1");
+    for (uint64_t run = 0; run < 4; ++run) {
+      Server server(disk);
+      if (run == 0) server.put(config);
+      server.recover();
+      for (uint64_t i = 0; i < 12; ++i) {
+        CHECK(is_stored(server.publish("S", "x")));
+        // JetStream's clock would run at half speed if the system's were less than a day behind it.
+        const int64_t before = disk.system.wall;
+        steps.maybe(2);
+        const int64_t back = before - disk.system.wall;
+        if (disk.system.wall < kNow || (back > 0 && back <= 24 * kHour)) disk.system.wall = before;
+        disk.pass(3 * kSecond);
+        for (int turn = 0; turn < 4; ++turn) server.settle();
+        CHECK(server.messages("S") == std::min<uint64_t>(12 * run + i + 1, 3));
+      }
+    }
+  }
+}
+
+TEST_CASE("the duplicate window keeps its length when the clock is set") {
+  const std::string id = "NATS/1.0\r\nNats-Msg-Id: one\r\n\r\n";
+  for (const int64_t step : {10'000 * kHour, -100 * kHour}) {
+    CAPTURE(step);
+    Disk disk;
+    Server server(disk);
+    StreamConfig config = config_of("S");
+    config.max_msgs = 1;
+    config.duplicate_window_ns = 60 * kSecond;
+    server.put(config);
+    server.recover();
+    for (int round = 0; round < 2; ++round) {
+      CHECK(!is_duplicate(server.publish("S", "first", id)));
+      if (round == 0) disk.system.wall += step;
+      disk.pass(59 * kSecond);
+      // These fill the segment of the deleted message, and another one.
+      for (int i = 0; i < 4; ++i) CHECK(is_stored(server.publish("S", std::string(600'000, 'x'))));
+      CHECK(is_duplicate(server.publish("S", "again", id)));
+      disk.pass(2 * kSecond);
+    }
+  }
 }
 
 TEST_CASE("who publishes faster than the disk takes it is held back before anything is dropped") {

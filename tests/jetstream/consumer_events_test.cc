@@ -27,8 +27,9 @@ struct Clock final : store::Clock {
 };
 
 struct World final : Consumer::World {
-  Clock clock;
-  store::MemoryStore store{clock};
+  Clock time;
+  ClockOffset offset;
+  store::MemoryStore store{time};
   StreamSetup setup;
   Settings told;
   RecentMessages read;
@@ -51,7 +52,8 @@ struct World final : Consumer::World {
 
   const StreamSetup& stream() const override { return setup; }
   const Settings& settings() const override { return told; }
-  int64_t now_ns() override { return clock.now_ns; }
+  pipit::Instant now() override { return pipit::Instant(time.now_ns); }
+  const ClockOffset& clock() const override { return offset; }
   void publish(const HostMessage& message) override {
     if (message.subject.starts_with("$JS.EVENT."))
       events.emplace_back(message.subject, message.payload);
@@ -115,7 +117,7 @@ TEST_CASE("a sampled acknowledgement says how long it took") {
   config.sample_freq = "100%";
   const auto consumer = made(world, std::move(config));
   deliver(world, *consumer, 2);
-  world.clock.now_ns += 5 * kSecond;
+  world.time.now_ns += 5 * kSecond;
   consumer->ack({world.acks[1], {}, {}, "+ACK"});
   consumer->ack({world.acks[1], {}, {}, "+ACK"});  // it does not wait for one any more
   run(world, *consumer);
@@ -149,9 +151,9 @@ TEST_CASE("that a pause has run out is told once") {
   world.put(1);
   consumer->pull("inbox", "{\"batch\":1}");
   run(world, *consumer);
-  CHECK(consumer->next_ns() == kStart + 10 * kSecond);
+  CHECK(consumer->next_at().ns() == kStart + 10 * kSecond);
   CHECK(world.events.empty());
-  world.clock.now_ns = consumer->next_ns();
+  world.time.now_ns = consumer->next_at().ns();
   run(world, *consumer);
   run(world, *consumer);
   CHECK(world.acks.size() == 1);

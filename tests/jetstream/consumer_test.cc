@@ -25,12 +25,13 @@ struct StillClock final : store::Clock {
 };
 
 struct Fixture : Consumer::World {
-  StillClock clock;
-  store::MemoryStore store{clock};
+  StillClock still;
+  ClockOffset offset;
+  store::MemoryStore store{still};
   StreamSetup setup;
   Settings server;
   RecentMessages messages;
-  int64_t now = kStart;
+  Instant at{kStart};
   int searches = 0;
   MessageSearch searched;         // the latest one
   std::vector<std::string> told;  // "SUBJECT HEADERS"
@@ -45,7 +46,8 @@ struct Fixture : Consumer::World {
 
   const StreamSetup& stream() const override { return setup; }
   const Settings& settings() const override { return server; }
-  int64_t now_ns() override { return now; }
+  Instant now() override { return at; }
+  const ClockOffset& clock() const override { return offset; }
   void publish(const HostMessage& message) override {
     told.push_back(std::string(message.to.empty() ? message.subject : message.to) + ' ' +
                    std::string(message.headers));
@@ -113,11 +115,11 @@ TEST_CASE_FIXTURE(Fixture, "a pin lapses though nothing else happens") {
   REQUIRE(told.size() == 2);
   CHECK(told.front() == "$JS.EVENT.ADVISORY.CONSUMER.PINNED.S.c ");
   CHECK(told.back() == "r NATS/1.0\r\nNats-Pin-Id: ID\r\n\r\n");
-  CHECK(consumer->next_ns() == kStart + 1000);
-  now = consumer->next_ns();
+  CHECK(consumer->next_at() == Instant(kStart + 1000));
+  at = consumer->next_at();
   consumer->run();
   CHECK(told.back() == "$JS.EVENT.ADVISORY.CONSUMER.UNPINNED.S.c ");
-  CHECK(consumer->next_ns() == 0);
+  CHECK(!consumer->next_at());
 }
 
 TEST_CASE_FIXTURE(Fixture, "a search that fails is tried again after a while") {
@@ -133,8 +135,8 @@ TEST_CASE_FIXTURE(Fixture, "a search that fails is tried again after a while") {
   consumer->found(failed, consumer->searches());
   consumer->run();
   CHECK(searches == 1);
-  now = consumer->next_ns();
-  CHECK(now > kStart);
+  at = consumer->next_at();
+  CHECK(at > Instant(kStart));
   consumer->run();
   CHECK(searches == 2);
 }

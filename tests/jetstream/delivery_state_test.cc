@@ -6,6 +6,7 @@
 
 #include <random>
 #include <set>
+#include <type_traits>
 
 #include "jetstream/store/varint.h"
 
@@ -14,6 +15,7 @@ namespace delivery_state_test {
 namespace {
 
 using namespace pipit::js;
+using pipit::Instant;
 
 constexpr int64_t kSecond = 1'000'000'000;
 
@@ -27,7 +29,7 @@ ConsumerConfig waits(int64_t ack_wait_ns, int64_t max_deliver = -1) {
 
 DeliveryState delivered(AckPolicy policy, uint64_t messages) {
   DeliveryState state(policy, 1);
-  for (uint64_t seq = 1; seq <= messages; ++seq) CHECK(state.deliver(seq, kSecond) == seq);
+  for (uint64_t seq = 1; seq <= messages; ++seq) CHECK(state.deliver(seq, Instant(kSecond)) == seq);
   return state;
 }
 
@@ -64,8 +66,8 @@ TEST_CASE("policy all: an acknowledgement of what a purge took changes nothing")
   DeliveryState state = delivered(AckPolicy::all, 3);
   state.purged_below(4);
   state.reset(1);
-  CHECK(state.deliver(4, kSecond) == 1);
-  CHECK(state.deliver(5, kSecond) == 2);
+  CHECK(state.deliver(4, Instant(kSecond)) == 1);
+  CHECK(state.deliver(5, Instant(kSecond)) == 2);
   CHECK_FALSE(state.ack(3, 3));
   CHECK(state.ack_floor() == SequencePair{0, 0});
   CHECK(state.ack(4, 1));
@@ -95,13 +97,13 @@ TEST_CASE("what is not acknowledged in time comes again, in the order of the str
   DeliveryState state = delivered(AckPolicy::explicitly, 3);
   std::vector<DeliveryState::Exceeded> exceeded;
   const ConsumerConfig config = waits(kSecond);
-  CHECK(state.expire(config, 2 * kSecond - 1, exceeded) > 0);
+  CHECK(state.expire(config, Instant(2 * kSecond - 1), exceeded) > Instant());
   CHECK_FALSE(state.next_again());
   CHECK(state.nak(3));
-  CHECK(state.expire(config, 2 * kSecond, exceeded) == 0);
+  CHECK(state.expire(config, Instant(2 * kSecond), exceeded) == Instant());
   std::vector<uint64_t> order;
   while (const auto seq = state.next_again()) {
-    CHECK(state.deliver_again(*seq, 2 * kSecond) == 4 + order.size());
+    CHECK(state.deliver_again(*seq, Instant(2 * kSecond)) == 4 + order.size());
     order.push_back(*seq);
   }
   CHECK(order == std::vector<uint64_t>{3, 1, 2});
@@ -114,23 +116,23 @@ TEST_CASE("what is not acknowledged in time comes again, in the order of the str
 TEST_CASE("of very many that wait some are looked at at a time") {
   constexpr uint64_t kMessages = 50'000, kAtOnce = 10'000;
   DeliveryState state(AckPolicy::explicitly, 1);
-  for (uint64_t seq = 1; seq <= kMessages; ++seq) state.deliver(seq, kSecond);
+  for (uint64_t seq = 1; seq <= kMessages; ++seq) state.deliver(seq, Instant(kSecond));
   const ConsumerConfig config = waits(kSecond);
   std::vector<DeliveryState::Exceeded> exceeded;
-  int64_t now = 2 * kSecond;
+  Instant now(2 * kSecond);
   CHECK(state.expire(config, now, exceeded) > now);
   CHECK(state.to_deliver_again() > 0);
   CHECK(state.to_deliver_again() <= kAtOnce);
   // One that was looked at gets another time meanwhile, and is not forgotten.
   CHECK(state.nak(1, kSecond, config, now));
-  for (int64_t next = now; next != 0; now = std::max(now, next)) {
+  for (Instant next = now; next; now = std::max(now, next)) {
     const size_t before = state.to_deliver_again();
     next = state.expire(config, now, exceeded);
     CHECK(state.to_deliver_again() <= before + kAtOnce);
-    REQUIRE(now < 9 * kSecond);
+    REQUIRE(now < Instant(9 * kSecond));
   }
   CHECK(state.to_deliver_again() == kMessages);
-  CHECK(now >= 3 * kSecond);
+  CHECK(now >= Instant(3 * kSecond));
 }
 
 TEST_CASE("a late acknowledgement takes a message off the list of those that come again") {
@@ -144,14 +146,14 @@ TEST_CASE("progress and a delay move the time") {
   DeliveryState state = delivered(AckPolicy::explicitly, 2);
   std::vector<DeliveryState::Exceeded> exceeded;
   const ConsumerConfig config = waits(kSecond);
-  CHECK(state.progress(1, 5 * kSecond));
-  CHECK(state.nak(2, 3 * kSecond, config, 5 * kSecond));
-  state.expire(config, 6 * kSecond - 1, exceeded);
+  CHECK(state.progress(1, Instant(5 * kSecond)));
+  CHECK(state.nak(2, 3 * kSecond, config, Instant(5 * kSecond)));
+  state.expire(config, Instant(6 * kSecond - 1), exceeded);
   CHECK_FALSE(state.next_again());
-  state.expire(config, 6 * kSecond, exceeded);
+  state.expire(config, Instant(6 * kSecond), exceeded);
   CHECK(state.next_again() == 1);
-  state.deliver_again(1, 6 * kSecond);
-  state.expire(config, 8 * kSecond, exceeded);
+  state.deliver_again(1, Instant(6 * kSecond));
+  state.expire(config, Instant(8 * kSecond), exceeded);
   CHECK(state.next_again() == 1);
   CHECK(state.to_deliver_again() == 2);
 }
@@ -165,7 +167,7 @@ TEST_CASE("max_deliver: then it is left alone, but remembered") {
       CHECK(state.nak(1));
       CHECK(state.give_up(config, 1)->deliveries == 1);
     } else {
-      state.expire(config, 3 * kSecond, exceeded);
+      state.expire(config, Instant(3 * kSecond), exceeded);
       REQUIRE(exceeded.size() == 1);
       CHECK(exceeded[0].deliveries == 1);
     }
@@ -207,8 +209,8 @@ TEST_CASE("messages that were given up between others take a few bits each") {
   constexpr uint64_t kMessages = 140'000;
   DeliveryState state(AckPolicy::explicitly, 1);
   for (uint64_t seq = 1; seq <= kMessages; ++seq) {
-    state.deliver(seq, kSecond);
-    if (seq % 1000 == 0) state.deliver_again(seq, kSecond);
+    state.deliver(seq, Instant(kSecond));
+    if (seq % 1000 == 0) state.deliver_again(seq, Instant(kSecond));
     if (seq % 2 == 0)
       state.exceed(seq);
     else
@@ -234,15 +236,15 @@ TEST_CASE("backoff: each delivery has its own wait, the last one for good") {
   ConsumerConfig config = waits(kSecond);
   config.backoff_ns = {kSecond, 5 * kSecond};
   std::vector<DeliveryState::Exceeded> exceeded;
-  state.expire(config, 2 * kSecond, exceeded);
+  state.expire(config, Instant(2 * kSecond), exceeded);
   REQUIRE(state.next_again() == 1);
-  state.deliver_again(1, 2 * kSecond);
+  state.deliver_again(1, Instant(2 * kSecond));
   for (const int64_t from : {2, 7}) {
-    state.expire(config, (from + 5) * kSecond - 1, exceeded);
+    state.expire(config, Instant((from + 5) * kSecond - 1), exceeded);
     CHECK_FALSE(state.next_again());
-    state.expire(config, (from + 5) * kSecond, exceeded);
+    state.expire(config, Instant((from + 5) * kSecond), exceeded);
     REQUIRE(state.next_again() == 1);
-    state.deliver_again(1, (from + 5) * kSecond);
+    state.deliver_again(1, Instant((from + 5) * kSecond));
   }
 }
 
@@ -258,7 +260,7 @@ TEST_CASE("a delivery that the program did not get does not count") {
     CHECK(again.deliveries(1) == 0);
     REQUIRE(state.next_again() == 1);
     CHECK_FALSE(state.give_up(config, 1).has_value());
-    state.deliver_again(1, kSecond);
+    state.deliver_again(1, Instant(kSecond));
     CHECK(state.deliveries(1) == 1);
   }
   CHECK(state.ack(1, 1));
@@ -277,6 +279,29 @@ TEST_CASE("a stream that ends earlier than the consumer knew takes it back") {
   CHECK(state.ack(2, 2));
   CHECK(state.ack(3, 3));
   CHECK(state.ack_floor().stream == 3);
+}
+
+// Nothing that takes or compares the time of a wait accepts a date.
+static_assert(!std::is_convertible_v<int64_t, Instant> && !std::is_convertible_v<Instant, int64_t>);
+
+TEST_CASE("waits are stored as dates, by the clock as it is set then") {
+  ClockOffset clock(1000 * kSecond);
+  DeliveryState state(AckPolicy::explicitly, 1);
+  state.use_clock(clock);
+  state.deliver(1, Instant(5 * kSecond));
+  state.deliver(2, Instant(5 * kSecond));
+  CHECK(state.nak(2));
+  CHECK(state.values().pending.at(1).at_ns == 1005 * kSecond);
+  clock.set(9000 * kSecond);
+  DeliveryState again(AckPolicy::explicitly, 1);
+  REQUIRE(again.decode(state.encode()));
+  CHECK(again.values().pending.at(1).at_ns == 9005 * kSecond);
+  // The machine has just booted, 15 seconds after the delivery.
+  const ClockOffset rebooted(9019 * kSecond);
+  again.use_clock(rebooted);
+  std::vector<DeliveryState::Exceeded> exceeded;
+  CHECK(again.expire(waits(30 * kSecond), Instant(kSecond), exceeded) == Instant(16 * kSecond));
+  CHECK(again.next_again() == 2);
 }
 
 TEST_CASE("texts that are no state are refused") {
@@ -306,9 +331,9 @@ TEST_CASE("random walks: as the model has it, and as it was after each restart")
     const ConsumerConfig config = waits(kSecond);
     std::vector<DeliveryState::Exceeded> exceeded;
     Model model;
-    int64_t now = kSecond;
+    Instant now(kSecond);
     for (int step = 0; step < 400; ++step) {
-      now += static_cast<int64_t>(below(20)) * kSecond / 40;
+      now = now + static_cast<int64_t>(below(20)) * kSecond / 40;
       const uint64_t any = 1 + below(model.last + 1);
       bool is_noted = true;
       switch (below(8)) {

@@ -20,6 +20,7 @@
 #include "jetstream/api/letter_choice.h"
 #include "protocol/jetstream/dead_letter.h"
 #include "tests/jetstream/jobs_server.h"
+#include "tests/sim/clock_steps.h"
 
 namespace pipit::js::jobs_test {
 namespace {
@@ -86,6 +87,7 @@ class Episode {
         const uint64_t call = vfs_.calls() + 1 + below(4);
         vfs_.strike(call, kPassing[below(std::size(kPassing))]);
       }
+      steps_.maybe(25);
       pass(20 * kMillisecondNs);
       act();
       for (uint64_t steps = below(16); steps > 0 && !vfs_.is_off(); --steps) {
@@ -97,6 +99,7 @@ class Episode {
     server_.reset();
     is_kill ? vfs_.kill() : vfs_.power_cut();
     pass(below(2) == 0 ? kSecondNs : 3600 * kSecondNs);
+    steps_.maybe(3);
     for (auto& [name, job] : jobs_) job.reply.clear();
   }
 
@@ -141,7 +144,7 @@ class Episode {
     Job& job = jobs_[name];
     const bool is_ack = word == "+ACK";
     job.is_acked = is_ack;
-    job.is_acked_in_time = is_ack && clock_.wall < job.due_ns;
+    job.is_acked_in_time = is_ack && clock_.monotonic < job.due_ns;
     // A dying job holds no key.
     job.has_ended |= word != "-NAK";
     server_->consumers().receive({std::exchange(job.reply, {}),
@@ -199,7 +202,7 @@ class Episode {
           "it was delivered, though it has a letter");
     for (const auto& [other_name, other] : jobs_) {
       if (other.key != job.key) continue;
-      check(other.reply.empty() || clock_.wall >= other.due_ns, name,
+      check(other.reply.empty() || clock_.monotonic >= other.due_ns, name,
             "it is in work together with " + other_name);
       check(is_replay || other.seq == 0 || other.seq >= seq || other.has_ended || other.is_last,
             name, "it has overtaken " + other_name);
@@ -207,7 +210,7 @@ class Episode {
     job.is_last |= parse_ack_subject(heard.reply).value().deliveries ==
                    static_cast<uint64_t>(plan_.consumer.max_deliver);
     job.reply = heard.reply;
-    job.due_ns = clock_.wall + plan_.consumer.ack_wait_ns - kMillisecondNs;
+    job.due_ns = clock_.monotonic + plan_.consumer.ack_wait_ns - kMillisecondNs;
     job.is_acked = job.is_acked_in_time = false;
   }
 
@@ -256,6 +259,7 @@ class Episode {
 
   std::mt19937_64 random_;
   sim::SimClock clock_;
+  sim::ClockSteps steps_{clock_, std::mt19937_64(random_)()};
   sim::SimVfs vfs_;
   Plan plan_;
   uint64_t key_kind_ = 0;

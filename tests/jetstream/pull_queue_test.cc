@@ -11,6 +11,7 @@ namespace pull_queue_test {
 namespace {
 
 using namespace pipit::js;
+using pipit::Instant;
 
 constexpr int64_t kSecond = 1'000'000'000;
 
@@ -29,10 +30,10 @@ struct Fixture : PullQueue::Wire {
   void ask(std::string_view reply, std::string_view body, int64_t now = 0) {
     PullRequest request;
     REQUIRE(read_pull_request(body, request).empty());
-    queue.add(reply, request, now);
+    queue.add(reply, request, Instant(now));
   }
   std::string take(uint64_t bytes = 10, int64_t now = 0) {
-    const auto taker = queue.take(bytes, now, *this);
+    const auto taker = queue.take(bytes, Instant(now), *this);
     return std::string(taker ? taker->reply : std::string_view());
   }
   using Told = std::vector<std::string>;
@@ -50,7 +51,7 @@ TEST_CASE_FIXTURE(Fixture, "requests take turns, a message each") {
 TEST_CASE_FIXTURE(Fixture, "the longest time there is has not run out") {
   constexpr int64_t kNow = 1'800'000'000 * kSecond;
   ask("a", R"({"batch":1,"expires":9223372036854775807})", kNow);
-  queue.sweep(false, kNow + kSecond, {}, *this);
+  queue.sweep(false, Instant(kNow + kSecond), {}, *this);
   CHECK(told.empty());
   CHECK(take(10, kNow + kSecond) == "a");
 }
@@ -70,28 +71,28 @@ TEST_CASE_FIXTURE(Fixture, "max_bytes: what does not fit ends the request") {
   CHECK(take() == "");
   CHECK(told == Told{"a 409 Message Size Exceeds MaxBytes"});
   ask("b", R"({"batch":1,"max_bytes":25})");
-  CHECK(queue.take(10, 0, *this)->ends_early());
+  CHECK(queue.take(10, Instant(0), *this)->ends_early());
 }
 
 TEST_CASE_FIXTURE(Fixture, "time: heartbeats, and then the end") {
   ask("a", R"({"batch":1,"expires":3000000000,"idle_heartbeat":1000000000})");
-  CHECK(queue.sweep(true, 0, {}, *this).next_ns == kSecond);
-  CHECK(queue.sweep(true, kSecond, {}, *this).next_ns == 2 * kSecond);
+  CHECK(queue.sweep(true, Instant(0), {}, *this).next_at.ns() == kSecond);
+  CHECK(queue.sweep(true, Instant(kSecond), {}, *this).next_at.ns() == 2 * kSecond);
   CHECK(told == Told{"a 100 Idle Heartbeat"});
-  CHECK(queue.sweep(true, 3 * kSecond, {}, *this).next_ns == 0);
+  CHECK(queue.sweep(true, Instant(3 * kSecond), {}, *this).next_at.ns() == 0);
   CHECK(told.back() == "a 408 Request Timeout");
-  CHECK(queue.active_ns() == 3 * kSecond);
+  CHECK(queue.active_at().ns() == 3 * kSecond);
 }
 
 TEST_CASE_FIXTURE(Fixture, "no_wait ends at the end of the stream; with a time, once it got some") {
   ask("a", R"({"batch":5,"no_wait":true})");
   ask("b", R"({"batch":5,"no_wait":true,"expires":3000000000})");
-  queue.sweep(false, 0, {}, *this);
+  queue.sweep(false, Instant(0), {}, *this);
   CHECK(told.empty());
-  queue.sweep(true, 0, {}, *this);
+  queue.sweep(true, Instant(0), {}, *this);
   CHECK(told == Told{"a 404 No Messages"});
   CHECK(take() == "b");
-  queue.sweep(true, 0, {}, *this);
+  queue.sweep(true, Instant(0), {}, *this);
   CHECK(told.back() == "b 404 No Messages");
   CHECK(queue.empty());
 }
@@ -100,10 +101,10 @@ TEST_CASE_FIXTURE(Fixture, "no_wait waits for messages that were under way befor
   PullRequest request;
   request.batch = 1;
   request.no_wait = true;
-  queue.add("a", request, 0, 7);
-  queue.sweep(true, 0, {}, *this, 6);
+  queue.add("a", request, Instant(0), 7);
+  queue.sweep(true, Instant(0), {}, *this, 6);
   CHECK(told.empty());
-  queue.sweep(true, 0, {}, *this, 7);
+  queue.sweep(true, Instant(0), {}, *this, 7);
   CHECK(told == Told{"a 404 No Messages"});
 }
 
@@ -113,10 +114,10 @@ TEST_CASE_FIXTURE(Fixture, "priority groups: who waits, who is first, who is alo
     request.group = "g";
     request.min_pending = least;
     request.priority = priority;
-    queue.add(reply, request, 0);
+    queue.add(reply, request, Instant(0));
   };
   const auto next = [&](const PullQueue::Turn& turn) {
-    const auto taker = queue.take(10, 0, *this, turn);
+    const auto taker = queue.take(10, Instant(0), *this, turn);
     return std::string(taker ? taker->reply : std::string_view());
   };
   ask_in_group("far", 100, 5);
@@ -131,7 +132,7 @@ TEST_CASE_FIXTURE(Fixture, "priority groups: who waits, who is first, who is alo
   CHECK(queue.size() == 1);
   turn.policy = PriorityPolicy::pinned_client;
   turn.new_pin = "id";
-  CHECK(queue.take(10, 0, *this, turn)->is_pinned_now);
+  CHECK(queue.take(10, Instant(0), *this, turn)->is_pinned_now);
   ask_in_group("another", 0, 0);
   turn.pinned = "id";
   CHECK(next(turn) == "");

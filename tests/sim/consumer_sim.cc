@@ -1,10 +1,11 @@
 // consumer_sim: streams and consumers on a simulated disk, beside a small model of what clients were
 // promised. Workers publish, pull, acknowledge in every way, delete and wait; lives follow one another,
-// each ended by a power cut, a kill or a close at some call. All along:
+// each ended by a power cut, a kill or a close at some call. The clock is set during and between lives. All along:
 //
 // - what was confirmed (an acknowledgement that was answered) is never delivered again;
 // - what nobody has acknowledged is delivered in the end;
 // - a message is at one worker at a time, and in a work queue at one consumer;
+// - setting the clock ends no wait, also if an orderly restart follows;
 // - no consumer is ahead of its stream.
 //
 //   consumer_sim [first seed] [operations] [no_sync]
@@ -28,6 +29,7 @@
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
+#include "tests/sim/clock_steps.h"
 #include "tests/sim/sim_vfs.h"
 
 namespace pipit::sim {
@@ -119,7 +121,8 @@ struct Life final : store::StoreListener {
 
 class Simulation {
  public:
-  Simulation(uint64_t seed, SimVfs::Lie lie) : random_(seed), vfs_(seed ^ 0x5eed) {
+  Simulation(uint64_t seed, SimVfs::Lie lie)
+      : random_(seed), steps_(clock_, seed), vfs_(seed ^ 0x5eed) {
     vfs_.lie = lie;
     static constexpr Retention kKinds[] = {Retention::limits, Retention::workqueue,
                                            Retention::interest};
@@ -140,8 +143,9 @@ class Simulation {
  private:
   // A worker's knowledge of one message.
   struct Delivery {
-    std::string reply;   // empty: it was not delivered in this life
-    int64_t due_ns = 0;  // nobody else gets it before
+    std::string reply;    // empty: it was not delivered in this life
+    int64_t due_ns = 0;   // nobody else gets it before
+    int64_t kept_ns = 0;  // the same, from the previous life
     bool acked = false, confirmed = false;
   };
   struct Worker {  // and its consumer
@@ -155,6 +159,7 @@ class Simulation {
   };
 
   uint64_t below(uint64_t n) { return random_() % n; }
+  void pass(int64_t ns) { passed_ns_ += ns, clock_.wall += ns, clock_.monotonic += ns; }
   void fail(const std::string& what) {
     if (fault_.empty()) fault_ = what;
   }
@@ -176,17 +181,29 @@ class Simulation {
                   end == 0 ? SimVfs::Fault::off : SimVfs::Fault::killed);
     for (uint64_t i = 0; i < count && fault_.empty() && !vfs_.is_off(); ++i) {
       ++operations_;
-      clock_.wall += kMillisecondNs;
-      clock_.monotonic += kMillisecondNs;
+      steps_.maybe(20);
+      pass(kMillisecondNs);
       act();
       if (below(3) > 0) hear(life.turns(static_cast<int>(1 + below(4))));
     }
     if (last && fault_.empty()) finish();
+    const bool is_orderly = end == 2 && below(2) == 0;
+    if (is_orderly) {
+      steps_.maybe(2);
+      life.shard.server_stops();
+      hear(life.turns());
+    }
     life.files.reset();
-    if (end == 1 && !last)
+    if (is_orderly || (end == 1 && !last))
       vfs_.kill();
     else
       vfs_.power_cut();
+    // A step between two lives looks like time that has passed.
+    const bool keeps_waits = !steps_.maybe(3) && is_orderly && vfs_.lie == SimVfs::Lie::none;
+    for (auto& [name, worker] : consumers_)
+      for (auto& [payload, each] : worker.has)
+        each.kept_ns = keeps_waits && !each.reply.empty() ? each.due_ns - 2 * kMillisecondNs : 0;
+    clock_.monotonic = 1;  // the machine boots
     life_ = nullptr;
   }
 
@@ -235,8 +252,7 @@ class Simulation {
     } else if (what < 95) {
       acknowledge(name, worker);
     } else if (what < 97) {
-      clock_.wall += kAckWaitNs;
-      clock_.monotonic += kAckWaitNs;
+      pass(kAckWaitNs);
     } else if (!messages_.empty() && retention_ == Retention::limits) {
       remove();
     }
@@ -254,7 +270,7 @@ class Simulation {
     const std::string reply =
         kind < 4 && below(3) > 0 ? "confirmed." + name + "." + payload : std::string();
     life_->stream().consumers().receive({delivery.reply, reply, {}, kWords[kind]});
-    const int64_t now = clock_.wall;
+    const int64_t now = passed_ns_;
     if (kind < 4) delivery.acked = true;
     if (kind == 4) delivery.due_ns = now;
     // A message that is due already comes all the same.
@@ -295,11 +311,13 @@ class Simulation {
     if (delivery.confirmed) fail(what + ": delivered again after it was confirmed");
     if (!delivery.reply.empty() && delivery.acked)
       fail(what + ": delivered again after it was acknowledged");
-    if (!delivery.reply.empty() && clock_.wall < delivery.due_ns)
+    if (!delivery.reply.empty() && passed_ns_ < delivery.due_ns)
       fail(what + ": two workers have it");
+    if (passed_ns_ < std::exchange(delivery.kept_ns, 0))
+      fail(what + ": a restart has ended its wait");
     delivery.reply = heard.reply;
     delivery.acked = false;
-    delivery.due_ns = clock_.wall + kAckWaitNs - kMillisecondNs;
+    delivery.due_ns = passed_ns_ + kAckWaitNs - kMillisecondNs;
   }
 
   // Everything is due now, and comes if it is asked for.
@@ -321,8 +339,7 @@ class Simulation {
         }
         hear(life_->turns());
       }
-      clock_.wall += kAckWaitNs;
-      clock_.monotonic += kAckWaitNs;
+      pass(kAckWaitNs);
       if (taken == 0 && round > 2) break;
     }
     for (const auto& [payload, message] : messages_) {
@@ -341,6 +358,8 @@ class Simulation {
 
   std::mt19937_64 random_;
   SimClock clock_;
+  ClockSteps steps_;
+  int64_t passed_ns_ = 0;  // the model's time
   SimVfs vfs_;
   Retention retention_;
   std::map<std::string, Worker> consumers_;

@@ -15,6 +15,7 @@
 #include <cstring>
 
 #include "jetstream/store/file_store.h"
+#include "tests/sim/clock_steps.h"
 #include "tests/sim/format1.h"
 #include "tests/sim/recovery_check.h"
 #include "tests/sim/sim_vfs.h"
@@ -82,6 +83,7 @@ class Simulation final : public StoreListener {
     written_ = durable_ = last_ticket_ = 0;
     if (is_mixed_ && !convert_to_format1(vfs_, [this] { return below(4) != 0; }))
       return fail("no conversion to format 1");
+    was_set_ |= steps_.maybe(12);
     auto opened = FileStore::open(vfs_, clock_, *this, options_);
     if (!opened) return fail("open: " + opened.error().text);
     store_ = std::move(opened).value();
@@ -118,6 +120,7 @@ class Simulation final : public StoreListener {
       }
       clock_.monotonic += 10'000'000;
       clock_.wall += 10'000'000;
+      was_set_ |= steps_.maybe(400);
       act();
       check_counts();
       if (below(3) == 0) store_->write_out();
@@ -477,6 +480,7 @@ class Simulation final : public StoreListener {
       next_due = std::min(next_due, when);
       if (when <= now) due.push_back(seq);
     }
+    if (was_set_) return;  // the model knows what is due only if times rise along a stream
     auto found = store_->due(id, now, 1000);
     auto next = store_->next_due(id);
     if (!found || !next) {
@@ -492,7 +496,7 @@ class Simulation final : public StoreListener {
   }
 
   // A full disk and a sync that was lost may cost the ids of what was deleted.
-  bool keeps_ids() const { return vfs_.capacity == ~uint64_t{0} && !ids_may_go_; }
+  bool keeps_ids() const { return vfs_.capacity == ~uint64_t{0} && !ids_may_go_ && !was_set_; }
 
   // What the next life has to account for, if this one ended now, in that way.
   Ending ending(Ending::How how) const {
@@ -554,6 +558,8 @@ class Simulation final : public StoreListener {
   std::mt19937_64 random_;
   SimVfs vfs_;
   SimClock clock_;
+  ClockSteps steps_{clock_, std::mt19937_64(random_)()};
+  bool was_set_ = false;  // the clock, which tells the store nothing of its steps
   FileStoreOptions options_;
   std::unique_ptr<FileStore> store_;
   StoreModel model_;

@@ -34,6 +34,9 @@ if not sanitized
   test('torture, an odd machine', python,
     args: [files('odd_machine_test.py'), pipit, machine], env: torture_env,
     suite: 'torture', protocol: 'tap', timeout: 120)
+  test('torture, a clock that is set', python,
+    args: [files('clock_step_test.py'), pipit, machine], env: torture_env,
+    suite: 'torture', protocol: 'tap', timeout: 120)
   shared_module('late_threads', 'late_threads.c', name_prefix: '',
     dependencies: [dependency('dl'), threads], override_options: ['c_std=gnu11'])
 endif

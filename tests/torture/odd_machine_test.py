@@ -5,52 +5,22 @@ their locks to itself, and no more threads.
 
     odd_machine_test.py PIPIT MACHINE_SO
 """
+import functools
 import json
-import os
 import signal
-import struct
 import sys
 import tempfile
 from pathlib import Path
 
 from tests.support.nats_client import NatsClient, header_block
-from tests.support.server_process import Client, ServerProcess, check, equal, tap, wait_until
+from tests.support.server_process import Client, check, equal, tap, wait_until
+from tests.torture import odd_machine
+from tests.torture.odd_machine import ask
 
 PIPIT, MACHINE_SO = (str(Path(argument).resolve()) for argument in sys.argv[1:])
 MB = 1 << 20
 YEAR_S = 365 * 24 * 3600
-CONFIG = """listen: "127.0.0.1:-1"
-jetstream {{ store_dir: "{store}" }}
-"""
-
-
-class OddMachine(ServerProcess):
-    """A broker on it."""
-
-    def __init__(self, folder, more="", **odd):
-        self.odd = Path(folder) / "machine"
-        self.change(**odd)
-        super().__init__(PIPIT, config=CONFIG.format(store=Path(folder) / "store") + more,
-                         env=dict(os.environ, LD_PRELOAD=MACHINE_SO, MACHINE=str(self.odd)))
-
-    def change(self, clock=0, free=0, no_directory_syncs=0, no_quota=0, local_locks=0, writes_until_kill=0,
-               no_threads=0):
-        values = struct.pack("7q", clock, free, no_directory_syncs, no_quota, local_locks,
-                             writes_until_kill, no_threads)
-        with open(os.open(self.odd, os.O_RDWR | os.O_CREAT), "r+b") as file:
-            file.write(values)
-
-    def client(self):
-        return NatsClient(self.ready().port())
-
-    def again(self):
-        self.stop()
-        self.launch()
-        return self.client()
-
-
-def ask(client, what, **fields):
-    return json.loads(client.request(b"$JS.API." + what.encode(), json.dumps(fields).encode()).data)
+OddMachine = functools.partial(odd_machine.OddMachine, [PIPIT, MACHINE_SO])
 
 
 def messages(client):

@@ -10,7 +10,6 @@
 namespace pipit::jwt {
 namespace {
 
-constexpr int64_t kLongestWaitS = 30 * 86400;
 constexpr const char* kOlderJwt = "jwt is older than the stored jwt, it must be re-issued";
 
 Error bad_account(const char* text) {
@@ -321,10 +320,15 @@ void ClaimAccounts::load_sources(const AccountClaims& account) {
 void ClaimAccounts::apply(const Account& account) {
   const int64_t now = unix_seconds(), end = next_expiry(*account, now);
   changed_(account->options);
-  if (end == 0) return;
-  const int64_t due_ns = std::min(end, now + kLongestWaitS) * kNsPerSecond;
-  post_after(std::max<int64_t>(due_ns - net::unix_clock_ns(), 0), [this, account] {
-    if (known(account->claims.subject) == account) apply(account);
+  if (end != 0) apply_at(account, end);
+}
+
+// It looks at the date each second, because the system's clock may be set.
+void ClaimAccounts::apply_at(const Account& account, int64_t unix_s) {
+  post_after(kNsPerSecond - net::unix_clock_ns() % kNsPerSecond, [this, account, unix_s] {
+    if (known(account->claims.subject) != account) return;
+    if (unix_seconds() < unix_s) return apply_at(account, unix_s);
+    apply(account);
   });
 }
 

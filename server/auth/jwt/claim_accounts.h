@@ -134,6 +134,7 @@ class ClaimAccounts {
   Result<Account> take(const Result<std::string>& token, const std::string& account);
   void install(const Account& account);
   void apply(const Account& account);
+  void apply_at(const Account& account, int64_t unix_s);
 
   const Trust trust_;
   const std::vector<std::string> allowed_algorithms_;

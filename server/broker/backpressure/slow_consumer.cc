@@ -41,7 +41,7 @@ void close_slow_consumer(Endpoint& client, proto::CloseReason reason, std::strin
   if (client.is_link()) line += "; " + lost_text(lost);
   client.say(client.is_link() ? LogLevel::warning : LogLevel::info, line);
   ConnectionSnapshot last = client.snapshot(false);
-  last.stop_ns = reactor.broker().wall_ns(reactor.now_ns());
+  last.stop_ns = reactor.broker().wall_ns(reactor.now());
   last.reason = proto::reason_text(reason);
   reactor.broker().incidents.cut_off(last, lost);
   client.close(reason);

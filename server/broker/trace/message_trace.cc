@@ -23,7 +23,7 @@ class TraceEvent {
  public:
   TraceEvent(const Broker& broker, std::string_view type) : json_(text_) {
     json_.begin_object().field("type", type);
-    json_.field("ts", proto::format_unix_ns(broker.wall_ns(net::Loop::now_ns())));
+    json_.field("ts", proto::format_unix_ns(broker.wall_ns(Instant(net::Loop::now_ns()))));
   }
   // `kind`: a client's.
   TraceEvent& client(uint64_t cid, std::string_view name) {

@@ -179,7 +179,7 @@ std::unique_ptr<LatencySample> sample_request(const ServiceLatency& latency,
   }
   auto sample = std::make_unique<LatencySample>();
   sample->since_ns = reactor.after(0);
-  sample->wall_ns = reactor.broker().wall_ns(sample->since_ns);
+  sample->wall_ns = reactor.broker().wall_ns(Instant(sample->since_ns));
   sample->rtt_ns = asker.client.rtt_ns;
   sample->requestor = asker.json();
   sample->headers = std::move(by);
@@ -198,7 +198,7 @@ std::string latency_json(const LatencySample& sample, ServiceStatus status,
     w.begin_object()
         .field("type", "io.nats.server.metric.v1.service_latency")
         .field("id", make_unique_id())
-        .field("timestamp", time(reactor.broker().wall_ns(now_ns)))
+        .field("timestamp", time(reactor.broker().wall_ns(Instant(now_ns))))
         .field("status", static_cast<int64_t>(status));
     const char* const description = status == ServiceStatus::bad_request     ? "Bad Request"
                                     : status == ServiceStatus::asker_gone    ? "Request Timeout"

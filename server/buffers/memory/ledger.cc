@@ -41,11 +41,9 @@ std::string MemorySnapshot::owners_text() const {
   return text + " in all";
 }
 
-MemoryLedger::MemoryLedger(uint64_t limit, std::function<void(const std::string&)> log,
-                           int64_t wall_offset_ns)
+MemoryLedger::MemoryLedger(uint64_t limit, std::function<void(const std::string&)> log)
     : use_(std::make_shared<MemoryUse>()),
       log_(log ? std::move(log) : [](const std::string&) {}),
-      wall_offset_ns_(wall_offset_ns),
       arrivals_(new_owner({}, "the group of connections before their login")),
       request_heads_(new_owner({}, "the group of incomplete HTTP requests")) {
   use_->limit = limit;
@@ -110,6 +108,7 @@ MemorySnapshot MemoryLedger::snapshot() const {
   now.accounts = use_->largest_accounts(kListedOwners);
   now.reached_ns = reached_ns_.load(std::memory_order_acquire);
   if (now.reached_ns != 0) {
+    now.reached_ns += net::Loop::unix_ns() - net::Loop::now_ns();
     const uint64_t largest = largest_.load(std::memory_order_relaxed);
     now.largest = static_cast<MemoryKind>(largest % kMemoryKinds);
     now.largest_bytes = largest / kMemoryKinds;
@@ -167,12 +166,13 @@ bool MemoryLedger::take_reserved_connection() {
 }
 
 void MemoryLedger::note_reached() {
-  const int64_t unix_ns = net::Loop::now_ns() + wall_offset_ns_;
+  const int64_t now_ns = net::Loop::now_ns();
   uint64_t largest = 0;
   for (size_t i = 0; i < kMemoryKinds; ++i)
     largest = std::max(largest, bytes_of(static_cast<MemoryKind>(i)) * kMemoryKinds + i);
   largest_.store(largest, std::memory_order_relaxed);
-  if (unix_ns - reached_ns_.exchange(unix_ns, std::memory_order_release) <= 60 * kSecondNs) return;
+  const int64_t before_ns = reached_ns_.exchange(now_ns, std::memory_order_release);
+  if (before_ns != 0 && now_ns - before_ns <= 60 * kSecondNs) return;
   const MemorySnapshot now = snapshot();
   const std::string owners = now.owners_text();
   log_("The memory_limit of " + megabytes_text(now.limit) + " is reached; the largest holder is " +

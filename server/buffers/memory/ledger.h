@@ -53,9 +53,8 @@ struct CallBudget {
 
 class MemoryLedger {
  public:
-  // `limit` 0: none. `log` gets warnings, on any thread; it may be null. `wall_offset_ns`: Unix time minus the monotonic clock.
-  explicit MemoryLedger(uint64_t limit, std::function<void(const std::string&)> log = nullptr,
-                        int64_t wall_offset_ns = 0);
+  // `limit` 0: none. `log` gets warnings, on any thread; it may be null.
+  explicit MemoryLedger(uint64_t limit, std::function<void(const std::string&)> log = nullptr);
   ~MemoryLedger();
   MemoryLedger(const MemoryLedger&) = delete;
 
@@ -121,13 +120,12 @@ class MemoryLedger {
 
   const std::shared_ptr<MemoryUse> use_;
   const std::function<void(const std::string&)> log_;
-  const int64_t wall_offset_ns_;
   std::shared_ptr<MemoryOwner> arrivals_, request_heads_;
   std::shared_ptr<CallBudget> call_budget_;
   std::vector<net::SlabSource> slabs_;
   std::atomic<Weigh> weigh_{nullptr};
-  std::atomic<int64_t> reached_ns_{0};
-  std::atomic<uint64_t> largest_{0};  // its bytes, times kMemoryKinds, plus its kind
+  std::atomic<int64_t> reached_ns_{0};  // by the monotonic clock
+  std::atomic<uint64_t> largest_{0};    // its bytes, times kMemoryKinds, plus its kind
   std::atomic<uint64_t> closed_clients_{0}, refusals_{0};
   std::atomic<uint32_t> reserved_connections_{0};  // in use
 

@@ -267,7 +267,7 @@ void StreamCopy::report(FrontStatus& status) const {
   const js::SetupRef copy = stream();
   const bool is_complete = copy != nullptr && is_complete_copy(copy->config);
   const int64_t compared_ns =
-      origin_.asked_ns == 0 ? 0 : front_.reactor().broker().wall_ns(origin_.asked_ns);
+      origin_.asked_ns == 0 ? 0 : front_.reactor().broker().wall_ns(Instant(origin_.asked_ns));
   status.copies.push_back({name_, lag_, compared_ns, is_complete || origin_.is_missing()});
   const std::string named = proto::quoted(name_);
   if (origin_.is_missing())

@@ -73,7 +73,7 @@ HubRemote::HubRemote(Broker& broker, LeafDirectory& directory, LeafRemote remote
   for (const std::string& text : remote_.urls)
     if (auto url = parse_leaf_url(text)) urls_.push_back(std::move(*url));
   PIPIT_ASSERT(!urls_.empty());
-  lost_ns_ = broker_.wall_ns(net::Loop::now_ns());
+  lost_ns_ = net::Loop::now_ns();
   if (!remote_.no_randomize)
     for (size_t i = urls_.size(); i > 1; --i)
       std::swap(urls_[i - 1], urls_[to_size(random_.below(i))]);
@@ -306,7 +306,7 @@ void HubRemote::discover(const LeafUrl& by, const std::vector<std::string>& urls
 }
 
 void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
-  if (connected_.load()) lost_ns_ = broker_.wall_ns(net::Loop::now_ns());
+  if (connected_.load()) lost_ns_ = net::Loop::now_ns();
   connected_ = false;
   const bool was_joined = std::exchange(joined_, false);
   if (outbox_) outbox_->link_down();

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "pipit/leafnodes.h"
+#include "protocol/instant.h"
 #include "server/crypto/identity.h"
 #include "server/dial/dialer.h"
 #include "server/leaf/remotes/link_outbox.h"
@@ -44,8 +45,8 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   const LeafRemote& options() const { return remote_; }
   // Whether the link is established, and the hub's subscriptions have arrived.
   bool connected() const { return connected_.load(); }
-  // Unix time at which the last established link has ended; before the first one, at which this was made.
-  int64_t lost_ns() const { return lost_ns_.load(); }
+  // When the last established link has ended; before the first one, when this was made.
+  Instant lost_at() const { return Instant(lost_ns_.load()); }
   // Null: this remote has none.
   const std::shared_ptr<LinkOutbox>& outbox() const { return outbox_; }
   // Why the last attempt has failed, or the last link has ended.

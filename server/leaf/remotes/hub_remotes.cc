@@ -56,7 +56,7 @@ std::vector<LeafnodeInfo> HubRemotes::unconnected() {
     for (const std::string& url : remote->options().urls)
       if (const auto parsed = parse_leaf_url(url)) info.urls.push_back(parsed->shown());
     info.fault = remote->fault();
-    info.start_ns = remote->lost_ns();
+    info.start_ns = broker_.wall_ns(remote->lost_at());
     if (remote->outbox()) info.outbox = remote->options().outbox.stream;
   }
   return all;

@@ -26,6 +26,12 @@ namespace {
 using ConsumerTrouble = ConsumerFigures::Trouble;
 using Why = js::RefusedPublishes::Why;
 
+// The date of the latest refusal for this reason; 0: there was none.
+int64_t refused_ns(const js::StreamSetup& stream, Why why) {
+  const Instant at = stream.refused->last(why);
+  return at ? net::unix_clock_ns() - (Instant(net::monotonic_clock_ns()) - at) : 0;
+}
+
 // The consumers of which the first waiting message is read, and that are judged: those furthest behind.
 constexpr size_t kJudged = 64;
 constexpr size_t kSuspects = 16;  // of each kind, that are judged in addition
@@ -71,7 +77,7 @@ StreamFigures figures_of(const js::StreamSetup& stream, const js::store::StreamS
   f.memory = config.storage == js::StorageKind::memory;
   for (size_t i = 0; i < f.refused.size(); ++i)
     f.refused[i] = stream.refused->of(static_cast<Why>(i));
-  f.refused_full_ns = stream.refused->last_ns(Why::stream_limit);
+  f.refused_full_ns = refused_ns(stream, Why::stream_limit);
   if (const auto ranges = stream.store->lost(stream.id))
     for (const js::store::SequenceRange range : ranges.value())
       if (range.last >= state.first_seq) f.lost += range.last - range.first + 1;
@@ -417,7 +423,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
       stream.account = account;
       find_refused_queue(*seen.stream, of_account, stream);
       look_at(seen, stream, candidates, now);
-      if (const int64_t at_ns = seen.stream->refused->last_ns(Why::storage_limit);
+      if (const int64_t at_ns = refused_ns(*seen.stream, Why::storage_limit);
           at_ns > all.storage_refusal.at_ns) {
         const js::AccountLimits limits = manager->settings().account_limits();
         all.storage_refusal = {at_ns, account, stream.name, stream.memory,
@@ -470,7 +476,7 @@ void JetStreamReports::look(const std::shared_ptr<StreamWatch>& watch, StreamsWa
                     then = std::move(then)] {
     const int64_t began = net::thread_cpu_ns();
     StoreFigures figures =
-        watch->look(jetstream, wanted, broker.start_wall_ns, net::unix_clock_ns());
+        watch->look(jetstream, wanted, broker.wall_ns(broker.started), net::unix_clock_ns());
     let_reactors_run();
     if (wanted.finish) wanted.finish(figures);
     figures.took_ns = net::thread_cpu_ns() - began;

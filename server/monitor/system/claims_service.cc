@@ -98,7 +98,7 @@ std::string ClaimsService::stamp() {
   w.field("host", settings->tcp_info.host).field("id", broker_.server_id);
   w.field("ver", settings->tcp_info.version).field("jetstream", broker_.jetstream != nullptr);
   w.field("flags", 0).field("seq", ++seq_);
-  w.field("time", proto::format_unix_ns(broker_.wall_ns(broker_.reactors[0]->now_ns())));
+  w.field("time", proto::format_unix_ns(broker_.wall_ns(broker_.reactors[0]->now())));
   w.end_object();
   return text;
 }

@@ -169,7 +169,7 @@ struct Session {
   uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
   uint32_t stored_changes = 0;    // filters that the changes beside its record name
   bool has_side_records = false;  // the disk may have releases or received messages of it
-  bool is_unsaved = false;        // the latest save failed
+  bool is_unsaved = false;        // the latest save failed, or its will has a new date
   uint8_t remakes = 0;            // Queues::remakes() when it was last saved
 
   Unfinished& make_unfinished() {

@@ -110,6 +110,9 @@ void SessionMaintenance::finish_remake(std::string_view stream, const std::strin
 // Deletes the expired sessions of absent clients, publishes their due wills, and saves the sessions that changed.
 void SessionMaintenance::tend_sessions() {
   const MqttOptions& options = reactor_->settings().options.mqtt;
+  if (const int64_t offset_ns = broker_.clock.look();
+      std::exchange(clock_offset_ns_, offset_ns) != offset_ns)
+    realm_.sessions().redate_wills(offset_ns);
   Sessions::Due due =
       realm_.sessions().take_due(reactor_->now_ns(), options.consumer_inactive_threshold_ns,
                                  to_size(options.max_absent_sessions));
@@ -182,7 +185,7 @@ void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
   manager->survey_consumers([this, manager, stream, full, began_ns = reactor_->now_ns(),
                              home = reactor_,
                              most = full ? 0 : static_cast<uint64_t>(options.max_queued_messages),
-                             stuck_ns = broker_.wall_ns(reactor_->now_ns()) - options.ack_wait_ns](
+                             stuck_at = reactor_->now() - options.ack_wait_ns](
                                 const js::Manager::ConsumerSurvey& survey) {
     std::vector<LongQueue> queues;
     std::vector<const js::ConsumerState*> states;  // of the same
@@ -191,8 +194,8 @@ void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
         const js::ConsumerReport& report = state.report;
         // When shorten() has dropped all that a hanging client was sent, it shows by asking for nothing.
         const bool is_stuck = (report.ack_pending > 0 || report.waiting == 0) &&
-                              report.acked_ns < stuck_ns &&
-                              (report.delivered_ns < stuck_ns || report.redelivered > 0);
+                              report.acked_at < stuck_at &&
+                              (report.delivered_at < stuck_at || report.redelivered > 0);
         if (state.pending + report.ack_pending <= most) continue;
         queues.push_back({state.consumer->name(), state.pending + report.ack_pending, is_stuck});
         states.push_back(&state);
@@ -330,8 +333,7 @@ void SessionMaintenance::tell_figures() {
       subscriptions += each.open_subscriptions;
     }
     const Sessions::Counts sessions = realm_.sessions().counts();
-    const int64_t up_s =
-        (broker_.wall_ns(reactor_->now_ns()) - broker_.start_wall_ns) / kNsPerSecond;
+    const int64_t up_s = (reactor_->now() - broker_.started) / kNsPerSecond;
     tell("version", std::string("pipit version ") + PIPIT_VERSION);
     tell("uptime", std::to_string(up_s) + " seconds");
     tell("clients/connected", std::to_string(sessions.connected));

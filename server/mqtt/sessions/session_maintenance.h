@@ -91,6 +91,7 @@ class SessionMaintenance {
   int progress_writes_ = 0;                 // that are due, one a second
   bool has_long_queues_ = false;            // at the latest look
   std::pair<uint64_t, int64_t> looked_at_;  // the last sequence and max_queued_messages then
+  int64_t clock_offset_ns_ = 0;             // by which the stored wills are dated
   bool had_surplus_ = false;
   bool is_remaking_ = false, remake_failed_ = false;
   bool awaits_saves_ = false;  // a stream was recreated, and some sessions may be outdated

@@ -1,6 +1,7 @@
 #include "server/mqtt/sessions/sessions.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "pipit/options.h"
@@ -157,6 +158,19 @@ Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most) {
   std::nth_element(away.begin(), last - 1, away.end());
   for (auto each = away.begin(); each != last; ++each) take(entries_[each->second], due.to_drop);
   return due;
+}
+
+void Sessions::redate_wills(int64_t clock_offset_ns) {
+  const std::lock_guard lock(mutex_);
+  for (auto& [client_id, entry] : entries_) {
+    WillMessage* const will = entry.holder ? nullptr : entry.parked->will();
+    if (will == nullptr) continue;
+    const int64_t due_ns = will->due_ns + clock_offset_ns;
+    if (std::abs(due_ns - will->due_unix_ns) < kNsPerSecond) continue;
+    will->due_unix_ns = due_ns;
+    entry.parked->is_unsaved = true;
+    next_due_ns_ = 0;
+  }
 }
 
 bool Sessions::hold_absent(const std::string& client_id) {

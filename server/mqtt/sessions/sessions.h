@@ -70,6 +70,8 @@ class Sessions {
   // Takes the sessions of absent clients that the server has to drop or save. The caller holds them as kServer, and
   // releases each when it is done. `max_ns`: the longest absence of any client; 0: no limit.
   Due take_due(int64_t now_ns, int64_t max_ns, size_t most);
+  // After a step of the system's clock: corrects the dates of delayed wills, so that take_due() has them saved.
+  void redate_wills(int64_t clock_offset_ns);
   // Holds the session as kServer, so that its client waits for release(). False: the client is not absent.
   bool hold_absent(const std::string& client_id);
 

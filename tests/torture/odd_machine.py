@@ -1,0 +1,42 @@
+"""A broker on a machine that machine.c makes odd, and the requests that its tests share."""
+import json
+import os
+import struct
+from pathlib import Path
+from typing import Any
+
+from tests.support.nats_client import NatsClient
+from tests.support.server_process import ServerProcess
+
+CONFIG = """listen: "127.0.0.1:-1"
+jetstream {{ store_dir: "{store}" }}
+"""
+
+
+class OddMachine(ServerProcess):
+    """`programs` are the broker and machine.so."""
+
+    def __init__(self, programs: list[str], folder: str, more: str = "", **odd: int) -> None:
+        self.odd = Path(folder) / "machine"
+        self.change(**odd)
+        super().__init__(programs[0], config=CONFIG.format(store=Path(folder) / "store") + more,
+                         env=dict(os.environ, LD_PRELOAD=programs[1], MACHINE=str(self.odd)))
+
+    def change(self, clock: int = 0, free: int = 0, no_directory_syncs: int = 0, no_quota: int = 0,
+               local_locks: int = 0, writes_until_kill: int = 0, no_threads: int = 0) -> None:
+        values = struct.pack("7q", clock, free, no_directory_syncs, no_quota, local_locks,
+                             writes_until_kill, no_threads)
+        with open(os.open(self.odd, os.O_RDWR | os.O_CREAT), "r+b") as file:
+            file.write(values)
+
+    def client(self) -> NatsClient:
+        return NatsClient(self.ready().port())
+
+    def again(self) -> NatsClient:
+        self.stop()
+        self.launch()
+        return self.client()
+
+
+def ask(client: NatsClient, what: str, **fields: Any) -> Any:
+    return json.loads(client.request(b"$JS.API." + what.encode(), json.dumps(fields).encode()).data)
