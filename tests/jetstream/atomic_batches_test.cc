@@ -7,6 +7,8 @@
 namespace atomic_batches_test {
 
 using namespace pipit::js;
+using pipit::MemoryOwner;
+using pipit::MemoryUse;
 
 namespace {
 

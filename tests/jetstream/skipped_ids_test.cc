@@ -6,6 +6,8 @@
 namespace skipped_ids_test {
 
 using namespace pipit::js;
+using pipit::MemoryOwner;
+using pipit::MemoryUse;
 
 std::shared_ptr<MemoryOwner> owner_under(uint64_t limit) {
   const auto memory = std::make_shared<MemoryUse>();
