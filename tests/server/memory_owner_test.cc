@@ -65,6 +65,15 @@ TEST_CASE("a full account refuses new and large owners, but not small ones or ot
   CHECK(budget.charge("B", "other").owner()->may_start(4 * kMb));
 }
 
+TEST_CASE("the small owners of an account leave a sixteenth to other accounts") {
+  const Budget budget;
+  std::vector<MemoryCharge> crowd;
+  for (int i = 0; i < 100; ++i) fill(crowd.emplace_back(budget.charge("A", "one")));
+  CHECK(budget.use->free_bytes() / 4096 == kFree / 16 / 4096);
+  CHECK(crowd.back().owner()->refuse(1024).find("its account holds") != std::string::npos);
+  CHECK(budget.charge("B", "other").owner()->may_start(2 * kMb));
+}
+
 TEST_CASE("caches and buffers count as free, and messages in transit up to an eighth") {
   const Budget budget;
   const auto free_beside = [&budget](MemoryKind kind, uint64_t megabytes) {

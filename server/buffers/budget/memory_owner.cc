@@ -9,6 +9,8 @@ namespace {
 
 constexpr uint64_t kOwnerFactor = 3, kAccountFactor = 7;
 constexpr uint64_t kSmallOwnerParts = 64;  // of the limit
+// The bound of an account for its small owners. They may take half of what the account has to leave; the rest is for others.
+constexpr uint64_t kSmallOwnersFactor = 15;
 
 // The most bytes by which `held` may grow, and stay within `factor` times what is free then.
 uint64_t room_by(uint64_t factor, uint64_t held, uint64_t free) {
@@ -51,8 +53,9 @@ uint64_t MemoryOwner::account_room(uint64_t free) const {
 uint64_t MemoryOwner::room() const {
   if (use_->limit == 0) return UINT64_MAX;
   const uint64_t free = use_->free_bytes(), held = bytes(), small = use_->limit / kSmallOwnerParts;
-  return std::min(room_by(kOwnerFactor, held, free),
-                  std::max(account_room(free), small - std::min(held, small)));
+  const uint64_t exempt =
+      std::min(small - std::min(held, small), room_by(kSmallOwnersFactor, account_bytes(), free));
+  return std::min(room_by(kOwnerFactor, held, free), std::max(account_room(free), exempt));
 }
 
 bool MemoryOwner::may_start(uint64_t bytes) const {

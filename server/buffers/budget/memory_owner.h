@@ -3,7 +3,8 @@
 //
 // The rule: an owner may grow while it holds less than three times what is free, both counted after the growth. An account
 // may grow while it holds less than seven times what is free; that binds only its new owners, and those that hold more than
-// a 64th of the limit. (Dynamic thresholds, as in the shared buffers of network switches.)
+// a 64th of the limit. Its smaller owners stop at fifteen times what is free. (Dynamic thresholds, as in the shared buffers of
+// network switches.)
 //
 //   if (!owner->may_grow(size)) return error(owner->refuse(size));
 //   charge.add(size);
