@@ -1,9 +1,12 @@
 // How a MemoryStream reports its memory, and which messages it takes while its owner may not grow.
+#include "jetstream/store/memory_room.h"
+
 #include <algorithm>
 #include <cstdint>
 #include <map>
 #include <set>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "jetstream/store/memory_stream.h"
@@ -28,7 +31,23 @@ uint64_t subject_memory(std::string_view subject) {
   return node_bytes<MemoryStream::Subjects>() + MemoryPool::block_size(subject.size());
 }
 
+// `stored`: the bytes of the stream. The size that it names leaves a margin for others, so that the stream rolls over.
+std::string refuse_max_bytes(const MemoryOwner& owner, int64_t max_bytes, uint64_t stored) {
+  std::string text = "memory_limit leaves no room for the max_bytes of " +
+                     std::to_string(max_bytes) + " for " +
+                     MemoryHolding{owner.name(), owner.account()}.name() + ": a max_bytes of " +
+                     std::to_string(stored / 16 * 15) + " would fit";
+  if (owner.use().on_refusal) owner.use().on_refusal(text);
+  return text;
+}
+
 }  // namespace
+
+// With this reserve, the stream's account is still within its own bound, and so may get new consumers and users.
+bool memory_stream_may_grow(const MemoryOwner& owner, int64_t max_bytes, uint64_t bytes) {
+  const MemoryUse& use = owner.use();
+  return owner.may_grow(bytes) || (max_bytes > 0 && bytes + use.limit / 8 <= use.free_bytes());
+}
 
 // The step grows with the stream, because there may be very many small ones.
 void MemoryStream::report_memory() {
@@ -44,11 +63,18 @@ Result<void> MemoryStream::admit(std::span<const NewMessage> group) {
   const MemoryOwner* const owner = charge.owner().get();
   if (memory_->limit == 0 || owner == nullptr) return {};
   const uint64_t added = memory_for(group);
-  if (owner->may_grow(added)) {
+  if (memory_stream_may_grow(*owner, settings.max_bytes, added)) {
     if (added > 0) granted_ = pool_.resident() + added;
     return {};
   }
-  if (!can_reuse(added, memory_replaced_by(group))) return no_room_in_memory(owner->refuse(added));
+  if (!can_reuse(added, memory_replaced_by(group))) {
+    // Otherwise the size of the message is the cause.
+    const bool is_max_bytes_too_large =
+        settings.max_bytes > 0 && added < bytes / 16 && !too_large(settings, bytes + added);
+    return no_room_in_memory(is_max_bytes_too_large
+                                 ? refuse_max_bytes(*owner, settings.max_bytes, bytes)
+                                 : owner->refuse(added));
+  }
   // The ids of removed messages must not grow either.
   for (const NewMessage& message : group)
     if (!message.id.empty() && !outlived_.empty()) forget_oldest_id();

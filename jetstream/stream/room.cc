@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "jetstream/store/memory_room.h"
 #include "jetstream/store/refusals.h"
 
 namespace pipit::js {
@@ -76,7 +77,9 @@ std::optional<JsErr> find_limit_reached(const StreamSetup& stream,
 
 bool exceeds_a_limit(const StreamSetup& stream, uint64_t messages, uint64_t bytes) {
   if (!has_room(stream) || !account_has_room(stream, bytes)) return true;
-  if (stream.memory_store != nullptr && !stream.owner->may_grow(2 * bytes + kBesideMessage))
+  if (stream.memory_store != nullptr &&
+      !store::memory_stream_may_grow(*stream.owner, stream.config.max_bytes,
+                                     2 * bytes + kBesideMessage))
     return true;
   if (stream.config.discard != Discard::newest) return false;
   store::StreamSettings limits;

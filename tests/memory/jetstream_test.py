@@ -102,6 +102,29 @@ def memory_stream_counts_its_overhead():
         peak.check_below(28 * MB)
 
 
+def memory_stream_reaches_its_max_bytes():
+    """It is larger than the share of an owner. If it cannot fit, health names a size that does."""
+    frame = b"f" * 16_000
+    with server_with(64) as server, NatsClient(server.port()) as client, Peak(server.pid) as peak:
+        create_stream(client, "RING", storage="memory", max_bytes=40 * MB)
+        equal(publish_many(client, lambda _: "RING.x", 3200, frame), None)
+        check(state_of(client, "RING")["first_seq"] > 500)
+        config = api(client, "STREAM.INFO.RING")["config"]
+        check("error" not in api(client, "STREAM.UPDATE.RING", {**config, "max_bytes": 47 * MB}))
+        first = state_of(client, "RING")["first_seq"]
+        check_names_the_limit(publish_many(client, lambda _: "RING.x", 3200, frame))
+        equal(state_of(client, "RING")["first_seq"], first)
+        with NatsClient(server.port()) as newcomer:
+            create_consumer(newcomer, "RING", "reader")
+            create_stream(newcomer, "NEW", storage="memory")
+        advice = re.compile(r"RING.*a max_bytes of (\d+) would fit")
+        wait_until(lambda: advice.search(server.get("/overviewz")[2]))
+        fitting = int(advice.search(server.get("/overviewz")[2])[1])
+        check("error" not in api(client, "STREAM.UPDATE.RING", {**config, "max_bytes": fitting}))
+        equal(publish_many(client, lambda _: "RING.x", 3200, frame), None)
+        peak.check_below(64 * MB)
+
+
 def store_without_disk_is_an_owner():
     config = 'memory_limit: 32MB, listen: "127.0.0.1:-1", jetstream { store_dir: ":memory:", max_file_store: 1GB }'
     with ServerProcess(PIPIT, config) as server, NatsClient(server.port()) as client, Peak(server.pid) as peak:
@@ -378,6 +401,7 @@ tap([(f"{scenario.__name__} at {limit} MB", partial(stays_within, scenario, limi
        for case in (consumers_wait_for_their_client, full_member_does_not_stop_its_group) for count in (1, 2)]
     + [(case.__name__, case) for case in (memory_returns, full_memory_keeps_working,
                                           memory_stream_counts_its_overhead, subjects_come_in_pages_that_fit,
+                                          memory_stream_reaches_its_max_bytes,
                                           store_without_disk_is_an_owner, open_batches_count_for_their_stream,
                                           read_ahead_is_a_cache, without_a_limit_consumers_count_in_large_steps,
                                           deleted_sequences_are_listed_whole_or_refused,
