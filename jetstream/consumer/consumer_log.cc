@@ -65,7 +65,7 @@ Result<store::Ticket> ConsumerLog::keep(const ConsumerSetup& consumer, const Del
   put_text(text, definition);
   put_jobs(text, kJobsVersion, jobs);
   text += state.encode();
-  store::NewMessage message;
+  store::NewMessage message{.beyond_limits = true};
   message.subject = consumer.name();
   message.payload = text;
   message.more_comes = true;
@@ -88,7 +88,7 @@ Result<store::Ticket> ConsumerLog::add(std::string_view name, Chain& chain,
   put_varint(text, chain.changes + 1);
   put_jobs(text, kJobsChanges, jobs);
   text += changes;
-  store::NewMessage message;
+  store::NewMessage message{.beyond_limits = true};
   message.subject = name;
   message.payload = text;
   message.more_comes = true;
@@ -102,7 +102,7 @@ Result<store::Ticket> ConsumerLog::add(std::string_view name, Chain& chain,
 
 Result<store::Ticket> ConsumerLog::forget(std::string_view name) {
   // A deletion alone would reach the disk with the next message that somebody waits for.
-  store::NewMessage message;
+  store::NewMessage message{.beyond_limits = true};
   message.subject = name;
   message.payload = std::string_view(&kForgotten, 1);
   message.more_comes = true;

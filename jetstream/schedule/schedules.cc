@@ -71,7 +71,7 @@ Result<store::Ticket> Schedules::open(StreamSetup& setup) {
 store::Ticket Schedules::stored(const StreamSetup& setup, std::string_view subject, uint64_t seq,
                                 int64_t at_ns) {
   const std::string text = Entry::text(seq, at_ns);
-  store::NewMessage message;
+  store::NewMessage message{.beyond_limits = true};
   message.subject = subject;
   message.payload = text;
   message.expires_ns = std::clamp(at_ns, int64_t{1}, store::kNeverExpires - 1);

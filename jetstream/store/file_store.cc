@@ -331,6 +331,8 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
     size += to_size(one);
   }
   PIPIT_TRY(admit(size));
+  if (refuses_parts_) [[unlikely]]
+    PIPIT_TRY(admit_part(stream, messages.front()));
   // One batch, so that no part of them is ever written without the others.
   Batch& batch = batch_for(size, true, messages.front().more_comes);
   const Mark mark{batch, state_.streams.at(id), next_ticket_, records_};

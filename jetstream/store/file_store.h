@@ -59,6 +59,7 @@
 #include "jetstream/store/subject_merge.h"
 #include "jetstream/store/token_index.h"
 #include "jetstream/store/vfs.h"
+#include "server/buffers/budget/memory_owner.h"
 #include "server/buffers/budget/memory_tally.h"
 #include "server/buffers/budget/memory_use.h"
 
@@ -77,6 +78,7 @@ struct FileStoreOptions {
       2;  // with more sealed ones whose index is in memory, the writer waits for an index
   size_t cache_bytes = 16u << 20;  // of indexes
   size_t message_cache_bytes = 4u << 20;
+  size_t part_bytes = 16u << 20;      // while all parts take more, segments are merged
   size_t filter_bytes = 144u << 20;   // for the Bloom filters of ids and subjects
   size_t behind_bytes = 16u << 20;    // under way; then is_behind(), until half of it is written
   size_t pending_bytes = 256u << 20;  // under way; then Errc::slow_consumer, at_limit sooner
@@ -132,6 +134,7 @@ class FileStore final : public Store {
   void write_out() override;
   bool is_behind() const override {
     return behind_.load(std::memory_order_relaxed) ||
+           waits_for_merge_.load(std::memory_order_relaxed) ||
            waits_for_space_.load(std::memory_order_relaxed);
   }
   Result<Receipt> skip(StreamId id, uint64_t seq, int64_t ts_ns) override;
@@ -401,6 +404,13 @@ class FileStore final : public Store {
   void report_writes();
   void report_indexes();
 
+  // part_memory.cc, with the lock
+  // The neighbouring segments that should become one, so that fewer parts are left; empty: none.
+  std::vector<std::shared_ptr<Segment>> choose_merge();
+  void report_parts();
+  Result<void> admit_part(const Stream& stream, const NewMessage& message) const;
+  void free_empty_parts();  // not while a segment is copied
+
   // part_filters.cc
   // The bytes that Bloom filters may keep beside the owners of memory. They count as free, so they have to yield.
   uint64_t room_for_filters() const;
@@ -449,6 +459,12 @@ class FileStore final : public Store {
   MemoryTally caches_tally_{options_.memory->gauge(MemoryKind::store_caches)},
       indexes_tally_{options_.memory->gauge(MemoryKind::store_indexes)},
       writes_tally_{options_.memory->gauge(MemoryKind::store_writes)};
+  MemoryCharge part_charge_{
+      std::make_shared<MemoryOwner>(options_.memory, "", "the index of the file streams"),
+      MemoryKind::store_indexes, 0};
+  // While the parts may not grow, one of these is true.
+  std::atomic<bool> waits_for_merge_{false};
+  bool refuses_parts_ = false;
   uint64_t dead_bytes_ =
       0;  // of segments that the next checkpoint releases, as weigh_folder() found them
   bool cannot_rewrite_ =

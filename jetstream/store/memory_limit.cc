@@ -25,6 +25,7 @@ FileStoreOptions FileStore::within_memory_limit(FileStoreOptions options) {
   lower(options.filter_bytes, sizes::kBloomFilters);
   lower(options.cache_bytes, sizes::kBlockCache);
   lower(options.message_cache_bytes, sizes::kMessageCache);
+  lower(options.part_bytes, sizes::kParts);
   lower(options.batch_bytes, sizes::kWriteBatch);
   lower(options.behind_bytes, sizes::kWritesBehind);
   options.index_bytes = std::min(options.index_bytes, sizes::kSegmentIndex.of(limit));
@@ -71,10 +72,9 @@ void FileStore::report_indexes() {
   for (const auto& [id, stream] : state_.streams) {
     bytes += sizeof(Stream) + stream->settings.config.size() + stream->replacements.bytes() +
              8 * kAroundObject;
-    for (const auto& part : stream->parts)
-      bytes += sizeof(Part) + kAroundObject + part->gone.bytes();
   }
   indexes_tally_.set(bytes, kGaugeStep);
+  report_parts();
 }
 
 }  // namespace pipit::js::store

@@ -76,6 +76,7 @@ Result<void> SegmentCopy::write_records(File* file) {
   damaged.clear();
   for (auto& [id, target] : targets) {
     target.copied = 0;
+    target.counted = 0;
     target.with_ids = {};
     for (const SourcePart& from : target.sources) PIPIT_TRY(copy_part(id, from, writer));
   }
@@ -121,6 +122,7 @@ Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, BatchWr
       }
       PIPIT_TRY(writer.add(parsed->record));
       ++target.copied;
+      target.counted += entry.bytes;
       if (parsed->record.id) target.with_ids.insert({entry.seq, entry.seq});
     }
   }
@@ -136,7 +138,7 @@ Result<void> SegmentCopy::make_index(Vfs& vfs, const std::shared_ptr<File>& file
 }
 
 Result<void> SegmentCopy::save_index() {
-  auto saved = index_->save(ids_outlive_);
+  auto saved = index_->save(ids_outlive_ || index_->is_in_file());
   if (makes_room && !ids_outlive_) return {};
   return saved;
 }
@@ -182,12 +184,18 @@ Result<void> SegmentCopy::make_parts() {
     for (const SourcePart& source : target.sources)
       part.newest_ns = std::max(part.newest_ns, source.part->newest_ns);
     part.forget_cursors();
+    // The store's lock is held, and a merged segment may have millions of entries.
+    if (std::ranges::all_of(target.sources,
+                            [](const SourcePart& each) { return each.part->gone == each.gone; })) {
+      part.live = part.count;
+      part.live_bytes = target.counted;
+      continue;
+    }
     auto from = target.sources.begin();
     for (uint32_t next = 0; next < part.count; next += kCopiedAtOnce) {
       entries.resize(std::min(kCopiedAtOnce, part.count - next));
       PIPIT_TRY(index->entries(next, entries));
       for (const IndexEntry& entry : entries) {
-        target.counted += entry.bytes;
         while (from->part->last_seq < entry.seq && from + 1 != target.sources.end()) ++from;
         if (from->part->gone.contains(entry.seq)) {
           part.gone.insert({entry.seq, entry.seq});

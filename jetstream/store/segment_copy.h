@@ -33,12 +33,11 @@ class SegmentCopy {
   // What is copied of one stream.
   struct Target {
     std::vector<SourcePart> sources;
-    int64_t ids_after_ns = 0;  // younger ids go along, also those of what is deleted
-    uint32_t copied = 0;       // messages
-    SequenceSet with_ids;      // those of them that have an id
-    // make_parts() sets these.
-    std::shared_ptr<Part> part;
-    uint64_t counted = 0;  // what the copied messages count for
+    int64_t ids_after_ns = 0;    // younger ids go along, also those of what is deleted
+    uint32_t copied = 0;         // messages
+    SequenceSet with_ids;        // those of them that have an id
+    uint64_t counted = 0;        // what they count for
+    std::shared_ptr<Part> part;  // make_parts() sets it
   };
 
   // `files` outlives this. `verify` is that of FileStoreOptions.
@@ -48,7 +47,8 @@ class SegmentCopy {
   Result<void> write_records(File* file);
   // Makes the index of the written `file`. It is sorted on the disk if it needs more than `memory_bytes`.
   Result<void> make_index(Vfs& vfs, const std::shared_ptr<File>& file, size_t memory_bytes);
-  // Fails only if the index could not be written and is needed. It is synced if the records cannot replace it.
+  // Fails only if the index could not be written and is needed. It is synced if the records cannot replace it,
+  // or if that would take a sort on the disk.
   Result<void> save_index();
   // [with the lock] Makes the parts of the new segment, without what was deleted during the copy.
   Result<void> make_parts();

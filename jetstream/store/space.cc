@@ -5,7 +5,7 @@
 //
 // Messages that are published never get any of it.
 //
-// A new segment is at most a sixteenth of the free space, and joined segments are no larger than `room`, so a copy of
+// A new segment is at most a sixteenth of the free space, and `room` grows to the size of merged segments, so a copy of
 // any segment fits there. If a quota leaves less than the file system reports, segments shrink, down to 64 KiB. Under a
 // limit, or while less than 128 MiB are free, each sealed segment is cut to its last record. A segment without messages
 // is released by the next checkpoint, unless a snapshot reads it.
@@ -99,12 +99,14 @@ void FileStore::restore_reserve() {
 
 // With the lock. A copy of what is left of any segment fits into it, and one of several small segments together.
 uint64_t FileStore::room_bytes() const {
-  uint64_t largest = 0, total = 0;
+  uint64_t largest = 0, total = 0, merged = 0;
   for (const auto& segment : state_.segments) {
     largest = std::max(largest, segment->end);
     total += segment->end;
+    if (segment->sorted) merged = std::max(merged, segment->end);
   }
-  return std::clamp(std::max(largest, total / kRoomShare), kRoomLeast, options_.segment_bytes);
+  return std::max(merged, std::clamp(std::max(largest, total / kRoomShare), kRoomLeast,
+                                     options_.segment_bytes));
 }
 
 bool FileStore::is_tight() {
@@ -134,7 +136,10 @@ Result<std::shared_ptr<File>> FileStore::open_copy(const std::string& name, uint
 // Files that nothing needs any more. One is kept to be written over, or as `room` if that is too small; a failure here costs
 // space until the next start.
 void FileStore::recycle(const std::vector<std::string>& names) {
-  if (!is_tight()) {
+  // A merged segment is larger than the `room` that keep_reserve() makes.
+  const bool lacks_room =
+      room_wanted_ > options_.segment_bytes && file_size(kRoomName) < room_wanted_;
+  if (!is_tight() && !lacks_room) {
     for (const std::string& name : names) {
       if (options_.disk_limit != nullptr) shorten_to(name, segment_bytes());
       (void)vfs_.rename(name, "spare");

@@ -25,6 +25,7 @@ bool FileStore::tidy() {
   if (!has_worked) keep_reserve(false);
   const std::lock_guard lock(mutex_);
   weigh_folder();
+  free_empty_parts();
   report_indexes();
   return has_worked;
 }
@@ -200,10 +201,12 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   const auto is_worth_a_copy = [&](const std::shared_ptr<Segment>& segment) {
     return (worst < all.size() && segment == all[worst]) || wanting(*segment);
   };
+  if (!chosen && worst == all.size()) run = choose_merge();
+  const bool is_settled = !run.empty();
   uint64_t total = 0, to_read = 0, records = 0, copied = 0, indexed = 0;
   // What may be planned after the segment that is written to is not all written.
   for (size_t i = worst < all.size() ? worst : 0;
-       !chosen && i < all.size() && all[i] != written_to_; ++i) {
+       !is_settled && i < all.size() && all[i] != written_to_; ++i) {
     const std::shared_ptr<Segment>& segment = all[i];
     const bool usable = is_usable(segment);
     // Dead ones in between do not part a run, unless they may yet be called back.

@@ -10,7 +10,7 @@ import sys
 from contextlib import suppress
 from functools import partial
 
-from tests.memory.jetstream_scenarios import api, create_stream, publish_many, state_of
+from tests.memory.jetstream_scenarios import api, create_consumer, create_stream, publish_many, state_of
 from tests.memory.store_scenarios import (
     PAYLOAD,
     check_readable,
@@ -78,6 +78,28 @@ def two_streams_with_kills(limit_mb):
 def bucket(limit_mb):
     with ServerProcess(PIPIT, config_with(limit_mb)) as server, Peak(server.pid) as peak:
         large_bucket(server.port(), FULL)
+        peak.check_below(limit_mb * MB)
+
+
+def streams_written_in_turn():
+    """Each segment has a part of each stream."""
+    streams, rounds, limit_mb = (1000, 10_000, 64) if FULL else (400, 800, 16)
+    payload = b"m" * (1000 if FULL else 4)
+    with ServerProcess(PIPIT, config_with(limit_mb)) as server, Peak(server.pid) as peak:
+        with NatsClient(server.port()) as client:
+            for number in range(streams):
+                create_stream(client, f"S{number}")
+            one_round = b"".join(client.frame(f"S{number}.x", payload) for number in range(1, streams))
+            for _ in range(rounds // 8):
+                client.send(one_round * 8)
+                check(b"error" not in client.request("S0.x", payload).data)
+            wait_until(lambda: len(store_files(server, "*.seg")) < (150 if FULL else 14))
+        restart(server, signal.SIGKILL, config_with(limit_mb))
+        peak.pid = server.pid
+        with NatsClient(server.port()) as client:
+            equal(state_of(client, "S1")["messages"], rounds)
+            check_stored(client, "S1", "S1.x", rounds, payload)
+            create_consumer(client, "S1", "reader")
         peak.check_below(limit_mb * MB)
 
 
@@ -183,6 +205,7 @@ def folder_follows_the_limit():
 CASES = [
     *((f"two streams at their limits, and kills, within {mb} MB", partial(two_streams_with_kills, mb)) for mb in LIMITS_MB),
     *((f"a bucket of many keys within {mb} MB", partial(bucket, mb)) for mb in LIMITS_MB),
+    ("streams that are written in turn", streams_written_in_turn),
     ("a start on the store of a larger machine", store_of_a_larger_machine),
     ("an index that is larger than the limit", index_larger_than_the_limit),
     ("the folder follows max_file_store, also after a reload", folder_follows_the_limit),

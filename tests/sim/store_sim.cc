@@ -40,6 +40,7 @@ class Simulation final : public StoreListener {
     if (seed % 3 == 0) options_.index_bytes = 2000 + below(10'000);
     if (seed % 7 < 2) options_.build_bytes = 1000 + below(6000);  // indexes are sorted on the disk
     is_mixed_ = seed % 4 == 1 && vfs_.capacity == ~uint64_t{0} && lie == SimVfs::Lie::none;
+    if (seed % 4 == 1) options_.part_bytes = 0;  // segments are merged whenever they can be
     if (seed % 5 == 0) options_.filter_bytes = below(2000);
   }
 

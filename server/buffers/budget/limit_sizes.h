@@ -55,6 +55,7 @@ inline constexpr LimitSize kWritesBehind{64};
 inline constexpr LimitSize kWritesWithoutRoom{16};  // while nothing is free; publishers have paused
 inline constexpr LimitSize kSegmentIndex{28};
 inline constexpr LimitSize kIndexSort{24};
+inline constexpr LimitSize kParts{16};             // of all file streams; then segments are merged
 inline constexpr LimitSize kSegmentRecords{1024};  // a number, not bytes
 inline constexpr LimitSize kDisklessReuse{16};  // of freed files, that new ones get without a test
 
