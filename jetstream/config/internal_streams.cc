@@ -52,7 +52,6 @@ void InternalStreams::load() {
     owners.insert(id);
   }
   const auto add = [&](StreamId id, Key key) {
-    ids_.insert(id);
     if (!owners.contains(key.first) || !known_.emplace(std::move(key), id).second)
       orphans_.push_back(id);
   };
@@ -66,6 +65,7 @@ void InternalStreams::load() {
       undeclared.emplace_back(id, name);
   }
   for (auto [id, name] : undeclared) {
+    if (name == "sources" || name.ends_with(kSchedules)) ids_.insert(id);
     if (name == "sources") add(id, {kWholeStore, std::string(name)});
     if (!name.ends_with(kSchedules)) continue;
     name.remove_suffix(kSchedules.size());
@@ -100,14 +100,15 @@ Result<store::Ticket> InternalStreams::open(StreamId owner, std::string_view kin
   const auto made = store_.create_stream(unique_name(owner, kind), settings, 1, id);
   if (!made) return made.error();
   known_.emplace(std::move(key), id);
-  ids_.insert(id);
   return made.value().ticket;
 }
 
 bool InternalStreams::contains(StreamId id) {
   const std::lock_guard lock(mutex_);
   load();
-  return ids_.contains(id);
+  const auto settings = store_.settings(id);
+  // A stream that has just been deleted is no stream of a client either.
+  return !settings || ids_.contains(id) || read_declaration(settings.value().config);
 }
 
 void InternalStreams::drop(StreamId owner) {

@@ -33,7 +33,7 @@ class InternalStreams {
   // may be used at once. The ticket is that of its creation: 0 if it was there.
   Result<store::Ticket> open(store::StreamId owner, std::string_view kind,
                              store::StreamSettings settings, store::StreamId& id);
-  // Is this an internal stream?
+  // True for an internal stream, and for one that has been deleted.
   bool contains(store::StreamId id);
   // Deletes those of `owner`, which has been deleted.
   void drop(store::StreamId owner);
@@ -51,7 +51,7 @@ class InternalStreams {
   bool loaded_ = false;
   std::map<Key, store::StreamId> known_;
   std::vector<store::StreamId> orphans_;  // found by load()
-  std::set<store::StreamId> ids_;         // of both
+  std::set<store::StreamId> ids_;         // of those that declare nothing
 };
 
 }  // namespace pipit::js

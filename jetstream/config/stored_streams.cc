@@ -14,6 +14,7 @@ StoredStreams::List StoredStreams::of(const std::string& account) {
   }
   asked_.insert(account);
   List streams = std::exchange(by_account_[account], {});
+  by_account_.erase(account);
   for (const auto& without_account : by_account_[{}]) streams.push_back(without_account);
   return streams;
 }

@@ -66,9 +66,17 @@ std::string ImportRules::fault_of(const ServiceExport& given, const AccountOptio
 
 void ImportRules::set(std::shared_ptr<const AccountOptions> account) {
   Node& node = nodes_[account->name];
+  if (node.options != nullptr) {
+    const auto leave = [&](const std::string& exporter) {
+      if (const auto found = nodes_.find(exporter); found != nodes_.end())
+        found->second.importers.erase(account->name);
+    };
+    for (const StreamImport& one : node.options->stream_imports) leave(one.account);
+    for (const ServiceImport& one : node.options->service_imports) leave(one.account);
+  }
   node.options = std::move(account);
-  node.streams.clear();
-  node.services.clear();
+  node.streams = std::vector<Edge>();  // clear() would keep the memory
+  node.services = std::vector<Edge>();
 }
 
 const std::set<std::string>& ImportRules::importers_of(const std::string& exporter) const {

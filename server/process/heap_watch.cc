@@ -54,7 +54,8 @@ HeapWatch::~HeapWatch() {
 void HeapWatch::run() {
   using namespace std::chrono_literals;
   using Clock = std::chrono::steady_clock;
-  constexpr int64_t kWorthReturning = 4 << 20;
+  // What was deleted leaves small holes. After a return of less than kWorthReturning, the next one may come later.
+  constexpr int64_t kWorthLooking = 256 << 10, kWorthReturning = 4 << 20;
   const uint64_t limit = ledger_.limit();
   const auto step = static_cast<int64_t>(sizes::kGuardStep.of(limit));
   int64_t least = INT64_MAX;  // ever
@@ -70,9 +71,8 @@ void HeapWatch::run() {
         ledger_.reported_bytes() + static_cast<uint64_t>(std::max<int64_t>(bytes, 0));
     const bool is_filling = limit != 0 && total > limit / 2;
     // Free memory must not count as held. Otherwise there is no hurry, and returning it locks the heap.
-    if (const auto began = Clock::now();
-        (is_filling && bytes > least_since_return + step) ||
-        (bytes > least + kWorthReturning && began >= next_return)) {
+    if (const auto began = Clock::now(); (is_filling && bytes > least_since_return + step) ||
+                                         (bytes > least + kWorthLooking && began >= next_return)) {
       return_free_memory();
       const int64_t before = std::exchange(bytes, unreported(ledger_));
       least_since_return = bytes;

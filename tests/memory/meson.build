@@ -16,6 +16,7 @@ foreach name, what : {
     'neighbours': 'each overload beside each victim',
     'publishers': 'publishers',
     'store': 'the file store',
+    'year': 'a year of churn',
   }
   test('memory, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env,
     suite: 'torture', protocol: 'tap', timeout: 200)
