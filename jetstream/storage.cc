@@ -4,6 +4,7 @@
 #include <system_error>
 #include <utility>
 
+#include "jetstream/consumer/consumer_log.h"
 #include "jetstream/store/memory_vfs.h"
 
 namespace pipit::js {
@@ -37,6 +38,10 @@ Result<void> Storage::open_store() {
   if (!settings_.disk) options.disk_limit = &settings_.max->file;
   // Without a disk, a scratch file would only take more memory.
   if (settings_.folder == kNoDisk) options.build_bytes = ~size_t{0};
+  options.copies_definitions = settings_.folder != kNoDisk;
+  options.on_unreadable = [damage = settings_.damage](const Error& error) {
+    damage->add({.kind = DamageLog::Kind::unreadable, .detail = error.text});
+  };
   options.sync_always = settings_.sync_always;
   if (!settings_.sync_always) options.sync_interval_ns = settings_.sync_interval_ns;
   auto file = store::FileStore::open(*vfs_, clock_, *this, options);
@@ -74,15 +79,26 @@ void Storage::tell_recovery() const {
         Settings::Say::warning,
         "JetStream store: the process ended while it wrote; what had not been acknowledged "
         "of its last batch was cut off");
-  if (report.damaged_tail || report.damaged_places + report.damaged_bodies +
-                                     report.missing_segments + report.damaged_checkpoints >
-                                 0)
+  if (report.repaired_definitions > 0)
     settings_.log(Settings::Say::warning,
-                  "JetStream store: damage was found: " + std::to_string(report.damaged_places) +
-                      " places, " + std::to_string(report.damaged_bodies) + " messages, " +
-                      std::to_string(report.missing_segments) + " missing segments, " +
-                      std::to_string(report.damaged_checkpoints) + " checkpoints" +
-                      (report.damaged_tail ? "; the end of what was written" : ""));
+                  "JetStream store: " + std::to_string(report.repaired_definitions) +
+                      " damaged definitions were written again from their second copies");
+  const bool has_lost = report.damaged_tail ||
+                        report.damaged_places + report.damaged_bodies + report.missing_segments > 0;
+  const std::string found = std::to_string(report.damaged_places) + " places, " +
+                            std::to_string(report.damaged_bodies) + " messages, " +
+                            std::to_string(report.missing_segments) + " missing segments, " +
+                            std::to_string(report.damaged_checkpoints) + " checkpoints" +
+                            (report.damaged_tail ? "; the end of what was written" : "");
+  if (has_lost || report.damaged_checkpoints > 0)
+    settings_.log(Settings::Say::warning, "JetStream store: damage was found: " + found);
+  if (has_lost) settings_.damage->add({.kind = DamageLog::Kind::records, .detail = found});
+  for (const auto& [id, name] : file_->streams()) {
+    if (!name.empty()) continue;
+    if (const auto state = file_->state(id); state && state.value().messages > 0)
+      settings_.damage->add(
+          {.kind = DamageLog::Kind::nameless, .id = id, .messages = state.value().messages});
+  }
 }
 
 void Storage::start_clock() {
@@ -155,17 +171,44 @@ void Storage::failed(store::Ticket from, store::Ticket through, const Error& err
 }
 
 void Storage::lost(store::StreamId id, store::SequenceRange range) {
+  const auto [owner, kind] = stores_->file_internal.owner_of(id);
   std::string stored;
   for (const auto& [stream, name] : file_->streams())
-    if (stream == id && !stores_->file_internal.contains(id)) stored = name;
+    if (stream == (kind.empty() ? id : owner)) stored = name;
   const StoredName name = read_stored_name(stored);
+  const std::string stream = name.account.empty() ? "stream number " + std::to_string(id)
+                                                  : "stream " + std::string(name.stream);
   settings_.log(Settings::Say::error,
-                "JetStream store: damage took messages " + std::to_string(range.first) + " to " +
-                    std::to_string(range.last) + " of " +
-                    (name.account.empty() ? "stream number " + std::to_string(id)
-                                          : "stream " + std::string(name.stream)));
+                "JetStream store: damage took " +
+                    std::string(kind.empty() ? "messages " : "records ") +
+                    std::to_string(range.first) + " to " + std::to_string(range.last) + " of " +
+                    (kind.empty() ? stream : "the " + kind + " of " + stream));
+  if (!kind.empty() || !name.account.empty())
+    settings_.damage->add({kind.empty() ? DamageLog::Kind::messages : DamageLog::Kind::notes, id,
+                           std::string(name.account), std::string(name.stream),
+                           range.last - range.first + 1, kind});
+  if (kind == ConsumerLog::kKind) write_state_again();
   const std::lock_guard lock(users_mutex_);
   for (StorageUser* const each : users_) each->lost(id, range);
+}
+
+// After a failure, consumers write their whole state and repeat their deletions. This failure has no tickets.
+void Storage::write_state_again() {
+  const std::lock_guard lock(users_mutex_);
+  for (StorageUser* const each : users_) each->failed(1, 0, {});
+}
+
+void Storage::writable_again() {
+  settings_.log(Settings::Say::info, "JetStream store: the disk takes writes again");
+  write_state_again();
+}
+
+std::vector<DamageLog::Entry> Storage::damage(int64_t now_ns, int64_t span_ns) const {
+  std::vector<DamageLog::Entry> entries = settings_.damage->recent(now_ns, span_ns);
+  std::erase_if(entries, [this](const DamageLog::Entry& each) {
+    return each.id != 0 && !file_->settings(each.id);
+  });
+  return entries;
 }
 
 void Storage::displaced(const Error* why) {

@@ -87,6 +87,9 @@ class Storage final : public store::StoreListener {
 
   // [any thread] Why messages cannot be stored now; nullopt: the last write succeeded.
   std::optional<Error> fault() const { return file_->fault(); }
+  std::optional<Error> erase_fault() const { return file_->erase_fault(); }
+  // [any thread] DamageLog::recent(), without streams that were deleted since.
+  std::vector<DamageLog::Entry> damage(int64_t now_ns, int64_t span_ns) const;
   const store::CommitCounts& commit_counts() const { return file_->counts(); }
   uint64_t lost_messages() const;  // that damage took, of all streams that there are
 
@@ -96,6 +99,7 @@ class Storage final : public store::StoreListener {
   void failed(store::Ticket from, store::Ticket through, const Error& error) override;
   void lost(store::StreamId stream, store::SequenceRange range) override;
   void displaced(const Error* why) override;
+  void writable_again() override;
 
  private:
   explicit Storage(Settings settings)
@@ -105,6 +109,7 @@ class Storage final : public store::StoreListener {
   Result<void> open_vfs();
   Result<void> open_store();
   void tell_recovery() const;
+  void write_state_again();
   void start_clock();
   void tell_commit();
   void find_limit();

@@ -62,6 +62,9 @@ ApiOutcome Api::message_delete(ApiCall& call) {
   if (auto safe = commits_.wait(removed.value().ticket, stream->ack_when); !safe)
     return stream_error(JsErr::msg_delete_failed, safe.error());
   consumers_.messages_went(stream, request.seq);
+  if (const auto fault = request.no_erase ? std::nullopt : stream->store->erase_fault())
+    return api_error(JsErr::msg_delete_failed,
+                     "the message is deleted, but not overwritten yet: " + fault->text);
   call.json.field("success", true);
   return {};
 }

@@ -110,6 +110,14 @@ bool InternalStreams::contains(StreamId id) {
   return ids_.contains(id);
 }
 
+std::pair<StreamId, std::string> InternalStreams::owner_of(StreamId id) {
+  const std::lock_guard lock(mutex_);
+  load();
+  for (const auto& [key, each] : known_)
+    if (each == id) return key;
+  return {};
+}
+
 void InternalStreams::drop(StreamId owner) {
   const std::lock_guard lock(mutex_);
   load();

@@ -35,6 +35,8 @@ class InternalStreams {
                              store::StreamSettings settings, store::StreamId& id);
   // Is this an internal stream?
   bool contains(store::StreamId id);
+  // The owner and the kind of an internal stream; the kind is empty if there is no such stream.
+  std::pair<store::StreamId, std::string> owner_of(store::StreamId id);
   // Deletes those of `owner`, which has been deleted.
   void drop(store::StreamId owner);
   // At the start: deletes those whose owner is gone, as a crash between the two deletions leaves

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "jetstream/config/account_limits.h"
+#include "jetstream/config/damage_log.h"
 #include "jetstream/config/file_limit.h"
 #include "jetstream/store/memory_pool.h"
 #include "protocol/jetstream/api_level.h"
@@ -74,6 +75,7 @@ struct Settings {
   // [any thread] For TimeZones: a zone of the system by its name, which is one (time_zone.h).
   std::function<std::optional<proto::TimeZone>(std::string_view name)> read_time_zone;
   std::shared_ptr<RecoveryCount> recovery = std::make_shared<RecoveryCount>();
+  std::shared_ptr<DamageLog> damage = std::make_shared<DamageLog>();  // of all accounts
   // [the worker] Why a client may not delete a consumer, because a part of the server depends on that consumer; empty: it
   // may. Null: each consumer may be deleted.
   std::function<std::string(const std::string& account, std::string_view stream,

@@ -1,5 +1,6 @@
 #include "jetstream/consumer/consumer_log.h"
 
+#include <cerrno>
 #include <map>
 #include <optional>
 #include <utility>
@@ -71,6 +72,7 @@ Result<store::Ticket> ConsumerLog::keep(const ConsumerSetup& consumer, const Del
   message.more_comes = true;
   message.awaited = true;
   message.synced = synced_;
+  message.copy = store::NewMessage::Copy::keep;
   const auto kept = store_.append(id_, message);
   if (!kept) return kept.error();
   store::SubjectFilter older;
@@ -107,6 +109,7 @@ Result<store::Ticket> ConsumerLog::forget(std::string_view name) {
   message.payload = std::string_view(&kForgotten, 1);
   message.more_comes = true;
   message.awaited = true;
+  message.copy = store::NewMessage::Copy::drop;
   const auto kept = store_.append(id_, message);
   if (!kept) return kept.error();
   store::SubjectFilter all;
@@ -115,28 +118,52 @@ Result<store::Ticket> ConsumerLog::forget(std::string_view name) {
   return kept.value().ticket;
 }
 
-std::vector<ConsumerLog::Remembered> ConsumerLog::recover() {
+std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage) {
   struct Found {
     Remembered all;
     uint64_t whole = 0, next = 1;  // sequence of that, and number of changes
   };
   std::map<std::string, Found, std::less<>> found;
+  Damage seen;
+  const auto take_whole = [&](const store::StoredMessage& message) {
+    auto all = read_all(std::string_view(message.payload).substr(1));
+    if (all && all->config.name == message.subject)
+      found.insert_or_assign(message.subject, Found{std::move(*all), message.seq});
+    else
+      seen.fault = "the state of " + message.subject + " has an unknown form";
+  };
+  std::map<std::string, uint64_t, std::less<>> copied;  // sequences
+  for (const store::MessageCopy& copy : store_.copies(id_)) {
+    copied[copy.message.subject] = copy.message.seq;
+    if (copy.is_needed) take_whole(copy.message);
+    seen.used_copies = seen.used_copies || copy.is_needed;
+  }
   constexpr int kFaultsMost = 1000;
   int faults = 0;
   for (uint64_t seq = 0;;) {
     const auto message = store_.next(id_, {}, seq);
-    // A damaged one is gone when it was found to be damaged.
-    if (!message && message.error().code == Errc::io && ++faults < kFaultsMost) continue;
-    if (!message) break;
+    if (!message && message.error().code != Errc::io) break;
+    if (!message) {
+      // A damaged one is gone when it was found to be damaged, but one in a bad block stays.
+      const bool is_bad_block = message.error().sys_errno == EIO && faults > 0;
+      if (!is_bad_block && ++faults < kFaultsMost) continue;
+      seen.fault = message.error().text;
+      const auto listed = store_.list(id_, {}, seq, 1);
+      if (!is_bad_block || !listed || listed.value().empty()) break;
+      seq = listed.value().front() + 1;
+      continue;
+    }
+    faults = 0;
     seq = message.value().seq + 1;
     const std::string_view text = message.value().payload;
     const std::string& name = message.value().subject;
+    const auto one = found.find(name);
+    if (one != found.end() && one->second.whole >= seq) continue;  // its copy is newer
     if (text.starts_with(kWhole)) {
-      if (auto all = read_all(text.substr(1)); all && all->config.name == name)
-        found.insert_or_assign(name, Found{std::move(*all), message.value().seq});
+      take_whole(message.value());
     } else if (text.starts_with(kForgotten)) {
       found.erase(name);
-    } else if (const auto one = found.find(name); one == found.end()) {
+    } else if (one == found.end()) {
       continue;
     } else if (text.starts_with(kUnnumbered)) {
       (void)one->second.all.state.apply(text.substr(1));
@@ -151,9 +178,14 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover() {
   }
   std::vector<Remembered> all;
   for (auto& [name, one] : found) {
+    if (const auto copy = copied.extract(name); copy.empty() || copy.mapped() != one.whole)
+      if (const auto whole = store_.read(id_, one.whole)) store_.set_copy(id_, whole.value());
     one.all.whole = one.whole;
     all.push_back(std::move(one.all));
   }
+  if (seen.fault.empty())
+    for (const auto& [name, seq] : copied) store_.set_copy(id_, {.subject = name});
+  if (damage != nullptr) *damage = std::move(seen);
   return all;
 }
 

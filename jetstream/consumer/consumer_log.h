@@ -2,7 +2,7 @@
 // name, in a internal stream of the stream: a message with all of it, and behind that small ones with
 // what changed since. They are written with everything else that a turn of the reactor writes, in the
 // same log as the stream's messages and behind them, so that after a power cut no consumer is ahead
-// of its stream.
+// of its stream. The store has a second copy of each consumer's latest message with all of it.
 //
 // Calls do not wait for the disk; tickets are the store's. Any thread.
 #pragma once
@@ -55,8 +55,13 @@ class ConsumerLog {
     uint64_t proven_from = 0;  // as in StoredConsumer
     std::string jobs = {};     // all records, in their order
   };
-  // [start] By name. What cannot be read is left out.
-  std::vector<Remembered> recover();
+  struct Damage {
+    bool used_copies =
+        false;          // some consumers have only their copy left, until they are written again
+    std::string fault;  // why a consumer may be missing or outdated; empty: none is
+  };
+  // [start] By name. What cannot be read is left out. It also makes the second copies that are missing.
+  std::vector<Remembered> recover(Damage* damage = nullptr);
 
  private:
   store::Store& store_;

@@ -129,7 +129,7 @@ bool Follower::step(const Progress::News& news) {
     refused(*outcome.refused);
     return false;
   }
-  said_.clear();
+  set_refusal({});
   return under_way_ == 0 && (left > 0 || !at_end_);
 }
 
@@ -277,12 +277,17 @@ bool Follower::deliver(const std::shared_ptr<Work>& work) {
   return ran && work->done;
 }
 
+void Follower::set_refusal(const std::string& why) {
+  const std::lock_guard lock(mutex_);
+  report_.refusal = why;
+}
+
 // It is tried again, and said once.
 void Follower::refused(const Error& error) {
   retry_at_ns_ = world_.clock.monotonic_ns() + kRetryNs;
   if (error.code == Errc::slow_consumer) return;
-  if (said_ == error.text) return;
-  said_ = error.text;
+  if (report_.refusal == error.text) return;
+  set_refusal(error.text);
   world_.settings.log(Settings::Say::warning, "JetStream stream '" + stream_->name() +
                                                   "' cannot store what comes from '" +
                                                   source_.name + "': " + error.text);

@@ -48,7 +48,8 @@ struct FollowReport {
   // What the import of an earlier release has left, and only the operator can mend:
   std::string leftover =
       {};  // the name of an InheritedConsumer that the origin still has; empty: none
-  bool may_repeat = false;  // the position is lost, and the origin was not reached yet
+  bool may_repeat = false;   // the position is lost, and the origin was not reached yet
+  std::string refusal = {};  // why the stream did not store the latest messages; empty: it did
 };
 
 class Follower : public std::enable_shared_from_this<Follower> {
@@ -138,6 +139,7 @@ class Follower : public std::enable_shared_from_this<Follower> {
   void read(const StreamSetup& origin, Copies& copies);
   bool deliver(const std::shared_ptr<Work>& work);
   void refused(const Error& error);
+  void set_refusal(const std::string& why);
   void tell(std::optional<ApiError> error);
   void see(size_t left);
 
@@ -159,7 +161,6 @@ class Follower : public std::enable_shared_from_this<Follower> {
   uint64_t beyond_ = 0;   // else how much, at most
   int64_t retry_at_ns_ = 0;
   bool is_idle_ = false;  // the last step found nothing to copy
-  std::string said_;      // the last trouble that was logged
 
   mutable std::mutex mutex_;  // of what follows
   FollowReport report_;

@@ -62,7 +62,7 @@ bool Follower::hand_over_remote(std::vector<store::StoredMessage>& messages) {
     refused(*outcome.refused);
     return false;
   }
-  said_.clear();
+  set_refusal({});
   return under_way_ == 0;
 }
 

@@ -4,6 +4,9 @@
 #include <set>
 
 #include "jetstream/store/checkpoint.h"
+#include "jetstream/store/definition_copies.h"
+#include "jetstream/store/disk_vfs.h"
+#include "jetstream/store/file_store.h"
 #include "jetstream/store/mark.h"
 #include "jetstream/store/segment_files.h"
 #include "jetstream/store/segment_scan.h"
@@ -21,8 +24,11 @@ std::string span_of(SequenceRange range) {
 
 class Checker {
  public:
-  Checker(Vfs& vfs, bool repair)
-      : vfs_(vfs), repair_(repair), state_([this](const Part& part, StreamId stream, Patience) {
+  Checker(Vfs& vfs, bool repair, const MakeDefinition& make)
+      : vfs_(vfs),
+        repair_(repair),
+        make_(make),
+        state_([this](const Part& part, StreamId stream, Patience) {
           return index_of(part, stream);
         }) {}
 
@@ -40,10 +46,14 @@ class Checker {
       else
         PIPIT_TRY(check_sealed(segment));
     }
+    if (!needs_recovery()) check_definitions();
     note_other_files();
     if (repair_ && changed_) PIPIT_TRY(save());
     return std::move(report_);
   }
+  // After run(): true if the active segment has messages of a stream without a definition. Only recovery can put that stream into
+  // the checkpoint, where a repair defines it.
+  bool needs_recovery() const { return !undefined_.empty(); }
 
  private:
   Finding& tell(Finding::Kind kind, const std::string& file, std::string text) {
@@ -76,6 +86,13 @@ class Checker {
     }
     const auto mark = load_mark(vfs_, segment.format.key);
     if (mark && mark->number == 0) return {};
+    const auto differing = DefinitionCopies(vfs_).load(segment, repair_);
+    if (!differing) return differing.error();
+    if (differing.value() > 0)
+      tell(Finding::Kind::repairable, name,
+           std::to_string(differing.value()) + " definitions are damaged, and have second copies")
+          .repaired = repair_;
+    std::set<StreamId> defined;
     auto bytes = open(name, segment.capacity);
     if (!bytes) return bytes.take_error();
     uint64_t places = 0, bodies = 0;
@@ -93,6 +110,13 @@ class Checker {
       if (cut && scan.offset() >= cut->end) break;
       places += found == SegmentScan::Found::damage;
       if (found != SegmentScan::Found::record) continue;
+      const Record& record = scan.parsed().record;
+      if (record.kind == RecordKind::stream_put && scan.parsed().body_good)
+        defined.insert(record.stream);
+      if (record.kind == RecordKind::stream_drop) undefined_.erase(record.stream);
+      if (record.kind == RecordKind::message && !state_.streams.contains(record.stream) &&
+          !defined.contains(record.stream))
+        undefined_.insert(record.stream);
       if (!scan.parsed().body_good)
         ++bodies;
       else
@@ -243,17 +267,30 @@ class Checker {
     }
   }
 
+  void check_definitions() {
+    for (const auto& [id, stream] : state_.streams) {
+      if (!stream->name.empty() || stream->messages == 0) continue;
+      std::string text = "stream number " + std::to_string(id) + " has " +
+                         std::to_string(stream->messages) + " messages and no definition";
+      const bool is_defined = repair_ && define_again(vfs_, state_, *stream, make_);
+      if (is_defined) text += "; it is now the stream " + stream->name;
+      tell(Finding::Kind::repairable, "checkpoint", std::move(text)).repaired = is_defined;
+      changed_ = changed_ || is_defined;
+    }
+  }
+
   void note_other_files() {
-    std::set<std::string> known{"checkpoint.a", "checkpoint.b",  "checkpoint.new", "spare",
-                                "reserve",      SyncMark::kName, "scrub",          "room",
-                                "probe",        "imported"};
+    std::set<std::string> known{
+        "checkpoint.a",         "checkpoint.b", "checkpoint.new", "spare", "reserve",
+        SyncMark::kName,        "scrub",        "room",           "probe", "imported",
+        DefinitionCopies::kName};
     for (const auto& segment : state_.segments) {
       known.insert(SegmentFiles::data_name(segment->id));
       known.insert(SegmentFiles::index_name(segment->id));
     }
     for (const std::string& name : names_) {
       if (known.contains(name)) continue;
-      const bool aside = name.ends_with(".damaged");
+      const bool aside = name.ends_with(SegmentFiles::kDamagedSuffix);
       tell(Finding::Kind::note, name,
            aside ? "put aside because of damage; nothing needs it" : "belongs to nothing any more");
     }
@@ -266,7 +303,7 @@ class Checker {
     for (const auto& segment : segments) {
       const std::string name = SegmentFiles::data_name(segment->id);
       if (segment != segments.back() && segment->damaged && segment->is_dead(0))
-        PIPIT_TRY(vfs_.rename(name, name + ".damaged"));
+        PIPIT_TRY(vfs_.rename(name, name + SegmentFiles::kDamagedSuffix));
     }
     return vfs_.sync_names();
   }
@@ -281,6 +318,8 @@ class Checker {
 
   Vfs& vfs_;
   const bool repair_;
+  const MakeDefinition& make_;
+  std::set<StreamId> undefined_;  // streams with messages in the active segment
   CheckReport report_;
   std::set<std::string> names_;
   State state_;
@@ -298,6 +337,22 @@ bool CheckReport::sound() const {
   });
 }
 
-Result<CheckReport> check(Vfs& vfs, bool repair) { return Checker(vfs, repair).run(); }
+Result<CheckReport> check(Vfs& vfs, bool repair, const MakeDefinition& make) {
+  Checker checker(vfs, repair, make);
+  auto first = checker.run();
+  if (!first || !repair || !checker.needs_recovery()) return first;
+  SystemClock clock;
+  NoListener nobody;
+  if (auto store = FileStore::open(vfs, clock, nobody, {}); store)
+    PIPIT_TRY(store.value()->close());
+  else
+    return store.take_error();
+  auto second = Checker(vfs, repair, make).run();
+  if (!second) return second;
+  std::vector<Finding>& earlier = first.value().findings;
+  for (Finding& finding : earlier) finding.repaired = finding.kind != Finding::Kind::note;
+  second.value().findings.insert(second.value().findings.begin(), earlier.begin(), earlier.end());
+  return second;
+}
 
 }  // namespace pipit::js::store

@@ -1,11 +1,12 @@
 // check: looks at every byte of a store's directory that nobody uses, and says what is wrong.
-// Repair writes again what there is twice (a copy of the checkpoint, the index of a segment), marks
-// messages that cannot be read as lost, and puts segments without a readable message aside. It
-// never guesses, and no good record goes.
+// Repair writes again what there is twice (a copy of the checkpoint, a definition, the index of a segment), marks
+// messages that cannot be read as lost, and puts segments without a readable message aside. A stream without a
+// definition gets one (lost_definitions.h). It never guesses, and no good record goes.
 #pragma once
 #include <string>
 #include <vector>
 
+#include "jetstream/store/lost_definitions.h"
 #include "jetstream/store/vfs.h"
 
 namespace pipit::js::store {
@@ -29,7 +30,7 @@ struct CheckReport {
 };
 
 // Errc::io: there is no checkpoint to go by, and nothing was changed; Errc::not_built: it is of a
-// later version. `vfs`: the directory of a store.
-Result<CheckReport> check(Vfs& vfs, bool repair);
+// later version. `vfs`: the directory of a store. Without `make`, a stream whose definition is nowhere stays without one.
+Result<CheckReport> check(Vfs& vfs, bool repair, const MakeDefinition& make = {});
 
 }  // namespace pipit::js::store

@@ -298,11 +298,17 @@ Result<void> save_checkpoint(Vfs& vfs, const Checkpoint& checkpoint, bool* repla
 
 Result<LoadedCheckpoint> load_checkpoint(Vfs& vfs) {
   LoadedCheckpoint loaded;
+  std::optional<Error> unreadable;
   for (const char* copy : kCopies) {
     auto bytes = read_whole(vfs, copy);
-    if (!bytes) return bytes.take_error();
-    if (!bytes.value()) continue;
+    if (!bytes && bytes.error().sys_errno != EIO) return bytes.take_error();
+    if (bytes && !bytes.value()) continue;
     ++loaded.copies;
+    if (!bytes) {  // a bad block
+      unreadable = bytes.take_error();
+      ++loaded.damaged;
+      continue;
+    }
     Checkpoint found;
     switch (decode_checkpoint(*bytes.value(), found)) {
       case CheckpointVerdict::newer:
@@ -317,6 +323,7 @@ Result<LoadedCheckpoint> load_checkpoint(Vfs& vfs) {
           loaded.checkpoint = std::move(found);
     }
   }
+  if (unreadable && !loaded.checkpoint) return *unreadable;
   if (loaded.copies > 0 && !loaded.checkpoint)
     return Error{Errc::io, 0, "checkpoint",
                  "both copies of the checkpoint are damaged; nothing was changed"};

@@ -90,7 +90,7 @@ void FileStore::plan_segment(Batch& batch, size_t size) {
 uint64_t FileStore::next_capacity() {
   const auto free = vfs_.free_bytes();
   if (free && free.value() >= tight_.until_free) tight_ = {};
-  // What is left of any segment fits into `room` (space.cc).
+  // What is left of any segment fits into `room` (disk_reserve.h).
   const uint64_t share = free ? free.value() / 16 : options_.segment_bytes;
   return std::min(segment_bytes(), std::max(kSmallestSegment, std::min(share, tight_.capacity)));
 }
@@ -167,6 +167,7 @@ bool FileStore::take_turn() {
   const std::shared_ptr<Segment> roomy =
       done.begins && (tight ? may_shrink(*written_to_) : is_roomy(*written_to_)) ? written_to_
                                                                                  : nullptr;
+  const bool was_read_only = is_read_only();
   commit(done);
   keep_bytes(done);
   const bool index_now = done.begins && unindexed_.size() > options_.unindexed_segments;
@@ -175,6 +176,9 @@ bool FileStore::take_turn() {
   if (roomy) shrink(*roomy);
   if (index_now) write_an_index();
   if (!done.given_up.empty()) give_up(done.given_up);
+  if (!done.definitions.empty()) definitions_.add(done.definitions);
+  if (!log_.has_unsynced()) definitions_.release();
+  if (was_read_only) listener_->writable_again();
   if (done.last_ticket > 0) written_ = done.last_ticket;
   listener_->written(written_);
   if (!log_.has_unsynced() && durable_ != written_) {
@@ -208,14 +212,14 @@ std::optional<WriteFailure> FileStore::write_batch(Batch& batch) {
     return failure;
   // The deletions are on the disk and stand. What cannot be overwritten now is, before a checkpoint
   // forgets which bodies they were.
-  if (!files_.erase(batch.erases))
-    unfinished_.insert(unfinished_.end(), batch.erases.begin(), batch.erases.end());
+  if (!batch.erases.empty()) erase(batch.erases, *batch.segment, batch.offset + batch.bytes.size());
   return {};
 }
 
 std::optional<WriteFailure> FileStore::begin_segment(Batch& batch) {
   if (log_.has_unsynced())
     if (auto synced = log_.sync(); !synced) return WriteFailure{synced.take_error(), true, false};
+  definitions_.release();
   if (auto erased = files_.erase(unfinished_); !erased)
     return WriteFailure{erased.take_error(), false, false};
   unfinished_.clear();
@@ -223,7 +227,7 @@ std::optional<WriteFailure> FileStore::begin_segment(Batch& batch) {
     return WriteFailure{kept.take_error(), false, false};
   auto created = log_.create_file(*batch.segment);
   const auto takes_reserve = [&](const auto& result) {
-    if (result || result.error().sys_errno != ENOSPC || !batch.makes_room || !use_reserve())
+    if (result || result.error().sys_errno != ENOSPC || !batch.makes_room || !reserve_.use())
       return false;
     batch.on_reserve = true;
     return true;
@@ -241,7 +245,7 @@ std::optional<WriteFailure> FileStore::begin_segment(Batch& batch) {
   // A file that stayed would take the little space there is, and so would that of the next attempt.
   if (!saved && !replaces) (void)vfs_.remove(SegmentFiles::data_name(batch.segment->id));
   if (!saved) return WriteFailure{saved.take_error(), false, replaces};
-  if (batch.on_reserve) restore_reserve();  // with what the segment has left of it
+  if (batch.on_reserve) reserve_.restore();  // with what the segment has left of it
   batch.file = std::move(created).value();
   return {};
 }
@@ -281,8 +285,13 @@ void FileStore::commit(Batch& batch) {
     weigh_folder();
     report_indexes();
     if (on_sealed) on_sealed();
+    uint64_t largest = 0, total = 0;
+    for (const auto& segment : state_.segments) {
+      largest = std::max(largest, segment->end);
+      total += segment->end;
+    }
+    reserve_.plan_room(largest, total);
   }
-  if (batch.begins) room_wanted_ = room_bytes();
   committed_end_ = batch.offset + batch.bytes.size();
   if (displaced_) return;  // a deletion: what is new is not admitted
   blocked_until_ns_ = 0;
@@ -346,7 +355,7 @@ bool FileStore::may_shrink(const Segment& segment) { return !segment.damaged && 
 
 // True if each sealed segment is cut to its records. Under a memory limit, segments end long before they are full.
 bool FileStore::cuts_segments() {
-  return options_.disk_limit != nullptr || options_.memory->limit != 0 || is_tight();
+  return options_.disk_limit != nullptr || options_.memory->limit != 0 || reserve_.is_tight();
 }
 
 // A segment of small messages reaches its number of records before it is full.
@@ -367,12 +376,13 @@ void FileStore::give_up(const std::vector<std::shared_ptr<Segment>>& segments) {
     std::string name = SegmentFiles::data_name(segment->id);
     (void)vfs_.remove(SegmentFiles::index_name(segment->id));
     // What was damaged is kept for somebody to look at.
+    may_have_damaged_files_ = may_have_damaged_files_ || segment->damaged;
     if (segment->damaged)
-      (void)vfs_.rename(name, name + ".damaged");
+      (void)vfs_.rename(name, name + SegmentFiles::kDamagedSuffix);
     else
       unneeded.push_back(std::move(name));
   }
-  recycle(unneeded);
+  reserve_.recycle(unneeded);
 }
 
 bool FileStore::sync_if_due() {
@@ -385,6 +395,7 @@ bool FileStore::sync_if_due() {
     listener_->failed(durable_ + 1, written_, synced.error());
     return true;
   }
+  definitions_.release();
   durable_ = written_;
   listener_->durable(durable_);
   return true;

@@ -3,6 +3,7 @@
 // It tries every second, so /healthz returns to 200 without a publish. After a message found no room, smaller ones that
 // fit are accepted, but /healthz stays at 503 until that size fits, or no message was refused for 30 seconds.
 #include <algorithm>
+#include <cerrno>
 
 #include "jetstream/store/file_store.h"
 
@@ -22,6 +23,7 @@ std::optional<Error> FileStore::fault() {
 // Files that are open are written to wherever they are now, so no write fails when the directory is removed.
 void FileStore::check_place() {
   const std::lock_guard turn(turn_mutex_);
+  erase({}, *written_to_, committed_end_);  // what has failed earlier
   std::vector<std::string> active;
   bool was_displaced = false;
   {
@@ -57,11 +59,22 @@ void FileStore::check_place() {
 // Without it the next start would find no stream. A cleaner of temporary files removes what was not changed for long.
 void FileStore::keep_checkpoint() {
   const std::vector<std::string> copies{"checkpoint.a", "checkpoint.b"};
-  if (vfs_.check_place(copies)) return;
+  if (!vfs_.check_place(copies)) renew_checkpoint();
+}
+
+void FileStore::renew_checkpoint() {
   const std::lock_guard lock(mutex_);
   if (failing_ || !pending_.empty()) return;
   must_roll_ = true;  // which writes both
   batch_for(0, false);
+}
+
+// A lack of descriptors or memory says nothing about the disk.
+void FileStore::note_unreadable(const Error& error) const {
+  const int number = error.sys_errno;
+  const bool is_shortage = number == EMFILE || number == ENFILE || number == ENOMEM;
+  if (error.code == Errc::io && number != 0 && !is_shortage && options_.on_unreadable)
+    options_.on_unreadable(error);
 }
 
 bool FileStore::is_short_of_room() const {

@@ -23,6 +23,7 @@ FileStore::FileStore(Vfs& vfs, Clock& clock, StoreListener& listener,
   files_.on_incomplete = [this] {
     if (on_sealed) on_sealed();
   };
+  files_.on_unreadable = [this](const Error& error) { note_unreadable(error); };
 }
 
 FileStore::~FileStore() = default;
@@ -34,7 +35,8 @@ Result<Stream*> FileStore::stream_of(StreamId id) {
 }
 
 Result<void> FileStore::admit(size_t bytes) {
-  if (blocked_until_ns_ != 0 && (displaced_ || clock_.monotonic_ns() < blocked_until_ns_))
+  if (blocked_until_ns_ != 0 &&
+      (displaced_ || is_read_only() || clock_.monotonic_ns() < blocked_until_ns_))
     return blocked_by_;
   uint64_t most = options_.pending_bytes;
   // Below the limit, the server keeps it by pausing publishers.
@@ -148,7 +150,7 @@ Result<Receipt> FileStore::create_stream(std::string_view name, const StreamSett
   record.ts_ns = clock_.wall_ns();
   record.subject = name;
   record.payload = encoded;
-  auto put = this->put(record);
+  auto put = put_definition(record);
   if (!put) return put;
   names_.emplace(name);
   id = record.stream;
@@ -165,7 +167,7 @@ Result<Receipt> FileStore::delete_stream(StreamId id) {
   record.seq = record.prev_seq = stream.value()->last_seq;
   record.ts_ns = clock_.wall_ns();
   const std::string name = stream.value()->name;
-  auto put = this->put(record);
+  auto put = put_definition(record);
   if (put) names_.erase(name);
   return put;
 }
@@ -379,6 +381,8 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
         return each.synced || (each.awaited && options_.sync_always);
       }))
     batch.wants_sync = true;
+  if (messages.front().copy != NewMessage::Copy::none && !group) [[unlikely]]
+    copy_message(batch, mark.bytes, id, messages.front());
   // Should this fail the next append removes them.
   if (stream.untrimmed) {
     if (stream.being_trimmed) return receipt;

@@ -14,7 +14,7 @@
 //
 // Recovery (recovery.cc):
 // 1. The newer valid checkpoint is read. If both copies are damaged, or one is of a later version, the start fails and
-//    nothing is changed.
+//    nothing is changed. Damaged definitions in the active segment are written again from their copies (definition_copies.h).
 // 2. Unless the mark says that the store was closed, the active segment is synced and its records are applied one by one.
 //    A record with a damaged body, or one that is missing between two others of its stream, is lost: its sequence is
 //    listed in the stream's state and reported. Records after the damage are kept.
@@ -49,6 +49,8 @@
 #include <unordered_set>
 
 #include "jetstream/store/commit_counts.h"
+#include "jetstream/store/definition_copies.h"
+#include "jetstream/store/disk_reserve.h"
 #include "jetstream/store/fair_mutex.h"
 #include "jetstream/store/file_snapshot.h"
 #include "jetstream/store/log_writer.h"
@@ -64,6 +66,7 @@
 
 namespace pipit::js::store {
 
+class RevocableFile;
 class SegmentCopy;
 
 struct FileStoreOptions {
@@ -92,6 +95,10 @@ struct FileStoreOptions {
   // The most that streams may hold, in bytes as they count them; it may be raised at any time. The size of the folder
   // follows from it (disk_limit.cc). Null: no limit.
   const std::atomic<int64_t>* disk_limit = nullptr;
+  bool copies_definitions = true;  // off only where the files are in memory
+  // [any thread, perhaps under the store's lock] Called when the disk answers a read of stored data with an error. The messages
+  // do not count as lost, because the error may pass.
+  std::function<void(const Error&)> on_unreadable = {};
 };
 
 // What open() found.
@@ -102,8 +109,17 @@ struct RecoveryReport {
   uint64_t erased_bodies = 0;  // not readable either, because a deletion has overwritten them
   uint64_t missing_segments = 0;
   uint32_t damaged_checkpoints = 0;
+  uint32_t repaired_definitions = 0;
   bool damaged_tail = false;  // sequences jump: some may have been given out already
   bool cut_batch = false;     // the process died while it wrote; nothing of that was acknowledged
+};
+
+// For a store that is opened before its user is ready, or without one.
+class NoListener final : public StoreListener {
+  void written(Ticket) override {}
+  void durable(Ticket) override {}
+  void failed(Ticket, Ticket, const Error&) override {}
+  void lost(StreamId, SequenceRange) override {}
 };
 
 class FileStore final : public Store {
@@ -124,6 +140,8 @@ class FileStore final : public Store {
   Result<void> count_bytes(StreamId id, std::atomic<uint64_t>* of_owner) override;
   bool holds_more(uint64_t bytes) override;
   Result<std::vector<SequenceRange>> lost(StreamId id) override;
+  std::vector<MessageCopy> copies(StreamId id) override;
+  void set_copy(StreamId id, const StoredMessage& message) override;
   Result<uint64_t> subject_count(StreamId id) override;
   Result<Receipt> append(StreamId id, const NewMessage& message) override;
   Result<Receipt> append_all(StreamId id, std::span<const NewMessage> messages) override;
@@ -136,10 +154,9 @@ class FileStore final : public Store {
   }
   Result<Receipt> skip(StreamId id, uint64_t seq, int64_t ts_ns) override;
   Result<Receipt> remove(StreamId id, SequenceRange range, bool erase) override;
+  std::optional<Error> erase_fault() override;
   Result<Receipt> purge(StreamId id, const SubjectFilter& filter, uint64_t below,
                         uint64_t keep) override;
-  Result<Receipt> purge_range(StreamId id, const SubjectFilter& filter,
-                              SequenceRange range) override;
   Result<Receipt> roll_up(StreamId id, const SubjectFilter& filter, uint64_t seq) override;
   Result<std::unique_ptr<Snapshot>> snapshot(StreamId id) override;
   Result<StoredMessage> read(StreamId id, uint64_t seq) override;
@@ -183,7 +200,7 @@ class FileStore final : public Store {
   // [any thread] Writes the index of a segment that was sealed, which is in memory until then.
   // False: there is none, or it could not be written.
   bool write_an_index();
-  // [one thread at a time] Looks through a segment whose index, made again, has fewer messages than
+  // [any thread] Looks through a segment whose index, made again, has fewer messages than
   // there were, for those that damage took. False: there is none.
   bool find_missing();
   // [one thread at a time] Makes missing Bloom filters, for about as many messages as a segment has, and frees the filters
@@ -228,6 +245,7 @@ class FileStore final : public Store {
     // The last sequence of each stream in it, which may have been deleted meanwhile, and come back.
     std::map<std::shared_ptr<Stream>, uint64_t> touched;
     std::vector<Erase> erases;
+    std::string definitions;  // entries for DefinitionCopies
     bool in_flight = false, wants_sync = false;
     bool makes_room = false;           // it deletes something, or ends the life of deleted segments
     bool on_reserve = false;           // its segment was begun in the space of the file `reserve`
@@ -312,8 +330,8 @@ class FileStore final : public Store {
   auto ask_in_time(StreamId id, const Question& question)
       -> decltype(question(std::declval<Stream&>(), Patience::now));
   // All of the purges; only if the stream has come as far as `reached`.
-  Result<Receipt> purge_since(StreamId id, const SubjectFilter& filter, SequenceRange range,
-                              uint64_t keep, uint64_t reached);
+  Result<Receipt> purge_through(StreamId id, const SubjectFilter& filter, uint64_t last,
+                                uint64_t keep, uint64_t reached);
   Result<uint64_t> keep_from(StreamId id, const SubjectFilter& filter, uint64_t through,
                              uint64_t keep, std::optional<uint64_t> matching);
   Result<StoredMessage> fetch(std::unique_lock<FairMutex> lock, StreamId id,
@@ -371,24 +389,18 @@ class FileStore final : public Store {
   std::vector<std::shared_ptr<Segment>> choose_for_space(uint64_t room,
                                                          const IsUsable& is_usable) const;
   Result<void> copy(SegmentCopy& rewrite);
-  void adopt(SegmentCopy& rewrite);
+  bool adopt(SegmentCopy& rewrite);
   void drop_copy(const SegmentCopy& rewrite);
   bool roll_for_space();
 
-  // space.cc
-  bool keep(const char* name, uint64_t size);
-  uint64_t reserve_bytes() const;
-  uint64_t room_bytes() const;
-  void shorten_to(const std::string& name, uint64_t size);
-  void shorten_reserves();
-  void keep_reserve(bool at_start);
-  bool free_file(const std::string& name);
-  bool use_reserve();
-  void restore_reserve();
-  bool is_tight();
-  uint64_t file_size(const std::string& name);
-  Result<std::shared_ptr<File>> open_copy(const std::string& name, uint64_t size);
-  void recycle(const std::vector<std::string>& names);
+  // definitions.cc, with the lock
+  Result<Receipt> put_definition(Record& record);
+  void copy_record(Batch& batch, size_t at) const;
+  void copy_message(Batch& batch, size_t at, StreamId id, const NewMessage& message) const;
+
+  // erasure.cc, with the turn lock
+  void erase(std::span<const Erase> erases, const Segment& active, uint64_t active_end);
+  Result<void> erase_copies(const Segment& active, uint64_t active_end);
 
   // disk_limit.cc, with the lock
   void weigh_folder();
@@ -408,7 +420,11 @@ class FileStore final : public Store {
 
   // faults.cc
   void keep_checkpoint();
+  void renew_checkpoint();
   bool is_short_of_room() const;  // with the lock
+  // With the lock. Then changes are refused at once, until try_again() has found the disk writable.
+  bool is_read_only() const { return blocked_until_ns_ != 0 && forbids_writes(blocked_by_); }
+  void note_unreadable(const Error& error) const;
   bool probe(uint64_t size, uint64_t besides);
   bool try_again();
 
@@ -427,10 +443,13 @@ class FileStore final : public Store {
   std::atomic<bool> waits_for_space_{
       false};  // publishers pause until tidy() has made the folder smaller
   std::atomic<uint64_t> checkpoint_bytes_{0};
-  std::atomic<bool> reserve_used_{false};  // the file `reserve` was used and is not restored yet
-  std::atomic<uint64_t> room_wanted_{
-      0};                           // the size of the file `room`, by the segments that there are
   std::atomic<uint64_t> moved_{0};  // as take_moved() returns it
+
+  DiskReserve reserve_{
+      vfs_,
+      {options_.segment_bytes, options_.disk_limit != nullptr, [this] { return segment_bytes(); },
+       [this] { return checkpoint_bytes_.load(); }}};
+  DefinitionCopies definitions_{vfs_};
 
   FairMutex mutex_;
   SegmentFiles files_;
@@ -483,10 +502,20 @@ class FileStore final : public Store {
     uint64_t after = 0;    // the segment that was looked at last; 0: no round is on
     int64_t ended_ns = 0;  // the last round, or when the store was made
   } scrub_;
+  // The copy that tidy() is writing.
+  struct {
+    SegmentCopy* rewrite = nullptr;  // null: there is none
+    std::shared_ptr<RevocableFile> file;
+    bool has_old_records = false;  // the file may have held a released segment
+  } copying_;
+  std::optional<Error> erase_fault_;
 
   std::mutex turn_mutex_;  // of the rest; taken before mutex_
   LogWriter log_{vfs_, clock_, options_.sync_interval_ns};
   std::vector<Erase> unfinished_;  // bodies still to be overwritten
+  std::vector<Erase> unswept_;     // messages that other files may still have
+  uint64_t wiped_through_ = 0;     // segments up to this id have nothing after their records
+  bool may_have_damaged_files_ = true;
   Ticket written_ = 0, durable_ = 0;
 };
 

@@ -208,24 +208,13 @@ Result<Receipt> MemoryStore::remove(StreamId id, SequenceRange range, bool erase
 
 Result<Receipt> MemoryStore::purge(StreamId id, const SubjectFilter& filter, uint64_t below,
                                    uint64_t keep) {
-  return purge(id, filter, {0, below - 1}, keep);  // 0: the highest number there is
-}
-
-Result<Receipt> MemoryStore::purge_range(StreamId id, const SubjectFilter& filter,
-                                         SequenceRange range) {
-  return purge(id, filter, range, 0);
-}
-
-Result<Receipt> MemoryStore::purge(StreamId id, const SubjectFilter& filter, SequenceRange range,
-                                   uint64_t keep) {
   constexpr size_t kRemovedAtOnce = 1024;
-  MemoryStream::Listing listing{range.first, range.last, ~size_t{0}};
-  std::deque<uint64_t> matching;  // not removed yet
+  MemoryStream::Listing listing{0, below - 1, ~size_t{0}};  // below 0: the highest number there is
+  std::deque<uint64_t> matching;                            // not removed yet
   uint64_t removed = 0;
   bool more = true;
   // Then the messages that are kept need not be listed.
-  const bool keeps_newest = keep > 0 && filter.literal.empty() && !filter.matches &&
-                            range == SequenceRange{0, ~uint64_t{0}};
+  const bool keeps_newest = keep > 0 && filter.literal.empty() && !filter.matches && below == 0;
   PIPIT_TRY(ask(id, [&](MemoryStream& stream) {
     if (keeps_newest) {
       for (size_t i = 0; i < kRemovedAtOnce && stream.messages.size() > keep; ++i, ++removed)

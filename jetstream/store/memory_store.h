@@ -48,8 +48,6 @@ class MemoryStore final : public Store {
   Result<Receipt> remove(StreamId id, SequenceRange range, bool erase) override;
   Result<Receipt> purge(StreamId id, const SubjectFilter& filter, uint64_t below,
                         uint64_t keep) override;
-  Result<Receipt> purge_range(StreamId id, const SubjectFilter& filter,
-                              SequenceRange range) override;
   Result<std::unique_ptr<Snapshot>> snapshot(StreamId id) override;
   Result<StoredMessage> read(StreamId id, uint64_t seq) override;
   Result<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) override;
@@ -101,8 +99,6 @@ class MemoryStore final : public Store {
   // Piece by piece: calls `piece` with the stream as long as that says that there is more.
   template <class Piece>
   Result<void> ask(StreamId id, const Piece& piece);
-  Result<Receipt> purge(StreamId id, const SubjectFilter& filter, SequenceRange range,
-                        uint64_t keep);
 
   Clock& clock_;
   CountedBytes& counted_;

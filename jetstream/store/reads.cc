@@ -133,6 +133,7 @@ Result<StoredMessage> FileStore::fetch(std::unique_lock<FairMutex> lock, StreamI
           if (on_pending) on_pending();
         }
       }
+      note_unreadable(message.error());
       return message;
     }
     at = *again.value();

@@ -168,6 +168,20 @@ std::optional<ParsedRecord> read_record_but_for_a_bit(Bytes bytes, const Segment
   return read_record(bytes_of(mended), format, offset);
 }
 
+std::optional<ParsedRecord> read_body_but_for_a_bit(Bytes bytes, const SegmentFormat& format,
+                                                    uint64_t offset, std::string& mended) {
+  if (bytes.size() > 8U << 10) return {};
+  mended.assign(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  for (size_t bit = 0; bit < 8 * mended.size(); ++bit) {
+    char& flipped = mended[bit / 8];
+    flipped = static_cast<char>(flipped ^ 1 << bit % 8);
+    if (auto parsed = read_record(bytes_of(mended), format, offset); parsed && parsed->body_good)
+      return parsed;
+    flipped = static_cast<char>(flipped ^ 1 << bit % 8);
+  }
+  return {};
+}
+
 std::optional<Erasure> erasure_of(Bytes bytes, const SegmentFormat& format, uint64_t offset,
                                   uint32_t counted) {
   std::string mended;

@@ -164,6 +164,11 @@ std::optional<ParsedRecord> read_record(Bytes bytes, const SegmentFormat& format
 std::optional<ParsedRecord> read_record_but_for_a_bit(Bytes bytes, const SegmentFormat& format,
                                                       uint64_t offset, std::string& mended);
 
+// The same for one flipped bit in the long body of the record that `bytes` is. The cost rises with the square of the size, so
+// it gives nothing for more than 8 KiB.
+std::optional<ParsedRecord> read_body_but_for_a_bit(Bytes bytes, const SegmentFormat& format,
+                                                    uint64_t offset, std::string& mended);
+
 // The writes that erase a message and keep its header valid, so a scan still finds the next record. The new checksum
 // has to be on the disk before the body is overwritten.
 struct Erasure {

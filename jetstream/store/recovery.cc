@@ -71,13 +71,10 @@ Result<void> take_index(State& state, IndexBuilder& builder) {
   return {};
 }
 
-// Who is to listen may need the store to be ready for it.
-class Nobody final : public StoreListener {
-  void written(Ticket) override {}
-  void durable(Ticket) override {}
-  void failed(Ticket, Ticket, const Error&) override {}
-  void lost(StreamId, SequenceRange) override {}
-};
+// A full or read-only disk leaves the store readable, and the store tries again later.
+bool only_refuses_writes(const Error& error) {
+  return error.sys_errno == ENOSPC || error.sys_errno == EROFS;
+}
 
 }  // namespace
 
@@ -86,7 +83,7 @@ Result<std::unique_ptr<FileStore>> FileStore::open(Vfs& vfs, Clock& clock, Store
   // A damaged index is made again where it is met, and whoever was in the middle of it fails: one
   // attempt each.
   constexpr int kAttempts = 1000;
-  Nobody nobody;
+  NoListener nobody;  // the listener may need the store to be ready for it
   for (int attempt = 1;; ++attempt) {
     std::unique_ptr<FileStore> store(new FileStore(vfs, clock, nobody, options));
     auto recovered = store->recover();
@@ -116,7 +113,7 @@ Result<void> FileStore::recover() {
   // full disk the next checkpoint does that, before any record of format 2 counts (I3).
   if (loaded.value().has_older_version)
     if (auto saved = save_checkpoint(vfs_, *loaded.value().checkpoint);
-        !saved && saved.error().sys_errno != ENOSPC)
+        !saved && !only_refuses_writes(saved.error()))
       return saved;
 
   // What is listed and not there is lost; all else goes on.
@@ -146,8 +143,12 @@ Result<void> FileStore::recover() {
   if (options_.memory->limit != 0)
     for (const auto& segment : state_.segments)
       if (segment != active)
-        segment->index_bytes = file_size(SegmentFiles::index_name(segment->id)) *
+        segment->index_bytes = size_of_file(vfs_, SegmentFiles::index_name(segment->id)) *
                                (segment->format.version == 1 ? 1 : kIndexMemoryFactor);
+
+  const auto repaired = definitions_.load(*active, true);
+  if (!repaired) return repaired.error();
+  report_.repaired_definitions = repaired.value();
 
   std::set<StreamId> changed;  // their settings, since the checkpoint or just before
   for (const auto& [id, stream] : state_.streams)
@@ -159,6 +160,7 @@ Result<void> FileStore::recover() {
     jump_sequences(*active, kSegmentHeader);
   }
   settle_files(names.value());
+  definitions_.keep_only([this](StreamId id) { return state_.streams.contains(id); });
   number_ = 0;
   written_to_ = active;
   committed_end_ = active->end;
@@ -181,12 +183,11 @@ Result<void> FileStore::recover() {
   };
   Batch batch = begin();
   while (auto failure = write_batch(batch)) {
-    if (failure->error.sys_errno != ENOSPC) return failure->error;
+    if (!only_refuses_writes(failure->error)) return failure->error;
     const uint64_t capacity = batch.segment->capacity;
     pending_.push_front(std::move(batch));
     fail_all(*failure);
-    // A full disk: readable, and the next call tries again.
-    if (next_capacity() >= capacity) return {};
+    if (is_read_only() || next_capacity() >= capacity) return {};
     batch = begin();
   }
   {
@@ -195,7 +196,8 @@ Result<void> FileStore::recover() {
   }
   if (options_.disk_limit != nullptr ? may_shrink(*active) : is_roomy(*active)) shrink(*active);
   give_up(batch.given_up);
-  shorten_reserves();
+  reserve_.shorten();
+  erase({}, *written_to_, committed_end_);
   // A large index that the disk could not sort is freed before anything else needs memory.
   if (active->index_bytes > 2 * options_.index_bytes) write_an_index();
   std::unique_lock lock(mutex_);
@@ -246,7 +248,8 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
   auto file = vfs_.open(SegmentFiles::data_name(segment.id), Vfs::Mode::existing);
   if (!file) return file.take_error();
   // What is in the kernel's cache only is to be counted as committed: it has to be on the disk.
-  PIPIT_TRY(file.value()->sync());
+  if (auto synced = file.value()->sync(); !synced && synced.error().sys_errno != EROFS)
+    return synced;
   auto opened = FileWindow::open(std::move(file), segment.capacity);
   if (!opened) return opened.take_error();
   FileWindow& view = opened.value();
@@ -320,7 +323,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
         auto place = state_.next_match(*stream, {}, first, through);
         while (place && place.value()) {
           erases.push_back({place.value()->part->segment, place.value()->index.offset,
-                            place.value()->index.bytes});
+                            place.value()->index.bytes, record.stream, place.value()->index.seq});
           place = state_.next_match(*stream, {}, place.value()->index.seq + 1, through);
         }
         if (!place) return place.take_error();
@@ -355,7 +358,8 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
       if (std::find(known.begin(), known.end(), range) == known.end())
         lost_.emplace_back(id, range);
     }
-  return files_.erase(erases);
+  unfinished_ = unswept_ = std::move(erases);  // the next segment begins only after that
+  return {};
 }
 
 void FileStore::jump_sequences(const Segment& segment, uint64_t damage_begin) {
@@ -382,10 +386,11 @@ void FileStore::settle_files(const std::vector<std::string>& names) {
   // A good checkpoint names everything that counts: the rest was given up, or never begun.
   for (const std::string& name : names)
     if ((name.ends_with(".seg") || name.ends_with(".idx") ||
-         name.ends_with(IndexBuilder::kScratchSuffix) || name.starts_with(kPlacePrefix)) &&
+         name.ends_with(IndexBuilder::kScratchSuffix) || name.starts_with(kPlacePrefix) ||
+         name == DefinitionCopies::kFreshName) &&
         !known.contains(name))
       (void)vfs_.remove(name);
-  keep_reserve(true);
+  reserve_.replenish(true);
 }
 
 }  // namespace pipit::js::store

@@ -35,7 +35,7 @@ Result<Receipt> FileStore::put_removals(Stream& stream, const std::vector<Sequen
       while (place && place.value()) {
         ++place.value()->part->segment->erased;
         erases.push_back({place.value()->part->segment, place.value()->index.offset,
-                          place.value()->index.bytes});
+                          place.value()->index.bytes, stream.id, place.value()->index.seq});
         place = state_.next_match(stream, {}, place.value()->index.seq + 1, ranges[i].last);
       }
       if (!place) return place.take_error();
@@ -64,6 +64,8 @@ Result<Receipt> FileStore::remove(StreamId id, SequenceRange range, bool erase) 
     return looked.take_error();
   if (found.empty()) return no_such_message();
   const std::lock_guard lock(mutex_);
+  // Consumers would repeat their deletions after each failure, without an end.
+  if (is_read_only()) return blocked_by_;
   auto stream = stream_of(id);
   if (!stream) return stream.take_error();
   auto first = state_.next_match(*stream.value(), {}, range.first, range.last);
@@ -74,20 +76,15 @@ Result<Receipt> FileStore::remove(StreamId id, SequenceRange range, bool erase) 
 
 Result<Receipt> FileStore::purge(StreamId id, const SubjectFilter& filter, uint64_t below,
                                  uint64_t keep) {
-  return purge_since(id, filter, {0, below - 1}, keep, 0);  // 0: the highest number there is
-}
-
-Result<Receipt> FileStore::purge_range(StreamId id, const SubjectFilter& filter,
-                                       SequenceRange range) {
-  return purge_since(id, filter, range, 0, 0);
+  return purge_through(id, filter, below - 1, keep, 0);  // 0: the highest number there is
 }
 
 Result<Receipt> FileStore::roll_up(StreamId id, const SubjectFilter& filter, uint64_t seq) {
-  return purge_since(id, filter, {0, seq - 1}, 0, seq);
+  return purge_through(id, filter, seq - 1, 0, seq);
 }
 
-Result<Receipt> FileStore::purge_since(StreamId id, const SubjectFilter& filter,
-                                       SequenceRange range, uint64_t keep, uint64_t reached) {
+Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filter, uint64_t last,
+                                         uint64_t keep, uint64_t reached) {
   uint64_t through = 0, taken_back = 0;
   const bool all = filter.literal.empty() && !filter.matches;
   std::optional<uint64_t> matching;  // if it is known without a search
@@ -99,11 +96,10 @@ Result<Receipt> FileStore::purge_since(StreamId id, const SubjectFilter& filter,
     if (stream.value()->last_seq < reached) return no_such_message();
     receipt.ticket = receipt.through = next_ticket_ - 1;
     taken_back = taken_back_;
-    through = std::min(range.last, stream.value()->last_seq);
+    through = std::min(last, stream.value()->last_seq);
     if (stream.value()->messages == 0 || through == 0) return receipt;
     if (all && through == stream.value()->last_seq) matching = stream.value()->messages;
-    if (matching && keep == 0 && range.first == 0)
-      return put_removals(*stream.value(), {{0, through}}, false, reached);
+    if (matching && keep == 0) return put_removals(*stream.value(), {{0, through}}, false, reached);
   }
   if (keep > 0) {
     auto end = keep_from(id, filter, through, keep, matching);
@@ -111,7 +107,7 @@ Result<Receipt> FileStore::purge_since(StreamId id, const SubjectFilter& filter,
     if (end.value() == 0) return receipt;
     through = end.value() - 1;
   }
-  for (uint64_t from = range.first; from <= through;) {
+  for (uint64_t from = 0; from <= through;) {
     std::vector<IndexEntry> found;
     auto resume = search(id, filter, {from, through}, kPurgedAtOnce, found);
     if (!resume) return resume.take_error();

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "jetstream/store/checkpoint.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/segment_scan.h"
 
@@ -68,11 +69,18 @@ bool FileStore::scrub() {
     scrub_.after = segment ? segment->id : 0;
     if (!segment) scrub_.ended_ns = clock_.wall_ns();
     keep_scrub();
-    if (!segment) return false;
-    end = segment->end;
-    auto opened = files_.data(*segment);
-    if (!opened) return true;
-    file = opened.value();
+    if (segment) {
+      end = segment->end;
+      auto opened = files_.data(*segment);
+      if (!opened) return note_unreadable(opened.error()), true;
+      file = opened.value();
+    }
+  }
+  if (!segment) {
+    // A quiet server may keep its checkpoint for so long that both copies get damage.
+    if (const auto loaded = load_checkpoint(vfs_); !loaded || loaded.value().damaged > 0)
+      renew_checkpoint();
+    return false;
   }
   FileWindow bytes(file, end);
   moved_ += end;
@@ -83,7 +91,7 @@ bool FileStore::scrub() {
         scan.parsed().record.kind == RecordKind::message)
       good[scan.parsed().record.stream].insert(
           {scan.parsed().record.seq, scan.parsed().record.seq});
-  if (bytes.has_failed()) return true;
+  if (bytes.has_failed()) return note_unreadable(bytes.status().error()), true;
 
   std::vector<std::pair<StreamId, SequenceRange>> parts;
   {

@@ -3,6 +3,7 @@
 //
 // One thread, without the store's lock unless a method says otherwise: sealed segments change only by erasure.
 #pragma once
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -52,6 +53,12 @@ class SegmentCopy {
   Result<void> save_index();
   // [with the lock] Makes the parts of the new segment, without what was deleted during the copy.
   Result<void> make_parts();
+
+  // [with the lock] True if a message of a source was erased since the choice. The copy may have it, or take it for damaged.
+  bool is_outdated() const {
+    return std::ranges::any_of(
+        sources, [](const Source& each) { return each.segment->erased != each.erased; });
+  }
 
   std::vector<Source> sources;
   std::map<StreamId, Target> targets;

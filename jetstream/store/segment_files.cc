@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cstdio>
 #include <list>
 #include <memory>
@@ -24,6 +25,21 @@ std::string name_of(uint64_t id, const char* kind) {
 
 Error would_wait() { return {Errc::timeout, 0, "store", "it would have to wait for the disk"}; }
 Error damaged(const char* what) { return {Errc::io, 0, "store", what}; }
+
+// Stands for an index file that the disk cannot create, so that the index is made in memory.
+class RefusedFile final : public File {
+ public:
+  explicit RefusedFile(Error why) : why_(std::move(why)) {}
+  Result<size_t> read(std::span<std::byte>, uint64_t) override { return size_t{0}; }
+  Result<size_t> write(std::span<const std::byte>, uint64_t) override { return why_; }
+  Result<void> sync() override { return why_; }
+  Result<void> allocate(uint64_t) override { return why_; }
+  Result<void> truncate(uint64_t) override { return why_; }
+  Result<uint64_t> size() override { return uint64_t{0}; }
+
+ private:
+  const Error why_;
+};
 
 IndexedParts to_be_indexed(const LiveParts& parts) {
   IndexedParts views;
@@ -91,7 +107,11 @@ Result<std::shared_ptr<Index>> SegmentFiles::index(const std::shared_ptr<Segment
         // A segment may be given up while it is copied. It must not get an index file again then.
         if (auto records = vfs_.open(data_name(segment->id), Vfs::Mode::existing); !records)
           return records.take_error();
+        const bool is_missing = file.error().sys_errno == ENOENT;
         file = vfs_.open(index_name(segment->id), Vfs::Mode::create);
+        if (!file && is_missing &&
+            (forbids_writes(file.error()) || file.error().sys_errno == ENOSPC))
+          file = std::shared_ptr<File>(std::make_shared<RefusedFile>(file.take_error()));
       }
       if (!file) return file.take_error();
       auto index = IndexFile::open(
@@ -135,6 +155,7 @@ Result<std::string> SegmentFiles::rebuild(const Segment& segment,
     for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;)
       if (found == SegmentScan::Found::record && scan.parsed().record.kind == RecordKind::message)
         PIPIT_TRY(sink.add(scan.parsed().record, scan.offset(), scan.parsed().counted));
+    if (bytes.value().has_failed() && on_unreadable) on_unreadable(bytes.value().status().error());
     return bytes.value().status();
   };
   IndexBuilder builder(vfs_, segment, build_bytes_, file);
@@ -201,33 +222,40 @@ Result<MessageView> SegmentFiles::message_in(Bytes bytes, const SegmentFormat& f
 
 Result<void> SegmentFiles::erase(std::vector<Erase> all) {
   std::ranges::stable_sort(all, {}, [](const Erase& each) { return each.segment->id; });
-  std::span erases(all);
-  while (!erases.empty()) {
-    const Segment& segment = *erases.front().segment;
-    auto opened = data(segment);
-    if (!opened) return opened.take_error();
-    File& file = *opened.value();
-    std::vector<Erasure> bodies;
-    bool has_new_checksums = false;
-    for (; !erases.empty() && erases.front().segment.get() == &segment;
-         erases = erases.subspan(1)) {
-      std::array<std::byte, kMostChecked> bytes;
-      auto n = read_all(file, bytes, erases.front().offset);
-      if (!n) return n.take_error();
-      const auto erasure = erasure_of(std::span(bytes).first(n.value()), segment.format,
-                                      erases.front().offset, erases.front().counted);
-      if (!erasure) continue;
-      bodies.push_back(*erasure);
-      if (erasure->checksum_at == 0) continue;
-      PIPIT_TRY(write_all(file, bytes_of(raw_bytes(erasure->checksum)), erasure->checksum_at));
-      has_new_checksums = true;
-    }
-    if (has_new_checksums) PIPIT_TRY(file.sync());
-    for (const Erasure& body : bodies)
-      PIPIT_TRY(write_all(file, bytes_of(std::string(body.body_size, '\0')), body.body_at));
-    PIPIT_TRY(file.sync());
+  for (auto first = all.begin(); first != all.end();) {
+    const Segment& segment = *first->segment;
+    const auto end = std::find_if(
+        first, all.end(), [&segment](const Erase& each) { return each.segment.get() != &segment; });
+    // The file that is open already may be so only for reading, or may have lost its name.
+    auto file = vfs_.open(data_name(segment.id), Vfs::Mode::existing);
+    if (!file) file = data(segment);
+    if (!file) return file.take_error();
+    PIPIT_TRY(erase(*file.value(), segment.format, {first, end}));
+    first = end;
   }
   return {};
+}
+
+Result<void> SegmentFiles::erase(File& file, const SegmentFormat& format,
+                                 std::span<const Erase> erases) {
+  std::vector<Erasure> bodies;
+  bool has_new_checksums = false;
+  for (const Erase& each : erases) {
+    std::array<std::byte, kMostChecked> bytes;
+    auto n = read_all(file, bytes, each.offset);
+    if (!n) return n.take_error();
+    const auto erasure =
+        erasure_of(std::span(bytes).first(n.value()), format, each.offset, each.counted);
+    if (!erasure) continue;
+    bodies.push_back(*erasure);
+    if (erasure->checksum_at == 0) continue;
+    PIPIT_TRY(write_all(file, bytes_of(raw_bytes(erasure->checksum)), erasure->checksum_at));
+    has_new_checksums = true;
+  }
+  if (has_new_checksums) PIPIT_TRY(file.sync());
+  for (const Erasure& body : bodies)
+    PIPIT_TRY(write_all(file, bytes_of(std::string(body.body_size, '\0')), body.body_at));
+  return file.sync();
 }
 
 void SegmentFiles::add_to_index(LiveParts& parts, const ParsedRecord& parsed, uint64_t offset) {

@@ -20,11 +20,14 @@ namespace pipit::js::store {
 struct Erase {
   std::shared_ptr<Segment> segment;
   uint32_t offset = 0, counted = 0;  // as in its IndexEntry
+  StreamId stream = 0;
+  uint64_t seq = 0;
 };
 
 class SegmentFiles {
  public:
   static constexpr size_t kOpenMax = 64;
+  static constexpr const char* kDamagedSuffix = ".damaged";  // of a released segment with damage
 
   // The sizes are those of FileStoreOptions.
   SegmentFiles(Vfs& vfs, size_t cache_bytes, size_t build_bytes, bool verify)
@@ -41,6 +44,8 @@ class SegmentFiles {
   void counted(const std::shared_ptr<Segment>& segment);
   // Called when one is noted, with the store's lock or without. Set before the first call.
   std::function<void()> on_incomplete;
+  // The same, when an index cannot be made again because its segment cannot be read.
+  std::function<void(const Error&)> on_unreadable;
 
   // Messages that are neighbours in the file, by one read that does not wait. Those before the first
   // that is damaged; null: that is the first, or they are not in memory. Requires: they rise, there is
@@ -52,6 +57,8 @@ class SegmentFiles {
                              Patience patience = Patience::wait) const;
   // Overwrites these messages with zeros, and syncs that. It can be repeated after a failure or a crash.
   Result<void> erase(std::vector<Erase> all);
+  // The same for records of one file.
+  static Result<void> erase(File& file, const SegmentFormat& format, std::span<const Erase> erases);
   // Adds a message that a scan of its segment has found to the index of its stream.
   static void add_to_index(LiveParts& parts, const ParsedRecord& parsed, uint64_t offset);
   // A sync is needed only for an index that cannot be made again from the records.

@@ -84,6 +84,15 @@ bool SegmentScan::record_at(uint64_t position) {
   const auto parsed = bytes_.record_at(position, format_, verify_);
   if (!parsed || parsed->record.batch < number_) return false;
   parsed_ = *parsed;
+  if (parsed_.body_good || parsed_.record.kind != RecordKind::stream_put) return true;
+  // Earlier releases have kept no second copy of a stream's definition.
+  const Bytes there = bytes_.at(position, to_size(parsed_.end));
+  if (there.size() < parsed_.end) return true;
+  if (const auto mended =
+          read_body_but_for_a_bit(there.first(to_size(parsed_.end)), format_, position, mended_)) {
+    parsed_ = *mended;
+    has_bad_header_ = true;
+  }
   return true;
 }
 

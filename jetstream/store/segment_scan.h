@@ -33,7 +33,7 @@ class SegmentScan {
   const ParsedRecord& parsed() const {
     return parsed_;
   }  // of `record`; until `bytes` is read again
-  bool has_bad_header() const { return has_bad_header_; }  // by one bit
+  bool has_bad_header() const { return has_bad_header_; }  // or definition, by one bit
   uint64_t offset() const { return offset_; }              // of what was found
   uint64_t damage_end() const { return position_; }        // of `damage`: [offset, damage_end)
 

@@ -26,6 +26,7 @@
 #include <functional>
 #include <limits>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -92,12 +93,21 @@ struct NewMessage {
   // An older message of this subject, which is deleted in the same step and makes room in place of those that max_msgs or
   // max_msgs_per_subject would remove. 0, or one that is gone: none.
   uint64_t replaces = 0;
+  // For a message that defines something, and is appended alone. With `keep`, a store on a disk has a second copy of it until
+  // the next such message of its subject; see Store::copies(). `drop` ends that copy. Erasure does not reach copies.
+  enum class Copy : uint8_t { none, keep, drop };
+  Copy copy = Copy::none;
 };
 
 struct StoredMessage {
   uint64_t seq = 0;
   int64_t ts_ns = 0;
   std::string subject, headers, payload;
+};
+
+struct MessageCopy {
+  StoredMessage message;   // without time and headers
+  bool is_needed = false;  // the original was not deleted, and is lost or cannot be read
 };
 
 struct Due {
@@ -155,6 +165,8 @@ class StoreListener {
   // `why` is not null: the next start would not find the files of the store, so it stores no more messages. Null: the
   // files are back, and the store accepts messages again.
   virtual void displaced([[maybe_unused]] const Error* why) {}
+  // The disk was read-only, and takes writes again. Changes that were refused meanwhile can be repeated.
+  virtual void writable_again() {}
 };
 
 // A stream as it was at one moment, for readers of many messages: what is replaced or deleted
@@ -203,6 +215,12 @@ class Store {
   virtual bool holds_more(uint64_t bytes) = 0;
   // What damage took, never a limit or a deletion.
   virtual Result<std::vector<SequenceRange>> lost(StreamId id) = 0;
+  // The second copies of the stream's messages; see NewMessage::copy. A crash or an earlier release may have left some missing or
+  // outdated, so the caller compares them with the messages, and corrects them with set_copy().
+  virtual std::vector<MessageCopy> copies([[maybe_unused]] StreamId id) { return {}; }
+  // Makes a stored message the copy of its subject. An empty payload drops that copy.
+  virtual void set_copy([[maybe_unused]] StreamId id,
+                        [[maybe_unused]] const StoredMessage& message) {}
   // How many subjects have a message. Cheap if only some hundred subjects came or went since it was last
   // asked; else it looks at every subject.
   virtual Result<uint64_t> subject_count(StreamId id) = 0;
@@ -225,15 +243,14 @@ class Store {
   // Moves the last sequence up to `seq` without a message: gaps of a mirror, messages of no
   // interest. `ts_ns` becomes the last time; 0: that stays.
   virtual Result<Receipt> skip(StreamId id, uint64_t seq, int64_t ts_ns) = 0;
-  // Deletes the messages of these sequences that there are. `erase` also overwrites their bytes on
-  // the disk, before the ticket is durable unless the disk fails just then.
+  // Deletes the messages of these sequences that there are. `erase` also removes their headers and
+  // payloads from all files, before the ticket is written, unless erase_fault() says otherwise.
   virtual Result<Receipt> remove(StreamId id, SequenceRange range, bool erase) = 0;
+  // Why a file may still have a message that was erased. The store keeps trying to overwrite it.
+  virtual std::optional<Error> erase_fault() { return {}; }
   // Deletes messages before `below` (0: no bound) that the filter takes, but the newest `keep`.
   virtual Result<Receipt> purge(StreamId id, const SubjectFilter& filter, uint64_t below,
                                 uint64_t keep) = 0;
-  // Deletes the messages of these sequences that the filter takes.
-  virtual Result<Receipt> purge_range(StreamId id, const SubjectFilter& filter,
-                                      SequenceRange range) = 0;
   // Deletes messages before `seq` that the filter takes, in favour of that one: none if its batch
   // has failed. For who appended it, before anybody else appends.
   virtual Result<Receipt> roll_up(StreamId id, const SubjectFilter& filter, uint64_t seq) {

@@ -2,8 +2,10 @@
 // for damage. Sealed segments do not change but by erasure, so all reading and writing is done
 // without the lock; what happened meanwhile is looked at again before the result is taken.
 #include <algorithm>
+#include <cerrno>
 
 #include "jetstream/store/file_store.h"
+#include "jetstream/store/revocable_file.h"
 #include "jetstream/store/segment_copy.h"
 
 namespace pipit::js::store {
@@ -20,9 +22,10 @@ bool FileStore::tidy() {
     const std::lock_guard lock(mutex_);
     weigh_folder();
   }
+  definitions_.tidy();
   const bool has_worked = roll_for_space() || write_an_index() || find_missing() ||
                           rewrite_some() || make_filters() || try_again();
-  if (!has_worked) keep_reserve(false);
+  if (!has_worked) reserve_.replenish(false);
   const std::lock_guard lock(mutex_);
   weigh_folder();
   report_indexes();
@@ -59,7 +62,7 @@ bool FileStore::write_an_index() {
 // What a segment without a message takes, as each such roll leaves one, is no reason for another.
 bool FileStore::roll_for_space() {
   constexpr uint64_t kWorthRolling = 128u << 10;
-  const bool tight = is_tight();
+  const bool tight = reserve_.is_tight();
   const uint64_t enough = tight ? kWorthRolling : (is_near_disk_limit_ ? 1 : 4) * segment_bytes();
   const std::lock_guard lock(mutex_);
   if (displaced_) return false;
@@ -86,14 +89,15 @@ bool FileStore::rewrite_some() {
     if (is_near_disk_limit_ && dead_bytes_ >= segment_bytes() && !failing_) return false;
   }
   auto rewrite = choose_rewrite();
-  const bool is_copied = rewrite && copy(*rewrite);
+  const Result<void> copied = rewrite ? copy(*rewrite) : Result<void>();
+  const bool is_copied = rewrite && copied;
+  if (!copied && copied.error().sys_errno == EIO) note_unreadable(copied.error());
   {
     const std::lock_guard lock(mutex_);
     cannot_rewrite_ = !is_copied;
   }
-  if (rewrite && !is_copied) drop_copy(*rewrite);
+  if (rewrite && !(is_copied && adopt(*rewrite))) drop_copy(*rewrite);
   if (!is_copied) return false;
-  adopt(*rewrite);
   // Until a checkpoint says so, a start begins with the old ones again.
   (void)roll_for_space();
   return true;
@@ -101,11 +105,19 @@ bool FileStore::rewrite_some() {
 
 void FileStore::drop_copy(const SegmentCopy& rewrite) {
   const std::string name = SegmentFiles::data_name(rewrite.segment->id);
-  if (rewrite.makes_room)
-    recycle({name});
-  else
+  // An erasure must not revoke the file once it has another use.
+  std::unique_lock turn(turn_mutex_, std::defer_lock);
+  if (rewrite.makes_room) {
+    turn.lock();
+    reserve_.recycle({name});
+  } else {
     (void)vfs_.remove(name);
+  }
   (void)vfs_.remove(SegmentFiles::index_name(rewrite.segment->id));
+  std::shared_ptr<RevocableFile> file;  // closed without the lock, which may free many blocks
+  const std::lock_guard lock(mutex_);
+  file = std::move(copying_.file);
+  copying_ = {};
 }
 
 // The run of segments whose copy frees most space. Small segments are copied together, since one alone may free less than
@@ -145,9 +157,9 @@ std::vector<std::shared_ptr<Segment>> FileStore::choose_for_space(uint64_t room,
 }
 
 std::optional<SegmentCopy> FileStore::choose_rewrite() {
-  const bool tight = is_tight();
+  const bool tight = reserve_.is_tight();
   const auto free = vfs_.free_bytes();
-  const uint64_t kept_room = tight ? file_size("room") : 0;
+  const uint64_t kept_room = tight ? reserve_.room_bytes() : 0;
   // Only what makes room may take what is kept for it. No segment becomes so large that it would not fit there.
   const uint64_t most = tight && free ? std::min(free.value() / 2, kept_room) : ~uint64_t{0};
   // The copy has headers of its own, too.
@@ -233,6 +245,11 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   }
   if (run.empty() || (!chosen && run.size() == 1 && !is_worth_a_copy(run.front()))) return {};
 
+  // The message of a pending erasure would be copied, or be overwritten first and then look damaged.
+  for (const Batch& batch : pending_)
+    for (const Erase& each : batch.erases)
+      if (std::find(run.begin(), run.end(), each.segment) != run.end()) return {};
+
   SegmentCopy rewrite(files_, options_.verify);
   rewrite.makes_room = chosen;
   for (const auto& segment : run) {
@@ -269,32 +286,35 @@ Result<void> FileStore::copy(SegmentCopy& rewrite) {
   const std::string name = SegmentFiles::data_name(segment.id);
   // On a full disk the copy needs all of its space at once, so its size has to be known first.
   if (rewrite.makes_room) PIPIT_TRY(rewrite.write_records(nullptr));
-  auto file =
-      rewrite.makes_room ? open_copy(name, segment.end) : vfs_.open(name, Vfs::Mode::create);
-  if (!file) return file.take_error();
-  PIPIT_TRY(rewrite.write_records(file.value().get()));
+  std::unique_lock turn(turn_mutex_, std::defer_lock);
+  if (rewrite.makes_room) turn.lock();
+  auto opened = rewrite.makes_room ? reserve_.open_copy(name, segment.end)
+                                   : vfs_.open(name, Vfs::Mode::create);
+  if (!opened) return opened.take_error();
+  const auto file = std::make_shared<RevocableFile>(std::move(opened).value());
+  {
+    const std::lock_guard lock(mutex_);
+    copying_ = {&rewrite, file, rewrite.makes_room && !reserve_.is_room_wiped()};
+  }
+  if (rewrite.makes_room) turn.unlock();
+  PIPIT_TRY(rewrite.write_records(file.get()));
   moved_ += segment.end;
   if (rewrite.makes_room) {
-    const std::lock_guard turn(turn_mutex_);  // a publisher would take what the copy leaves
-    const auto had = file.value()->size();
-    PIPIT_TRY(file.value()->truncate(segment.end));
-    restore_reserve();
-    if (had && had.value() > segment.end && file_size("room") == 0)
-      keep("room", had.value() - segment.end);
+    const std::lock_guard lock(turn_mutex_);  // a publisher would take what the copy leaves
+    PIPIT_TRY(reserve_.finish_copy(*file, segment.end));
   }
-  PIPIT_TRY(file.value()->sync());
+  PIPIT_TRY(file->sync());
   PIPIT_TRY(vfs_.sync_names());
   MemoryTally tally(options_.memory->gauge(MemoryKind::store_indexes));
   tally.set(std::min<uint64_t>(options_.build_bytes, segment.end), 0);
-  PIPIT_TRY(rewrite.make_index(vfs_, file.value(), options_.build_bytes));
+  PIPIT_TRY(rewrite.make_index(vfs_, file, options_.build_bytes));
   return rewrite.save_index();
 }
 
-void FileStore::adopt(SegmentCopy& rewrite) {
+// False: the copy cannot take the place of its sources.
+bool FileStore::adopt(SegmentCopy& rewrite) {
   const std::lock_guard lock(mutex_);
-  bool good = state_.dropping.empty();
-  for (const SegmentCopy::Source& source : rewrite.sources)
-    good = good && source.segment->erased == source.erased;
+  bool good = state_.dropping.empty() && !rewrite.is_outdated();
   // A deletion of a whole part that may yet be taken back names the part itself.
   for (const Batch& batch : pending_)
     for (const UndoStep& step : batch.undo)
@@ -305,7 +325,8 @@ void FileStore::adopt(SegmentCopy& rewrite) {
   for (const SegmentCopy::Source& source : rewrite.sources)
     good = good && std::find(state_.segments.begin(), state_.segments.end(), source.segment) !=
                        state_.segments.end();
-  if (!good || !rewrite.make_parts()) return drop_copy(rewrite);
+  if (!good || !rewrite.make_parts()) return false;
+  copying_ = {};
   bool ids = false;
   for (auto& [id, target] : rewrite.targets) {
     Stream* const stream = state_.find(id);
@@ -347,6 +368,7 @@ void FileStore::adopt(SegmentCopy& rewrite) {
   const auto place =
       std::find(state_.segments.begin(), state_.segments.end(), rewrite.sources.front().segment);
   state_.segments.insert(place, rewrite.segment);
+  return true;
 }
 
 Result<void> FileStore::close() {
@@ -364,6 +386,7 @@ Result<void> FileStore::close() {
   while (turn()) PIPIT_TRY(failed());
   while (write_an_index()) {
   }
+  definitions_.tidy();
   // The next open() need not look for records in the segment that has begun.
   log_.mark_closed(*written_to_);
   must_roll_ = half_begun_ = true;

@@ -201,7 +201,7 @@ Result<Receipt> FileStore::update_stream(StreamId id, const StreamSettings& sett
     by_subject = settings.max_msgs_per_subject > 0 &&
                  (stream.untrimmed || is_tighter(stream.settings, settings));
     const bool before = std::exchange(stream.untrimmed, true);
-    auto put = this->put(record);
+    auto put = put_definition(record);
     if (!put) {
       stream.untrimmed = before;
       return put;

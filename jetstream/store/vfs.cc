@@ -1,6 +1,7 @@
 #include "jetstream/store/vfs.h"
 
 #include <cerrno>
+#include <cstring>
 
 namespace pipit::js::store {
 
@@ -26,6 +27,27 @@ Result<void> write_all(File& file, std::span<const std::byte> bytes, uint64_t of
     done += n.value();
   }
   return {};
+}
+
+Result<void> wipe_file(File& file, uint64_t offset) {
+  const std::vector<std::byte> zeros(64U << 10);
+  std::vector<std::byte> piece(zeros.size());
+  for (;; offset += piece.size()) {
+    const auto size = read_all(file, piece, offset);
+    if (!size) return size.error();
+    if (std::memcmp(piece.data(), zeros.data(), size.value()) != 0)
+      PIPIT_TRY(write_all(file, std::span(zeros).first(size.value()), offset));
+    if (size.value() < piece.size()) return file.sync();
+  }
+}
+
+uint64_t size_of_file(Vfs& vfs, std::string_view name) {
+  auto file = vfs.open(name, Vfs::Mode::existing);
+  return file ? file.value()->size().value_or(0) : 0;
+}
+
+bool forbids_writes(const Error& error) {
+  return error.sys_errno == EROFS || error.sys_errno == EACCES || error.sys_errno == EPERM;
 }
 
 }  // namespace pipit::js::store

@@ -45,6 +45,7 @@ class Vfs {
   enum class Mode : uint8_t { existing, create };
 
   virtual ~Vfs() = default;
+  // An existing file that may not be written is opened for reading. Its writes then fail with the reason.
   virtual Result<std::shared_ptr<File>> open(std::string_view name, Mode mode) = 0;
   virtual Result<void> rename(std::string_view from, std::string_view to) = 0;  // replaces `to`
   virtual Result<void> remove(std::string_view name) = 0;
@@ -76,5 +77,11 @@ enum class Patience : uint8_t { wait, now };
 Result<size_t> read_all(File& file, std::span<std::byte> into, uint64_t offset,
                         Patience patience = Patience::wait);
 Result<void> write_all(File& file, std::span<const std::byte> bytes, uint64_t offset);
+// Overwrites what is not zero from `offset` to the end of the file, and syncs that.
+Result<void> wipe_file(File& file, uint64_t offset);
+uint64_t size_of_file(Vfs& vfs, std::string_view name);  // 0 also if it cannot be opened
+
+// True if the error says that the disk, or a file, may be read and not written.
+bool forbids_writes(const Error& error);
 
 }  // namespace pipit::js::store

@@ -97,6 +97,16 @@ bool Consumers::is_bound(const ConsumerRules& push) {
          shard_.host()->has_literal_interest(push.deliver_subject, push.deliver_group);
 }
 
+std::vector<ConsumerLog::Remembered> Consumers::recover(store::StreamId notes) {
+  ConsumerLog::Damage damage;
+  auto all = ConsumerLog(*stream().store, notes).recover(&damage);
+  if (damage.used_copies) look_again();
+  if (!damage.fault.empty())
+    settings().damage->add({DamageLog::Kind::consumer, notes, settings().account, stream().name(),
+                            0, std::move(damage.fault)});
+  return all;
+}
+
 void Consumers::open() {
   const StreamSetup& stream = stream_.setup();
   const store::StreamId notes =
@@ -104,7 +114,7 @@ void Consumers::open() {
   if (notes == 0) return;
   const auto state = stream.store->state(stream.id);
   uint64_t farthest = 0;
-  for (ConsumerLog::Remembered& each : ConsumerLog(*stream.store, notes).recover()) {
+  for (ConsumerLog::Remembered& each : recover(notes)) {
     // Damage may have taken the end of the stream.
     if (state && each.state.delivered().consumer > 0) each.state.roll_back(state.value().last_seq);
     if (state && state.value().first_seq > 0) each.state.forget({0, state.value().first_seq - 1});

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "jetstream/consumer/consumer.h"
+#include "jetstream/consumer/consumer_log.h"
 #include "jetstream/consumer/filter_index.h"
 #include "jetstream/consumer/interest.h"
 #include "jetstream/consumer/message_search.h"
@@ -156,6 +157,7 @@ class Consumers final : public Receiver, public Consumer::World {
   bool clean_up();
   void finish_far_read(const Interest::FarMessages& found);
   Consumer* find(std::string_view name) const;
+  std::vector<ConsumerLog::Remembered> recover(store::StreamId notes);
   void insert(Shared consumer);
   Result<store::Ticket> save(Consumer& consumer, Consumer::Save what);
   void look_for_gone();

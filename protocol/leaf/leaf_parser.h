@@ -82,14 +82,4 @@ class LeafParser {
   bool failed_ = false, of_client_ = false;
 };
 
-// Calls `visit` with each name in LeafArgs::groups.
-template <class Visit>
-void for_each_group(std::string_view groups, Visit&& visit) {
-  while (!groups.empty()) {
-    const size_t end = groups.find(' ');
-    if (end != 0) visit(groups.substr(0, end));
-    groups.remove_prefix(end == groups.npos ? groups.size() : end + 1);
-  }
-}
-
 }  // namespace pipit::proto

@@ -80,6 +80,24 @@ void Incidents::set_outdated_import(OutdatedImport outdated) {
   outdated_import_ = std::move(outdated);
 }
 
+void Incidents::set_failure(const std::string& what, const std::string& why) {
+  const std::lock_guard lock(mutex_);
+  std::erase_if(failures_, [&what](const Failure& each) { return each.what == what; });
+  if (why.empty()) return;
+  if (failures_.size() == kFailures) failures_.erase(failures_.begin());
+  failures_.push_back({what, why, std::chrono::steady_clock::now()});
+}
+
+std::vector<std::pair<std::string, std::string>> Incidents::failures() const {
+  const auto now = std::chrono::steady_clock::now();
+  std::vector<std::pair<std::string, std::string>> all;
+  const std::lock_guard lock(mutex_);
+  for (const Failure& each : failures_)
+    if (now - each.at < std::chrono::nanoseconds(24 * 60 * minute_ns_))
+      all.emplace_back(each.what, each.why);
+  return all;
+}
+
 std::vector<Incidents::CutOff> Incidents::cut_off_since(uint64_t number) const {
   const std::lock_guard lock(mutex_);
   std::vector<CutOff> some;

@@ -1,14 +1,17 @@
 // Incidents: what went wrong lately and no counter tells: which clients were cut off, from which addresses logins
-// failed, whether connections were refused, and what a start or a reload could not apply. Monitoring shows it.
+// failed, whether connections were refused, what a start or a reload could not apply, and which parts fail.
+// Monitoring shows it.
 //
 // Any thread. Its lock is taken only to record an incident, and when monitoring reads them.
 #pragma once
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "server/broker/stats.h"
@@ -17,7 +20,7 @@ namespace pipit {
 
 class Incidents {
  public:
-  static constexpr size_t kCutOff = 50, kAddresses = 50, kUsers = 3;
+  static constexpr size_t kCutOff = 50, kAddresses = 50, kUsers = 3, kFailures = 16;
   static constexpr size_t kNameBytes = 64, kTriedNameBytes = 48,
                           kAddressBytes = 45;  // longer ones are shortened
 
@@ -69,6 +72,9 @@ class Incidents {
   // Replaces those of `account`.
   void set_unapplied_streams(std::string_view account, const std::vector<UnappliedStream>& streams);
   void set_outdated_import(OutdatedImport outdated);
+  // An error keeps a part from its work. `what` is a sentence that stays the same, such as "Bans cannot be stored". An empty `why`
+  // ends the failure. So does a day without a call, because the part may be gone.
+  void set_failure(const std::string& what, const std::string& why);
 
   // What happened after the one with this number; 0: all that is remembered.
   std::vector<CutOff> cut_off_since(uint64_t number) const;
@@ -81,6 +87,7 @@ class Incidents {
   std::string reload_error() const;
   std::vector<UnappliedStream> unapplied_streams() const;
   OutdatedImport outdated_import() const;
+  std::vector<std::pair<std::string, std::string>> failures() const;  // what and why
 
  private:
   // A shortened() text without an allocation of its own.
@@ -110,6 +117,11 @@ class Incidents {
     std::array<Text<kTriedNameBytes>, kUsers> users;  // empty ones last
   };
 
+  struct Failure {
+    std::string what, why;
+    std::chrono::steady_clock::time_point at;
+  };
+
   const int64_t minute_ns_;
   mutable std::mutex mutex_;         // of what follows
   std::vector<KeptCutOff> cut_off_;  // oldest first
@@ -119,6 +131,7 @@ class Incidents {
   std::string reload_error_;
   std::vector<UnappliedStream> unapplied_streams_;
   OutdatedImport outdated_import_;
+  std::vector<Failure> failures_;  // oldest first
 };
 
 }  // namespace pipit

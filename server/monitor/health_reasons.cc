@@ -23,36 +23,23 @@ using HealthKind = HealthReason::Kind;
 using Show = HealthReason::Show;
 
 // Both kinds of a certificate have one name, so that an alert on it does not end when the certificate does.
-constexpr auto kKindNames = std::to_array<std::string_view>({"store",
-                                                             "stream_not_opened",
-                                                             "front_not_ready",
-                                                             "disk_full_soon",
-                                                             "storage_limit",
-                                                             "memory_limit",
-                                                             "stream_full",
-                                                             "damaged",
-                                                             "no_connections",
-                                                             "certificate",
-                                                             "link_lost",
-                                                             "front",
-                                                             "stopped",
-                                                             "will_miss",
-                                                             "dead_letters_refused",
-                                                             "disk_full_later",
-                                                             "link_lost",
-                                                             "outbox_stalled",
-                                                             "unread",
-                                                             "slower",
-                                                             "gave_up",
-                                                             "dead_letters",
-                                                             "key_stuck",
-                                                             "cut_off",
-                                                             "failed_logins",
-                                                             "certificate",
-                                                             "import_outdated",
-                                                             "import_leftover",
-                                                             "declared_stream",
-                                                             "reload"});
+constexpr auto kKindNames =
+    std::to_array<std::string_view>({"store",           "stream_not_opened",
+                                     "front_not_ready", "disk_full_soon",
+                                     "storage_limit",   "memory_limit",
+                                     "stream_full",     "damaged",
+                                     "part_failed",     "no_connections",
+                                     "certificate",     "link_lost",
+                                     "front",           "stopped",
+                                     "will_miss",       "dead_letters_refused",
+                                     "disk_full_later", "link_lost",
+                                     "outbox_stalled",  "copy_stalled",
+                                     "unread",          "slower",
+                                     "gave_up",         "dead_letters",
+                                     "key_stuck",       "cut_off",
+                                     "failed_logins",   "certificate",
+                                     "import_outdated", "import_leftover",
+                                     "declared_stream", "reload"});
 static_assert(kKindNames.size() == static_cast<size_t>(HealthKind::reload) + 1);
 
 constexpr uint64_t kFailedLogins = 30;  // from one address in ten minutes
@@ -206,10 +193,7 @@ void judge_streams(const HealthFigures& now, std::vector<HealthReason>& reasons)
   const StoreFigures& store = now.store;
   for (const StreamFigures& stream : store.troubled) {
     const auto say = [&](HealthKind kind, std::string what, std::string more, std::string todo) {
-      HealthReason reason{kind, "", stream.account, stream.name};
-      reason.text = kind == HealthKind::damaged
-                        ? "Messages of " + name_text(stream.name) + " are damaged"
-                        : what;
+      HealthReason reason{kind, what, stream.account, stream.name};
       reason.what = std::move(what);
       reason.more = std::move(more);
       reason.todo = std::move(todo);
@@ -226,11 +210,7 @@ void judge_streams(const HealthFigures& now, std::vector<HealthReason>& reasons)
               name_text(stream.refused_queue),
           "The cause: " + stream.letters_refusal + ".", "Create it again with other settings.");
     if (stream.lost > 0)
-      say(HealthKind::damaged,
-          count_text(stream.lost, "message", "messages") + " of " + name_text(stream.name) +
-              (stream.lost == 1 ? " is damaged" : " are damaged"),
-          "They cannot be read any more. All others can.",
-          "Check the disk, then restore a backup.");
+      reasons.push_back(damaged_messages(stream.account, stream.name, stream.lost));
   }
 }
 
@@ -524,6 +504,26 @@ std::string_view kind_name(HealthReason::Kind kind) {
   return kKindNames[static_cast<size_t>(kind)];
 }
 
+HealthReason damaged_messages(const std::string& account, const std::string& stream,
+                              uint64_t count) {
+  HealthReason reason{HealthKind::damaged, "Messages of " + name_text(stream) + " are damaged",
+                      account, stream};
+  reason.what = count_text(count, "message", "messages") + " of " + name_text(stream) +
+                (count == 1 ? " is damaged" : " are damaged");
+  reason.more = "They cannot be read any more. All others can.";
+  reason.todo = "Check the disk, then restore a backup.";
+  reason.show = Show::stream;
+  return reason;
+}
+
+HealthReason failed_part(const std::string& what, const std::string& why) {
+  HealthReason reason{HealthKind::part_failed, what, {}, {}};
+  reason.what = what;
+  reason.more = "The reason: " + why + ".";
+  reason.todo = "Remove the cause. The log has the details.";
+  return reason;
+}
+
 std::vector<HealthReason> judge_health(const Broker& broker) {
   std::vector<HealthReason> reasons;
   if (broker.streams == nullptr) return reasons;  // fronts need JetStream, too
@@ -586,7 +586,12 @@ std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& li
   judge_fronts(broker, false, reasons);
   judge_clients(broker, figures, reasons);
   check_start(broker.incidents, reasons);
-  if (broker.streams != nullptr) broker.streams->add_import_reasons(reasons);
+  for (const auto& [what, why] : broker.incidents.failures())
+    reasons.push_back(failed_part(what, why));
+  if (broker.streams != nullptr) {
+    broker.streams->add_import_reasons(reasons);
+    broker.streams->add_fault_reasons(figures.now_ns, reasons);
+  }
   judge_configuration(listeners, figures, reasons);
   std::ranges::stable_sort(reasons, {}, &HealthReason::kind);
   return reasons;

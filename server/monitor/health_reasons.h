@@ -27,7 +27,8 @@ struct HealthReason {
     storage_limit,      // all streams together hold as much as they may
     memory_limit,       // it has made the server drop or refuse something
     stream_full,        // this stream refuses messages
-    damaged,            // the disk has damaged messages of this stream
+    damaged,            // the disk has damaged messages of this stream, or other stored data
+    part_failed,        // an error keeps a part of the server from its work
     no_connections,     // no client can connect
     certificate_ended,  // clients refuse to connect
     link_lost,          // a remote of `leafnodes` has no connection
@@ -39,6 +40,7 @@ struct HealthReason {
     disk_full_later,        // within a day
     link_lost_with_outbox,  // as link_lost, but its messages are stored
     outbox_stalled,         // the hub does not take the messages of an outbox
+    copy_stalled,           // a mirror or source fails
     unread,                 // no client reads for a consumer
     slower,                 // a consumer is slower than its stream
     gave_up,                // a consumer has given up messages
@@ -70,6 +72,10 @@ struct HealthReason {
 };
 // Such as "disk_full_soon".
 std::string_view kind_name(HealthReason::Kind kind);
+HealthReason damaged_messages(const std::string& account, const std::string& stream,
+                              uint64_t count);
+// `what` is a sentence without figures, and `why` the error.
+HealthReason failed_part(const std::string& what, const std::string& why);
 
 // The reasons for which /healthz answers with an error. It reads no file and waits for no thread. [any thread]
 std::vector<HealthReason> judge_health(const Broker& broker);

@@ -13,6 +13,6 @@ monitor_cold += files('client_scan.cc', 'control_groups.cc', 'cpu_meter.cc', 'he
   'monitor_peers.cc', 'monitor_query.cc', 'monitor_statsz.cc', 'overview.cc', 'overview_json.cc', 'page_access.cc',
   'page_text.cc', 'process_usage.cc', 'reader_names.cc')
 if has_part['jetstream']
-  monitor_cold += files('streams/import_reasons.cc', 'streams/metrics_jetstream.cc', 'streams/monitor_jetstream.cc',
-    'streams/stream_watch.cc')
+  monitor_cold += files('streams/damage_reasons.cc', 'streams/import_reasons.cc', 'streams/metrics_jetstream.cc',
+    'streams/monitor_jetstream.cc', 'streams/stream_watch.cc')
 endif

@@ -71,6 +71,8 @@ class StreamReports {
   virtual std::vector<StreamOfAccount> unopened_streams() const = 0;
   // Appends the reasons that concern what an import has left of nats-server's mirrors and sources.
   virtual void add_import_reasons(std::vector<HealthReason>& reasons) const = 0;
+  // Appends the reasons that concern damage on the disk, and mirrors and sources that fail. `now_ns`: Unix time.
+  virtual void add_fault_reasons(int64_t now_ns, std::vector<HealthReason>& reasons) const = 0;
 };
 
 // False also if JetStream is not enabled.

@@ -178,6 +178,9 @@ void SessionCopier::flush() {
 void SessionCopier::end_copy(size_t bytes, const std::string& error) {
   --copying_;
   copying_bytes_.remove(bytes);
+  if (loses_copies_ || !error.empty())
+    broker_.incidents.set_failure(
+        "Messages for MQTT sessions of account " + account().name + " are lost", error);
   if (std::exchange(loses_copies_, !error.empty()) || error.empty()) return;
   broker_.log.line(LogLevel::warning, "MQTT: messages for sessions of account " + account().name +
                                           " are lost: " + error);

@@ -1,29 +1,52 @@
 #include "server/process/check_store.h"
 
 #include <cstdio>
+#include <string_view>
 
+#include "jetstream/api/catalogue.h"
 #include "jetstream/storage.h"
 #include "jetstream/store/check.h"
 #include "jetstream/store/disk_vfs.h"
 #include "server/jetstream_host/setup/store_folder.h"
 
 namespace pipit {
+namespace {
+
+// It has no limits, so the stream keeps all messages. Its subject is its name, as for a stream that is created without one.
+js::store::Definition recovered_stream(std::string_view account, js::store::StreamId id) {
+  js::StreamConfig config;
+  config.name = "RECOVERED_" + std::to_string(id);
+  config.description = "messages of a stream whose definition was lost";
+  config.subjects = {config.name};
+  config.max_consumers = config.max_msgs = config.max_bytes = config.max_msgs_per_subject = -1;
+  config.max_msg_size = -1;
+  config.storage = js::StorageKind::file;
+  config.num_replicas = 1;
+  js::set_static_metadata(config);
+  const proto::Timestamp now = proto::timestamp_utc(js::store::SystemClock().wall_ns());
+  return {js::stored_name(account, config.name), js::Catalogue::settings_of(config, now)};
+}
+
+}  // namespace
 
 int check_store(const std::string& program, const std::vector<std::string>& args) {
   namespace store = js::store;
   constexpr int kUnchecked = 2;
-  std::string folder;
+  std::string folder, account = "$G";
   bool repair = false;
-  for (const std::string& arg : args) {
+  for (size_t i = 0; i < args.size(); ++i) {
+    const std::string& arg = args[i];
     if (arg == "--repair")
       repair = true;
+    else if (arg == "--account" && i + 1 < args.size() && !args[i + 1].empty())
+      account = args[++i];
     else if (folder.empty())
       folder = arg;
     else
       folder = "-";
   }
   if (folder.empty() || folder.front() == '-') {
-    std::fprintf(stderr, "usage: %s check DIR [--repair]\n", program.c_str());
+    std::fprintf(stderr, "usage: %s check DIR [--repair [--account NAME]]\n", program.c_str());
     return kUnchecked;
   }
   // The folder of the store itself, or the one that store_dir names.
@@ -34,8 +57,12 @@ int check_store(const std::string& program, const std::vector<std::string>& args
     return kUnchecked;
   }
   auto vfs = store::DiskVfs::open_directory(found);
+  const auto make = [&account](store::StreamId id, std::string_view former_name) {
+    const std::string_view former = js::read_stored_name(former_name).account;
+    return recovered_stream(former.empty() ? account : former, id);
+  };
   auto report =
-      vfs ? store::check(*vfs.value(), repair) : Result<store::CheckReport>(vfs.take_error());
+      vfs ? store::check(*vfs.value(), repair, make) : Result<store::CheckReport>(vfs.take_error());
   if (!report) {
     std::fprintf(stderr, "%s: %s\n", program.c_str(), report.error().text.c_str());
     return kUnchecked;

@@ -1,7 +1,8 @@
 // bit_flips: a store of some 64 KiB with three streams, left by a kill and closed, in both formats, with one bit of
 // one of its files flipped, one after another. It proves for each: the store opens; every message
 // that is read is the one that was sent; at most one is gone, and that one is reported, by the
-// listener and in lost() of its stream; nothing else is; and no sequence comes twice. The reserve,
+// listener and in lost() of its stream; nothing else is; no sequence comes twice; and each stream keeps its
+// definition, as does a message that defines a consumer. The reserve,
 // which is empty space, is left out.
 //
 //   bit_flips [STEP]    every STEP-th bit (1), of format 1 about a quarter of those; a failure names the file and the bit
@@ -52,10 +53,16 @@ class Flips final : public StoreListener {
 
  private:
   void fill(bool closed, int format) {
-    for (StreamId& id : ids_)
-      if (!store_->create_stream("S" + std::to_string(&id - ids_.data()), {.compress = true}, 1,
-                                 id))
+    for (size_t stream = 0; stream < kStreams; ++stream)
+      if (!store_->create_stream(name_of(stream), settings_of(stream, 'a'), 1, ids_[stream]))
         return fail("no stream");
+    if (!store_->update_stream(ids_[1], settings_of(1, 'b'))) return fail("no update");
+    sent_[0].push_back({"consumer", std::string(2 * kShortBody, 'c')});
+    const Sent& consumer = sent_[0].front();
+    if (!store_->append(ids_[0], {.subject = consumer.subject,
+                                  .payload = consumer.payload,
+                                  .copy = NewMessage::Copy::keep}))
+      return fail("no consumer");
     // Batches of one, of some, with a group, and of several streams; ids, headers, bodies that are
     // compressed.
     std::deque<std::string> message_ids;
@@ -92,6 +99,12 @@ class Flips final : public StoreListener {
     std::string subject, payload;
   };
 
+  static std::string name_of(size_t stream) { return "S" + std::to_string(stream); }
+  // With short and long bodies.
+  static StreamSettings settings_of(size_t stream, char version) {
+    return {.compress = true, .config = std::string(stream * kShortBody + 10, version)};
+  }
+
   void fail(std::string what) {
     if (fault_.empty()) fault_ = std::move(what);
   }
@@ -125,12 +138,28 @@ class Flips final : public StoreListener {
   }
 
   void check() {
+    check_definitions();
     uint64_t gone = 0;
     for (size_t stream = 0; stream < kStreams && fault_.empty(); ++stream)
       gone += check(ids_[stream], sent_[stream]);
     if (gone > 1) return fail(std::to_string(gone) + " messages are gone");
     losses_ += gone;
     if ((told_ > 0) != (gone > 0)) return fail("the listener was not told of a loss");
+  }
+
+  void check_definitions() {
+    const auto streams = store_->streams();
+    if (streams.size() != kStreams) return fail("a stream is gone");
+    for (size_t stream = 0; stream < kStreams; ++stream)
+      if (streams[stream] != std::pair(ids_[stream], name_of(stream)) ||
+          encode_settings(store_->settings(ids_[stream]).value()) !=
+              encode_settings(settings_of(stream, stream == 1 ? 'b' : 'a')))
+        fail("a stream has another definition");
+    const std::vector<MessageCopy> copies = store_->copies(ids_[0]);
+    const bool has_copy = copies.size() == 1 && copies[0].is_needed &&
+                          copies[0].message.payload == sent_[0].front().payload;
+    if (has_copy == store_->read(ids_[0], 1).ok())
+      fail("a consumer has no definition, or needs its copy for nothing");
   }
 
   // How many are gone of one stream.

@@ -33,7 +33,6 @@ class StoreProxy : public Store {
   PIPIT_PASS(Receipt, skip, (Id a, uint64_t b, int64_t c), (a, b, c))
   PIPIT_PASS(Receipt, remove, (Id a, SequenceRange b, bool c), (a, b, c))
   PIPIT_PASS(Receipt, purge, (Id a, Filter b, uint64_t c, uint64_t d), (a, b, c, d))
-  PIPIT_PASS(Receipt, purge_range, (Id a, Filter b, SequenceRange c), (a, b, c))
   PIPIT_PASS(Receipt, roll_up, (Id a, Filter b, uint64_t c), (a, b, c))
   PIPIT_PASS(std::unique_ptr<Snapshot>, snapshot, (Id a), (a))
   PIPIT_PASS(StoredMessage, read, (Id a, uint64_t b), (a, b))

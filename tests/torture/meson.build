@@ -34,6 +34,11 @@ if not sanitized
   test('torture, an odd machine', python,
     args: [files('odd_machine_test.py'), pipit, machine], env: torture_env,
     suite: 'torture', protocol: 'tap', timeout: 120)
+  read_only = shared_module('read_only', 'read_only.c', name_prefix: '',
+    dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
+  test('torture, a disk that turns read-only', python, args: [files('read_only_disk_test.py'), pipit],
+    depends: read_only, env: torture_env + {'READ_ONLY_SO': read_only.full_path()},
+    suite: ['torture', 'genuine'], protocol: 'tap', timeout: 180)
   shared_module('late_threads', 'late_threads.c', name_prefix: '',
     dependencies: [dependency('dl'), threads], override_options: ['c_std=gnu11'])
 endif

@@ -48,7 +48,9 @@ auto uninterrupted(Call call) {
 
 class PosixFile final : public File {
  public:
-  PosixFile(int fd, std::string name) : fd_(fd), name_(std::move(name)) {}
+  // `refusal`: the errno for which `fd` could be opened only for reading; 0: it can be written.
+  PosixFile(int fd, std::string name, int refusal)
+      : fd_(fd), refusal_(refusal), name_(std::move(name)) {}
   ~PosixFile() override { ::close(fd_); }
   PosixFile(const PosixFile&) = delete;
   PosixFile& operator=(const PosixFile&) = delete;
@@ -69,6 +71,7 @@ class PosixFile final : public File {
   }
 
   Result<size_t> write(std::span<const std::byte> bytes, uint64_t offset) override {
+    if (refusal_ != 0) return os_error("open", name_, refusal_);
     // A kill may strike between two: they end where a page does, as any cut that it makes.
     const size_t size =
         std::min(bytes.size(), kWrittenAtOnce - static_cast<size_t>(offset % kWrittenAtOnce));
@@ -86,6 +89,7 @@ class PosixFile final : public File {
   }
 
   Result<void> allocate(uint64_t size) override {
+    if (refusal_ != 0) return os_error("open", name_, refusal_);
     int fault = EINTR;
     while (fault == EINTR) fault = allocate_blocks(fd_, size);
     if (fault == 0) return {};
@@ -98,6 +102,7 @@ class PosixFile final : public File {
   }
 
   Result<void> truncate(uint64_t size) override {
+    if (refusal_ != 0) return os_error("open", name_, refusal_);
     if (uninterrupted([&] { return ::ftruncate(fd_, static_cast<off_t>(size)); }) != 0)
       return os_error("ftruncate", name_);
     return {};
@@ -110,7 +115,7 @@ class PosixFile final : public File {
   }
 
  private:
-  const int fd_;
+  const int fd_, refusal_;
   const std::string name_;  // for errors
 };
 
@@ -218,7 +223,7 @@ Result<void> PosixVfs::claim(const std::string& path) {
   remember_place(path);
   PIPIT_TRY(lock(path));
   auto synced = sync_directory(directory_);
-  if (!synced) return synced.take_error();
+  if (!synced) return synced.error().sys_errno == EROFS ? Result<void>() : synced.take_error();
   if (!synced.value()) warn_of_unsynced_names(path);
   return {};
 }
@@ -237,6 +242,7 @@ Result<void> PosixVfs::lock(const std::string& path) {
     return ::openat(directory_, kLockName, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640);
   });
   if (lock_ < 0) {
+    if (errno == EROFS) return {};             // what a read-only disk holds can still be read
     if (errno == ENOSPC || errno == EDQUOT) {  // what a full disk holds can still be read
       warnings_.push_back(path + " is locked on this host only: there is no room for a lock file");
       return {};
@@ -305,12 +311,21 @@ PosixVfs::~PosixVfs() {
 }
 
 Result<std::shared_ptr<File>> PosixVfs::open(std::string_view name, Mode mode) {
-  const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW | (mode == Mode::create ? O_CREAT : 0);
   const std::string text(name);
-  const int fd = uninterrupted([&] { return ::openat(directory_, text.c_str(), flags, 0640); });
-  if (fd < 0) return os_error("open", name);
+  const auto open_with = [&](int flags) {
+    return uninterrupted(
+        [&] { return ::openat(directory_, text.c_str(), flags | O_CLOEXEC | O_NOFOLLOW, 0640); });
+  };
+  int fd = open_with(O_RDWR | (mode == Mode::create ? O_CREAT : 0));
+  const int refusal = fd < 0 ? errno : 0;
+  if (fd < 0) {
+    Error error = os_error("open", name, refusal);
+    if (mode != Mode::existing || !forbids_writes(error)) return error;
+    fd = open_with(O_RDONLY);
+    if (fd < 0) return os_error("open", name);
+  }
   if (mode == Mode::create) give_to_owner_of(directory_, fd);
-  return std::shared_ptr<File>(std::make_shared<PosixFile>(fd, text));
+  return std::shared_ptr<File>(std::make_shared<PosixFile>(fd, text, refusal));
 }
 
 Result<void> PosixVfs::rename(std::string_view from, std::string_view to) {

@@ -287,7 +287,13 @@ class WindowsVfs final : public DiskVfs {
                          mode == Mode::create ? OPEN_ALWAYS : OPEN_EXISTING, FILE_FLAG_OVERLAPPED,
                          handle);
     });
-    if (fault != 0) return windows_error("open", name, fault);
+    if (fault != 0) {
+      Error error = windows_error("open", name, fault);
+      if (mode != Mode::existing || !forbids_writes(error) ||
+          open_handle(path_of(name), GENERIC_READ, kShareAll, OPEN_EXISTING, FILE_FLAG_OVERLAPPED,
+                      handle) != 0)
+        return error;
+    }
     return std::shared_ptr<File>(std::make_shared<WindowsFile>(std::move(handle), name));
   }
 

@@ -366,6 +366,7 @@ MemoryCharge Bans::charge_copies() {
 bool Bans::save(const BanTable& table) {
   if (path_.empty()) return true;
   const auto written = net::replace_file(path_, table.write(), 0600, net::Sync::yes);
+  broker_.incidents.set_failure("Bans cannot be stored", written.ok() ? "" : written.error().text);
   if (written.ok())
     is_saved_ = true;
   else if (is_saved_)

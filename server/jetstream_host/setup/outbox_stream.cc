@@ -88,6 +88,12 @@ void settle_outbox_streams(Broker& broker, js::Manager& manager) {
   }
 }
 
+bool is_store_read_only(const Broker& broker) {
+  if (broker.jetstream == nullptr) return false;
+  const auto fault = broker.jetstream->storage().fault();
+  return fault && js::store::forbids_writes(*fault);
+}
+
 void count_waiting(const Broker& broker, OutboxInfo& outbox) {
   if (broker.jetstream == nullptr) return;
   const js::SetupRef stream = broker.jetstream->find_stream(outbox.account, outbox.stream);

@@ -27,5 +27,7 @@ void settle_outbox_streams(Broker& broker, js::Manager& manager);
 
 // [any thread, while JetStream is open] Sets the numbers of waiting messages to what the stream of the outbox has now.
 void count_waiting(const Broker& broker, OutboxInfo& outbox);
+// [the same] True if the store has found its disk read-only, and so cannot delete what the hub has acknowledged.
+bool is_store_read_only(const Broker& broker);
 
 }  // namespace pipit

@@ -234,15 +234,19 @@ void Outbox::make_consumer() {
   ask(create, [this](Result<MessageView> answer) {
     if (!answer.ok()) return open_later(answer.error().text);
     const auto consumer = read_consumer_info(answer.value().payload, kOutbox);
-    if (!consumer.ok()) return open_later("its consumer cannot be made: " + consumer.error().text);
+    // On a read-only disk both requests take effect in memory, and then fail.
+    if (!consumer.ok() && !is_store_read_only(broker_))
+      return open_later("its consumer cannot be made: " + consumer.error().text);
     // What was delivered before and not acknowledged comes again at once.
-    ask(js::api::reset_consumer(options_.stream, kConsumer),
-        [this](const Result<MessageView>& reset) {
-          if (!reset.ok()) return open_later(reset.error().text);
-          const auto done = read_consumer_info(reset.value().payload, kOutbox);
-          if (!done.ok()) return open_later(done.error().text);
-          begin_counting();
-        });
+    js::api::Request again = js::api::reset_consumer(options_.stream, kConsumer);
+    // Acknowledged messages that are still stored would stay for good, if the consumer began after them.
+    if (is_store_read_only(broker_)) again.body = R"({"seq":1})";
+    ask(again, [this](const Result<MessageView>& reset) {
+      if (!reset.ok()) return open_later(reset.error().text);
+      const auto done = read_consumer_info(reset.value().payload, kOutbox);
+      if (!done.ok() && !is_store_read_only(broker_)) return open_later(done.error().text);
+      begin_counting();
+    });
   });
 }
 
@@ -253,6 +257,11 @@ void Outbox::begin_counting() {
     const auto stream = read_stream_info(answer.value().payload, kOutbox);
     if (!stream.ok()) return open_later(stream.error().text);
     count_deleted(stream.value());
+    is_read_only_ = is_store_read_only(broker_);
+    if (is_read_only_) {
+      sent_before_ = stream.value().last_seq;  // so the hub is asked about each subject
+      return begin_reading();
+    }
     // If the change fails, the stream still acknowledges messages. So the outbox sends them in any case.
     change_stream([this](const Result<StreamInfo>& changed) {
       set_unchanged(changed.ok() ? "" : changed.error().text);
@@ -270,6 +279,21 @@ void Outbox::begin_reading() {
   if (holds_nothing_back() && !is_deaf_) set_fault({});
   if (!std::exchange(rewinds_, false)) say(false, "ready");
   pump();
+}
+
+// True: the disk has turned read-only, and reading begins again.
+bool Outbox::notice_read_only_disk() {
+  const bool was_read_only = std::exchange(is_read_only_, is_store_read_only(broker_));
+  if (was_read_only == is_read_only_) return false;
+  if (was_read_only) {
+    change_stream([this](const Result<StreamInfo>& changed) {
+      set_unchanged(changed.ok() ? "" : changed.error().text);
+    });
+    return false;
+  }
+  stop_reading();
+  make_stream();
+  return true;
 }
 
 // ---- Reading ahead.

@@ -14,6 +14,7 @@
 // - The hub answers to `_INBOX.>`. Without that permission nothing is sent; `deny_imports` does not stop the answers.
 // - A subject that can never pass the link, such as `$KV.B.>`, causes a warning in the log, /leafz and health.
 // - After an outage the hub is asked what it has, so its `duplicate_window` does not matter.
+// - A read-only disk keeps acknowledged messages, and a restart has to ask the hub for them. So messages pass only if it can tell.
 // - If a reload gives settings that the stream cannot have, it keeps the earlier ones; the log and /leafz give the reason.
 //
 //   outbox.cc           the stream, its consumer, and what is read ahead
@@ -93,6 +94,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   void make_consumer();
   void begin_counting();
   void begin_reading();
+  bool notice_read_only_disk();
   void ask(const js::api::Request& request, const Then& then);
   size_t most_read_ahead() const;
   void pull();
@@ -180,6 +182,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   uint64_t sent_before_ =
       0;  // messages up to this sequence may have been sent before this outbox began
   int64_t looked_ns_ = 0;
+  bool is_read_only_ = false;  // the disk
   // Messages that had left the stream when counting began, less those that were counted then.
   std::optional<int64_t> left_before_;
 

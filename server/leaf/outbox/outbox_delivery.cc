@@ -92,6 +92,7 @@ void Outbox::pump() {
   const int64_t now = home_.now_ns();
   pull();
   if (link_ == nullptr || !pulled_ || lookup_->is_running() || now < paused_until_ns_) return;
+  if (notice_read_only_disk()) return;
   if (window_.has_doubts() || (wants_list_ && (window_.count() > 0 || !aside_.empty()))) {
     if (window_.on_way() == 0) lookup_->begin(options_.subjects);
     return;
@@ -147,6 +148,10 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
     return true;
   }
   stuck_ns_ = 0;
+  if (entry.may_repeat && is_read_only_) {
+    set_fault("the disk is read-only, and the hub cannot tell which messages it has");
+    return false;
+  }
   std::string headers = own_headers(message, options_.stream, marks_);
   proto::set_header(headers, "Nats-Msg-Id", message.id);
   if (const std::string mark = marks_.header_of(message); !mark.empty())

@@ -4,6 +4,7 @@
 //   metrics_jetstream.cc  /metrics
 //   stream_watch.cc       the look at all streams, for health and the page
 //   import_reasons.cc     what an import has left
+//   damage_reasons.cc     damage on the disk, and copies that fail
 #pragma once
 #include "server/monitor/stream_reports.h"
 
@@ -35,6 +36,7 @@ class JetStreamReports final : public StreamReports {
   std::optional<Error> store_fault() const override;
   std::vector<StreamOfAccount> unopened_streams() const override;
   void add_import_reasons(std::vector<HealthReason>& reasons) const override;
+  void add_fault_reasons(int64_t now_ns, std::vector<HealthReason>& reasons) const override;
 
  private:
   Broker& broker_;

@@ -74,7 +74,8 @@ StreamFigures figures_of(const js::StreamSetup& stream, const js::store::StreamS
   f.refused_full_ns = stream.refused->last_ns(Why::stream_limit);
   if (const auto ranges = stream.store->lost(stream.id))
     for (const js::store::SequenceRange range : ranges.value())
-      if (range.last >= state.first_seq) f.lost += range.last - range.first + 1;
+      // A lost first message has moved first_seq past itself.
+      if (range.last + 1 >= state.first_seq) f.lost += range.last - range.first + 1;
   return f;
 }
 

@@ -96,10 +96,17 @@ class Loader : public std::enable_shared_from_this<Loader> {
       return fail(std::string(stream) + " cannot be created: " + error);
     broker_.log.line(LogLevel::warning, "MQTT sessions of account " + api_.account().name +
                                             " are kept in memory only: " + error);
+    set_failure({});
     done_(Loaded::in_memory);
   }
 
+  void set_failure(const std::string& why) {
+    broker_.incidents.set_failure("MQTT clients of account " + api_.account().name + " are refused",
+                                  why);
+  }
+
   void fail(const std::string& why) {
+    if (!is_shutdown(why)) set_failure(why);
     if (!is_shutdown(why))
       broker_.log.line(LogLevel::error, "MQTT clients of account " + api_.account().name +
                                             " are refused for now: " + why);
@@ -411,6 +418,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
                for (const auto& [hash, session] : std::exchange(self->sessions_, {}))
                  self->realm_.sessions().park(session, self->reactor_.now_ns());
                self->warn_of_excess();
+               self->set_failure({});
                self->done_(Loaded::kept);
              });
   }

@@ -91,6 +91,7 @@ void SessionMaintenance::finish_remake(std::string_view stream, const std::strin
   is_remaking_ = false;
   const std::string which =
       "MQTT: the stream " + std::string(stream) + " of account " + account_.name;
+  broker_.incidents.set_failure(which + " is gone", error);
   if (!std::exchange(remake_failed_, !error.empty()) && remake_failed_)
     broker_.log.line(LogLevel::error,
                      which + " is gone, and cannot be made anew for now: " + error);

@@ -30,6 +30,8 @@ test('JetStream monitoring', python, args: [files('monitoring_test.py'), pipit],
   suite: 'genuine', protocol: 'tap')
 test('JetStream tells of damage', python, args: [files('damage_test.py'), pipit], env: api_test_env,
   suite: 'jetstream', protocol: 'tap')
+test('JetStream keeps definitions, and shows losses in health', python, args: [files('wear_test.py'), pipit],
+  env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 120)
 test('The folder of the store, as people treat it', python, args: [files('store_folder_test.py'), pipit],
   env: api_test_env, suite: 'jetstream', protocol: 'tap')
 test('JetStream beside the genuine server', python,

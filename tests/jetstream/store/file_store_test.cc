@@ -3,6 +3,7 @@
 // their syncs; and that a full disk answers at once, lets deletions through and recovers by itself.
 #include "jetstream/store/file_store.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <filesystem>
@@ -229,7 +230,8 @@ TEST_CASE_FIXTURE(StoreFixture, "a stream that is compressed takes less of the d
   for (int i = 0; i < 200; ++i) REQUIRE(append("a", json).ok());
   settle();
   CHECK(store->state(id).value().bytes > 160'000);
-  CHECK(vfs.names().size() <= 6);  // of segments of 64 KiB one
+  const auto is_segment = [](const std::string& name) { return name.ends_with(".seg"); };
+  CHECK(std::ranges::count_if(vfs.names(), is_segment) == 1);  // of 64 KiB
   CHECK(store->read(id, 200).value().payload == json);
 }
 

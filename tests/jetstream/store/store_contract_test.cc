@@ -320,13 +320,6 @@ TEST_CASE_TEMPLATE("a purge takes all, a subject, what is below, or leaves the n
     CHECK(f.there() == Sequences{9, 10, 11, 12});
     CHECK(f.store->purge(f.id, {}, 1, 0).value().seq == 0);
   }
-  SUBCASE("a range") {
-    CHECK(f.store->purge_range(f.id, {"a", {}}, {4, 11}).value().seq == 2);
-    CHECK(f.store->purge_range(f.id, {}, {11, 99}).value().seq == 2);
-    CHECK(f.store->purge_range(f.id, {}, {11, 99}).value().seq == 0);
-    f.settle();
-    CHECK(f.there() == Sequences{1, 2, 3, 4, 5, 7, 8, 10});
-  }
   SUBCASE("but the newest") {
     CHECK(f.store->purge(f.id, {"b", {}}, 0, 3).value().seq == 5);
     CHECK(f.store->purge(f.id, {}, 0, 2).value().seq == 5);

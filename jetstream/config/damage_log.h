@@ -1,0 +1,46 @@
+// DamageLog: what damage on the disk has cost since the start, for health. The state of a stream does not tell that: it forgets a
+// loss with the messages around it, and knows nothing of consumers and internal streams.
+//
+// Any thread, also under the store's lock.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+#include <string>
+#include <vector>
+
+namespace pipit::js {
+
+class DamageLog {
+ public:
+  static constexpr size_t kEntriesMost = 32;  // then the oldest one is dropped
+
+  enum class Kind : uint8_t {
+    messages,    // of a client's stream
+    notes,       // of an internal stream; `detail` is its kind, and the stream is its owner
+    consumer,    // a consumer of the stream could not be read
+    nameless,    // messages whose stream has no definition
+    records,     // the start has found damage, which may have taken any kind of record
+    unreadable,  // the disk has answered a read with an error
+  };
+  struct Entry {
+    Kind kind = Kind::messages;
+    uint32_t id = 0;  // of the stream in the store; 0: the entry is about no single stream
+    std::string account = {}, stream = {};
+    uint64_t messages = 0;
+    std::string detail = {};
+    int64_t seen_ns = 0;  // when recent() has first returned it; 0: not yet
+  };
+
+  // Adds the messages of an earlier entry of this kind and id, and replaces it.
+  void add(Entry entry);
+  // Returns each entry for `span_ns` from the first call that sees it. `now_ns` is of a monotonic clock. Kind::nameless lasts
+  // until a repair.
+  std::vector<Entry> recent(int64_t now_ns, int64_t span_ns);
+
+ private:
+  std::mutex mutex_;
+  std::vector<Entry> entries_;  // oldest first
+};
+
+}  // namespace pipit::js

@@ -1,0 +1,81 @@
+// DiskReserve: the files by which a FileStore gets room again on a full disk, and the reuse of released segments.
+//
+//   reserve   for the segment and the checkpoint that end the life of deleted segments
+//   room      for the copy of what is left of a segment, when a part of it was deleted
+//   spare     a released segment, over which the next new one is written
+//
+// Messages that are published never get any of the first two.
+//
+// A new segment is at most a sixteenth of the free space, and joined segments are no larger than `room`, so a copy of
+// any segment fits there. If a quota leaves less than the file system reports, segments shrink, down to 64 KiB. Under a
+// limit, or while less than 128 MiB are free, each sealed segment is cut to its last record. A segment without messages
+// is released by the next checkpoint, unless a snapshot reads it.
+//
+// On a full disk the store copies the remaining messages first from the neighbouring segments that free most space.
+// Each copy uses `room`, which the old segments then replace.
+//
+// Methods marked [turn] move files or change their contents, so the caller holds the store's turn lock. Any thread may call
+// the others. A failure only costs space, unless the method returns it.
+#pragma once
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "jetstream/store/vfs.h"
+#include "pipit/result.h"
+
+namespace pipit::js::store {
+
+class DiskReserve {
+ public:
+  struct Sizes {
+    uint64_t largest_segment = 0;       // FileStoreOptions::segment_bytes
+    bool has_limit = false;             // FileStoreOptions::disk_limit is set
+    std::function<uint64_t()> segment;  // of new segments, now
+    std::function<uint64_t()> checkpoint;
+  };
+  // `vfs` outlives this.
+  DiskReserve(Vfs& vfs, Sizes sizes) : vfs_(vfs), sizes_(std::move(sizes)) {}
+
+  // True if only a few more segments fit on the disk.
+  bool is_tight() const;
+  uint64_t room_bytes() const;  // the present size of `room`
+  // Sets the size that recycle() gives `room`, by the bytes of the largest segment and of all.
+  void plan_room(uint64_t largest, uint64_t total);
+  // Makes `reserve` and `room` as large as the free space allows.
+  void replenish(bool at_start);
+  // [start] Shortens both files of a store that was written with larger segments.
+  void shorten();
+
+  // [turn] Frees the space of `reserve`. False: there is none.
+  bool use();
+  // [turn] Takes that space back. Call it right after space has become free, before a publisher takes it.
+  void restore();
+  // [turn] Opens the file for a copy that makes room. It is `room` itself, if the disk has no other space.
+  Result<std::shared_ptr<File>> open_copy(const std::string& name, uint64_t size);
+  // [turn] Cuts that file to `size`, and keeps the rest of its space for the next copy.
+  Result<void> finish_copy(File& file, uint64_t size);
+  // [turn] Takes files that nothing needs any more. One is kept as `spare`, or as `room` if that is too small.
+  void recycle(const std::vector<std::string>& names);
+  // [turn] False if `room` may still have the records of a released segment.
+  bool is_room_wiped() const { return is_room_wiped_; }
+  // [turn] Durably removes the records of released segments from `spare` and `room`.
+  Result<void> wipe();
+
+ private:
+  bool keep(const char* name, uint64_t size);
+  uint64_t reserve_bytes() const;
+  void shorten_to(const std::string& name, uint64_t size);
+
+  Vfs& vfs_;
+  const Sizes sizes_;
+  std::atomic<uint64_t> room_wanted_{0};
+  bool reserve_used_ = false;  // and not restored yet
+  bool is_room_wiped_ = false;
+};
+
+}  // namespace pipit::js::store

@@ -1,0 +1,147 @@
+// How a FileStore removes an erased message from all of its files. Besides the message's own record, these may have it:
+//
+//   the copy of a segment that tidy() is writing      is revoked, and tidy() drops it
+//   the sources of a copy, until the next checkpoint  are searched, and the record is overwritten
+//   released segments with damage                     are searched in the same way
+//   `spare` and `room`                                are wiped
+//   the unused end of a segment in a reused file      is cut off, or wiped in the active segment
+//
+// Each file is wiped once, so a series of erasures costs little more than its own records. All of this runs under the turn lock.
+#include <algorithm>
+#include <cerrno>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "jetstream/store/file_store.h"
+#include "jetstream/store/revocable_file.h"
+#include "jetstream/store/segment_copy.h"
+#include "jetstream/store/segment_scan.h"
+
+namespace pipit::js::store {
+namespace {
+
+using ErasedMessages = std::set<std::pair<StreamId, uint64_t>>;
+
+// Returns where the last record of the file ends.
+Result<uint64_t> erase_in_file(const std::shared_ptr<File>& file, const SegmentFormat& format,
+                               uint64_t size, const ErasedMessages& messages) {
+  FileWindow bytes(file, size);
+  SegmentScan scan(bytes, format);
+  std::vector<Erase> erases;
+  for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
+    const ParsedRecord& parsed = scan.parsed();
+    if (found == SegmentScan::Found::record && parsed.record.kind == RecordKind::message &&
+        messages.contains({parsed.record.stream, parsed.record.seq}))
+      erases.push_back({nullptr, static_cast<uint32_t>(scan.offset()), parsed.counted});
+  }
+  PIPIT_TRY(bytes.status());
+  if (!erases.empty()) PIPIT_TRY(SegmentFiles::erase(*file, format, erases));
+  return scan.data_end();
+}
+
+Result<void> erase_in_damaged_file(Vfs& vfs, const std::string& name,
+                                   const ErasedMessages& messages) {
+  const auto file = vfs.open(name, Vfs::Mode::existing);
+  auto bytes = FileWindow::open(file, ~uint64_t{0});
+  if (!bytes) return bytes.take_error();
+  SegmentHeader header;
+  if (read_segment_header(bytes.value().at(0, kSegmentHeader), header) == SegmentVerdict::good) {
+    const auto end = erase_in_file(file.value(), header.format, bytes.value().size(), messages);
+    if (end)
+      return header.earlier.version == 0 ? Result<void>() : wipe_file(*file.value(), end.value());
+    if (end.error().sys_errno != EIO) return end.error();
+  }
+  // It cannot be searched, so only its removal is certain to remove the message.
+  PIPIT_TRY(vfs.remove(name));
+  return vfs.sync_names();
+}
+
+Result<void> cut_to_its_records(Vfs& vfs, const Segment& segment) {
+  auto file = vfs.open(SegmentFiles::data_name(segment.id), Vfs::Mode::existing);
+  if (!file) return file.error().sys_errno == ENOENT ? Result<void>() : file.take_error();
+  const auto size = file.value()->size();
+  if (!size) return size.error();
+  if (size.value() <= segment.end) return {};
+  PIPIT_TRY(file.value()->truncate(segment.end));
+  return file.value()->sync();
+}
+
+}  // namespace
+
+// `active` is the segment that was written last, up to `active_end`.
+void FileStore::erase(std::span<const Erase> erases, const Segment& active, uint64_t active_end) {
+  unfinished_.insert(unfinished_.end(), erases.begin(), erases.end());
+  unswept_.insert(unswept_.end(), erases.begin(), erases.end());
+  if (unswept_.empty()) return;
+  auto done = files_.erase(unfinished_);
+  if (done) {
+    unfinished_.clear();
+    done = erase_copies(active, active_end);
+  }
+  if (done) unswept_.clear();
+  const std::lock_guard lock(mutex_);
+  erase_fault_.reset();
+  if (!done) erase_fault_ = done.take_error();
+}
+
+std::optional<Error> FileStore::erase_fault() {
+  const std::lock_guard lock(mutex_);
+  return erase_fault_;
+}
+
+Result<void> FileStore::erase_copies(const Segment& active, uint64_t active_end) {
+  ErasedMessages moved;  // only a rewrite leaves a whole segment with a second record
+  std::vector<std::shared_ptr<Segment>> sources, uncut;
+  std::shared_ptr<RevocableFile> copy;
+  bool copy_makes_room = false;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const Erase& each : unswept_)
+      if (each.segment->sorted) moved.emplace(each.stream, each.seq);
+    for (const auto& segment : state_.segments) {
+      if (segment.get() == &active) break;
+      if (segment->id > wiped_through_) uncut.push_back(segment);
+      if (segment->is_dead(0) && !moved.empty()) sources.push_back(segment);
+    }
+    if (copying_.rewrite != nullptr) {
+      if (std::exchange(copying_.has_old_records, false))
+        ++copying_.rewrite->sources.front().segment->erased;
+      // adopt() refuses a copy for the same reason.
+      if (copying_.rewrite->is_outdated()) copy = copying_.file;
+      copy_makes_room = copying_.rewrite->makes_room;
+    }
+  }
+  if (copy) PIPIT_TRY(copy->revoke(copy_makes_room));
+  PIPIT_TRY(reserve_.wipe());
+  for (const auto& segment : uncut) PIPIT_TRY(cut_to_its_records(vfs_, *segment));
+  if (active.id > wiped_through_) {
+    auto file = files_.data(active);
+    if (!file) return file.take_error();
+    PIPIT_TRY(wipe_file(*file.value(), active_end));
+    wiped_through_ = active.id;
+  }
+  for (const auto& segment : sources) {
+    auto file = vfs_.open(SegmentFiles::data_name(segment->id), Vfs::Mode::existing);
+    if (!file && file.error().sys_errno == ENOENT) continue;
+    if (!file) return file.take_error();
+    if (auto end = erase_in_file(file.value(), segment->format, segment->end, moved); !end)
+      return end.take_error();
+  }
+  if (moved.empty() || !may_have_damaged_files_) return {};
+  auto names = vfs_.list();
+  if (!names) return names.take_error();
+  std::erase_if(names.value(), [](const std::string& name) {
+    return !name.ends_with(SegmentFiles::kDamagedSuffix);
+  });
+  may_have_damaged_files_ = !names.value().empty();
+  for (const std::string& name : names.value()) PIPIT_TRY(erase_in_damaged_file(vfs_, name, moved));
+  return {};
+}
+
+}  // namespace pipit::js::store

@@ -1,0 +1,48 @@
+// RevocableFile: a file that one thread writes, and whose contents another thread can take back for good. The copy of a segment
+// is written through it, because an erasure cannot wait until the copy is complete.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <span>
+#include <utility>
+
+#include "jetstream/store/vfs.h"
+#include "pipit/result.h"
+
+namespace pipit::js::store {
+
+class RevocableFile final : public File {
+ public:
+  explicit RevocableFile(std::shared_ptr<File> file) : file_(std::move(file)) {}
+
+  // Durably removes the contents. Later writes fail. With `keeps_space` the file keeps its size, and has zeros.
+  Result<void> revoke(bool keeps_space) {
+    const std::lock_guard lock(mutex_);
+    is_revoked_ = true;
+    if (keeps_space) return wipe_file(*file_, 0);
+    PIPIT_TRY(file_->truncate(0));
+    return file_->sync();
+  }
+
+  Result<size_t> write(std::span<const std::byte> bytes, uint64_t offset) override {
+    const std::lock_guard lock(mutex_);
+    if (is_revoked_) return Error{Errc::io, 0, "store", "a message of the copy was erased"};
+    return file_->write(bytes, offset);
+  }
+  Result<size_t> read(std::span<std::byte> into, uint64_t offset) override {
+    return file_->read(into, offset);
+  }
+  Result<void> sync() override { return file_->sync(); }
+  Result<void> allocate(uint64_t size) override { return file_->allocate(size); }
+  Result<void> truncate(uint64_t size) override { return file_->truncate(size); }
+  Result<uint64_t> size() override { return file_->size(); }
+
+ private:
+  const std::shared_ptr<File> file_;
+  std::mutex mutex_;  // of writes, and of what follows
+  bool is_revoked_ = false;
+};
+
+}  // namespace pipit::js::store

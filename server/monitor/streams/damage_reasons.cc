@@ -1,0 +1,93 @@
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "jetstream/config/damage_log.h"
+#include "jetstream/jetstream.h"
+#include "protocol/figure_text.h"
+#include "server/broker/broker.h"
+#include "server/monitor/streams/jetstream_reports.h"
+
+namespace pipit {
+namespace {
+
+HealthReason reason_of_damage(const js::DamageLog::Entry& damage) {
+  using Kind = js::DamageLog::Kind;
+  if (damage.kind == Kind::messages)
+    return damaged_messages(damage.account, damage.stream, damage.messages);
+  HealthReason reason{HealthReason::Kind::damaged, {}, damage.account, damage.stream};
+  const std::string of_stream = damage.stream.empty() ? "" : " of " + name_text(damage.stream);
+  reason.todo = "Check the disk.";
+  if (damage.kind == Kind::notes) {
+    reason.text = "The stored state of " + damage.detail + of_stream + " is damaged";
+    reason.more = count_text(damage.messages, "record is", "records are") +
+                  " lost. Messages may be delivered again or missed, and schedules may not run.";
+  } else if (damage.kind == Kind::consumer) {
+    reason.text = "A consumer" + of_stream + " could not be read";
+    reason.more = "The reason: " + name_text(damage.detail) + ".";
+    reason.todo = "Check the disk, and create missing consumers again.";
+  } else if (damage.kind == Kind::nameless) {
+    reason.text = "Stream number " + std::to_string(damage.id) + " has lost its definition";
+    reason.more = "It still has " + count_text(damage.messages, "message", "messages") + ".";
+    reason.todo = "Stop the server, and run pipit check --repair on its store.";
+  } else if (damage.kind == Kind::records) {
+    reason.text = "The start has found damage in the store";
+    reason.more = "It has found " + damage.detail + ". Messages and deletions may be lost.";
+  } else {
+    reason.text = "The disk cannot read a file of the store";
+    reason.more = damage.detail + ". Readers may miss messages.";
+    reason.todo = "Check the disk, then restore a backup.";
+  }
+  reason.what = reason.text;
+  return reason;
+}
+
+// Empty if the mirror or source works. An origin may be away for a minute, as during a restart.
+std::string fault_of_copy(const js::FollowReport& report, int64_t age_ns, int64_t minute_ns) {
+  if (!report.refusal.empty()) return report.refusal;
+  const int64_t silent_ns = report.active_ns < 0 ? age_ns : report.active_ns;
+  return report.error && silent_ns >= minute_ns ? report.error->description : std::string();
+}
+
+}  // namespace
+
+void JetStreamReports::add_fault_reasons(int64_t now_ns, std::vector<HealthReason>& reasons) const {
+  const int64_t minute_ns = broker_.health_minute_ns;
+  const std::chrono::nanoseconds steady = std::chrono::steady_clock::now().time_since_epoch();
+  for (const auto& damage : jetstream_.storage().damage(steady.count(), 24 * 60 * minute_ns)) {
+    HealthReason reason = reason_of_damage(damage);
+    // The state of the stream may show the same loss.
+    if (std::ranges::none_of(reasons, [&reason](const HealthReason& each) {
+          return each.text == reason.text && each.account == reason.account;
+        }))
+      reasons.push_back(std::move(reason));
+  }
+  if (const auto fault = jetstream_.storage().erase_fault())
+    reasons.push_back(failed_part("Erased messages cannot be overwritten", fault->text));
+
+  size_t left = 16;  // an outage of one hub may stop thousands
+  for (const js::Manager* const manager : jetstream_.all()) {
+    for (const js::SetupRef& stream : manager->catalogue().all()) {
+      const int64_t age_ns = now_ns - std::max(broker_.start_wall_ns, stream->created_ns);
+      for (const js::Followers::Report& report : manager->followers().reports(*stream)) {
+        const std::string fault = fault_of_copy(report.progress, age_ns, minute_ns);
+        if (fault.empty()) continue;
+        HealthReason reason{
+            HealthReason::Kind::copy_stalled,
+            name_text(stream->name()) + " does not copy " + name_text(report.source.name),
+            manager->settings().account, stream->name()};
+        reason.what = reason.text;
+        reason.more = "The reason: " + name_text(fault) + ".";
+        reason.todo = "Remove the cause. The mirror or source then continues by itself.";
+        reason.show = HealthReason::Show::stream;
+        reasons.push_back(std::move(reason));
+        if (--left == 0) return;
+      }
+    }
+  }
+}
+
+}  // namespace pipit
