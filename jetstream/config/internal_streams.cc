@@ -111,6 +111,14 @@ bool InternalStreams::contains(StreamId id) {
   return !settings || ids_.contains(id) || read_declaration(settings.value().config);
 }
 
+std::pair<StreamId, std::string> InternalStreams::owner_of(StreamId id) {
+  const std::lock_guard lock(mutex_);
+  load();
+  for (const auto& [key, each] : known_)
+    if (each == id) return key;
+  return {};
+}
+
 void InternalStreams::drop(StreamId owner) {
   const std::lock_guard lock(mutex_);
   load();

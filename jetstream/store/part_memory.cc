@@ -90,7 +90,7 @@ size_t longest_merge(std::span<const MergeSource> sources, MergeBounds most) {
 }  // namespace
 
 std::vector<std::shared_ptr<Segment>> FileStore::choose_merge() {
-  if (part_charge_.bytes() <= options_.part_bytes || is_tight()) return {};
+  if (part_charge_.bytes() <= options_.part_bytes || reserve_.is_tight()) return {};
   const uint64_t free = vfs_.free_bytes().value_or(0);
   // The copy and its scratch file add to the folder, and `room` has to grow to the size of the largest segment.
   MergeBounds most{std::min(8 * options_.segment_bytes, free / 16),
@@ -159,7 +159,7 @@ void FileStore::free_empty_parts() {
         stream == nullptr || stream->parts.empty() || stream->parts.back()->live == 0)
       unused += index->bytes();
   const bool is_idle = clock_.monotonic_ns() >= idle_at_ns_;
-  if (unused < kWorthRolling + (is_idle ? 0 : 2 * options_.index_bytes) || failing_ || is_tight())
+  if (unused < kWorthRolling + (is_idle ? 0 : 2 * options_.index_bytes) || failing_ || reserve_.is_tight())
     return;
   must_roll_ = true;
   batch_for(0, false);
