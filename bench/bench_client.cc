@@ -1,6 +1,7 @@
-// The CPU time that a client process takes for a message: Pipit's client over a socket, beside nats.c.
+// The CPU time that a client process takes for a message: Pipit's client over a socket, beside nats.c. Then the time of its
+// calls that move many pieces, at a round trip of 50 ms.
 //
-//   bench_client [SCALE]     SCALE multiplies the numbers of messages; 1 takes about half a minute
+//   bench_client [SCALE]     SCALE multiplies the messages of the first table; 1 takes about half a minute
 //
 // Both talk to one Pipit in a child process, and take turns. The figures are medians of the user and system time of all
 // threads, with messages of 128 bytes. A goal that was missed is only reported.
@@ -15,6 +16,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
+#include <functional>
 #include <future>
 #include <memory>
 #include <string>
@@ -22,7 +24,10 @@
 
 #include "pipit/connect.h"
 #include "pipit/jetstream.h"
+#include "pipit/key_value.h"
+#include "pipit/object_store.h"
 #include "pipit/server.h"
+#include "tests/support/delay_line.h"
 
 namespace bench_client {
 namespace {
@@ -169,6 +174,70 @@ void compare(Clients& clients, const char* name, int count, std::array<Work, 2> 
               own <= other ? "reached" : "**missed**");
 }
 
+constexpr std::chrono::milliseconds kRoundTrip{50};
+constexpr int kKeys = 5000, kObjectBytes = 20 << 20;
+
+void time_call(const std::string& name, const std::function<void()>& call) {
+  std::array<std::chrono::duration<double>, kRounds> times{};
+  for (auto& time : times) {
+    const auto before = std::chrono::steady_clock::now();
+    call();
+    time = std::chrono::steady_clock::now() - before;
+  }
+  std::ranges::sort(times);
+  const auto median = times[kRounds / 2];
+  std::printf("| %s | %.3f | %.1f |\n", name.c_str(), median.count(), median / kRoundTrip);
+}
+
+void measure_distance(int port, int keys, int object_bytes) {
+  const pipit::test::DelayLine line(port, kRoundTrip / 2);
+  const auto client = must(pipit::connect(line.url()));
+  pipit::JetStream js(*client, kPatience);
+  auto bucket = must(pipit::KeyValue::create_bucket(js, {.bucket = "B", .history = 5}));
+  auto store = must(pipit::ObjectStore::create_store(js, {.store = "O"}));
+  for (int key = 1; key < keys; ++key) must(client->publish("$KV.B." + std::to_string(key), "on"));
+  must(bucket.put("last", "on"));
+  const std::string many = std::to_string(keys), data(static_cast<size_t>(object_bytes), 'x');
+  const std::string large = std::to_string(object_bytes >> 10) + " KiB";
+  int names = 0;
+  for (int n = 0; n < 2 * kRounds; ++n)
+    must(js.create_consumer("KV_B", {.name = std::to_string(n)}));
+  const auto await = [](std::promise<void>& done) {
+    require(done.get_future().wait_for(kPatience) == std::future_status::ready,
+            "messages are missing");
+  };
+
+  std::printf("\n| at a round trip of 50 ms | s | in round trips |\n|---|---:|---:|\n");
+  time_call("watch " + many + " values", [&] {
+    std::promise<void> current;
+    const auto watch = must(bucket.watch({.on_current = [&] { current.set_value(); }},
+                                         [](const pipit::KeyValueEntry&) {}));
+    await(current);
+  });
+  time_call("list " + many + " keys",
+            [&] { require(std::cmp_equal(must(bucket.keys()).size(), keys), "keys are missing"); });
+  time_call("consume " + many + " messages", [&] {
+    std::promise<void> all;
+    int left = keys;
+    const auto consuming =
+        must(js.consume("KV_B", std::to_string(names++), [&](const pipit::MessageView& message) {
+          must(js.ack(message));
+          if (--left == 0) all.set_value();
+        }));
+    await(all);
+  });
+  time_call("fetch " + many + " messages, 500 at a time", [&] {
+    const std::string name = std::to_string(names++);
+    for (int left = keys; left > 0;)
+      for (const pipit::Message& message : must(js.fetch("KV_B", name, 500, kPatience))) {
+        must(js.ack(*message));
+        --left;
+      }
+  });
+  time_call("put " + large, [&] { must(store.put(std::to_string(++names), data)); });
+  time_call("get " + large, [&] { must(store.get(std::to_string(names))); });
+}
+
 }  // namespace
 }  // namespace bench_client
 
@@ -202,6 +271,7 @@ int main(int argc, char** argv) {
     compare(clients, "consume and acknowledge", scaled(kStored),
             {&Clients::consume_by_pipit, &Clients::consume_by_nats});
   }
+  measure_distance(port, kKeys, kObjectBytes);
   ::close(sockets[0]);
   int status = 0;
   return ::waitpid(child, &status, 0) == child && status == 0 ? 0 : 1;

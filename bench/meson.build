@@ -27,7 +27,8 @@ benches_built += bench_routing
 
 nats_c = dependency('libnats', required: false)
 if nats_c.found() and get_option('jetstream')
-  bench_client = executable('bench_client', 'bench_client.cc', dependencies: [server, nats_c, threads])
+  bench_client = executable('bench_client', 'bench_client.cc', include_directories: build_root,
+    dependencies: [server, nats_c, threads])
   benchmark('bench_client', bench_client, timeout: 300)
   benches_built += bench_client
 endif

@@ -12,7 +12,8 @@ inline pipit::Result<pipit::Subscription> work(pipit::JetStream js,
   PIPIT_TRY(js.create_stream({"JOBS", {"jobs.*"}, "", pipit::Retention::workqueue}));
   PIPIT_TRY(js.create_stream(dead));
   PIPIT_TRY(js.create_consumer("JOBS", mail));
-  return js.consume("JOBS", "mail", [js, send](const pipit::MessageView& job) mutable {
-    (void)(send(job.payload) ? js.ack(job) : js.nak(job));
-  });
+  return js.work("JOBS", "mail", {.concurrency = 4},
+                 [js, send](const pipit::MessageView& job) mutable {
+                   (void)(send(job.payload) ? js.ack(job) : js.nak(job));
+                 });
 }

@@ -55,6 +55,9 @@ Request delete_stream(std::string_view stream) { return make({"STREAM.DELETE", s
 Request list_streams(std::string_view subject, uint64_t offset) {
   return make({"STREAM.LIST"}, Body().add("offset", offset).add("subject", subject).end());
 }
+Request stream_names(uint64_t offset) {
+  return make({"STREAM.NAMES"}, Body().add("offset", offset).end());
+}
 Request purge_stream(std::string_view stream, std::string_view filter, uint64_t before_seq,
                      uint64_t keep) {
   return make({"STREAM.PURGE", stream},
@@ -77,6 +80,9 @@ Request get_message(std::string_view stream, const MessageGetRequest& query) {
 }
 Request direct_get(std::string_view stream, const MessageGetRequest& query) {
   return make({"DIRECT.GET", stream}, write_query(query));
+}
+Request direct_get_last(std::string_view stream, std::string_view subject) {
+  return make({"DIRECT.GET", stream, subject});
 }
 Request delete_message(std::string_view stream, uint64_t seq, bool erase) {
   return make({"STREAM.MSG.DELETE", stream}, Body().add("seq", seq).add("no_erase", !erase).end());

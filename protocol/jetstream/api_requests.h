@@ -46,6 +46,7 @@ Request stream_info(std::string_view stream);
 Request delete_stream(std::string_view stream);
 // Lists the streams that store `subject`; empty: all streams.
 Request list_streams(std::string_view subject, uint64_t offset = 0);
+Request stream_names(uint64_t offset);
 // An empty `filter` and numbers of 0 restrict nothing.
 Request purge_stream(std::string_view stream, std::string_view filter, uint64_t before_seq = 0,
                      uint64_t keep = 0);
@@ -54,6 +55,8 @@ Request purge_stream(std::string_view stream, std::string_view filter, uint64_t 
 std::string write_query(const MessageGetRequest& query);
 Request get_message(std::string_view stream, const MessageGetRequest& query);
 Request direct_get(std::string_view stream, const MessageGetRequest& query);
+// The last message of `subject`. This form has it in its own subject, which permissions can restrict.
+Request direct_get_last(std::string_view stream, std::string_view subject);
 // `erase`: the stream also overwrites the bytes of the message.
 Request delete_message(std::string_view stream, uint64_t seq, bool erase = false);
 

@@ -26,6 +26,7 @@ class Puller {
 
   // Whether to send a request: no more than `overlap` messages are outstanding.
   bool is_due(int64_t overlap = 0) const { return outstanding_ <= overlap; }
+  int64_t outstanding() const { return outstanding_; }
   // Returns `batch`, limited to the consumer's max_batch once a refusal has named that.
   int64_t allowed(int64_t batch) const {
     return max_batch_ > 0 ? std::min<int64_t>(batch, max_batch_) : batch;

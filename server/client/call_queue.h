@@ -49,9 +49,16 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
     std::function<void()> on_reconnected = nullptr;
     // Called like its callback, when a server over a socket has denied any publish of the client. May be null.
     std::function<void(std::string_view subject)> on_refused = nullptr;
+    // It is a part of one call, such as a fetch or a listing. Its callback is then no handler of the program.
+    bool of_call = false;
+    // Called by Subscription::close(), on its thread, once the callback has returned. May be null.
+    std::function<void()> on_closed = nullptr;
   };
   SubscriptionState(std::string_view to, std::string_view as, Client::OnMessage call, Own special)
       : subject(to), queue(as), on_message(std::move(call)), own(std::move(special)) {}
+
+  // Whether Client::drain() waits for the calls that its callback begins.
+  bool acts_for_handler() const { return !own.of_call || of_handler; }
 
   const std::string subject, queue;
   const Client::OnMessage on_message;
@@ -62,6 +69,7 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   std::atomic<bool> drains{false};  // drain() was called
   std::atomic<bool> behind{false};  // its Feed is read, and has a backlog: publishers should wait
   bool drain_asked = false;         // under the link's mutex
+  bool of_handler = false;          // as in RequestOrder; set before the reactor gets it
 
   // The reactor's:
   std::shared_ptr<SubscriptionState> self;  // while it needs this
@@ -72,6 +80,7 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   uint64_t drain_number = 0;  // of the RequestOrder that waits for the end of drain(); 0: none
   bool live = false;          // it has a record in the table
   bool paused = false;
+  bool busy = false;              // see ClientLink::set_busy()
   std::function<void()> on_gone;  // like Own::on_removed, for a reader of the subscription
 };
 
@@ -88,7 +97,9 @@ struct RequestOrder {
   std::optional<std::weak_ptr<SubscriptionState>> timer_of = {};
   bool to_api = false;                                   // it passes the ApiWindow
   std::shared_ptr<Cancellation> cancellation = nullptr;  // see make_cancellable()
-  size_t subject_hash = 0;  // over a socket: finds the request that a server's error refuses
+  std::string subject =
+      {};  // of a request: for its errors, and to find it when a server refuses that subject
+  bool of_handler = false;  // it was begun while ClientLink::in_handler was set
 
   bool is_cancelled() const { return cancellation != nullptr && cancellation->is_cancelled(); }
 };

@@ -55,7 +55,9 @@ void ClientHome::run_callback(Inbox::Entry& entry) noexcept {
   view.slab_ = entry.slab.get();
   ++state.called;
   link_->may_answer(entry.reply);
+  link_->in_handler = state.acts_for_handler();
   state.on_message(view);
+  link_->in_handler = false;
 }
 
 void ClientHome::pop_inbox() {
@@ -89,8 +91,10 @@ void ClientHome::begin_drain(SubscriptionState& state, RequestOrder order) {
 
 void ClientHome::drained(SubscriptionState& state) {
   if (state.waiting > 0 || state.drain_number == 0 || is_closing()) return;
+  const bool closed = state.closed.load(std::memory_order_relaxed);
+  if (state.busy && !closed) return;
   const uint64_t number = std::exchange(state.drain_number, 0);
-  if (state.closed.load(std::memory_order_relaxed))
+  if (closed)
     settle(number, Errc::closed, "the subscription was closed");
   else
     settle(number, Errc::ok, "");

@@ -42,6 +42,10 @@ class ClientHome {
   // Whether the program may make a call now. After check_call() a turn follows.
   virtual Result<void> check_call(const char* /*where*/) { return {}; }
   virtual bool may_call() const { return true; }
+  // Whether an order is open that a handler has begun, other than the timer of a subscription.
+  bool has_calls_of_handlers() const;
+  // As ClientLink::send_now().
+  virtual void send_now() {}
   // As ClientLink::bulk_bytes().
   virtual uint64_t bulk_bytes() = 0;
 

@@ -38,6 +38,16 @@ Client::OnReply reporting_to(OnResult<void>::Function then, const char* where, c
   };
 }
 
+[[gnu::cold]] Error bad_subject(const char* text, std::string_view subject, const char* where) {
+  return {Errc::invalid_argument, 0, where, naming_subject(text, subject)};
+}
+
+// These requests of the JetStream API end with a filter, which may have wildcards.
+bool ends_with_filter(std::string_view subject) {
+  return proto::is_valid_subject(subject) && (subject.find(".CONSUMER.CREATE.") != subject.npos ||
+                                              subject.find(".DIRECT.GET.") != subject.npos);
+}
+
 }  // namespace
 
 std::chrono::milliseconds bounded(std::chrono::milliseconds timeout) {
@@ -48,6 +58,14 @@ std::chrono::milliseconds bounded(std::chrono::milliseconds timeout) {
 std::chrono::milliseconds time_until(std::chrono::steady_clock::time_point deadline) {
   return bounded(
       std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now()));
+}
+
+std::string naming_subject(std::string_view text, std::string_view subject) {
+  constexpr size_t kLongest = 256;
+  std::string all = std::string(text) + ": ";
+  for (const char c : subject.substr(0, kLongest))
+    all += static_cast<unsigned char>(c) < ' ' ? '?' : c;
+  return all;
 }
 
 ClientLink::ClientLink(std::shared_ptr<Doorbell> doorbell,
@@ -91,9 +109,10 @@ Result<void> ClientLink::check_publish(const Outgoing& out, const char* where) c
   };
   if (closed()) return closed_error(where);
   if (out.bytes.data() == nullptr && !out.bytes.empty()) return invalid("a payload of nothing");
-  if (!proto::is_valid_literal(out.subject)) return invalid("not a subject to publish to");
+  if (!proto::is_valid_literal(out.subject) && !ends_with_filter(out.subject))
+    return bad_subject("not a subject to publish to", out.subject, where);
   if (!out.reply.empty() && !proto::is_valid_literal(out.reply))
-    return invalid("not a subject to reply to");
+    return bad_subject("not a subject to reply to", out.reply, where);
   if (out.subject.size() + out.reply.size() + kLineRest > limits_->max_control_line)
     return Error{Errc::exhausted, 0, where, std::string(proto::err::kControlLine)};
   if (out.size() > to_size(limits_->max_payload.load()))
@@ -153,6 +172,10 @@ Result<void> ClientLink::publish(const Outgoing& out, const char* where,
   return sent;
 }
 
+void ClientLink::send_now() {
+  if (here() && client != nullptr) client->send_now();
+}
+
 Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
     std::string_view subject, std::string_view queue, Client::OnMessage on_message,
     SubscriptionState::Own own, std::chrono::milliseconds patience) {
@@ -162,7 +185,8 @@ Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
   };
   if (closed()) return closed_error(kWhere);
   if (!on_message) return invalid("no callback");
-  if (!proto::is_valid_subject(subject)) return invalid("not a subject to subscribe to");
+  if (!proto::is_valid_subject(subject))
+    return bad_subject("not a subject to subscribe to", subject, kWhere);
   if (!queue.empty() && !proto::is_valid_literal(queue)) return invalid("not a queue name");
   if (subject.size() + queue.size() + kLineRest > limits_->max_control_line ||
       std::max(subject.size(), queue.size()) > Subscriptions::kMaxText)
@@ -186,6 +210,7 @@ Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
     if (client == nullptr) return closed_error(kWhere);
     if (auto done = client->check_call(kWhere); !done.ok()) return done.take_error();
     if (!count(*state)) return surplus();
+    state->of_handler = in_handler;
     client->subscribe(state);
     return state;
   }
@@ -216,9 +241,10 @@ Result<void> ClientLink::request(Outgoing out, std::chrono::milliseconds timeout
   if (const auto allowed = rights();
       allowed != nullptr && !allowed->may_subscribe(identity_.inbox + "*", {}))
     return Error{Errc::denied, 0, where, proto::err::subscribe_violation(identity_.inbox + "*")};
-  if (is_remote()) order.subject_hash = std::hash<std::string_view>()(out.subject);
+  order.subject = out.subject;
   if (here()) {
     if (client == nullptr) return closed_error(where);
+    order.of_handler = in_handler;
     return client->request(out, std::move(order), where);
   }
   if (is_remote()) PIPIT_TRY(wait_for_socket(out.size(), timeout, where));
@@ -248,7 +274,7 @@ Result<Message> ClientLink::request_and_wait(const Outgoing& out, std::chrono::m
   wait_until(lock, deadline, [&] { return reply->has_value() || closed(); });
   if (reply->has_value()) return std::move(**reply);
   if (closed()) return closed_error(where);
-  return Error{Errc::timeout, 0, where, "no reply in time"};
+  return Error{Errc::timeout, 0, where, naming_subject("no reply in time", out.subject)};
 }
 
 Result<void> ClientLink::call_later(const std::shared_ptr<SubscriptionState>& of,
@@ -284,6 +310,7 @@ Result<void> ClientLink::post(OnResult<void>::Function then, const char* where,
 Result<void> ClientLink::start(RequestOrder order, std::chrono::milliseconds patience,
                                const char* where) {
   if (closed()) return closed_error(where);
+  order.of_handler = here() && in_handler;
   if (here() && order.kind == RequestOrder::Kind::timer) {  // a flush follows the queued calls
     if (client == nullptr) return closed_error(where);
     PIPIT_TRY(client->check_call(where));
@@ -411,6 +438,7 @@ void ClientLink::close_handle(std::shared_ptr<SubscriptionState>& handle) {
   const std::shared_ptr<SubscriptionState> state = read_handle(handle);
   if (state == nullptr) return;
   close_subscription(state);
+  if (state->own.on_closed) state->own.on_closed();
   const std::lock_guard lock(mutex_);
   handle = nullptr;  // `state` goes after the lock, as its callback may own anything
 }
@@ -466,38 +494,6 @@ Result<void> ClientLink::start_drain(const std::shared_ptr<SubscriptionState>& s
   const std::lock_guard lock(mutex_);
   state->drain_asked = false;
   return sent;
-}
-
-Result<void> ClientLink::drain_all(std::chrono::milliseconds timeout,
-                                   OnResult<void>::Function then) {
-  struct Drain {
-    OnResult<void>::Function then;
-    size_t left = 1;
-    Result<void> result = {};
-  };
-  constexpr const char* kWhere = "Client::drain";
-  const auto deadline = Clock::now() + bounded(timeout);
-  const auto all = std::make_shared<Drain>(Drain{std::move(then)});
-  const auto finish = [all](Result<void> flushed) {
-    if (all->result.ok() && flushed.ok()) return all->then({});
-    Error error = (all->result.ok() ? flushed : all->result).take_error();
-    error.where = kWhere;
-    all->then(std::move(error));
-  };
-  // The link runs these callbacks, so it is there.
-  const auto step = [this, all, deadline, finish](Result<void> drained) {
-    if (!drained.ok() && drained.error().code == Errc::timeout) all->result = std::move(drained);
-    if (--all->left > 0) return;
-    if (auto begun = flush(time_until(deadline), finish); !begun.ok()) finish(std::move(begun));
-  };
-  // The first flush lets the subscriptions get what this client has published before.
-  return flush(timeout, [this, all, deadline, step, finish](Result<void> flushed) {
-    if (!flushed.ok()) return finish(std::move(flushed));
-    if (client != nullptr)
-      for (const auto& state : client->live_subscriptions())
-        if (!state->own.takes_replies && drain(state, time_until(deadline), step).ok()) ++all->left;
-    step({});
-  });
 }
 
 void ClientLink::change(const std::shared_ptr<SubscriptionState>& state) {
@@ -569,7 +565,11 @@ void ClientLink::give_up(const RequestOrder& order, Errc code, const char* text,
   if (order.timer_of && of == nullptr) return;
   if (alone) set_running(of != nullptr ? static_cast<const void*>(of.get()) : &order);
   const bool unwanted = of != nullptr && of->closed.load(std::memory_order_seq_cst);  // I2
-  if (!unwanted && !close_asked()) order.on_reply(Error{code, 0, "Client::request", text});
+  const bool outer = std::exchange(in_handler, order.of_handler);
+  if (!unwanted && !close_asked())
+    order.on_reply(Error{code, 0, "Client::request",
+                         order.subject.empty() ? text : naming_subject(text, order.subject)});
+  in_handler = outer;
   if (alone) set_running(nullptr);
 }
 

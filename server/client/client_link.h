@@ -34,6 +34,7 @@
 #include "server/buffers/outgoing.h"
 #include "server/client/call_queue.h"
 #include "server/client/open_transfers.h"
+#include "server/client/request_hints.h"
 #include "server/threads/doorbell.h"
 
 namespace pipit {
@@ -46,6 +47,8 @@ struct LoginGrant;
 std::chrono::milliseconds bounded(std::chrono::milliseconds timeout);
 // Rounded up; 0 if it has passed.
 std::chrono::milliseconds time_until(std::chrono::steady_clock::time_point deadline);
+// The text of an error, followed by the subject that it is about. Control characters and an excessive length are left out.
+std::string naming_subject(std::string_view text, std::string_view subject);
 
 class ClientLink : public std::enable_shared_from_this<ClientLink> {
  public:
@@ -95,7 +98,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // Calls `then` at home, soon and not inside this call; with Errc::closed if the server stops first.
   Result<void> post(OnResult<void>::Function then, const char* where,
                     std::chrono::milliseconds patience = kRoomPatience);
-  // Drains all subscriptions, and flushes.
+  // Drains all subscriptions, waits for the calls of their handlers, and flushes.
   Result<void> drain_all(std::chrono::milliseconds timeout, OnResult<void>::Function then);
   void close();
   // Whether this thread is the client's home.
@@ -152,11 +155,19 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   void may_answer(std::string_view reply);
   // Rings for the first time: the reactor makes an InprocClient, which is `client` from then on.
   void open() { call_home(); }
+  // [any thread] On the home of a client over a socket: writes what was published, although a callback runs.
+  void send_now();
+
+  RequestHints hints;
 
   // [reactor]
   ClientHome* client = nullptr;
   bool opened = false;  // it had one
   OpenTransfers transfers;
+  // The callback that runs is a handler of messages, or belongs to a call that one has begun.
+  bool in_handler = false;
+  // While a subscription is busy with messages that its callback has passed on, its drain does not end.
+  void set_busy(SubscriptionState& state, bool busy);
   // Something may be there to do; asked before it is looked for.
   void answer() { rung_.exchange(false, std::memory_order_acq_rel); }
   CallQueue& calls() { return calls_; }
@@ -193,6 +204,8 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // Starts an order that publishes nothing.
   Result<void> start(RequestOrder order, std::chrono::milliseconds patience, const char* where);
   Result<void> start_drain(const std::shared_ptr<SubscriptionState>& state, RequestOrder order);
+  // [reactor] Flushes when no call of a handler is left.
+  void end_drain(Clock::time_point deadline, const OnResult<void>::Function& then);
   void call_home();
   Result<void> send_message(const Outgoing& out, std::unique_ptr<Command::Other> other,
                             std::chrono::milliseconds timeout, const char* where);

@@ -5,40 +5,40 @@
 #include <iterator>
 #include <utility>
 
-#include "protocol/header_edit.h"
-#include "protocol/jetstream/stream_identity.h"
 #include "server/client/cancellable.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
-#include "transport/platform/clock.h"
 
 namespace pipit {
 namespace {
 
-constexpr const char* kConsume = "JetStream::consume";
 // The lifetime of one pull request; then the next is sent.
 constexpr std::chrono::nanoseconds kExpires = std::chrono::seconds(30);
-// An answer that has not come by then does not come.
-constexpr std::chrono::milliseconds kGrace{2000}, kRetry{100};
-constexpr size_t kWindow = 256, kWindowMost = 100'000;
-// End the token of an answer that describes the stream or the consumer, or that only shows that the server answers.
-constexpr std::string_view kAboutStream = "s", kAboutConsumer = "c", kAboutSilence = "q";
+constexpr std::chrono::milliseconds kRetry{100};
+// A distant consumer delivers one window in each round trip. nats.go takes as many.
+constexpr size_t kDistantWindow = 500, kWindowMost = 100'000;
 // Nobody delivers again what an ordered consumer has lost. A heartbeat tells of a loss that no later
 // message shows.
 constexpr std::chrono::nanoseconds kHeartbeat = std::chrono::seconds(5);
 // So many pauses of kGrace in a row are longer than the one between two heartbeats.
 constexpr int kSilentLooks = 4;
 
-StoredTime local_time() { return StoredTime(std::chrono::nanoseconds(net::unix_clock_ns())); }
-
-template <class T>
-Result<T> read_answer(const MessageView& answer, Result<T> (*read)(std::string_view, const char*)) {
-  if (answer.status() == "503")
-    return Error{Errc::not_built, 0, kConsume, "JetStream does not answer"};
-  return read(answer.payload, kConsume);
+int64_t number_in(std::string_view text) {
+  int64_t number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
 }
 
-// Bytes of one request. It ends silently when its last message fills it exactly. Messages of
+}  // namespace
+
+int64_t pull_window(const ClientLimits& limits) {
+  constexpr int64_t kLeast = 2, kMost = 256, kShare = 4;
+  const auto room = static_cast<int64_t>(limits.max_pending.load(std::memory_order_relaxed));
+  const int64_t largest = std::max<int64_t>(limits.max_payload.load(std::memory_order_relaxed), 1);
+  return std::clamp(room / kShare / largest, kLeast, kMost);
+}
+
+// A request ends silently when its last message fills it exactly. Messages of
 // one size never do that to a prime.
 int64_t pull_bytes(const ClientLimits& limits) {
   constexpr size_t kShare = 8;
@@ -51,29 +51,10 @@ int64_t pull_bytes(const ClientLimits& limits) {
   return kPrimes[std::size(kPrimes) - 1];
 }
 
-int64_t number_in(std::string_view text) {
-  int64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
-}
-
-Result<void> check_order(const Consumption::Order& order, const char* where) {
-  if (!order.on_message) return Error{Errc::invalid_argument, 0, where, "no callback"};
-  PIPIT_TRY(order.api.check(where));
-  // Later requests are made at home, where no call could return that they are denied.
-  if (order.ordered)
-    PIPIT_TRY(check_right(order.api, js::api::create_consumer({order.stream}), where));
-  const std::string_view consumer = order.ordered ? std::string_view("any") : order.consumer;
-  return check_right(order.api, js::api::pull(order.stream, consumer, {}), where);
-}
-
-}  // namespace
-
-int64_t pull_window(const ClientLimits& limits) {
-  constexpr int64_t kLeast = 2, kMost = 256, kShare = 4;
-  const auto room = static_cast<int64_t>(limits.max_pending.load(std::memory_order_relaxed));
-  const int64_t largest = std::max<int64_t>(limits.max_payload.load(std::memory_order_relaxed), 1);
-  return std::clamp(room / kShare / largest, kLeast, kMost);
+// Each takes about this much memory in the inbox besides its text.
+int64_t small_messages_window(const ClientLimits& limits) {
+  constexpr int64_t kOverheadBytes = 128, kLeast = 256;
+  return std::max(pull_bytes(limits) / kOverheadBytes, kLeast);
 }
 
 bool is_interruption(const JsApi& api, const js::PullStatus& status) {
@@ -83,9 +64,9 @@ bool is_interruption(const JsApi& api, const js::PullStatus& status) {
 }
 
 bool is_temporary(const Error& error) {
-  constexpr uint16_t kUnavailable = 10008, kStreamOffline = 10118, kConsumerOffline = 10119;
+  constexpr uint16_t kUnavailable = 10008, kStreamOffline = 10118, kCallrOffline = 10119;
   return error.api_error == kUnavailable || error.api_error == kStreamOffline ||
-         error.api_error == kConsumerOffline;
+         error.api_error == kCallrOffline;
 }
 
 Error pull_error(const js::PullStatus& status, const char* where) {
@@ -98,7 +79,7 @@ Error pull_error(const js::PullStatus& status, const char* where) {
 }
 
 bool says_missing(const MessageView& answer) {
-  const auto read = read_success(answer.payload, kConsume);
+  const auto read = read_success(answer.payload, "");
   return !read.ok() && read.error().code == Errc::not_found;
 }
 
@@ -107,17 +88,24 @@ Consumption::Consumption(ClientLink& link, Order order, std::chrono::millisecond
       order_(std::move(order)),
       inbox_(link.make_inbox() + '.'),
       consumer_(order_.consumer),
-      limits_{.batch = static_cast<int64_t>(
-                  std::min(order_.most > 0 ? order_.most : kWindow, kWindowMost)),
+      limits_{.batch = static_cast<int64_t>(std::min(order_.most > 0           ? order_.most
+                                                     : order_.api.is_distant() ? kDistantWindow
+                                                                               : size_t{kWindow},
+                                                     kWindowMost)),
               .expires_ns = kExpires.count(),
               .max_bytes = pull_bytes(link.limits())},
       config_(order_.ordered.value_or(ConsumerConfig())),
       reading_(order_.ordered.has_value()) {
   if (order_.on_start) awaited_until_ = std::chrono::steady_clock::now() + timeout;
-  if (config_.deliver != DeliverFrom::now) return;
-  // The consumer is made a little later. What is written until then is new as well.
-  config_.deliver = DeliverFrom::time;
-  config_.start_time = local_time();
+  if (order_.ordered) prepare_ordered();
+}
+
+Result<void> Consumption::check_order(const Order& order, const char* where) {
+  if (!order.on_message) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  PIPIT_TRY(order.api.check(where));
+  // Later requests are made at home, where no call could return that they are denied.
+  if (order.ordered) return check_right_to_create(order, where);
+  return check_right(order.api, js::api::pull(order.stream, order.consumer, {}), where);
 }
 
 Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link, Order order,
@@ -131,7 +119,9 @@ Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link,
        .gives_back = !made->order_.ordered,
        .on_resumed = [made] { made->resumed(); },
        .on_reconnected = [made] { made->recover(); },
-       .on_refused = [made](std::string_view subject) { made->refused(subject); }},
+       .on_refused = [made](std::string_view subject) { made->refused(subject); },
+       .of_call = made->order_.of_call,
+       .on_closed = made->order_.on_closed},
       timeout);
   if (!subscribed.ok()) {
     Error error = subscribed.take_error();
@@ -140,6 +130,7 @@ Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link,
   }
   // The timer below is the first that reads it, and nothing comes before that.
   made->subscription_ = subscribed.value();
+  if (made->order_.on_subscribed) made->order_.on_subscribed(subscribed.value());
   Subscription subscription(link, subscribed.value());
   close_on_cancel(*link, subscribed.value());
   PIPIT_TRY(link->call_later(
@@ -248,10 +239,11 @@ void Consumption::call_later(std::chrono::milliseconds delay, bool again) {
         if (again) return look_after();
         go_on();
       },
-      kConsume);
+      kCall);
 }
 
 void Consumption::removed() {
+  end_pushes(!is_closed());
   delete_consumer(consumer_);
   // on_end may only be called by a timer of the subscription, for which Subscription::close() waits.
   if (looked_) call_later(std::chrono::milliseconds(0), false);
@@ -261,7 +253,7 @@ void Consumption::check_subscription() {
   const auto subscription = subscription_.lock();
   if (is_closed() || subscription->live || subscription->drains.load(std::memory_order_acquire))
     return;
-  end({Errc::denied, 0, kConsume, proto::err::subscribe_violation(subscription->subject)});
+  end({Errc::denied, 0, kCall, proto::err::subscribe_violation(subscription->subject)});
 }
 
 void Consumption::go_on() {
@@ -279,14 +271,10 @@ void Consumption::recover() {
 
 // Over a socket only the server knows the rights of the user.
 void Consumption::refused(std::string_view subject) {
-  const auto is = [&](const js::api::Request& request) {
-    return subject == order_.api.subject(request);
-  };
-  if (consumer_.empty() && !ended_ && is_live() && is(js::api::stream_info(order_.stream)))
-    return create_consumer();  // it may do without
-  if (consumer_.empty() ? is(js::api::create_consumer({order_.stream}))
-                        : is(js::api::pull(order_.stream, consumer_, {})))
-    end({Errc::denied, 0, kConsume, proto::err::publish_violation(subject)});
+  if (ended_) return;
+  if (order_.ordered) return refused_ordered(subject);
+  if (subject == order_.api.subject(js::api::pull(order_.stream, consumer_, {})))
+    end({Errc::denied, 0, kCall, proto::err::publish_violation(subject)});
 }
 
 void Consumption::give_up_requests() {
@@ -296,6 +284,9 @@ void Consumption::give_up_requests() {
   if (!order_.ordered) return check_consumer();
   delete_consumer(std::exchange(consumer_, {}));
   consumer_seq_ = 0;
+  ahead_ = Ahead::no;
+  end_pushes(false);
+  if (began_ && std::exchange(is_push_chosen_, false)) pushes_ = false;
 }
 
 // Answers get lost: the last of a request that ran out exactly with a message has no status, and
@@ -305,7 +296,8 @@ void Consumption::look_after() {
   check_subscription();
   if (ended_) return;
   const std::chrono::nanoseconds expires(limits_.expires_ns);
-  const bool is_distant = order_.api.is_distant();
+  // A push consumer does not say that it was deleted.
+  const bool is_distant = order_.api.is_distant() || pushes_;
   if (consumer_.empty()) {
     find_stream();
   } else if (link_.is_connected()) {
@@ -325,22 +317,28 @@ void Consumption::look_after() {
 
 // A large message on a slow line is silence, too. The answer to this request would arrive after it.
 void Consumption::check_silence() {
-  if (puller_.is_due())
-    silent_looks_ = 0;
-  else if (++silent_looks_ >= kSilentLooks)
+  silent_looks_ = puller_.is_due() && !pushes_ ? 0 : silent_looks_ + 1;
+  if (is_silent())
     (void)send(order_.ordered ? js::api::stream_info(order_.stream)
                               : js::api::consumer_info(order_.stream, consumer_),
                std::to_string(round_) + std::string(kAboutSilence));
 }
 
+// Pushed messages never arrive from an account that exports only its API, and a listing must not time out for that.
+bool Consumption::is_silent() const {
+  return silent_looks_ >= (is_push_chosen_ && consumer_seq_ == 0 ? kSilentLooks / 2 : kSilentLooks);
+}
+
 void Consumption::consumer_checked(const MessageView& message) {
-  const auto answer = read_answer(message, read_success);
-  if (answer.ok())
+  const auto answer = read_answer(message, read_consumer_info);
+  if (answer.ok()) {
     began_ = true;
-  else if (answer.error().code == Errc::not_found)
-    fail(pull_error({js::PullStatus::Kind::no_consumer}, kConsume));
-  else if (answer.error().code == Errc::not_built && !began_ && order_.api.is_distant())
+    if (order_.on_described) order_.on_described(answer->config);
+  } else if (answer.error().code == Errc::not_found) {
+    fail(pull_error({js::PullStatus::Kind::no_consumer}, kCall));
+  } else if (answer.error().code == Errc::not_built && !began_ && order_.api.is_distant()) {
     end(answer.error());
+  }
 }
 
 void Consumption::check_consumer() {
@@ -353,11 +351,11 @@ void Consumption::resumed() {
   if (ended_ || consumer_.empty()) return;
   const bool was_long = puller_.is_due() && std::chrono::steady_clock::now() - asked_at_ > kGrace;
   ask_for_more();
-  if (was_long) check_consumer();
+  if (was_long && !pushes_) check_consumer();
 }
 
 Result<void> Consumption::send(const js::api::Request& request, const std::string& about) {
-  return send_request(order_.api, request, inbox_ + about, kConsume);
+  return send_request(order_.api, request, inbox_ + about, kCall);
 }
 
 void Consumption::not_sent(const Error& error) {
@@ -365,21 +363,31 @@ void Consumption::not_sent(const Error& error) {
   call_later(kRetry, false);
 }
 
+// Nothing waits for acknowledgements of an ordered consumer, so from a distant one a backlog is limited only by its bytes.
+int64_t Consumption::window() const {
+  if (!order_.ordered || !order_.api.is_distant()) return limits_.batch;
+  const int64_t most = small_messages_window(link_.limits());
+  if (std::cmp_greater(backlog_, most / 2)) return most;
+  return std::max(2 * static_cast<int64_t>(backlog_), kWindow);
+}
+
 void Consumption::ask_for_more() {
-  const int64_t window = puller_.allowed(limits_.batch);
+  if (pushes_) return answer_flow_control();
+  const int64_t window = puller_.allowed(this->window());
   // While the callback runs, its message still counts.
-  const int64_t overlap = reading_ ? 0 : window / 2 - called_;
+  const int64_t room = order_.room ? static_cast<int64_t>(order_.room()) - called_ : 0;
+  const int64_t overlap = order_.room ? room - 1 : reading_ ? 0 : window / 2 - called_;
   if (!puller_.is_due(overlap) || ended_ || consumer_.empty() || !is_live() || is_paused() ||
       !link_.is_connected())
     return;
   js::PullRequest wanted{.batch = window, .max_bytes = limits_.max_bytes, .no_wait = reading_};
   if (!reading_) {
-    wanted.batch = std::max<int64_t>(window / 2, 1);
+    wanted.batch = order_.room ? room - puller_.outstanding() : std::max<int64_t>(window / 2, 1);
     wanted.expires_ns = limits_.expires_ns;
     if (order_.ordered || order_.api.is_distant())
       wanted.heartbeat_ns = std::min(kHeartbeat.count(), limits_.expires_ns / 2);
   } else if (may_skip_) {
-    if (!config_.headers_only) wanted.batch = std::min(window, pull_window(link_.limits()));
+    wanted.batch = std::min(window, batch_without_byte_limit());
     wanted.max_bytes = 0;
   }
   const js::PullRequest request = puller_.next(std::move(wanted));
@@ -402,13 +410,14 @@ void Consumption::receive(const MessageView& message) {
     if (!place.ok() || place.value().consumer != consumer_) return;
     if (place.value().consumer_seq != consumer_seq_ + 1) return recover();
     ++consumer_seq_;
+    backlog_ = place.value().pending;
     // A replica that is behind may begin earlier than it was asked to.
     if (place.value().stream_seq <= stream_seq_) {
       puller_.on_message();
       return ask_for_more();
     }
     stream_seq_ = place.value().stream_seq;
-    stored_at_ = place.value().time;
+    stored_at_ = std::max(stored_at_, place.value().time);
   }
   puller_.on_message();
   called_ = 1;
@@ -439,20 +448,15 @@ bool Consumption::is_closed() const {
 
 void Consumption::receive_answer(std::string_view about, const MessageView& message) {
   const bool is_creation = about.find_first_not_of("0123456789") == std::string_view::npos;
-  // A repeated request makes a second consumer.
-  if (is_creation && (!consumer_.empty() || std::cmp_not_equal(number_in(about), round_))) {
-    if (const auto surplus = read_answer(message, read_consumer_info); surplus.ok())
-      delete_consumer(surplus.value().name);
-    return;
-  }
-  if (std::cmp_not_equal(number_in(about), round_)) return;
+  const bool is_current = std::cmp_equal(number_in(about), round_);
+  if (is_creation) return consumer_created(message, is_current);
+  if (!is_current) return;
   if (about.ends_with(kAboutStream)) return stream_found(message);
   if (about.ends_with(kAboutConsumer)) return consumer_checked(message);
   if (about.ends_with(kAboutSilence)) {
-    if (silent_looks_ >= kSilentLooks) recover();
+    if (is_silent()) recover();
     return;
   }
-  if (is_creation) return consumer_created(message);
   receive_status(number_in(about.substr(about.find('-') + 1)), message);
 }
 
@@ -468,7 +472,7 @@ void Consumption::receive_status(int64_t asked, const MessageView& message) {
   const Step step = puller_.on_status(status, &limits_, asked);
   if (step == Step::wait) return;
   if (step == Step::retry) return call_later(kRetry, false);
-  if (step == Step::fail) return fail(pull_error(status, kConsume));
+  if (step == Step::fail) return fail(pull_error(status, kCall));
   // A timeout does not show that all messages were delivered.
   if (reading_ && status.kind == js::PullStatus::Kind::no_messages) return all_read();
   ask_for_more();
@@ -479,104 +483,6 @@ void Consumption::all_read() {
   if (!is_closed()) ask_for_more();
 }
 
-void Consumption::find_stream() {
-  if (!is_live() || !link_.is_connected()) return;
-  const auto sent =
-      send(js::api::stream_info(order_.stream), std::to_string(round_) + std::string(kAboutStream));
-  if (sent.ok()) return;
-  if (sent.error().code == Errc::denied) return create_consumer();  // it may do without
-  not_sent(sent.error());
-}
-
-void Consumption::stream_found(const MessageView& message) {
-  if (!consumer_.empty()) return;
-  const auto found = read_answer(message, read_stream_info);
-  if (!found.ok()) return not_created(found.error());
-  // Each replica then answers, also one that is behind. look_after() asks again.
-  if (is_leaderless(message.payload)) return;
-  const StreamInfo& stream = found.value();
-  if (stream_created_ == StoredTime()) {
-    stream_created_ = stream.created;
-    choose_start(stream, read_answer_time(message.payload, kConsume).value());
-  }
-  // The sequences of another stream say nothing about which messages are new. Replicas of one stream can differ in their
-  // times of creation, but these are before its messages.
-  const bool is_newer = stream.created != stream_created_ && stream.created > stored_at_;
-  if (is_newer || stream.last_seq < stream_seq_)
-    return end({Errc::not_found, 0, kConsume, "the stream was deleted and created again"});
-  create_consumer();
-}
-
-void Consumption::choose_start(const StreamInfo& stream, StoredTime server_time) {
-  last_seq_ = stream.last_seq;
-  // The clock of another machine may differ from ours.
-  if (order_.ordered->deliver == DeliverFrom::now && order_.api.is_distant()) {
-    if (std::chrono::steady_clock::now() < awaited_until_) {
-      config_.deliver = DeliverFrom::sequence;
-      config_.start_seq = last_seq_ + 1;
-    } else if (server_time != StoredTime()) {
-      config_.start_time += server_time - local_time();
-    }
-  }
-  // It delivers the same, and needs no care about max_bytes: see consumer_created().
-  if (config_.deliver == DeliverFrom::last_per_subject && stream.config.max_msgs_per_subject == 1)
-    config_.deliver = DeliverFrom::all;
-}
-
-void Consumption::create_consumer() {
-  ConsumerConfig config = config_;
-  if (stream_seq_ > 0) {
-    if (order_.on_resume) order_.on_resume();
-    config.deliver = DeliverFrom::sequence;
-    config.start_seq = stream_seq_ + 1;
-  }
-  const js::api::Request request = js::api::create_consumer(
-      {.stream = order_.stream, .config = write_consumer_config(config), .action = "create"});
-  std::string headers;
-  proto::append_header(headers, js::kStreamIdentity, "");  // asks for the identity
-  const std::string subject = order_.api.subject(request), reply = inbox_ + std::to_string(round_);
-  const auto sent = link_.publish({subject, reply, headers, request.body}, kConsume);
-  if (!sent.ok()) not_sent(sent.error());
-}
-
-void Consumption::consumer_created(const MessageView& message) {
-  const auto info = read_answer(message, read_consumer_info);
-  if (!info.ok()) return not_created(info.error());
-  consumer_ = info.value().name;
-  const std::string_view identity = message.header(js::kStreamIdentity).value_or("");
-  // Some servers send no identity, and the server may have been replaced since the last answer.
-  if (const std::string before = std::exchange(stream_identity_, identity);
-      !before.empty() && !identity.empty() && before != identity)
-    return end(
-        {Errc::not_found, 0, kConsume, "the stream was deleted, and restored or created again"});
-  // Such a consumer of nats-server skips the message that it refuses for the max_bytes of a request.
-  may_skip_ = identity.empty() && info.value().config.deliver == DeliverFrom::last_per_subject;
-  if (!std::exchange(began_, true)) {
-    // A later consumer has to deliver each change from here on, not only the last one of a subject.
-    if (info.value().pending == 0 && config_.deliver == DeliverFrom::last_per_subject) {
-      config_.deliver = DeliverFrom::sequence;
-      config_.start_seq = last_seq_ + 1;
-    }
-    // First, because the program's callbacks may need a lock that a thread in begin_and_wait() holds.
-    if (order_.on_start) order_.on_start({});
-    if (order_.on_begin && !is_closed()) order_.on_begin({info.value().pending, last_seq_});
-  }
-  if (!is_closed()) ask_for_more();
-}
-
-void Consumption::delete_consumer(const std::string& name) {
-  if (!order_.ordered || name.empty()) return;
-  (void)ask(
-      order_.api, js::api::delete_consumer(order_.stream, name), kGrace,
-      [](const Result<MessageView>&) {}, kConsume);
-}
-
-// While a server of a cluster is away, its peers refuse new consumers for many reasons.
-void Consumption::not_created(const Error& error) {
-  const bool may_pass = began_ && order_.api.is_distant() && error.code != Errc::not_found;
-  if (!may_pass && !is_temporary(error)) end(error);
-}
-
 void Consumption::fail(const Error& error) {
   if (!order_.ordered || error.code != Errc::not_found) return end(error);
   consumer_.clear();
@@ -585,9 +491,10 @@ void Consumption::fail(const Error& error) {
 
 void Consumption::end(const Error& error) {
   if (std::exchange(ended_, true)) return;
+  end_pushes(false);
   if ((!began_ && order_.on_start && order_.on_start(error)) || !order_.on_end) return;
   Error told = error;
-  told.where = kConsume;
+  told.where = kCall;
   order_.on_end(told);
 }
 

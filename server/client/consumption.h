@@ -6,7 +6,8 @@
 // queue.
 //
 // An ordered consumption first reads the existing messages. Meanwhile it has one request open at a time, with
-// no_wait, so that the end of a request shows when everything was delivered.
+// no_wait, so that the end of a request shows when everything was delivered. ordered_consumer.cc creates its consumers, and
+// pushed_messages.cc serves those that push.
 //
 // With a distant server (JsApi::is_distant()) requests and messages can be lost. After a reconnect, a change of leader, or
 // a silence in which heartbeats were due, it requests again; an ordered consumption does so from a new consumer.
@@ -27,7 +28,7 @@
 
 namespace pipit {
 
-class Consumption {
+class Consumption : public std::enable_shared_from_this<Consumption> {
  public:
   // The state of an ordered consumer when it was created.
   struct Beginning {
@@ -41,7 +42,16 @@ class Consumption {
     Client::OnMessage on_message = nullptr;
     JetStream::OnEnd on_end = nullptr;  // may be null
     size_t most = 0;                    // ConsumeOptions::max_messages
-    // The configuration of an ordered consumer. If the consumer is lost or a message is missing, another consumer
+    // Returns how many more messages the owner can take, which replaces `most`. When that has grown, the owner calls
+    // Own::on_resumed of the subscription. These four may be null.
+    std::function<size_t()> room = nullptr;
+    // Called inside begin(), before any other callback.
+    std::function<void(const std::shared_ptr<SubscriptionState>&)> on_subscribed = nullptr;
+    std::function<void(const ConsumerConfig&)> on_described =
+        nullptr;                                // at times, if the user has the right
+    std::function<void()> on_closed = nullptr;  // as in SubscriptionState::Own
+    bool of_call = false;                       // as in SubscriptionState::Own
+    // Which messages an ordered consumer delivers. If the consumer is lost or a message is missing, another consumer
     // is created, which begins after the last message. The members below are only for ordered consumers.
     // DeliverFrom::now includes all that is stored after the call of begin() has returned, or has called back.
     std::optional<ConsumerConfig> ordered = {};
@@ -70,6 +80,22 @@ class Consumption {
                                  OnResult<Subscription>::Function then, const char* where);
 
  private:
+  static constexpr const char* kCall = "JetStream::consume";
+  // An answer that has not come by then does not come.
+  static constexpr std::chrono::milliseconds kGrace{2000};
+  static constexpr int64_t kWindow = 256;
+  // End the token of an answer that describes the stream or the consumer, or that only shows that the server answers.
+  static constexpr std::string_view kAboutStream = "s", kAboutConsumer = "c", kAboutSilence = "q";
+
+  template <class T>
+  static Result<T> read_answer(const MessageView& answer,
+                               Result<T> (*read)(std::string_view, const char*)) {
+    if (answer.status() == "503")
+      return Error{Errc::not_built, 0, kCall, "JetStream does not answer"};
+    return read(answer.payload, kCall);
+  }
+  static Result<void> check_order(const Order& order, const char* where);
+
   Consumption(ClientLink& link, Order order, std::chrono::milliseconds timeout);
   void receive(const MessageView& message);
   bool is_closed() const;
@@ -85,20 +111,14 @@ class Consumption {
   void check_subscription();
   void receive_answer(std::string_view about, const MessageView& message);
   void receive_status(int64_t asked, const MessageView& message);
+  // How many messages are asked for at a time.
+  int64_t window() const;
   void ask_for_more();
   void check_consumer();
   void consumer_checked(const MessageView& message);
   void check_silence();
-  // Checks whether the stream is still the same one, then creates a consumer.
-  void find_stream();
-  void stream_found(const MessageView& message);
-  void choose_start(const StreamInfo& stream, StoredTime server_time);
-  void create_consumer();
-  void consumer_created(const MessageView& message);
+  bool is_silent() const;
   void all_read();
-  void delete_consumer(const std::string& name);
-  // Handles an error on the way to an ordered consumer: ends the consumption, unless look_after() is to try again.
-  void not_created(const Error& error);
   // Creates a new ordered consumer if the old one was not found. Any other error ends the consumption.
   void fail(const Error& error);
   void end(const Error& error);
@@ -108,6 +128,39 @@ class Consumption {
   Result<void> send(const js::api::Request& request, const std::string& about);
   // Handles a request that could not be sent: tries again later, or ends if the user has no right to it.
   void not_sent(const Error& error);
+
+  // ordered_consumer.cc
+  static Result<void> check_right_to_create(const Order& order, const char* where);
+  void prepare_ordered();
+  // Checks whether the stream is still the same one, then creates a consumer.
+  void find_stream();
+  void stream_found(const MessageView& message);
+  bool is_same_stream(const StreamInfo& stream, StoredTime first_stored) const;
+  void choose_start(const StreamInfo& stream, StoredTime server_time);
+  void create_consumer();
+  // `is_current`: it answers a request of this round.
+  void consumer_created(const MessageView& message, bool is_current);
+  // Whether the first consumer should be replaced before it has delivered anything.
+  bool needs_replacement(const ConsumerInfo& first);
+  void refused_ordered(std::string_view subject);
+  // Tries the other form of the request for a consumer, or ends with `error`.
+  void creation_withheld(const Error& error);
+  // Changes between pulling and pushing, or ends with `error`.
+  void delivery_denied(const Error& error);
+  void delete_consumer(const std::string& name);
+  // Handles an error on the way to an ordered consumer: ends the consumption, unless look_after() is to try again.
+  void not_created(const Error& error);
+  // The most messages in a request that has no max_bytes.
+  int64_t batch_without_byte_limit() const;
+
+  // pushed_messages.cc
+  std::string pushed_subject() const { return inbox_ + std::to_string(round_) + ".push"; }
+  void subscribe_to_pushes();
+  void receive_pushed(const MessageView& message);
+  void receive_push_status(const MessageView& message);
+  void answer_flow_control();
+  // `drains`: the messages that have arrived still go to the callback.
+  void end_pushes(bool drains);
 
   ClientLink& link_;  // owns the subscription, or its client does
   const Order order_;
@@ -125,7 +178,7 @@ class Consumption {
   uint64_t round_ = 0;  // rises when the open requests are given up; their answers are then ignored
   uint64_t consumer_seq_ = 0;  // of the last message
   uint64_t stream_seq_ = 0;    // up to which nothing is left to deliver
-  StoredTime stored_at_;       // of the last message
+  StoredTime stored_at_;       // of the latest message that the stream is known to have had
   StoredTime stream_created_;  // distinguishes streams of the same name
   std::string
       stream_identity_;  // also a restored one, which keeps its time of creation; empty on nats-server
@@ -133,7 +186,24 @@ class Consumption {
   bool looked_ = false;    // look_after() was called
   bool began_ = false;     // the server has shown that the consumer exists
   bool ended_ = false;
-  bool reading_;  // until on_read returns true
+  bool reading_;          // until on_read returns true
+  uint64_t backlog_ = 0;  // messages that the ordered consumer has not delivered yet
+
+  std::string id_;              // begins the names of ordered consumers
+  uint64_t created_ = 0;        // requests for them
+  std::string origin_;          // of the stream, if that is a mirror
+  uint64_t first_pending_ = 0;  // of the consumer, when it was created
+  bool stream_fits_ = false;    // the client has room for all messages of the stream at once
+  // The first consumer is requested together with the description of the stream.
+  enum class Ahead : uint8_t { no, undescribed, described } ahead_ = Ahead::no;
+  bool is_named_ = true;  // the request for a consumer has a name and the filter in its subject
+  std::optional<Error> withheld_;  // why the other form of that request has failed
+  bool pushes_ = false;
+  bool is_push_chosen_ = false;  // not for lack of a right, and only for the existing messages
+  bool has_changed_delivery_ =
+      false;  // the other one of pulling and pushing was denied, or has failed
+  std::shared_ptr<SubscriptionState> pushed_;  // to the subject of a push consumer
+  std::string flow_reply_;  // of a request of flow control that waits for its answer
 };
 
 // The pause before the next request to a consumer that has no leader.
@@ -141,6 +211,9 @@ inline constexpr std::chrono::milliseconds kLeaderPause{500};
 
 // As many messages as a client has room for, however large each is.
 int64_t pull_window(const ClientLimits& limits);
+// Bytes of one request, and the most messages in a request that has this limit.
+int64_t pull_bytes(const ClientLimits& limits);
+int64_t small_messages_window(const ClientLimits& limits);
 // Whether a later request may succeed, although `status` has ended this one.
 bool is_interruption(const JsApi& api, const js::PullStatus& status);
 // Whether JetStream answers so while it elects a leader, or while a server is away.

@@ -31,8 +31,18 @@ std::chrono::milliseconds answer_grace(std::chrono::milliseconds patience) {
   return std::min(std::chrono::milliseconds(200), patience / 2);
 }
 
+// With last_per_subject, nats-server skips the message that exceeds the max_bytes of a request. A consumer with a max_bytes
+// of its own may refuse the request.
+bool takes_byte_limit(const ConsumerConfig& config) {
+  return config.deliver != DeliverFrom::last_per_subject &&
+         config.more.find("\"max_bytes\"") == std::string::npos;
+}
+
 // One fetch(): asks in portions that the client surely has room for. After start() it runs at home, and its
 // timer keeps it alive.
+//
+// A portion has few messages, as each may be of the largest size. From a distant server it asks for a number of bytes instead,
+// once it knows that the consumer allows that: see takes_byte_limit().
 class Fetch : public std::enable_shared_from_this<Fetch> {
  public:
   // `patience`: how long it waits for a server that does not say when `timeout` is over.
@@ -44,6 +54,7 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
         consumer_(consumer),
         inbox_(link_.make_inbox()),
         timer_(link_.next_number()),
+        grace_timer_(link_.next_number()),
         most_(most),
         window_(to_size(pull_window(link_.limits()))),
         deadline_(std::chrono::steady_clock::now() + bounded(timeout)),
@@ -71,13 +82,18 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
   void describe_consumer() {
     (void)send_request(api_, js::api::consumer_info(stream_, consumer_), inbox_, kFetch);
   }
+  // The name of the hint that the consumer takes_byte_limit().
+  std::string byte_limit_hint() const {
+    return api_.subject(js::api::pull(stream_, consumer_, {})) + " max_bytes";
+  }
+  void learn_byte_limit();
   // Calls back, the first time that it is called. `error` counts only if there is no message.
   void end(std::optional<Error> error = {});
 
   const JsApi api_;
   ClientLink& link_;
   const std::string stream_, consumer_, inbox_;
-  const uint64_t timer_;
+  const uint64_t timer_, grace_timer_;
   const size_t most_, window_;
   const std::chrono::steady_clock::time_point deadline_;
   const std::chrono::milliseconds patience_;
@@ -100,7 +116,8 @@ Result<void> Fetch::start(JetStream::OnMessages then) {
       inbox_, "", [self](const MessageView& message) { self->receive(message); },
       {.gives_back = true,
        .on_reconnected = [self] { self->ask_again(); },
-       .on_refused = [self](std::string_view subject) { self->refused(subject); }},
+       .on_refused = [self](std::string_view subject) { self->refused(subject); },
+       .of_call = true},
       time_left());
   if (!subscribed.ok()) return subscribed.take_error();
   subscription_ = subscribed.value();
@@ -117,10 +134,11 @@ Result<void> Fetch::start(JetStream::OnMessages then) {
         self->check_consumer();
       },
       kFetch, time_left());
+  if (asked.ok() && most_ > window_ && api_.is_distant()) learn_byte_limit();
   if (asked.ok()) asked = ask();
   // Such a server, or one beyond a leaf link, may not say that nobody takes the request.
   if (asked.ok() && (api_.is_before_2_10() || api_.has_domain()))
-    (void)link_.start_timer(link_.next_number(), answer_grace(patience_),
+    (void)link_.start_timer(grace_timer_, answer_grace(patience_),
                             [weak = weak_from_this()](const Error&) {
                               if (const auto open = weak.lock(); open != nullptr && !open->over_)
                                 open->describe_consumer();
@@ -131,6 +149,20 @@ Result<void> Fetch::start(JetStream::OnMessages then) {
   then_ = nullptr;
   if (link_.here()) link_.cancel_timer(timer_);
   return asked;
+}
+
+void Fetch::learn_byte_limit() {
+  const js::api::Request info = js::api::consumer_info(stream_, consumer_);
+  const std::string hint = byte_limit_hint();
+  if (link_.hints.has(hint) || is_avoided(api_, info)) return;
+  // The hint about `info` also keeps later fetches from asking in vain.
+  const auto on_info = [api = api_, info, hint](const Result<ConsumerInfo>& answer) {
+    if (answer.ok() && takes_byte_limit(answer->config))
+      api.link().hints.set(hint, true);
+    else if (answer.ok() || is_withheld(answer.error()))
+      set_avoided(api, info, true);
+  };
+  (void)pipit::ask<ConsumerInfo>(api_, info, patience_, read_consumer_info, on_info, kFetch);
 }
 
 void Fetch::refused(std::string_view subject) {
@@ -181,6 +213,7 @@ void Fetch::check_consumer() {
 void Fetch::end(std::optional<Error> error) {
   if (over_.exchange(true)) return;
   link_.cancel_timer(timer_);
+  link_.cancel_timer(grace_timer_);
   unsubscribe();
   const auto then = std::exchange(then_, nullptr);
   if (messages_.empty() && error) return then(std::move(*error));
@@ -188,14 +221,19 @@ void Fetch::end(std::optional<Error> error) {
 }
 
 Result<void> Fetch::ask(bool in_line) {
-  const size_t count = in_line ? 1 : std::min(most_ - messages_.size(), window_);
+  const size_t missing = most_ - messages_.size();
+  const bool by_bytes = !in_line && missing > window_ && link_.hints.has(byte_limit_hint());
+  const size_t portion = by_bytes ? to_size(small_messages_window(link_.limits())) : window_;
+  const size_t count = in_line ? 1 : std::min(missing, portion);
   // Once there are some it does not wait for more.
   const std::chrono::nanoseconds left = messages_.empty()
                                             ? deadline_ - std::chrono::steady_clock::now()
                                             : std::chrono::nanoseconds(0);
-  const js::PullRequest request = puller_.next({.batch = static_cast<int64_t>(count),
-                                                .expires_ns = std::max<int64_t>(left.count(), 0),
-                                                .no_wait = !in_line || left.count() <= 0});
+  const js::PullRequest request =
+      puller_.next({.batch = static_cast<int64_t>(count),
+                    .expires_ns = std::max<int64_t>(left.count(), 0),
+                    .max_bytes = by_bytes ? pull_bytes(link_.limits()) : 0,
+                    .no_wait = !in_line || left.count() <= 0});
   return send_request(api_, js::api::pull(stream_, consumer_, request), inbox_, kFetch,
                       time_left());
 }
@@ -205,7 +243,8 @@ void Fetch::receive(const MessageView& message) {
   if (message.subject == inbox_) return receive_status(message);
   messages_.push_back(message.retain());
   link_.note_progress();
-  puller_.on_message();
+  puller_.on_message(message.subject.size() + message.reply.size() + message.headers.size() +
+                     message.payload.size());
   if (messages_.size() == most_ || (puller_.is_due() && !ask().ok())) end();
 }
 
@@ -221,8 +260,11 @@ void Fetch::receive_status(const MessageView& message) {
   }
   const js::PullStatus status = js::parse_pull_status(message.headers);
   const Step step = puller_.on_status(status);
-  if (step == Step::wait) return;
+  if (step == Step::wait || status.kind == Kind::batch_completed) return;
   if (is_interruption(api_, status)) return await_consumer();
+  if (status.kind == Kind::max_bytes) link_.hints.set(byte_limit_hint(), false);
+  if (status.kind == Kind::too_large || status.kind == Kind::max_bytes)
+    return ask().ok() ? void() : end();
   if (step == Step::fail || step == Step::retry) return end(pull_error(status, kFetch));
   const bool in_line = status.kind == Kind::requests_pending;
   if (!messages_.empty() || (step == Step::drained && !in_line) || !ask(in_line).ok()) end();
@@ -244,7 +286,9 @@ Result<void> answer_delivery(ClientLink& link, const MessageView& message, std::
   if (!message.reply.starts_with(js::kAckPrefix))
     return Error{Errc::invalid_argument, 0, where, "no consumer has delivered this message"};
   const Outgoing out{.subject = message.reply, .bytes = word};
-  return link.publish(out, where);
+  PIPIT_TRY(link.publish(out, where));
+  link.send_now();  // the callback may go on for longer than ack_wait
+  return {};
 }
 
 }  // namespace
@@ -334,22 +378,25 @@ Result<void> JetStream::ack_and_wait(const MessageView& message,
   const auto link = link_;  // the callback may destroy this object and the message
   const JsApi api(*this);
   const std::chrono::milliseconds timeout = timeout_;
+  const uint64_t grace = link->next_number();
   PIPIT_TRY(link->request(
       {.subject = message.reply, .bytes = "+ACK"}, timeout,
-      [then, settle](const Result<MessageView>& reply) {
+      [then, settle, grace, home = link.get()](const Result<MessageView>& reply) {
+        home->cancel_timer(grace);
         if (reply.ok()) return settle(*then, {});
         Error error = reply.error();
         error.where = kWhere;
         settle(*then, error.code == Errc::no_responders ? consumer_is_gone(kWhere) : error);
       },
       kWhere));
+  link->send_now();
   if (!check) return {};
   // The server does not say that the consumer is gone if a client subscribes to ">", or if it was deleted just now.
   const auto on_info = [weak = std::weak_ptr(then), settle](const Result<MessageView>& info) {
     if (const auto open = weak.lock(); open != nullptr && info.ok() && says_missing(info.value()))
       settle(*open, consumer_is_gone(kWhere));
   };
-  (void)link->start_timer(link->next_number(), answer_grace(timeout),
+  (void)link->start_timer(grace, answer_grace(timeout),
                           [api, weak = std::weak_ptr(then), check, timeout, on_info](const Error&) {
                             if (!weak.expired()) (void)ask(api, *check, timeout, on_info, kWhere);
                           },

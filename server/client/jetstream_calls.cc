@@ -2,13 +2,12 @@
 
 #include <array>
 #include <memory>
+#include <vector>
 
 #include "pipit/cancellation.h"
 #include "protocol/go_duration.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
-#include "protocol/rfc3339.h"
-#include "protocol/stored_headers.h"
 #include "protocol/subject.h"
 #include "server/client/js_api/stream_records.h"
 #include "server/config/version.h"
@@ -43,31 +42,12 @@ Result<Headers> headers_of(const PublishOptions& options, const char* where) {
   return headers;
 }
 
-// A direct get answers with the message itself and says in headers what it is.
-Result<StoredMessage> read_direct(const MessageView& reply, const char* where) {
-  const auto headers = proto::StoredHeaders::read(reply.headers);
-  if (!headers) {
-    const std::string_view status = reply.status();
-    if (status == "404") return to_error(js::api_error(js::JsErr::no_message_found), where);
-    return Error{Errc::refused, 0, where, "status " + std::string(status)};
-  }
-  StoredMessage message;
-  message.subject = headers->subject;
-  message.seq = headers->seq;
-  std::string fault;
-  if (const auto time = proto::parse_rfc3339(headers->time, fault))
-    message.time = StoredTime(std::chrono::nanoseconds(time->unix_ns()));
-  message.payload = reply.payload;
-  message.headers = std::string(headers->own).append(proto::kHeaderEnd);
-  if (message.headers == proto::kHeaderBegin) message.headers.clear();
-  return message;
-}
-
 Result<PubAck> read_publish_answer(Result<MessageView> reply, const char* where) {
   if (reply.ok()) return read_pub_ack(reply.value().payload, where);
   Error error = reply.take_error();
   error.where = where;
-  if (error.code == Errc::no_responders) error.text = "no stream takes this subject";
+  if (error.code == Errc::no_responders)  // its text ends with the subject
+    error.text.replace(0, error.text.find(':'), "no stream takes this subject");
   return error;
 }
 
@@ -122,6 +102,7 @@ Result<void> check_name(std::string_view kind, std::string_view name, const char
 }
 
 std::string JsApi::subject(const js::api::Request& request) const {
+  if (is_prefix_) return request.subject(domain_ + '.');
   return domain_.empty() ? request.subject() : request.subject("$JS." + domain_ + ".API.");
 }
 
@@ -130,6 +111,10 @@ std::string JsApi::key_subject(std::string subject) const {
 }
 
 Result<void> JsApi::check(const char* where) const {
+  if (is_prefix_ && proto::is_valid_literal(domain_)) return {};
+  if (is_prefix_)
+    return Error{Errc::invalid_argument, 0, where,
+                 naming_subject("not a prefix of an API", domain_)};
   if (!domain_.empty()) return check_name("domain", domain_, where);
   if (link_->limits().jetstream) return {};
   return Error{Errc::not_built, 0, where,
@@ -138,7 +123,7 @@ Result<void> JsApi::check(const char* where) const {
 
 bool JsApi::is_before_2_10() const {
   const auto version = parse_version(link_->server_version());
-  return domain_.empty() && version && *version < std::array{2, 10, 0};
+  return (domain_.empty() || is_prefix_) && version && *version < std::array{2, 10, 0};
 }
 
 Result<void> check_right(const JsApi& api, const js::api::Request& request, const char* where) {
@@ -149,6 +134,14 @@ Result<void> check_right(const JsApi& api, const js::api::Request& request, cons
 
 bool is_withheld(const Error& error) {
   return error.code == Errc::denied || error.code == Errc::no_responders;
+}
+
+bool is_avoided(const JsApi& api, const js::api::Request& request) {
+  return api.link().hints.has(api.subject(request));
+}
+
+void set_avoided(const JsApi& api, const js::api::Request& request, bool avoided) {
+  api.link().hints.set(api.subject(request), avoided);
 }
 
 Result<void> send_request(const JsApi& api, const js::api::Request& request, std::string_view reply,
@@ -250,55 +243,16 @@ Result<void> change_or_create(const JsApi& api, const StreamConfig& config, Stre
   return update(unless(Errc::not_found, create, unless(Errc::conflict, update, done)));
 }
 
-Result<void> read_from_stream(const JsApi& api, std::string_view stream, uint64_t seq,
-                              std::string_view subject, FirstGet first,
-                              std::chrono::milliseconds timeout,
-                              std::function<void(Result<StoredMessage>)> then, const char* where) {
-  js::MessageGetRequest query{.seq = seq};
-  if (seq == 0) query.last_by_subject = subject;
-  return read_from_stream(api, stream, query, first, timeout, std::move(then), where);
+Result<void> check_filters(const JsApi& api, const std::vector<std::string>& filters,
+                           const char* where) {
+  if (filters.size() < 2 || !api.is_before_2_10()) return {};
+  return Error{Errc::refused, 0, where, "several filter subjects need nats-server 2.10"};
 }
 
-// Mirrors may answer direct gets as well. They can lack a message, so only the stream's own answer says that there is
-// none. The same request follows a direct get that was refused because too many wait for the disk.
-Result<void> read_from_stream(const JsApi& api, std::string_view stream,
-                              const js::MessageGetRequest& query, FirstGet first,
-                              std::chrono::milliseconds timeout,
-                              std::function<void(Result<StoredMessage>)> then, const char* where) {
-  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
-  const js::api::Request get = js::api::get_message(stream, query);
-  const auto ask_itself = [api, get, timeout, then, where] {
-    return ask<StoredMessage>(api, get, timeout, read_stored_message, then, where);
-  };
-  if (query.seq == 0 && !proto::is_valid_literal(query.last_by_subject)) return ask_itself();
-  // Over a socket only the answer shows that the user has no right to a request.
-  if (first == FirstGet::api && check_right(api, get, where).ok())
-    return ask<StoredMessage>(
-        api, get, timeout, read_stored_message,
-        [api, stream = std::string(stream), query, timeout, then,
-         where](Result<StoredMessage> read) {
-          if (read.ok() || read.error().code != Errc::denied ||
-              !read_from_stream(api, stream, query, FirstGet::direct, timeout, then, where).ok())
-            then(std::move(read));
-        },
-        where);
-  auto asked = ask(
-      api, js::api::direct_get(stream, query), timeout,
-      [ask_itself, then = std::move(then), where](Result<MessageView> reply) {
-        const bool busy = reply.ok() && reply.value().status() == "429";
-        auto read = reply.ok() ? read_direct(reply.value(), where)
-                               : Result<StoredMessage>(reply.take_error());
-        if (read.ok()) return then(std::move(read));
-        const Error error = read.take_error();
-        if (!busy && error.code != Errc::no_responders && error.code != Errc::not_found &&
-            error.code != Errc::denied)
-          return then(error);
-        auto again = ask_itself();
-        if (!again.ok()) then(error.code == Errc::not_found ? error : again.take_error());
-      },
-      where);
-  if (!asked.ok() && asked.error().code == Errc::denied) return ask_itself();
-  return asked;
+std::string_view filter_in_subject(const ConsumerConfig& config) {
+  const std::vector<std::string>& filters = config.filter_subjects;
+  if (filters.size() != 1 || !proto::is_valid_subject(filters.front())) return {};
+  return filters.front();
 }
 
 }  // namespace pipit

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "pipit/jetstream.h"
 #include "protocol/jetstream/api_requests.h"
@@ -16,18 +17,21 @@
 
 namespace pipit {
 
-// The JetStream API to which a typed call goes: a client, and the domain. A copy does not own the link, which is there
+// The JetStream API to which a typed call goes: a client, and the domain or prefix. A copy does not own the link, which is there
 // while its callbacks run.
 class JsApi {
  public:
-  JsApi(const JetStream& js) : link_(js.link_.get()), domain_(js.domain_) {}  // NOLINT: implicit
-  explicit JsApi(ClientLink& link) : link_(&link) {}                          // without a domain
+  JsApi(const JetStream& js)
+      : link_(js.link_.get()),
+        domain_(js.domain_),
+        is_prefix_(js.is_prefix_) {}                  // NOLINT: implicit
+  explicit JsApi(ClientLink& link) : link_(&link) {}  // without a domain
 
   ClientLink& link() const { return *link_; }
   std::string subject(const js::api::Request& request) const;
   // The subject by which a message to a key of a bucket reaches this domain.
   std::string key_subject(std::string subject) const;
-  // Errc::not_built: the server in the process has no streams. invalid_argument: the name of the domain is not valid.
+  // Errc::not_built: the server in the process has no streams. invalid_argument: the domain or prefix is not valid.
   Result<void> check(const char* where) const;
   bool has_domain() const { return !domain_.empty(); }
   // Whether it is in another process. Requests and answers can then be lost, and its server can stop and come back.
@@ -38,6 +42,7 @@ class JsApi {
  private:
   ClientLink* link_;
   std::string domain_;
+  bool is_prefix_ = false;  // as in JetStream
 };
 
 // A name that is one token of a subject and a file's: "a stream name cannot ..." or nothing.
@@ -48,6 +53,10 @@ Result<void> check_right(const JsApi& api, const js::api::Request& request, cons
 
 // Whether a request has failed because the user, an import or a leaf link does not allow it. Others may be allowed.
 bool is_withheld(const Error& error);
+
+// Whether `request` was denied lately, so that another form of it should be tried first.
+bool is_avoided(const JsApi& api, const js::api::Request& request);
+void set_avoided(const JsApi& api, const js::api::Request& request, bool avoided);
 
 // Sends a request whose answers go to `reply`.
 Result<void> send_request(const JsApi& api, const js::api::Request& request, std::string_view reply,
@@ -101,6 +110,17 @@ Result<void> change_or_create(const JsApi& api, const StreamConfig& config, Stre
                               std::chrono::milliseconds timeout, JetStream::OnStream then,
                               const char* where);
 
+// Lists the streams whose names begin with `prefix`, and returns the rest of each name.
+Result<void> list_stream_names(const JsApi& api, std::string_view prefix,
+                               std::chrono::milliseconds timeout,
+                               std::function<void(Result<std::vector<std::string>>)> then);
+
+// Errc::refused: there are several, and the server would ignore them and deliver everything.
+Result<void> check_filters(const JsApi& api, const std::vector<std::string>& filters,
+                           const char* where);
+// The filter that becomes a part of the subject of the request for this consumer; empty: none.
+std::string_view filter_in_subject(const ConsumerConfig& config);
+
 // Which request is tried first for a stored message.
 enum class FirstGet : uint8_t {
   // Faster, for streams that are known to allow it. Others do not answer, and if any client subscribes to ">", the
@@ -108,6 +128,9 @@ enum class FirstGet : uint8_t {
   direct,
   api,
 };
+// Errc::denied: the user has the right to no form of the request.
+Result<void> check_right_to_read(const JsApi& api, std::string_view stream,
+                                 const js::MessageGetRequest& query, const char* where);
 // The one message that `query` asks for.
 Result<void> read_from_stream(const JsApi& api, std::string_view stream,
                               const js::MessageGetRequest& query, FirstGet first,

@@ -1,7 +1,10 @@
 // What pipit/message.h promises: looking into headers, keeping messages, building headers.
 #include "pipit/message.h"
 
+#include <vector>
+
 #include "protocol/header_edit.h"
+#include "protocol/header_lines.h"
 #include "protocol/headers.h"
 #include "server/buffers/text_cursor.h"
 #include "transport/slab.h"
@@ -42,6 +45,14 @@ Message& Message::operator=(Message&& other) noexcept {
 }
 
 Message::~Message() { net::SlabRef(static_cast<net::Slab*>(slab_)).reset(); }
+
+std::vector<HeaderField> header_fields(std::string_view block) noexcept {
+  std::vector<HeaderField> fields;
+  proto::for_each_header(block, [&](std::string_view name, std::string_view value) {
+    fields.push_back({name, value});
+  });
+  return fields;
+}
 
 Result<Headers> Headers::parse(std::string_view block) noexcept {
   if (!block.empty() && !proto::is_header_block(block))

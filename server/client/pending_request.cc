@@ -160,7 +160,15 @@ void ClientHome::on_reply(const MessageView& message) {
     return give_up(number, Errc::no_responders, "nobody listens to what was requested");
   auto node = requests_.extract(number);
   api_window_.leave(number);
-  if (!node.empty()) node.mapped()->order.on_reply(message);
+  if (node.empty()) return;
+  link_->in_handler = node.mapped()->order.of_handler;
+  node.mapped()->order.on_reply(message);
+}
+
+bool ClientHome::has_calls_of_handlers() const {
+  return std::ranges::any_of(requests_, [](const auto& entry) {
+    return entry.second->order.of_handler && !entry.second->order.timer_of;
+  });
 }
 
 void ClientHome::give_up(uint64_t number, Errc code, const char* text) {

@@ -97,6 +97,7 @@ std::optional<LeafUrl> parse_leaf_url(std::string_view text, int port) {
     if (!user || !password) return std::nullopt;
     url.user = std::move(*user);
     url.password = std::move(*password);
+    url.has_password = colon != who.npos;
     text.remove_prefix(at + 1);
   }
   const auto address = parse_host_port(text);

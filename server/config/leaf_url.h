@@ -7,15 +7,16 @@
 namespace pipit {
 
 struct LeafUrl {
-  bool websocket = false;  // ws, wss
-  bool secure = false;     // tls, wss: TLS even if the hub does not ask for it
-  std::string host;        // a name or an address, without brackets
-  int port = 7422;         // ws: 80, wss: 443
-  std::string user;        // empty: none
-  std::string password;    // empty: none
-  std::string path = "/";  // of a WebSocket
-  std::string query;       // of a WebSocket, with its '?'; empty: none
-  std::string tls_name;    // that the certificate must have; empty: `host`
+  bool websocket = false;     // ws, wss
+  bool secure = false;        // tls, wss: TLS even if the hub does not ask for it
+  std::string host;           // a name or an address, without brackets
+  int port = 7422;            // ws: 80, wss: 443
+  std::string user;           // empty: none
+  std::string password;       // empty: none
+  std::string path = "/";     // of a WebSocket
+  std::string query;          // of a WebSocket, with its '?'; empty: none
+  std::string tls_name;       // that the certificate must have; empty: `host`
+  bool has_password = false;  // also an empty one, as in "user:@host"
 
   const std::string& tls_host() const { return tls_name.empty() ? host : tls_name; }
   // For logs: scheme, host and port.

@@ -13,6 +13,8 @@
 namespace pipit {
 namespace {
 
+constexpr const char* kMalformedCredentials = "credentials file malformed";
+
 // What stands between the lines "-----BEGIN ...-----" and "------END ...------", for each of them.
 std::vector<std::string> armoured_parts(std::string_view text) {
   std::vector<std::string> parts;
@@ -39,15 +41,23 @@ Error unusable_key(std::string text) {
 
 Result<KeyLogin> sign_nonce(const std::string& credentials, const std::string& seed,
                             const std::string& nonce) {
+  if (credentials.empty()) return sign_nonce_by_text({}, seed, nonce);
+  constexpr size_t kMaxCredentials = size_t{1024} * 1024;
+  const auto text = read_text(credentials, kMaxCredentials);
+  auto login = !text.ok()      ? unusable_key(text.error().text)
+               : text->empty() ? unusable_key(kMalformedCredentials)
+                               : sign_nonce_by_text(text.value(), {}, nonce);
+  if (login.ok() || login.error().text.find(credentials) != std::string::npos) return login;
+  return unusable_key(credentials + ": " + login.error().text);
+}
+
+Result<KeyLogin> sign_nonce_by_text(std::string_view credentials, const std::string& seed,
+                                    const std::string& nonce) {
   KeyLogin login;
   if (credentials.empty() && seed.empty()) return login;
-  std::vector<std::string> parts;
+  const std::vector<std::string> parts = armoured_parts(credentials);
   if (!credentials.empty()) {
-    constexpr size_t kMaxCredentials = size_t{1024} * 1024;
-    const auto text = read_text(credentials, kMaxCredentials);
-    if (!text.ok()) return unusable_key(text.error().text);
-    parts = armoured_parts(text.value());
-    if (parts.size() < 2) return unusable_key("credentials file malformed");
+    if (parts.size() < 2) return unusable_key(kMalformedCredentials);
     login.jwt = parts[0];
   }
   const std::optional<nkey::KeyPair> pair =

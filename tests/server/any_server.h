@@ -3,13 +3,20 @@
 //   (not set)  Pipit, and clients in its process
 //   pipit      Pipit, and clients on a socket
 //   genuine    $NATS_SERVER, else nats-server on the PATH; of the Options it gets only those of genuine_config()
+//
+// Over a socket, $PIPIT_TEST_WAY adds a hardship:
+//
+//   least      a test that names no user has only the rights that nats.go needs for its buckets and object stores
+//   line       clients reach the server through a DelayLine, which cuts the first connection of each
 #pragma once
 #include <doctest/doctest.h>
 
+#include <chrono>
 #include <cstdlib>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -17,6 +24,7 @@
 #include "tests/server/embedded.h"
 #include "tests/support/temp_dir.h"
 #ifndef _WIN32
+#include "tests/support/delay_line.h"
 #include "tests/support/server_process.h"
 #endif
 
@@ -24,6 +32,10 @@ namespace pipit::test {
 
 inline std::string_view chosen_server() {
   const char* const name = std::getenv("PIPIT_TEST_SERVER");  // NOLINT(concurrency-mt-unsafe)
+  return name == nullptr ? "" : name;
+}
+inline std::string_view chosen_way() {
+  const char* const name = std::getenv("PIPIT_TEST_WAY");  // NOLINT(concurrency-mt-unsafe)
   return name == nullptr ? "" : name;
 }
 inline bool by_socket() { return !chosen_server().empty(); }
@@ -42,6 +54,21 @@ inline bool is_version_2_9() {
 // is promised.
 inline doctest::skip in_process() { return {by_socket()}; }
 inline doctest::skip needs_version_2_11() { return {is_version_2_9()}; }
+
+// A case about pull requests of a watch or get, or about the small windows that only they have.
+inline doctest::skip needs_right_to_pull() { return {chosen_way() == "least"}; }
+
+// The requests that nats.go never sends, for the buckets and stores of these tests.
+inline std::vector<std::string> needless_rights() {
+  std::vector<std::string> subjects{"$JS.API.CONSUMER.CREATE.*"};
+  for (const std::string stream :
+       {"KV_B", "KV_colours", "KV_lamps", "OBJ_shelf", "OBJ_other", "OBJ_files"}) {
+    subjects.push_back("$JS.API.STREAM.MSG.GET." + stream);
+    subjects.push_back("$JS.API.CONSUMER.MSG.NEXT." + stream + ".*");
+    if (stream.starts_with("OBJ_")) subjects.push_back("$JS.API.DIRECT.GET." + stream);
+  }
+  return subjects;
+}
 
 inline std::string genuine_config(const Options& options, const std::string& store_dir) {
   const auto list = [](const char* key, const std::vector<std::string>& subjects) {
@@ -75,6 +102,10 @@ class AnyServer {
     // A client in the process may do everything if it names no user.
     if (by_socket() && !options_.authorization.users.empty())
       options_.authorization.users.push_back({"owner", "secret", {}, {}});
+    if (chosen_way() == "least" && options_.authorization.users.empty()) {
+      options_.authorization.users.push_back({"owner", "secret", {}, {}});
+      options_.authorization.users.back().permissions.publish.deny = needless_rights();
+    }
     start();
   }
 
@@ -110,7 +141,7 @@ class AnyServer {
   std::unique_ptr<Server> server;  // null: it is the genuine one
 
  private:
-  Result<std::unique_ptr<Client>> connect_by_socket(const ClientOptions& as) const {
+  Result<std::unique_ptr<Client>> connect_by_socket(const ClientOptions& as) {
     ConnectOptions options{
         .name = as.name, .echo = as.echo, .user = as.user, .password = as.password};
     if (as.user.empty() && !options_.authorization.users.empty()) {
@@ -119,6 +150,19 @@ class AnyServer {
     }
     options.timeout = kPatience;
     options.max_pending = static_cast<size_t>(options_.max_pending);
+#ifndef _WIN32
+    if (chosen_way() == "line") {
+      DelayLine& line =
+          *lines_.emplace_back(std::make_unique<DelayLine>(port_, std::chrono::milliseconds(1)));
+      auto made = pipit::connect(line.url(), options);
+      line.cut_after(0);
+      for (const Deadline deadline(kPatience); made.ok() && made->status().reconnects == 0;) {
+        REQUIRE_FALSE(deadline.passed());
+        std::this_thread::sleep_for(std::chrono::milliseconds(1));
+      }
+      return made;
+    }
+#endif
     return pipit::connect("nats://127.0.0.1:" + std::to_string(port_), options);
   }
 
@@ -127,6 +171,7 @@ class AnyServer {
 #ifndef _WIN32
   const TempDir store_;
   ServerProcess genuine_;
+  std::vector<std::unique_ptr<DelayLine>> lines_;
 #endif
 };
 

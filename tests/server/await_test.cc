@@ -433,8 +433,9 @@ TEST_CASE_TEMPLATE("a full feed says where it has dropped messages, and how many
   CHECK(awaited(host, next(feed)).error().code == Errc::closed);
 }
 
-TEST_CASE_TEMPLATE("the feed of a watch stops asking while it is not read, and loses nothing", Host,
-                   AnyHost, PollHost) {
+TEST_CASE_TEMPLATE("the feed of a watch stops asking while it is not read, and loses nothing" *
+                       needs_right_to_pull(),
+                   Host, AnyHost, PollHost) {
   Host host(in_memory());
   const auto client = client_of(host);
   JetStream js(*client, kLong);

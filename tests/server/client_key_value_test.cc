@@ -233,14 +233,16 @@ TEST_CASE("a watch tells what is there, then each change, and survives the loss 
 }
 
 // The server says in heartbeats how much it has delivered. This one is the test's.
-TEST_CASE("a watch that has lost a change reads on behind the last that it told") {
+TEST_CASE("a watch that has lost a change reads on behind the last that it told" *
+          needs_right_to_pull()) {
   BucketWorld world;
   KeyValue bucket = world.bucket("B");
   const auto spy = world.world.client();
   Told asked, told;
   const Subscription requests =
-      subscribed(*spy, "$JS.API.CONSUMER.MSG.NEXT.KV_B.*",
-                 [&](const MessageView& request) { asked.add(std::string(request.reply)); });
+      subscribed(*spy, "$JS.API.CONSUMER.MSG.NEXT.KV_B.*", [&](const MessageView& request) {
+        if (!request.reply.empty()) asked.add(std::string(request.reply));
+      });
   CHECK(spy->flush(kLong).ok());
   const Subscription all =
       fine(bucket.watch({}, [&](const KeyValueEntry& entry) { told.add(entry); }));

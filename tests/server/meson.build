@@ -49,7 +49,7 @@ if get_option('jetstream')
   embed_stream_files = files('accounts_jetstream_test.cc', 'client_at_home_test.cc', 'client_consume_test.cc',
     'client_jetstream_test.cc', 'client_key_value_test.cc', 'client_rights_test.cc', 'key_watch_test.cc', 'start_watch_test.cc')
   embed_stream_files += files('object_store_test.cc', 'client_updates_test.cc', 'job_queues_test.cc')
-  embed_stream_files += windows ? [] : files('client_outages_test.cc', 'slow_transfer_test.cc')
+  embed_stream_files += windows ? [] : files('client_outages_test.cc', 'client_production_test.cc', 'slow_transfer_test.cc')
 endif
 embed_tests = executable('embed_tests', embed_stream_files,
   'client_callbacks_test.cc', 'connections_test.cc', 'client_order_test.cc', 'client_pauses_test.cc', 'client_requests_test.cc',
@@ -65,10 +65,18 @@ test('embedded servers', embed_tests, suite: ['fast', 'quick', 'threads'], timeo
 client_cases = ['--source-file=*/server/client_*,*/object_store_test.cc,*/await_test.cc', '--test-suite-exclude=cluster']
 # Under sanitizers only the cases of threads, cancellation and outages.
 test('client of a Pipit', embed_tests, env: {'PIPIT_TEST_SERVER': 'pipit'},
-  args: sanitized ? '--source-file=*/client_threads_test.cc,*/client_outages_test.cc,*/await_test.cc' : client_cases,
+  args: sanitized ? '--source-file=*/client_threads_test.cc,*/client_outages_test.cc,*/client_production_test.cc,*/await_test.cc' : client_cases,
   suite: ['process', 'threads'], timeout: 120)
 test('client of the genuine server', embed_tests, args: client_cases, env: {'PIPIT_TEST_SERVER': 'genuine'},
   suite: 'genuine', timeout: 120)
+# The typed calls twice more: with few rights, and through a line with delay and cuts.
+if get_option('jetstream') and not windows and not sanitized
+  typed_cases = '--source-file=*/client_jetstream_test.cc,*/client_key_value_test.cc,*/object_store_test.cc,*/await_test.cc'
+  test('client with the least rights', embed_tests, args: typed_cases,
+    env: {'PIPIT_TEST_SERVER': 'pipit', 'PIPIT_TEST_WAY': 'least'}, suite: 'process', timeout: 180)
+  test('client beyond a line', embed_tests, args: typed_cases + ',*/client_consume_test.cc,*/client_production_test.cc',
+    env: {'PIPIT_TEST_SERVER': 'pipit', 'PIPIT_TEST_WAY': 'line'}, suite: 'process', timeout: 180)
+endif
 test('client of a cluster', embed_tests, args: '--test-suite=cluster', env: {'PIPIT_TEST_SERVER': 'genuine'},
   suite: 'genuine', timeout: 120, priority: 1)
 

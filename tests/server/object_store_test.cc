@@ -106,8 +106,11 @@ TEST_CASE("objects: stores are created, opened, listed and deleted") {
   check_error(ObjectStore::open(js, "shelf", nullptr), Errc::invalid_argument);
   good(ObjectStore::delete_store(js, "shelf"));
   check_error(ObjectStore::open(js, "shelf"), Errc::not_found);
-  check_error(again.put("a", "abc"), Errc::not_found, "stream");
-  check_error(again.get("a"), Errc::not_found, "stream");
+  // Only a request that nats.go does not send shows that the stream is missing.
+  const Errc missing = chosen_way() == "least" ? Errc::denied : Errc::not_found;
+  const char* const words = missing == Errc::denied ? "OBJ_shelf" : "stream";
+  check_error(again.put("a", "abc"), missing, words);
+  check_error(again.get("a"), missing, words);
   check_error(again.list(), Errc::not_found);
 }
 
@@ -147,7 +150,9 @@ TEST_CASE("objects: any text is a name, and a watch reports each change") {
   for (const std::string& name : names) CHECK(good(shelf.store.get(name)) == name);
   check_error(shelf.store.put("", "x"), Errc::invalid_argument);
   check_error(shelf.store.put("\xff", "x"), Errc::invalid_argument, "UTF-8");
-  check_error(shelf.store.put(std::string(5000, 'n'), "x"), Errc::exhausted);
+  // This name fits only into requests that nats.go does not send.
+  check_error(shelf.store.put(std::string(5000, 'n'), "x"),
+              chosen_way() == "least" ? Errc::denied : Errc::exhausted);
   CHECK(shelf.messages() == 2 * names.size());
   good(shelf.js.publish("$O.shelf.M.YmFk", "no JSON"));
   check_error(shelf.store.get("bad"), Errc::io, "description");
@@ -213,7 +218,9 @@ TEST_CASE("objects: calls with a callback start at home, and report progress the
 }
 
 TEST_CASE("objects: a transfer is only a few chunks ahead of the other side") {
-  Shelf shelf;
+  Options options = local_options();
+  if (by_socket()) options.max_pending = 4 << 20;  // a quarter of it may be under way
+  Shelf shelf(options);
   constexpr size_t kChunk = 128 << 10, kChunks = 32;
   size_t given = 0;
   good(shelf.store.put_from("a", [&](std::span<char> room) -> Result<size_t> {
@@ -222,6 +229,17 @@ TEST_CASE("objects: a transfer is only a few chunks ahead of the other side") {
     given += room.size();
     return given > kChunks * kChunk ? 0 : room.size();
   }));
+  if (by_socket()) {
+    if (chosen_way() == "least") return;  // the server decides how much it pushes
+    uint64_t pieces = 0;
+    good(shelf.store.get_to("a", [&](std::string_view) {
+      ++pieces;
+      for (const ConsumerInfo& reader : good(shelf.js.consumers("OBJ_shelf")))
+        CHECK(reader.delivered_seq <= pieces + 8);
+      return Result<void>();
+    }));
+    return;
+  }
   std::atomic<size_t> requests{0};
   const auto counter =
       subscribed(*shelf.client, "$JS.API.DIRECT.GET.>", [&](const MessageView&) { ++requests; });
@@ -336,12 +354,13 @@ TEST_CASE("objects: a get that fails says why, and leaves the file as it was") {
     good(shelf.js.delete_message("OBJ_shelf", 4));
     fails(Errc::io, "missing", nullptr);
   }
-  SUBCASE("replaced") {
-    fails(Errc::conflict, "replaced", [&] { good(store.put("abc", "new")); });
-  }
-  SUBCASE("deleted") {
-    fails(Errc::not_found, "deleted", [&] { good(store.erase("abc")); });
-  }
+  // Over a socket all chunks have arrived by then: see client_production_test.cc.
+  if (!by_socket()) SUBCASE("replaced") {
+      fails(Errc::conflict, "replaced", [&] { good(store.put("abc", "new")); });
+    }
+  if (!by_socket()) SUBCASE("deleted") {
+      fails(Errc::not_found, "deleted", [&] { good(store.erase("abc")); });
+    }
   if (!by_socket()) SUBCASE("the server stops") {
       fails(Errc::closed, "", [&] { shelf.world.world.server->stop(); });
     }
@@ -377,7 +396,8 @@ TEST_CASE("objects: a get follows links, and descriptions of other clients are n
   CHECK(good(shelf.store.get("kept")) == "data");
 }
 
-TEST_CASE("objects: small limits, and a stream without direct gets, only make transfers slower") {
+TEST_CASE("objects: small limits, and a stream without direct gets, only make transfers slower" *
+          needs_right_to_pull()) {
   Options options = local_options();
   options.max_payload = 4096;
   options.max_pending = 16'384;

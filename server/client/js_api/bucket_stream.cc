@@ -80,7 +80,8 @@ StreamConfig changed_bucket_stream(StreamConfig stream, const BucketConfig& buck
   stream.metadata = bucket.metadata;
   stream.allow_msg_ttl |= bucket.marker_ttl.count() > 0;  // cannot be switched off
   stream.delete_marker_ttl = bucket.marker_ttl;
-  stream.more = merge_members(stream.more, bucket.more);
+  stream.more =
+      merge_members(merge_members(stream.more, replicas_member(bucket.replicas)), bucket.more);
   if (bucket.mirror.empty()) {
     if (stream.mirror) stream.more = merge_members(stream.more, R"("mirror_direct":null)");
     stream.mirror.reset();

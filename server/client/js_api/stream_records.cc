@@ -72,6 +72,10 @@ class Members {
   void take(std::string_view name, T& out) {
     if (const auto text = text_of(name)) JsonReader(text->text, false).read(out);
   }
+  void peek(std::string_view name, int32_t& out) const {
+    if (const auto found = all_.find(name); found != all_.end())
+      JsonReader(found->second.text, false).read(out);
+  }
   void take(std::string_view name, nanoseconds& out) {
     int64_t ns = out.count();
     take(name, ns);
@@ -148,6 +152,19 @@ void end_record(JsonWriter& json, const std::map<std::string, std::string>& meta
   json.end_object();
 }
 
+// Returns `more` with the number of replicas that a StreamConfig or ConsumerConfig asks for.
+std::string more_with_replicas(const std::string& more, int replicas, int as_read) {
+  if (replicas != 0 && replicas != as_read) return merge_members(more, replicas_member(replicas));
+  return as_read == 0 ? more : merge_members(replicas_member(as_read), more);
+}
+
+// The member stays in `more`, where programs may look for it.
+int read_replicas(const Members& members) {
+  int32_t replicas = 0;
+  members.peek("num_replicas", replicas);
+  return replicas;
+}
+
 void write_origin(JsonWriter& json, const StreamOrigin& origin) {
   json.begin_object().field("name", origin.name);
   json.field_if_set("filter_subject", origin.filter_subject);
@@ -198,6 +215,7 @@ StreamConfig read_stream_config(const JsonText& text) {
   members.take("metadata", config.metadata);
   config.more = members.rest();
   config.is_complete = true;
+  config.replicas = config.replicas_as_read = read_replicas(members);
   return config;
 }
 
@@ -247,6 +265,7 @@ ConsumerConfig read_consumer_config(const JsonText& text) {
   members.take("metadata", config.metadata);
   config.more = members.rest();
   config.is_complete = true;
+  config.replicas = config.replicas_as_read = read_replicas(members);
   return config;
 }
 
@@ -281,6 +300,9 @@ Result<Page<T>> read_page(std::string_view body, std::string_view list, T (*read
     Members members(record.text);
     page.records.push_back(read(members));
   }
+  std::vector<std::string> missing;
+  answer.value().take("missing", missing);
+  page.missing = missing.size();
   return page;
 }
 
@@ -327,7 +349,8 @@ std::string write_stream_config(const StreamConfig& config) {
     for (const StreamOrigin& source : config.sources) write_origin(json, source);
     json.end_array();
   }
-  end_record(json, config.metadata, config.more);
+  end_record(json, config.metadata,
+             more_with_replicas(config.more, config.replicas, config.replicas_as_read));
   return out;
 }
 
@@ -360,7 +383,8 @@ std::string write_consumer_config(const ConsumerConfig& config) {
   // JetStream wants to be told how fast; there is only one way that is not in `more`.
   if (config.more.find("\"replay_policy\"") == std::string::npos)
     json.field("replay_policy", "instant");
-  end_record(json, config.metadata, config.more);
+  end_record(json, config.metadata,
+             more_with_replicas(config.more, config.replicas, config.replicas_as_read));
   return out;
 }
 
@@ -375,6 +399,17 @@ std::string merge_members(const std::string& kept, const std::string& wanted) {
   Members members(old);
   members.apply(Members(own));
   return members.rest();
+}
+
+std::string replicas_member(int replicas) {
+  return replicas == 0 ? "" : "\"num_replicas\":" + std::to_string(replicas);
+}
+
+std::string external_api(const StreamOrigin& origin) {
+  const auto external = Members("{" + origin.more + "}").text_of("external");
+  std::string prefix;
+  if (external) Members(external->text).take("api", prefix);
+  return prefix;
 }
 
 StreamConfig with_unknown_settings(StreamConfig wanted, const StreamConfig& current) {
@@ -445,6 +480,15 @@ Result<uint64_t> read_purged(std::string_view body, const char* where) {
 Result<StoredTime> read_answer_time(std::string_view body, const char* where) {
   return read_member<StoredTime>(body, "ts", where);
 }
+StoredSpan read_stored_span(std::string_view body) {
+  StoredSpan span;
+  if (const auto text = Members(body).text_of("state")) {
+    Members state(text->text);
+    state.take("first_ts", span.first);
+    state.take("last_ts", span.last);
+  }
+  return span;
+}
 bool is_leaderless(std::string_view body) {
   const auto text = Members(body).text_of("cluster");
   if (!text) return false;
@@ -499,6 +543,14 @@ Result<StoredMessage> read_stored_message(std::string_view body, const char* whe
 
 Result<Page<StreamInfo>> read_streams(std::string_view body, const char* where) {
   return read_page<StreamInfo>(body, "streams", read_stream_members, where);
+}
+Result<Page<std::string>> read_stream_names(std::string_view body, const char* where) {
+  auto answer = open_answer(body, where);
+  if (!answer.ok()) return answer.take_error();
+  Page<std::string> page;
+  answer.value().take("total", page.total);
+  answer.value().take("streams", page.records);
+  return page;
 }
 Result<Page<ConsumerInfo>> read_consumers(std::string_view body, const char* where) {
   return read_page<ConsumerInfo>(body, "consumers", read_consumer_members, where);

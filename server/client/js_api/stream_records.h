@@ -3,6 +3,7 @@
 // read_...() take the body of an answer. An error in it is theirs: its code and words, `where` names
 // the call.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -24,6 +25,10 @@ std::string write_consumer_config(const ConsumerConfig& config);
 // Both are members of a JSON object, as in StreamConfig::more. Returns those of `kept` that `wanted` does not name, and
 // those of `wanted` that are not null. One that is not valid is returned, so that the server refuses it.
 std::string merge_members(const std::string& kept, const std::string& wanted);
+// The member of a JSON object that sets this number of replicas; empty for 0.
+std::string replicas_member(int replicas);
+// The prefix of the API by which a mirror or source reaches its origin; empty: it is in the same JetStream.
+std::string external_api(const StreamOrigin& origin);
 // Returns `wanted` with the settings of `current` for which it has no field, also those of its mirror and sources.
 StreamConfig with_unknown_settings(StreamConfig wanted, const StreamConfig& current);
 // The pattern of the messages that the stream republishes; empty: it has no `republish`.
@@ -37,6 +42,11 @@ Result<void> read_success(std::string_view body, const char* where);
 Result<uint64_t> read_purged(std::string_view body, const char* where);
 // The server's time of an answer that describes a stream. Servers before 2.10 send none: 1970.
 Result<StoredTime> read_answer_time(std::string_view body, const char* where);
+// When the first and the last message were stored, by an answer that describes a stream with messages.
+struct StoredSpan {
+  StoredTime first, last;
+};
+StoredSpan read_stored_span(std::string_view body);
 // Whether an answer describes a stream whose replicas have no leader.
 bool is_leaderless(std::string_view body);
 std::string write_replay_options(const ReplayOptions& options);
@@ -50,8 +60,10 @@ template <class T>
 struct Page {
   std::vector<T> records;
   int64_t total = 0;
+  size_t missing = 0;  // records of this page whose servers have not answered
 };
 Result<Page<StreamInfo>> read_streams(std::string_view body, const char* where);
+Result<Page<std::string>> read_stream_names(std::string_view body, const char* where);
 Result<Page<ConsumerInfo>> read_consumers(std::string_view body, const char* where);
 
 }  // namespace pipit

@@ -49,6 +49,7 @@ BucketInfo bucket_info(const StreamInfo& stream) {
   for (const StreamOrigin& source : from.sources)
     config.sources.push_back(bucket_name(source.name));
   config.metadata = from.metadata;
+  config.replicas = from.replicas;
   info.values = stream.messages;
   info.bytes = stream.bytes;
   return info;
@@ -57,15 +58,6 @@ BucketInfo bucket_info(const StreamInfo& stream) {
 Result<BucketInfo> bucket_of_stream(Result<StreamInfo> stream) {
   if (!stream.ok()) return stream.take_error();
   return bucket_info(stream.value());
-}
-
-Result<std::vector<std::string>> bucket_names(Result<std::vector<StreamInfo>> streams) {
-  if (!streams.ok()) return streams.take_error();
-  std::vector<std::string> names;
-  for (const StreamInfo& stream : streams.value())
-    if (stream.config.name.starts_with(kBucketStreamPrefix))
-      names.push_back(stream.config.name.substr(kBucketStreamPrefix.size()));
-  return names;
 }
 
 Result<std::vector<std::string>> listed_keys(Result<std::vector<KeyValueEntry>> entries) {
@@ -83,17 +75,7 @@ Result<Consumption::Order> watch_order(const JsApi& api, const std::string& stre
     return Error{Errc::invalid_argument, 0, kWatchCall,
                  "history, updates_only and from_revision exclude each other"};
   for (const std::string& key : options.keys) PIPIT_TRY(check_key(key, true, kWatchCall));
-  const auto watch = std::make_shared<KeyWatch>(prefix, std::move(options), std::move(on_entry));
-  Consumption::Order order{api};
-  order.stream = stream;
-  order.ordered = watch->consumer(!api.is_before_2_10());
-  order.on_resume = [watch] { watch->resume(); };
-  order.on_end = watch->on_end();
-  order.on_message = [watch](const MessageView& message) { watch->receive(message); };
-  order.on_begin = [watch](const Consumption::Beginning& beginning) { watch->begin(beginning); };
-  order.on_taken = [watch] { watch->taken(); };
-  order.on_read = [watch] { return watch->reached_end(); };
-  return order;
+  return order_of_watch(api, stream, prefix, std::move(options), std::move(on_entry));
 }
 
 Error no_value(const char* where) {
@@ -115,6 +97,9 @@ Result<KeyValue> KeyValue::of(const JetStream& js, const StreamInfo& stream) {
   // A mirror has the subjects of its origin, and what is written goes there.
   const std::string& origin = info.config.mirror.empty() ? names->bucket : info.config.mirror;
   names->prefix = std::string(kBucketSubjectPrefix).append(origin).append(".");
+  if (stream.config.mirror) names->origin_api = external_api(*stream.config.mirror);
+  if (!names->origin_api.empty() && !names->origin_api.ends_with('.')) names->origin_api += '.';
+  names->allow_direct = stream.config.allow_direct;
   return KeyValue(js, std::move(names));
 }
 
@@ -164,7 +149,7 @@ Result<void> KeyValue::delete_bucket(JetStream& js, std::string_view bucket,
 
 Result<void> KeyValue::buckets(JetStream& js,
                                OnResult<std::vector<std::string>> on_names) noexcept {
-  return js.streams({}, converting(bucket_names, std::move(on_names)));
+  return list_stream_names(js, kBucketStreamPrefix, js.timeout_, std::move(on_names));
 }
 
 Result<void> KeyValue::info(OnResult<BucketInfo> on_info) noexcept {
@@ -180,9 +165,9 @@ Result<void> KeyValue::read(std::string_view key, uint64_t revision, bool delete
   const std::string subject = names_->prefix + std::string(key);
   // A hub, and nats-server 2.9, do not say that nobody answers a direct get, as for a bucket that is gone or does not allow one.
   const bool may_be_silent = !js_.domain_.empty() || JsApi(js_).is_before_2_10();
+  const FirstGet first = may_be_silent || !names_->allow_direct ? FirstGet::api : FirstGet::direct;
   return read_from_stream(
-      js_, names_->stream, revision, subject, may_be_silent ? FirstGet::api : FirstGet::direct,
-      js_.timeout_,
+      js_, names_->stream, revision, subject, first, js_.timeout_,
       [names = names_, subject, deleted_too, then = std::move(on_value),
        where](Result<StoredMessage> read) {
         if (!read.ok()) {
@@ -218,9 +203,10 @@ Result<void> KeyValue::write(std::string_view key, std::string_view value,
   PIPIT_TRY(check_key(key, false, where));
   if (!on_done) return Error{Errc::invalid_argument, 0, where, "no callback"};
   const JsApi api(js_);
+  const std::string subject = names_->prefix + std::string(key);
   return publish_to_stream(
-      api, api.key_subject(names_->prefix + std::string(key)), value, nullptr, options,
-      js_.timeout_,
+      api, names_->origin_api.empty() ? api.key_subject(subject) : names_->origin_api + subject,
+      value, nullptr, options, js_.timeout_,
       [then = std::move(on_done)](Result<PubAck> ack) {
         if (!ack.ok()) return then(ack.take_error());
         then(ack.value().seq);
@@ -304,16 +290,18 @@ Result<void> KeyValue::watch(WatchOptions options, Callback<void(const KeyValueE
 
 Result<void> KeyValue::keys(std::string_view pattern,
                             OnResult<std::vector<std::string>> on_keys) noexcept {
-  return read_entries(*this, *js_.link_, js_.timeout_,
+  constexpr const char* kWhere = "KeyValue::keys";
+  PIPIT_TRY(check_key(pattern, true, kWhere));
+  return read_entries(js_, names_->stream, names_->prefix, js_.timeout_,
                       {.keys = {std::string(pattern)}, .without_values = true},
-                      converting(listed_keys, std::move(on_keys)), "KeyValue::keys");
+                      converting(listed_keys, std::move(on_keys)), kWhere);
 }
 
 Result<void> KeyValue::history(std::string_view key,
                                OnResult<std::vector<KeyValueEntry>> on_entries) noexcept {
   constexpr const char* kWhere = "KeyValue::history";
   PIPIT_TRY(check_key(key, false, kWhere));
-  return read_entries(*this, *js_.link_, js_.timeout_,
+  return read_entries(js_, names_->stream, names_->prefix, js_.timeout_,
                       {.keys = {std::string(key)}, .history = true}, std::move(on_entries), kWhere);
 }
 

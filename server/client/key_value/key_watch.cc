@@ -39,8 +39,6 @@ KeyWatch::KeyWatch(std::string prefix, WatchOptions options, KeyValue::OnEntry o
 
 ConsumerConfig KeyWatch::consumer(bool takes_filters) const {
   ConsumerConfig config;
-  config.durable = false;
-  config.ack = AckPolicy::none;
   config.headers_only = options_.without_values;
   config.deliver = options_.history ? DeliverFrom::all : DeliverFrom::last_per_subject;
   if (options_.updates_only) config.deliver = DeliverFrom::now;
@@ -51,7 +49,6 @@ ConsumerConfig KeyWatch::consumer(bool takes_filters) const {
   for (const std::string& key : options_.keys) config.filter_subjects.push_back(prefix_ + key);
   if (options_.keys.empty() || (options_.keys.size() > 1 && !takes_filters))
     config.filter_subjects = {prefix_ + '>'};
-  config.more = "\"mem_storage\":true,\"num_replicas\":1";
   return config;
 }
 
@@ -213,18 +210,34 @@ void EntryList::end(Result<void> result) {
 
 }  // namespace
 
-Result<void> read_entries(KeyValue& bucket, ClientLink& link, std::chrono::milliseconds timeout,
-                          WatchOptions options, KeyValue::OnEntries then, const char* where) {
+Consumption::Order order_of_watch(const JsApi& api, const std::string& stream,
+                                  const std::string& prefix, WatchOptions options,
+                                  KeyValue::OnEntry on_entry) {
+  const auto watch = std::make_shared<KeyWatch>(prefix, std::move(options), std::move(on_entry));
+  Consumption::Order order{api};
+  order.stream = stream;
+  order.ordered = watch->consumer(!api.is_before_2_10());
+  order.on_resume = [watch] { watch->resume(); };
+  order.on_end = watch->on_end();
+  order.on_message = [watch](const MessageView& message) { watch->receive(message); };
+  order.on_begin = [watch](const Consumption::Beginning& beginning) { watch->begin(beginning); };
+  order.on_taken = [watch] { watch->taken(); };
+  order.on_read = [watch] { return watch->reached_end(); };
+  return order;
+}
+
+Result<void> read_entries(const JsApi& api, const std::string& stream, const std::string& prefix,
+                          std::chrono::milliseconds timeout, WatchOptions options,
+                          KeyValue::OnEntries then, const char* where) {
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
-  const auto list = std::make_shared<EntryList>(link, timeout, std::move(then), where);
+  const auto list = std::make_shared<EntryList>(api.link(), timeout, std::move(then), where);
   KeyValue::OnEntry on_entry = list->listen(options);
-  auto started =
-      bucket.watch(std::move(options), std::move(on_entry),
-                   [list](Result<Subscription> watch) { list->begin(std::move(watch)); });
-  if (started.ok()) return started;
-  Error error = started.take_error();
-  error.where = where;
-  return error;
+  Consumption::Order order =
+      order_of_watch(api, stream, prefix, std::move(options), std::move(on_entry));
+  order.of_call = true;
+  return Consumption::begin_then(
+      api.link(), std::move(order), timeout,
+      [list](Result<Subscription> watch) { list->begin(std::move(watch)); }, where);
 }
 
 std::vector<std::string> keys_with_value(std::vector<KeyValueEntry> entries) {

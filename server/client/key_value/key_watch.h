@@ -62,10 +62,16 @@ class KeyWatch {
   KeyValueEntry entry_;
 };
 
+// The consumption that feeds a KeyWatch with these arguments, which the caller has checked.
+Consumption::Order order_of_watch(const JsApi& api, const std::string& stream,
+                                  const std::string& prefix, WatchOptions options,
+                                  KeyValue::OnEntry on_entry);
+
 // Calls `then` once, at home, with the entries that a watch with these options begins with. The watch is closed by
 // then. Errc::timeout: no further entry arrived within `timeout`. Pass it to wait_for() to wait.
-Result<void> read_entries(KeyValue& bucket, ClientLink& link, std::chrono::milliseconds timeout,
-                          WatchOptions options, KeyValue::OnEntries then, const char* where);
+Result<void> read_entries(const JsApi& api, const std::string& stream, const std::string& prefix,
+                          std::chrono::milliseconds timeout, WatchOptions options,
+                          KeyValue::OnEntries then, const char* where);
 
 // The keys that have a value after these entries, in the order of their last changes.
 std::vector<std::string> keys_with_value(std::vector<KeyValueEntry> entries);

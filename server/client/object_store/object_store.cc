@@ -18,15 +18,6 @@ namespace {
 
 using StatePointer = std::shared_ptr<ObjectStoreState>;
 
-Result<std::vector<std::string>> stores_of_streams(Result<std::vector<StreamInfo>> streams) {
-  if (!streams.ok()) return streams.take_error();
-  std::vector<std::string> names;
-  for (const StreamInfo& stream : streams.value())
-    if (stream.config.name.starts_with(kObjectStreamPrefix))
-      names.push_back(StoreLayout(stream.config).store);
-  return names;
-}
-
 Result<ObjectStoreStatus> status_of_store(Result<StreamInfo> stream) {
   if (!stream.ok()) return stream.take_error();
   return store_status(stream.value());
@@ -168,7 +159,7 @@ Result<std::vector<std::string>> ObjectStore::stores(JetStream& js) noexcept {
 }
 Result<void> ObjectStore::stores(JetStream& js,
                                  OnResult<std::vector<std::string>> on_names) noexcept {
-  return js.streams({}, converting(stores_of_streams, std::move(on_names)));
+  return list_stream_names(js, kObjectStreamPrefix, js.timeout_, std::move(on_names));
 }
 
 Result<ObjectStoreStatus> ObjectStore::status() noexcept {
@@ -284,8 +275,9 @@ Result<std::vector<ObjectInfo>> ObjectStore::list() noexcept {
                                            [&](auto then) { return list(std::move(then)); });
 }
 Result<void> ObjectStore::list(OnResult<std::vector<ObjectInfo>> on_list) noexcept {
-  return read_entries(state_->descriptions, state_->link, state_->timeout, {},
-                      converting(objects_of_entries, std::move(on_list)), "ObjectStore::list");
+  return read_entries(state_->js, state_->layout.stream, state_->layout.description_prefix(),
+                      state_->timeout, {}, converting(objects_of_entries, std::move(on_list)),
+                      "ObjectStore::list");
 }
 
 Result<Subscription> ObjectStore::watch(ObjectWatchOptions options,

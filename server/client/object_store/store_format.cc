@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/ascii.h"
 #include "protocol/base64.h"
 #include "protocol/json_reader.h"
 #include "protocol/json_syntax.h"
@@ -110,14 +111,15 @@ StreamConfig changed_store_stream(StreamConfig stream, const ObjectStoreConfig& 
   stream.storage = config.storage;
   stream.compress = config.compress;
   stream.metadata = config.metadata;
-  stream.more = merge_members(stream.more, config.more);
+  stream.more =
+      merge_members(merge_members(stream.more, replicas_member(config.replicas)), config.more);
   return stream;
 }
 
 ObjectStoreStatus store_status(const StreamInfo& stream) {
   const StreamConfig& from = stream.config;
   return {{StoreLayout(from).store, from.description, from.max_age, from.max_bytes, from.storage,
-           from.compress, from.metadata},
+           from.compress, from.metadata, "", from.replicas},
           stream.bytes};
 }
 
@@ -168,6 +170,11 @@ bool is_same_digest(std::string_view one, std::string_view other) {
   const auto unpadded = [](std::string_view text) {
     return text.substr(0, text.find_last_not_of('=') + 1);
   };
+  // The name of the hash ends with the first '='.
+  const size_t name = std::min(one.find('='), one.size());
+  if (proto::lowered(one.substr(0, name)) != proto::lowered(other.substr(0, name))) return false;
+  one.remove_prefix(name);
+  other.remove_prefix(name);
   const auto for_urls = [](char c) { return c == '+' ? '-' : c == '/' ? '_' : c; };
   return std::ranges::equal(unpadded(one), unpadded(other), {}, for_urls, for_urls);
 }

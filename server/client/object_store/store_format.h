@@ -48,7 +48,7 @@ std::optional<ObjectInfo> read_description(std::string_view json, uint64_t revis
 
 // ObjectInfo::digest for the 32 bytes of a hash.
 std::string write_digest(std::string_view hash);
-// Clients differ in the alphabet of base64 and in its padding.
+// Clients differ in the case of "SHA-256", in the alphabet of base64 and in its padding.
 bool is_same_digest(std::string_view one, std::string_view other);
 
 }  // namespace pipit

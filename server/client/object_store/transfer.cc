@@ -86,10 +86,9 @@ Result<void> Transfer::start(OnDone on_done) {
   PIPIT_TRY(check());
   PIPIT_TRY(check_object_name(name_, where_));
   PIPIT_TRY(JsApi(store_->js).check(where_));
-  // find_description() needs one of the two rights.
-  const js::MessageGetRequest query{.last_by_subject = layout_.description_subject(name_)};
-  if (!check_right(store_->js, js::api::direct_get(layout_.stream, query), where_).ok())
-    PIPIT_TRY(check_right(store_->js, js::api::get_message(layout_.stream, query), where_));
+  PIPIT_TRY(check_right_to_read(store_->js, layout_.stream,
+                                {.last_by_subject = layout_.description_subject(name_)}, where_));
+  of_handler_ = store_->link.here() && store_->link.in_handler;
   on_done_ = std::move(on_done);
   cancellation_ = Cancellation::current();
   if (cancellation_ != nullptr) {
@@ -124,6 +123,11 @@ void Transfer::await_answer(uint64_t number, std::shared_ptr<Cancellation> forge
                             std::function<void(const Error&)> fail) {
   open_requests_.emplace(number,
                          OpenRequest{std::move(forget), std::move(fail), Clock::now(), flow()});
+}
+
+uint64_t Transfer::expect_message(std::function<void(const Error&)> fail) {
+  await_answer(++requests_sent_, std::make_shared<Cancellation>(), std::move(fail));
+  return requests_sent_;
 }
 
 void Transfer::answered(uint64_t number) {
@@ -310,6 +314,7 @@ void Transfer::report_result() {
   if (!has_caller_ && !running_) (void)content_->release();
   if (!running_) std::string().swap(content_->chunk);
   if (!on_done || store_->link.close_asked()) return;
+  store_->link.in_handler = of_handler_;  // the last step may have come from another thread
   if (result_->ok()) return on_done(std::move(*result_));
   Error error = result_->error();
   error.where = where_;

@@ -88,6 +88,11 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
                  [self = static_cast<Self*>(this), then](const Error& why) { (self->*then)(why); });
     return {};
   }
+  // Waits as for the answer to a request: calls `fail` if answered() does not get the returned number in time.
+  uint64_t expect_message(std::function<void(const Error&)> fail);
+  void answered(uint64_t number);
+  // An error: the transfer is cancelled, or the client is closed.
+  Result<void> check_wanted() const;
   // Reads the description of `name_` in `layout_`.
   void describe();
   // One step at a time.
@@ -142,12 +147,10 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
     std::optional<Result<ObjectInfo>> outcome;
   };
 
-  Result<void> check_wanted() const;
   // The bytes that have passed on this client's way to the store, as far as they may delay a request.
   uint64_t flow() const;
   void await_answer(uint64_t number, std::shared_ptr<Cancellation> forget,
                     std::function<void(const Error&)> fail);
-  void answered(uint64_t number);
   void fail_late_requests();
   void begin(Result<void> posted);
   void receive_description(Result<StoredDescription> found);
@@ -168,6 +171,7 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   std::optional<Result<ObjectInfo>> result_;
   std::optional<std::chrono::steady_clock::time_point> stalled_since_;
   bool has_caller_ = false;  // start_and_wait() was used
+  bool of_handler_ = false;  // ClientLink::in_handler at its start
   bool running_ = false, closing_ = false;
 };
 

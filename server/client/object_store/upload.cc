@@ -33,6 +33,8 @@ constexpr size_t kDefaultChunkSize = size_t{128} << 10;
 constexpr size_t kRoomForChunkHeaders = 1024;
 // Limits of the chunks that wait for their acknowledgement.
 constexpr size_t kUploadWindowBytes = size_t{1} << 20, kUploadWindowChunks = 64;
+// To a distant store, one window takes one round trip.
+constexpr size_t kDistantWindowBytes = size_t{16} << 20, kDistantWindowChunks = 512;
 constexpr std::chrono::milliseconds kNoStreamRetry{100};
 constexpr int kMaxDescriptionConflicts = 100;
 // Of one client, which keeps those that have failed until it is closed.
@@ -61,8 +63,11 @@ class ObjectUpload final : public Transfer {
                     payload - std::min(payload / 2, kRoomForChunkHeaders));
     if (layout_.max_msg_size > 0) size = std::min(size, to_size(layout_.max_msg_size));
     chunk_size_ = size = std::max<size_t>(size, 1);
-    const size_t room = std::min(kUploadWindowBytes, link.limits().max_pending.load() / 4);
-    window_ = std::clamp<size_t>(room / size, 1, kUploadWindowChunks);
+    const bool is_distant = JsApi(store_->js).is_distant();
+    const size_t room = std::min(is_distant ? kDistantWindowBytes : kUploadWindowBytes,
+                                 link.limits().max_pending.load() / 4);
+    window_ =
+        std::clamp<size_t>(room / size, 1, is_distant ? kDistantWindowChunks : kUploadWindowChunks);
     return check_subject(layout_.chunk_subject(info_.id));
   }
 

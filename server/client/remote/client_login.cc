@@ -11,7 +11,8 @@
 namespace pipit {
 namespace {
 
-std::string connect_line(const Dialed& dialed, const ConnectOptions& options, const KeyLogin& key) {
+std::string connect_line(const Dialed& dialed, const ConnectOptions& options,
+                         const ClientLogin& login, const KeyLogin& key) {
   std::string line = "CONNECT ";
   proto::JsonWriter json(line);
   json.begin_object().field("verbose", false).field("pedantic", false).field("protocol", 1);
@@ -19,13 +20,13 @@ std::string connect_line(const Dialed& dialed, const ConnectOptions& options, co
   json.field("echo", options.echo).field("tls_required", dialed.session != nullptr);
   json.field("headers", dialed.info.headers).field("no_responders", dialed.info.headers);
   const LeafUrl& url = dialed.url;
-  if (!url.password.empty()) {
+  if (url.has_password) {
     json.field("user", url.user).field("pass", url.password);
   } else if (!url.user.empty()) {
     json.field("auth_token", url.user);
   } else {
-    json.field_if_set("user", options.user).field_if_set("pass", options.password);
-    json.field_if_set("auth_token", options.token);
+    json.field_if_set("user", login.user).field_if_set("pass", login.password);
+    json.field_if_set("auth_token", login.token);
   }
   json.field_if_set("jwt", key.jwt)
       .field_if_set("nkey", key.nkey)
@@ -46,9 +47,16 @@ Result<Greeted> dial_as_client(Dialer& dialer, const LeafUrl& url, const Connect
     const Errc code = dialed->timed_out ? Errc::timeout : Errc::io;
     return Error{lacks_tls ? Errc::not_built : code, 0, "connect", dialed->fault};
   }
-  auto key = sign_nonce(options.credentials, options.nkey, dialed->info.nonce);
+  auto login = options.get_login ? options.get_login()
+                                 : ClientLogin{options.user, options.password, options.token};
+  if (!login.ok()) return login.take_error();
+  if (!PIPIT_NKEYS && !(login->nkey.empty() && login->credentials_text.empty()))
+    return Error{Errc::not_built, 0, "connect", "this pipit is built without nkeys"};
+  const std::string& nonce = dialed->info.nonce;
+  auto key = options.get_login ? sign_nonce_by_text(login->credentials_text, login->nkey, nonce)
+                               : sign_nonce(options.credentials, options.nkey, nonce);
   if (!key.ok()) return key.take_error();
-  std::string connect = connect_line(*dialed, options, key.value());
+  std::string connect = connect_line(*dialed, options, login.value(), key.value());
   return Greeted{std::move(dialed), std::move(connect)};
 }
 

@@ -71,11 +71,19 @@ void RemoteClient::turn() {
   }
   if (api_window_.has_next()) send_waiting_requests(false);
   advance_fences();
-  if (connection_ != nullptr && connection_->send()) {
-    shared_.count_unsent(out_);
-    link_->made_room();
-  }
+  send();
   prepare_sleep();
+}
+
+bool RemoteClient::send() {
+  if (connection_ == nullptr || !connection_->send()) return false;
+  shared_.count_unsent(out_);
+  link_->made_room();
+  return true;
+}
+
+void RemoteClient::send_now() {
+  while (send() && connection_->can_send()) continue;
 }
 
 void RemoteClient::prepare_sleep() {
@@ -143,6 +151,7 @@ void RemoteClient::on_login() {
   connected_ns_ = net::Loop::now_ns();
   setup_.timers.arm(timer_, after(in_ns(options_.ping_interval)));
   last_ping_ = 0;
+  link_->hints.clear();
   pool_.on_connected(with_tls_);
   renew_subscriptions();
   status_.state = ClientState::connected;

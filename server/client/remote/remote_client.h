@@ -56,6 +56,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   std::vector<std::shared_ptr<SubscriptionState>> live_subscriptions() const override;
   Result<void> flush_at_home(const char* where) override;
   void close_at_home() override {}  // the turn looks at the link
+  void send_now() override;
   uint64_t bulk_bytes() override;
 
  private:
@@ -97,6 +98,8 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
 
   // remote_client.cc: the turn, and the life of connections.
   void turn();
+  // Writes a portion of out_. False: the socket took nothing.
+  bool send();
   void prepare_sleep();
   bool is_connected() const { return connection_ != nullptr && connection_->is_logged_in(); }
   void look_after_connection();

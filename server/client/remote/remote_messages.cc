@@ -208,24 +208,21 @@ void RemoteClient::refuse_subscriptions(std::string_view error) {
   }
 }
 
+// Subscriptions learn of a refusal before they get the answers to their later requests.
 void RemoteClient::refuse_publishes() {
   if (refused_subjects_.empty()) return;
-  const auto subjects =
-      std::make_shared<std::unordered_set<std::string>>(std::exchange(refused_subjects_, {}));
-  std::unordered_set<size_t> hashes;
-  for (const std::string& subject : *subjects)
-    hashes.insert(std::hash<std::string_view>()(subject));
-  settle_requests([&](const RequestOrder& order) { return hashes.contains(order.subject_hash); },
+  const std::unordered_set<std::string> subjects = std::exchange(refused_subjects_, {});
+  settle_requests([&](const RequestOrder& order) { return subjects.contains(order.subject); },
                   Errc::denied, "Permissions Violation for Publish to the subject of the request");
-  for (const auto& [sid, subscribed] : subscribed_) {
-    SubscriptionState* const state = subscribed.state.get();
+  for (const auto& state : live_subscriptions()) {
     if (!state->own.on_refused) continue;
-    call_soon(
-        [state, subjects] {
-          for (const std::string& subject : *subjects)
-            if (!state->closed.load(std::memory_order_relaxed)) state->own.on_refused(subject);
-        },
-        state);
+    link_->set_running(state.get());
+    link_->in_handler = state->acts_for_handler();
+    for (const std::string& subject : subjects)
+      if (!state->closed.load(std::memory_order_seq_cst) && !link_->closed())  // I2 of ClientLink
+        state->own.on_refused(subject);
+    link_->in_handler = false;
+    link_->set_running(nullptr);
   }
 }
 

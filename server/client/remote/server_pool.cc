@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <climits>
 #include <utility>
 
 #include "protocol/to_size.h"
@@ -84,9 +85,13 @@ std::optional<int64_t> ServerPool::on_lost(int64_t lasted_ns) {
 
 std::optional<int64_t> ServerPool::on_failed(bool login_refused) {
   int& refusals = servers_.front().refusals;
-  refusals = login_refused ? std::min(refusals + 1, 2) : 0;
-  if (std::ranges::all_of(servers_, [](const Known& server) { return server.refusals == 2; }))
+  const int most = options_.max_refused_logins;
+  refusals = login_refused ? std::min(refusals, INT_MAX - 1) + 1 : 0;
+  if (login_refused && most >= 0 &&
+      std::ranges::all_of(servers_, [most](const Known& one) { return one.refusals >= most; }))
     return std::nullopt;
+  // There are few attempts, and what the server lacks for the login needs time to come.
+  if (login_refused) pauses_ = kDoublings;
   rotate();
   if (--left_ > 0) return 0;
   left_ = servers_.size();

@@ -2,40 +2,69 @@
 #include "pipit/jetstream.h"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
 #include "server/client/client_link.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
+#include "server/crypto/identity.h"
 
 namespace pipit {
 namespace {
 
-// Asks for page after page, and appends their records to `all`.
+// Asks for page after page, and appends their records to `all`. Records whose servers do not answer are left out.
 template <class T>
 Result<void> all_pages(const JsApi& api, js::api::Request (*list)(std::string_view, uint64_t),
                        std::string_view of, std::chrono::milliseconds timeout,
                        Result<Page<T>> (*read)(std::string_view, const char*),
                        const std::function<void(Result<std::vector<T>>)>& then, const char* where,
-                       std::vector<T> all = {}) {
+                       std::vector<T> all = {}, size_t offset = 0) {
   if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
-  const js::api::Request request = list(of, all.size());
+  const js::api::Request request = list(of, offset);
   return ask<Page<T>>(
       api, request, timeout, read,
-      [api, list, of = std::string(of), timeout, read, then, where,
+      [api, list, of = std::string(of), timeout, read, then, where, offset,
        all = std::move(all)](Result<Page<T>> page) mutable {
         if (!page.ok()) return then(page.take_error());
         std::vector<T>& records = page.value().records;
         std::ranges::move(records, std::back_inserter(all));
-        if (records.empty() || all.size() >= to_size(page.value().total))
-          return then(std::move(all));
+        const size_t next = offset + records.size() + page.value().missing;
+        if (next == offset || next >= to_size(page.value().total)) return then(std::move(all));
         api.link().note_progress();
-        auto asked = all_pages(api, list, of, timeout, read, then, where, std::move(all));
+        auto asked = all_pages(api, list, of, timeout, read, then, where, std::move(all), next);
         if (!asked.ok()) then(asked.take_error());
+      },
+      where);
+}
+
+// Whether another form of the request may get an answer. An import may lack this one, which looks like no JetStream.
+bool is_unanswered(const Error& error) {
+  return is_withheld(error) || (error.code == Errc::not_built && error.api_code == 0);
+}
+
+// Permissions may require the name and the filter in the subject, which has room for only one filter.
+Result<void> ask_for_consumer(const JsApi& api, std::string_view stream,
+                              const ConsumerConfig& config, std::string_view action,
+                              std::chrono::milliseconds timeout, JetStream::OnConsumer then,
+                              const char* where) {
+  return ask<ConsumerInfo>(
+      api,
+      js::api::create_consumer(
+          {stream, config.name, filter_in_subject(config), write_consumer_config(config), action}),
+      timeout, read_consumer_info,
+      [then = std::move(then), several = config.filter_subjects.size() > 1,
+       where](Result<ConsumerInfo> made) {
+        if (made.ok() && made->name.empty())
+          return then(Error{Errc::io, 0, where, "the answer describes no consumer"});
+        if (made.ok() && several && made->config.filter_subjects.empty())
+          return then(Error{Errc::refused, 0, where, "the server ignores several filter subjects"});
+        then(std::move(made));
       },
       where);
 }
@@ -45,18 +74,26 @@ Result<void> start_create_consumer(const JsApi& api, std::string_view stream,
                                    std::chrono::milliseconds timeout, JetStream::OnConsumer then,
                                    const char* where) {
   PIPIT_TRY(check_name("stream", stream, where));
-  if (!config.name.empty()) PIPIT_TRY(check_name("consumer", config.name, where));
-  // Such a server would ignore them, and deliver everything.
-  if (config.filter_subjects.size() > 1 && api.is_before_2_10())
-    return Error{Errc::refused, 0, where, "several filter subjects need nats-server 2.10"};
-  // Permissions may require the filter in the subject, which has room for only one.
-  std::string_view filter;
-  if (config.filter_subjects.size() == 1 && proto::is_valid_subject(config.filter_subjects.front()))
-    filter = config.filter_subjects.front();
-  return ask<ConsumerInfo>(api,
-                           js::api::create_consumer({stream, config.name, filter,
-                                                     write_consumer_config(config), action}),
-                           timeout, read_consumer_info, std::move(then), where);
+  PIPIT_TRY(check_filters(api, config.filter_subjects, where));
+  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!config.name.empty()) {
+    PIPIT_TRY(check_name("consumer", config.name, where));
+    return ask_for_consumer(api, stream, config, action, timeout, std::move(then), where);
+  }
+  // The official clients choose the name themselves. Some users may only let the server choose it.
+  const auto unnamed = [api, stream = std::string(stream), config, action, timeout, then, where] {
+    return ask_for_consumer(api, stream, config, action, timeout, then, where);
+  };
+  ConsumerConfig named = config;
+  named.name = make_unique_id();
+  named.durable = false;
+  auto asked = ask_for_consumer(
+      api, stream, named, action, timeout,
+      [unnamed, then = std::move(then)](Result<ConsumerInfo> made) {
+        if (made.ok() || !is_unanswered(made.error()) || !unnamed().ok()) then(std::move(made));
+      },
+      where);
+  return asked.ok() || !is_unanswered(asked.error()) ? asked : unnamed();
 }
 
 StreamChange keeping_unknown(const StreamConfig& config) {
@@ -64,7 +101,46 @@ StreamChange keeping_unknown(const StreamConfig& config) {
   return [config](const StreamConfig& current) { return with_unknown_settings(config, current); };
 }
 
+using Names = std::vector<std::string>;
+
+Result<Page<std::string>> read_names_of_streams(std::string_view body, const char* where) {
+  auto page = read_streams(body, where);
+  if (!page.ok()) return page.take_error();
+  Page<std::string> names{{}, page->total, page->missing};
+  for (StreamInfo& stream : page->records) names.records.push_back(std::move(stream.config.name));
+  return names;
+}
+
 }  // namespace
+
+// The request has no subject to choose the streams, as a mirror stores none of its own.
+Result<void> list_stream_names(const JsApi& api, std::string_view prefix,
+                               std::chrono::milliseconds timeout,
+                               std::function<void(Result<Names>)> then) {
+  constexpr const char* kWhere = "JetStream::streams";
+  if (!then) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  const std::function<void(Result<Names>)> choose = [prefix = std::string(prefix),
+                                                     then = std::move(then)](Result<Names> all) {
+    if (!all.ok()) return then(std::move(all));
+    Names chosen;
+    for (const std::string& name : all.value())
+      if (name.starts_with(prefix)) chosen.push_back(name.substr(prefix.size()));
+    then(std::move(chosen));
+  };
+  const auto by_descriptions = [api, timeout, choose] {
+    return all_pages<std::string>(api, js::api::list_streams, {}, timeout, read_names_of_streams,
+                                  choose, kWhere);
+  };
+  if (!check_right(api, js::api::stream_names(0), kWhere).ok()) return by_descriptions();
+  return all_pages<std::string>(
+      api, [](std::string_view, uint64_t offset) { return js::api::stream_names(offset); }, {},
+      timeout, read_stream_names,
+      [by_descriptions, choose](Result<Names> all) {
+        if (all.ok() || !is_unanswered(all.error()) || !by_descriptions().ok())
+          choose(std::move(all));
+      },
+      kWhere);
+}
 
 // -- Messages
 

@@ -19,6 +19,14 @@ JetStream::JetStream(const Client& client, std::chrono::milliseconds timeout)
 JetStream JetStream::in_domain(std::string_view domain) const {
   JetStream other = *this;
   other.domain_ = domain;
+  other.is_prefix_ = false;
+  return other;
+}
+
+JetStream JetStream::with_api_prefix(std::string_view prefix) const {
+  if (prefix.ends_with('.')) prefix.remove_suffix(1);
+  JetStream other = in_domain(prefix == "$JS.API" ? "" : prefix);
+  other.is_prefix_ = !other.domain_.empty();
   return other;
 }
 

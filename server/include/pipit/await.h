@@ -61,7 +61,7 @@
   METHOD(create_stream) METHOD(update_stream) METHOD(create_or_update_stream) METHOD(stream)        \
   METHOD(stream_info) METHOD(streams) METHOD(delete_stream) METHOD(purge)                           \
   METHOD(create_consumer) METHOD(update_consumer) METHOD(consumer) METHOD(consumer_info)            \
-  METHOD(consumers) METHOD(delete_consumer) METHOD(replay)                                          \
+  METHOD(consumers) METHOD(delete_consumer) METHOD(replay) METHOD(read_ordered)                     \
   METHOD(info) METHOD(get) METHOD(put) METHOD(create) METHOD(update) METHOD(erase) METHOD(keys)     \
   METHOD(history) METHOD(watch)                                                                     \
   METHOD(status) METHOD(put_file) METHOD(put_from) METHOD(get_file) METHOD(get_to) METHOD(list)     \
@@ -246,20 +246,30 @@ inline JetStream::OnEnd ending(std::shared_ptr<FeedQueue> queue, JetStream::OnEn
   };
 }
 
+// `stream`: for a Feed of messages, which `store` reads from it.
 template <class T, class Store, class Settings>
-auto watch_feed(Store store, Settings options) {
-  return awaitable<Feed<T>>([store = std::move(store), options = std::move(options)](
-                                const Completion<Feed<T>>& done) mutable -> Result<void> {
-    const auto queue = std::make_shared<FeedQueue>(FeedLimits());
-    options.on_end = ending(queue, std::move(options.on_end));
-    const auto push = [queue](const T& entry) { queue->push(std::make_shared<T>(entry), 0); };
-    const auto begun = [queue, done](Result<Subscription> watch) {
-      done(watch.ok() ? Result<Feed<T>>(Feed<T>(queue, std::move(watch).value()))
-                      : watch.take_error());
-    };
-    const Cancellation::Scope scope(done.outcome.get());
-    return store.watch(std::move(options), push, begun);
-  });
+auto watch_feed(Store store, Settings options, std::string stream = {}) {
+  return awaitable<Feed<T>>(
+      [store = std::move(store), options = std::move(options),
+       stream = std::move(stream)](const Completion<Feed<T>>& done) mutable -> Result<void> {
+        const auto queue = std::make_shared<FeedQueue>(FeedLimits());
+        options.on_end = ending(queue, std::move(options.on_end));
+        const auto begun = [queue, done](Result<Subscription> watch) {
+          done(watch.ok() ? Result<Feed<T>>(Feed<T>(queue, std::move(watch).value()))
+                          : watch.take_error());
+        };
+        const Cancellation::Scope scope(done.outcome.get());
+        if constexpr (std::is_same_v<T, Message>) {
+          const auto push = [queue](const MessageView& message) {
+            queue->push(std::make_shared<Message>(message.retain()), 0);
+          };
+          return store.read_ordered(stream, std::move(options), push, begun);
+        } else {
+          (void)stream;
+          const auto push = [queue](const T& entry) { queue->push(std::make_shared<T>(entry), 0); };
+          return store.watch(std::move(options), push, begun);
+        }
+      });
 }
 
 }  // namespace detail
@@ -326,6 +336,12 @@ auto watch(const Store& bucket, WatchOptions options = {}) {
 template <std::same_as<ObjectStore> Store>
 auto watch(const Store& store, ObjectWatchOptions options = {}) {
   return detail::watch_feed<ObjectInfo>(store, std::move(options));
+}
+
+// JetStream::read_ordered() as a Feed.
+template <std::same_as<JetStream> Streams>
+auto read_ordered(const Streams& js, std::string_view stream, ReadOptions options = {}) {
+  return detail::watch_feed<Message>(js, std::move(options), std::string(stream));
 }
 
 // JetStream::consume() as a Feed. Its errors, such as a missing consumer, come from next(). Closing the

@@ -179,8 +179,10 @@ class PIPIT_API Client {
   // Does not wait. When `on_done` is called, all three hold, also after a call on the home thread.
   Result<void> flush(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept;
 
-  // Drains all subscriptions, flushes what their callbacks have published, and closes the client, also
-  // if the time is over first (Errc::timeout). Not in a callback or on the home thread.
+  // Drains all subscriptions, waits for the calls of this client that their callbacks have begun and for
+  // those that follow from them, flushes, and closes the client, also if the time is over first
+  // (Errc::timeout). It waits for the jobs of JetStream::work(), but not for other threads of the program.
+  // Not in a callback or on the home thread.
   Result<void> drain(std::chrono::milliseconds timeout) noexcept;
   // Does not wait. `on_done` is the last callback of the client, which is closed by then.
   Result<void> drain(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept;

@@ -42,10 +42,17 @@ namespace pipit {
 // As for a leaf node: read "server" for "hub". If any field is set, all URLs use TLS.
 using ClientTls = LeafTls;
 
+// The secrets for one connection. Empty fields are not sent.
+struct ClientLogin {
+  std::string user = {}, password = {}, token = {};
+  std::string nkey = {};              // the seed of a user, "SU..."
+  std::string credentials_text = {};  // a JWT and its seed, as a file of credentials contains them
+};
+
 struct ConnectOptions {
   std::string name = {};  // shown by monitoring
   bool echo = true;       // the client's own subscriptions receive the messages that it publishes
-  // "user:password@" or "token@" in a URL replaces these three.
+  // "user:password@" or "token@" in a URL replaces these three. "user:@" has an empty password.
   std::string user = {}, password = {}, token = {};
   std::string nkey = {};         // the seed of a user, "SU..."
   std::string credentials = {};  // a file with a JWT and its seed; read for each attempt
@@ -60,8 +67,7 @@ struct ConnectOptions {
   bool ignore_discovered_servers = false;  // true: not those that a cluster announces
   // True: if no server can be reached at first, connect() returns a client that is reconnecting.
   bool retry_on_failed_connect = false;
-  // How often each server is tried after a loss, before the client closes. Negative: for ever. It
-  // also closes when all servers have refused its login twice in a row.
+  // How often each server is tried after a loss, before the client closes. Negative: for ever.
   int max_reconnects = 60;
   // The first round has no pause. The pause before each further round doubles, from a sixteenth of
   // `reconnect_wait` to all of it, and a random part of `reconnect_jitter` is added.
@@ -83,6 +89,14 @@ struct ConnectOptions {
   std::function<void(const ClientStatus&)> on_status = nullptr;
   // An error that the server has sent, a failed attempt to reconnect, or dropped messages.
   std::function<void(const Error&)> on_error = nullptr;
+
+  // Called for each connection, when the server has answered. Its result replaces `user`, `password`,
+  // `token`, `nkey` and `credentials`; an error fails the attempt. It runs on the thread that dials, may
+  // block for less than the server's time limit for logins, and must not use this client. close() waits for it.
+  std::function<Result<ClientLogin>()> get_login = nullptr;
+  // The client closes when each server has refused its login this many times in a row, with all of
+  // `reconnect_wait` between the attempts. Negative: refusals count only towards `max_reconnects`.
+  int max_refused_logins = 2;
 };
 
 // Beside `awaitables`, so that pipit::connect also names the connect(server) of pipit/await.h.
@@ -91,7 +105,7 @@ using namespace over_socket;
 namespace over_socket {
 
 // [any thread, not in a callback] Connects to one of `urls`, and waits until it has logged in. Commas
-// separate the URLs: nats://host[:4222], tls://, ws://host[:80][/path], wss://, or host[:port] alone.
+// separate the URLs: nats://host[:4222], tcp://, tls://, ws://host[:80][/path], wss://, or host[:port] alone.
 // Errc::invalid_argument: a URL or option is not valid, or its file cannot be used. not_built: it needs
 // TLS, WebSocket or nkeys. denied: the login was refused. exhausted: the server is full. io, timeout: no
 // server was reached.

@@ -3,8 +3,8 @@
 //   auto orders = pipit::subscribe(client, "orders.>").value();
 //   while (auto order = co_await pipit::next(orders)) std::cout << order->payload;
 //
-// pipit/await.h has next(), watch() and consume(). Any thread may use a Feed. Several coroutines may
-// wait at one Feed; each message goes to one of them.
+// pipit/await.h has next(), watch(), read_ordered() and consume(). Any thread may use a Feed. Several
+// coroutines may wait at one Feed; each message goes to one of them.
 #pragma once
 #include <pipit/client.h>
 #include <pipit/export.h>
@@ -30,7 +30,7 @@ namespace pipit {
 // Errc::slow_consumer once in their place, with their number. Before that, from 65,536 messages or
 // 8 MiB on, the server in the process slows publishers down as long as the feed is read, unless
 // Options::no_fast_producer_stall is set. `bytes` does not count what it takes to keep a message.
-// watch() and consume() drop nothing: they stop asking for messages while some are waiting.
+// The other feeds drop nothing: they stop asking for messages while some are waiting.
 struct FeedLimits {
   size_t messages = size_t{512} << 10;
   size_t bytes = size_t{64} << 20;

@@ -17,6 +17,9 @@
 // Outages.   Over a socket, and in a domain, fetch(), consume() and watches go on after a lost connection, a
 //            restart of the server or a change of leader. Other calls fail: after Errc::timeout they may have
 //            taken effect, so repeat a publish with its PublishOptions::id.
+// Rights.    The permissions with which nats.go makes a call suffice. Some requests have several forms. If the
+//            server denies one, the client tries the next, and prefers that one for this stream until it
+//            reconnects. Over a socket ConnectOptions::on_error gets each denial all the same.
 // Errors.    If JetStream refuses a request, the call returns Errc::not_found, conflict or refused. `text`
 //            contains JetStream's explanation, and Error::api_error the number that NATS calls err_code.
 #pragma once
@@ -92,6 +95,11 @@ struct StreamConfig {
   // removes those that you take out of it. If false, an update keeps the settings that `more` does not
   // name, and removes those that it sets to null: "\"republish\":null".
   bool is_complete = false;
+  // Copies of the stream in a cluster. 0: "num_replicas" in `more`, or else the server's present value.
+  int replicas = 0;
+  // Set by calls that return a configuration, whose `more` names the replicas, too. It shows which of
+  // the two a program has changed.
+  int replicas_as_read = 0;
 };
 
 struct StreamInfo {
@@ -129,8 +137,8 @@ enum class AckPolicy : uint8_t {
 
 // A consumer remembers which messages of a stream were delivered and acknowledged.
 struct ConsumerConfig {
-  // Empty: the server chooses a name, and deletes the consumer when no client has used it for a
-  // while.
+  // Empty: it gets a unique name, and the server deletes the consumer when no client has used it for
+  // a while.
   std::string name = {};
   std::string description = {};
   bool durable = true;  // a consumer with a name is kept until it is deleted
@@ -149,8 +157,9 @@ struct ConsumerConfig {
   std::chrono::nanoseconds inactive_threshold{0};
   bool headers_only = false;  // deliver headers without payloads
   std::map<std::string, std::string> metadata = {};
-  std::string more = {};     // further settings, see StreamConfig::more
-  bool is_complete = false;  // see StreamConfig::is_complete
+  std::string more = {};                   // further settings, see StreamConfig::more
+  bool is_complete = false;                // see StreamConfig::is_complete
+  int replicas = 0, replicas_as_read = 0;  // as in StreamConfig; by default those of the stream
 };
 
 struct ConsumerInfo {
@@ -207,10 +216,34 @@ struct DeliveryInfo {
 
 struct ConsumeOptions {
   // How many messages the client may hold at a time, counting the one in the callback and those
-  // that wait for it. With 1 the next message is requested when the callback has returned, which
-  // suits long jobs that several workers share. 0: 256.
+  // that wait for it. With 1 the next message is requested when the callback has returned.
+  // 0: 256; over a socket and in a domain 500. For long jobs see JetStream::work().
   size_t max_messages = 0;
   // Called with the reason if no more messages will come; see consume().
+  std::function<void(const Error&)> on_end = {};
+};
+
+struct WorkOptions {
+  // How many jobs run at the same time, 1 to 1024. The worker requests a job only when it can start it.
+  size_t concurrency = 1;
+  // Gets tasks, on the client's home, and has to run each once on any thread. If it destroys a task
+  // instead, the worker ends. Null: the worker starts `concurrency` threads of its own.
+  std::function<void(std::function<void()> task)> executor = nullptr;
+  // Sends in_progress() for each job until its callback returns: three times in the consumer's ack_wait,
+  // and at least every 5 s. A user who may not request the consumer's settings sends it each second.
+  bool keep_alive = true;
+  // Called on the client's home with the reason if no more jobs will come, as for consume().
+  std::function<void(const Error&)> on_end = {};
+};
+
+// The messages that read_ordered() delivers. The fields are those of ConsumerConfig.
+struct ReadOptions {
+  std::vector<std::string> filter_subjects = {};
+  DeliverFrom deliver = DeliverFrom::all;
+  uint64_t start_seq = 0;
+  StoredTime start_time = {};
+  bool headers_only = false;
+  // Called if no more messages will come: the stream was deleted, or the client is closed.
   std::function<void(const Error&)> on_end = {};
 };
 
@@ -279,6 +312,9 @@ class PIPIT_API JetStream {
   // server. Buckets and object stores keep the domain with which they were opened. Empty: the JetStream
   // of that server itself. Calls return Errc::no_responders if the domain cannot be reached.
   JetStream in_domain(std::string_view domain) const;
+  // [any] Does the same for the JetStream whose API has `prefix` in place of "$JS.API", such as one that is
+  // imported from another account. It replaces a domain. Writes to buckets get the prefix, too.
+  JetStream with_api_prefix(std::string_view prefix) const;
 
   // -- Messages
 
@@ -310,10 +346,11 @@ class PIPIT_API JetStream {
                     std::chrono::milliseconds timeout, OnResult<Message> on_message) noexcept;
   // Calls `on_message` with each message, until the Subscription is closed. `on_end` is called if
   // no more messages will come: the consumer does not exist or was deleted, or the client is closed.
-  // The server sends messages before the callback is ready for them. Subscription::close() returns
-  // those that did not reach the callback to the consumer, and their delivery does not count
-  // towards ConsumerConfig::max_deliver. This needs AckPolicy::each: with the other policies they may
-  // count as acknowledged already. Subscription::drain() passes them to the callback first.
+  // The server sends messages before the callback is ready for them. To lose none, end with
+  // Subscription::drain() or Client::drain(), which pass them to the callback. close() returns them as
+  // give_back() does. On nats-server that uses up a delivery, so a message at its last one
+  // (ConsumerConfig::max_deliver) never reaches a callback. Without AckPolicy::each they may count as
+  // acknowledged already, on any server.
   // Do not use Subscription::close_after() here.
   Result<Subscription> consume(std::string_view stream, std::string_view consumer,
                                Callback<void(const MessageView&)> on_message,
@@ -321,7 +358,23 @@ class PIPIT_API JetStream {
   Result<Subscription> consume(std::string_view stream, std::string_view consumer,
                                ConsumeOptions options,
                                Callback<void(const MessageView&)> on_message) noexcept;
+  // consume() for long jobs. `on_job` does not run on the client's home, so it may block and make calls
+  // that wait; it must not throw. It ends the job by ack(), nak() or term(). Subscription::drain() and
+  // Client::drain() wait for all jobs that were taken. Subscription::close() and its destructor return
+  // those that have not started, and wait for the others, except in a job or callback. Client::close()
+  // does not wait for jobs, and they can acknowledge nothing after it. Errc::io: the system has no threads.
+  Result<Subscription> work(std::string_view stream, std::string_view consumer, WorkOptions options,
+                            Callback<void(const MessageView&)> on_job) noexcept;
+  // Calls `on_message` with the messages of a stream, in order and once each, and then with new ones. They
+  // need no acknowledgement; delivery() returns their sequences. The reader has a consumer of its own, and
+  // survives its loss. It begins and ends as KeyValue::watch() does.
+  Result<Subscription> read_ordered(std::string_view stream, ReadOptions options,
+                                    Callback<void(const MessageView&)> on_message) noexcept;
+  Result<void> read_ordered(std::string_view stream, ReadOptions options,
+                            Callback<void(const MessageView&)> on_message,
+                            OnResult<Subscription> on_begun) noexcept;
 
+  // In a callback of a client over a socket, the next six calls write to the socket before they return.
   // Acknowledges a message that a consumer delivered. Returns before the acknowledgement is on the
   // disk, so after a power cut the message may be delivered again.
   Result<void> ack(const MessageView& message) noexcept;
@@ -437,6 +490,7 @@ class PIPIT_API JetStream {
   std::shared_ptr<ClientLink> link_;
   std::chrono::milliseconds timeout_;
   std::string domain_;
+  bool is_prefix_ = false;  // domain_ is the prefix of with_api_prefix()
 };
 
 }  // namespace pipit

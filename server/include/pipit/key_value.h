@@ -37,8 +37,10 @@ struct BucketConfig {
   std::string mirror = {};  // this bucket is a copy of the one with this name, and nothing else
   std::vector<std::string> sources = {};  // buckets that are copied into it
   std::map<std::string, std::string> metadata = {};
-  // Further settings of its stream, such as "\"num_replicas\":3": see StreamConfig::more. info() leaves it empty.
+  // Further settings of its stream: see StreamConfig::more. info() leaves it empty.
   std::string more = {};
+  int replicas =
+      0;  // copies in a cluster; 0: the server's present value. "num_replicas" in `more` wins.
 };
 
 struct BucketInfo {
@@ -169,6 +171,9 @@ class PIPIT_API KeyValue {
   struct Names {
     std::string bucket, stream;
     std::string prefix;  // of the keys' subjects
+    std::string origin_api =
+        {};  // of a mirror of a bucket elsewhere: the prefix of writes, with its dot
+    bool allow_direct = false;
   };
   KeyValue(const JetStream& js, std::shared_ptr<const Names> names);
   static Result<KeyValue> of(const JetStream& js, const StreamInfo& stream);

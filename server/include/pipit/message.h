@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace pipit {
 
@@ -57,6 +58,13 @@ class PIPIT_API Message {
   MessageView view_;
   void* slab_ = nullptr;  // one reference
 };
+
+struct HeaderField {
+  std::string_view name = {}, value = {};  // the value has no blanks around it
+};
+// All headers of a block such as MessageView::headers, in their order. The texts are views into `block`.
+//   for (auto [name, value] : pipit::header_fields(message.headers))
+PIPIT_API std::vector<HeaderField> header_fields(std::string_view block) noexcept;
 
 // Builds the headers of a message. Names and values are not changed, and keep their order. A name
 // may occur several times.

@@ -4,11 +4,15 @@
 // store consists of letters, digits, '-' and '_'. The name of an object is any text in UTF-8. For
 // waiting, callbacks and errors see pipit/jetstream.h.
 //
-// Transfers. An object is stored and read in chunks, so its size does not matter for memory (about
-//            3 MB for a file of 1 GB). A transfer ends with Errc::timeout only if it has waited for the
+// Transfers. An object is stored and read in chunks, so its size does not matter for memory: about 3 MB
+//            for a file of 1 GB. Over a socket and in a domain, up to a quarter of max_pending is under
+//            way instead. A transfer ends with Errc::timeout only if it has waited for the
 //            timeout of the JetStream object, and meanwhile no bytes of a large message have passed the
 //            client's socket or a leaf link of its account. It cannot see bytes leave the buffers of the
 //            kernel or of a proxy, so on a very slow line choose chunks that pass within the timeout.
+// Outages.   Over a socket and in a domain, a get that has found its object goes on after a lost connection
+//            or the death of a server. It waits while the client reconnects, and otherwise ends after three
+//            timeouts in a row. A put fails.
 // Threads.   A call that waits uses its file, Source, Sink and OnProgress on the calling thread, where
 //            they may block. A call with a callback calls them on the client's home thread, one chunk
 //            at a time, where they must not block. Its file is read or written by one of two threads
@@ -50,8 +54,9 @@ struct ObjectStoreConfig {
   StorageType storage = StorageType::file;
   bool compress = false;
   std::map<std::string, std::string> metadata = {};
-  // Further settings of its stream, such as "\"num_replicas\":3": see StreamConfig::more. status() leaves it empty.
+  // Further settings of its stream: see StreamConfig::more. status() leaves it empty.
   std::string more = {};
+  int replicas = 0;  // as in BucketConfig
 };
 
 struct ObjectStoreStatus {
@@ -155,7 +160,7 @@ class PIPIT_API ObjectStore {
 
   // -- Reading. A get follows links, and checks the size and the digest. Errc::not_found: there is
   // no such object, or it was deleted during the get. Errc::conflict: it was replaced during the
-  // get. Errc::io: it is damaged.
+  // get. Neither happens once all chunks have arrived. Errc::io: it is damaged.
 
   Result<std::string> get(std::string_view name) noexcept;
   Result<void> get(std::string_view name, OnResult<std::string> on_data) noexcept;

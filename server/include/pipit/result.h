@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -120,6 +121,9 @@ struct Error {
   }
 };
 
+template <class T>
+class Result;
+
 namespace result_detail {
 
 [[noreturn, gnu::cold, gnu::noinline]] inline void abort_without_value(const Error* error) {
@@ -138,6 +142,38 @@ decltype(auto) arrow(T& value) {
     return value;
   else
     return std::addressof(value);
+}
+
+// Calls `function` with the value of `result`, if that has one to pass.
+template <class R, class F>
+decltype(auto) with_value(R&& result, F&& function) {
+  if constexpr (std::is_void_v<typename std::remove_cvref_t<R>::value_type>)
+    return std::invoke(std::forward<F>(function));
+  else if constexpr (std::is_lvalue_reference_v<R>)
+    return std::invoke(std::forward<F>(function), result.value());
+  else
+    return std::invoke(std::forward<F>(function), std::move(result.value()));
+}
+
+template <class R, class F>
+auto and_then(R&& result, F&& function) {
+  using Next =
+      std::remove_cvref_t<decltype(with_value(std::forward<R>(result), std::forward<F>(function)))>;
+  if (!result.ok()) return Next(result.error());
+  return Next(with_value(std::forward<R>(result), std::forward<F>(function)));
+}
+
+template <class R, class F>
+auto transform(R&& result, F&& function) {
+  using Value =
+      std::remove_cvref_t<decltype(with_value(std::forward<R>(result), std::forward<F>(function)))>;
+  if (!result.ok()) return Result<Value>(result.error());
+  if constexpr (std::is_void_v<Value>) {
+    with_value(std::forward<R>(result), std::forward<F>(function));
+    return Result<Value>();
+  } else {
+    return Result<Value>(with_value(std::forward<R>(result), std::forward<F>(function)));
+  }
 }
 
 }  // namespace result_detail
@@ -188,6 +224,33 @@ class [[nodiscard]] Result {
     return ok() ? std::move(*this).value() : static_cast<T>(std::forward<U>(other));
   }
 
+  // As in std::expected: these call `function` with the value, or pass the error on. and_then()
+  // returns the Result that `function` returns; transform() makes a Result of what it returns.
+  template <class F>
+  auto and_then(F&& function) & {
+    return result_detail::and_then(*this, std::forward<F>(function));
+  }
+  template <class F>
+  auto and_then(F&& function) const& {
+    return result_detail::and_then(*this, std::forward<F>(function));
+  }
+  template <class F>
+  auto and_then(F&& function) && {
+    return result_detail::and_then(std::move(*this), std::forward<F>(function));
+  }
+  template <class F>
+  auto transform(F&& function) & {
+    return result_detail::transform(*this, std::forward<F>(function));
+  }
+  template <class F>
+  auto transform(F&& function) const& {
+    return result_detail::transform(*this, std::forward<F>(function));
+  }
+  template <class F>
+  auto transform(F&& function) && {
+    return result_detail::transform(std::move(*this), std::forward<F>(function));
+  }
+
   // Empty after a success.
   std::error_code error_code() const noexcept {
     return ok() ? std::error_code() : error().error_code();
@@ -226,6 +289,15 @@ class [[nodiscard]] Result<void> {
   // After an error, prints it to stderr and aborts.
   void value() const {
     if (!ok_) result_detail::abort_without_value(&error_);
+  }
+  // `function` has no parameter.
+  template <class F>
+  auto and_then(F&& function) const {
+    return result_detail::and_then(*this, std::forward<F>(function));
+  }
+  template <class F>
+  auto transform(F&& function) const {
+    return result_detail::transform(*this, std::forward<F>(function));
   }
   std::error_code error_code() const noexcept {
     return ok_ ? std::error_code() : error_.error_code();
