@@ -6,7 +6,7 @@
 // only a few times.
 //
 // The parts have a MemoryOwner. While they hold a quarter of the limit and may not grow, publishers wait for the next
-// merge. If no merge is possible, streams that would get ever more parts are refused.
+// merge. If no merge is possible, or the last one has failed, streams that would get ever more parts are refused.
 #include <algorithm>
 #include <array>
 #include <cstddef>
@@ -129,6 +129,7 @@ void FileStore::report_parts() {
                        !part_charge_.owner()->may_grow(state_.streams.size() * kBytesOfPart);
   waits_for_merge_ = is_full && !failing_ && !cannot_rewrite_ && !choose_merge().empty();
   refuses_parts_ = is_full && !waits_for_merge_;
+  if (waits_for_merge_) moved_ = 0;  // so StoreThread does not pause before the next merge
 }
 
 Result<void> FileStore::admit_part(const Stream& stream, const NewMessage& message) const {

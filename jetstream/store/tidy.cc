@@ -97,6 +97,10 @@ bool FileStore::rewrite_some() {
   adopt(*rewrite);
   // Until a checkpoint says so, a start begins with the old ones again.
   (void)roll_for_space();
+  // Erasures may outdate each copy in turn, and publishers must not wait for that to end.
+  const std::lock_guard lock(mutex_);
+  if (waits_for_merge_ && std::ranges::count(state_.segments, rewrite->segment) == 0)
+    cannot_rewrite_ = true;
   return true;
 }
 
