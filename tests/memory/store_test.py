@@ -81,11 +81,16 @@ def bucket(limit_mb):
         peak.check_below(limit_mb * MB)
 
 
+def bytes_of_parts(server):
+    owners = server.json("/varz")["memory"]["owners"]
+    return sum(each["bytes"] for each in owners if each["owner"] == "the index of the file streams")
+
+
 def streams_written_in_turn():
     """Each segment has a part of each stream."""
     streams, rounds, limit_mb = (1000, 10_000, 64) if FULL else (400, 800, 16)
     payload = b"m" * (1000 if FULL else 4)
-    with ServerProcess(PIPIT, config_with(limit_mb)) as server, Peak(server.pid) as peak:
+    with ServerProcess(PIPIT, config_with(limit_mb) + '\nhttp: "127.0.0.1:-1"') as server, Peak(server.pid) as peak:
         with NatsClient(server.port()) as client:
             for number in range(streams):
                 create_stream(client, f"S{number}")
@@ -93,7 +98,8 @@ def streams_written_in_turn():
             for _ in range(rounds // 8):
                 client.send(one_round * 8)
                 check(b"error" not in client.request("S0.x", payload).data)
-            wait_until(lambda: len(store_files(server, "*.seg")) < (150 if FULL else 14))
+            # Without merges the short form takes 2.5 MB. Files tell less: those of merged segments may stay for long.
+            wait_until(lambda: 0 < bytes_of_parts(server) < (32 if FULL else 1.5) * MB)
         restart(server, signal.SIGKILL, config_with(limit_mb))
         peak.pid = server.pid
         with NatsClient(server.port()) as client:
