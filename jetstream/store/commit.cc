@@ -102,9 +102,11 @@ bool FileStore::tighten(uint64_t capacity) {
 }
 
 int64_t FileStore::dead_at() const {
-  const int64_t now = clock_.wall_ns(), stepped = clock_.stepped_ns();
+  int64_t now = clock_.wall_ns();
+  const int64_t stepped = clock_.stepped_ns();
   // Segments keep the ids of deleted messages for as long as they would have without a step of the clock.
   if (const int64_t step = stepped - std::exchange(stepped_ns_, stepped); step != 0) {
+    now = clock_.wall_ns();  // another thread may have found the step since the first reading
     int64_t longest = 0;
     for (const auto& [id, stream] : state_.streams)
       longest = std::max(longest, stream->settings.duplicate_window_ns);

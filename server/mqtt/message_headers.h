@@ -31,7 +31,7 @@ namespace pipit::mqtt {
 std::string_view plain_headers(uint8_t qos);
 inline constexpr std::string_view kPlainHeaderSize = "26";
 
-// The system's clock, by which messages expire and streams date them. Broker::wall_ns() differs from it once it is set.
+// The system's clock, by which messages expire and streams date them.
 int64_t unix_time_ms();
 // `now_ms`: Unix time.
 std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_ms);

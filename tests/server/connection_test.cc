@@ -145,7 +145,8 @@ TEST_CASE("messages and subscriptions are activity, signs of life are not") {
     first->feed(text);
     small.settle();
     const ReactorSnapshot seen = small[0].snapshot({.open = true});
-    return small.broker.wall_ns(SmallBroker::now_ns()) - seen.open.front().last_activity_ns;
+    return small.broker.wall_ns(pipit::Instant(SmallBroker::now_ns())) -
+           seen.open.front().last_activity_ns;
   };
   CHECK(idle_after("PONG\r\n") == 10 * kNsPerSecond);
   CHECK(idle_after("PING\r\n") == 20 * kNsPerSecond);

@@ -42,6 +42,7 @@ class Simulation final : public StoreListener {
     if (seed % 7 < 2) options_.build_bytes = 1000 + below(6000);  // indexes are sorted on the disk
     is_mixed_ = seed % 4 == 1 && vfs_.capacity == ~uint64_t{0} && lie == SimVfs::Lie::none;
     if (seed % 5 == 0) options_.filter_bytes = below(2000);
+    has_steps_ = seed % 11 < 3;  // a step ends the checks of expiry and of deleted ids
   }
 
   // Empty: all held. Else what did not.
@@ -83,7 +84,7 @@ class Simulation final : public StoreListener {
     written_ = durable_ = last_ticket_ = 0;
     if (is_mixed_ && !convert_to_format1(vfs_, [this] { return below(4) != 0; }))
       return fail("no conversion to format 1");
-    was_set_ |= steps_.maybe(12);
+    was_set_ |= has_steps_ && steps_.maybe(12);
     auto opened = FileStore::open(vfs_, clock_, *this, options_);
     if (!opened) return fail("open: " + opened.error().text);
     store_ = std::move(opened).value();
@@ -120,7 +121,7 @@ class Simulation final : public StoreListener {
       }
       clock_.monotonic += 10'000'000;
       clock_.wall += 10'000'000;
-      was_set_ |= steps_.maybe(400);
+      was_set_ |= has_steps_ && steps_.maybe(400);
       act();
       check_counts();
       if (below(3) == 0) store_->write_out();
@@ -559,6 +560,7 @@ class Simulation final : public StoreListener {
   SimVfs vfs_;
   SimClock clock_;
   ClockSteps steps_{clock_, std::mt19937_64(random_)()};
+  bool has_steps_ = false;
   bool was_set_ = false;  // the clock, which tells the store nothing of its steps
   FileStoreOptions options_;
   std::unique_ptr<FileStore> store_;
