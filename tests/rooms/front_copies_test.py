@@ -17,9 +17,9 @@ from tests.jetstream.api.backup_test import restore_backup, take_backup
 from tests.leaf.joined import cases
 from tests.rooms.front_history_test import END, copy_info, following, older
 from tests.rooms.history_test import headers_of, store
-from tests.rooms.site import GENUINE, HUB, PIPIT, Site, identity
+from tests.rooms.site import GENUINE, HUB, LISTENERS, PIPIT, Site, identity
 from tests.support.nats_client import header_block
-from tests.support.server_process import attempts, check, equal, tap, wait_until
+from tests.support.server_process import ServerProcess, attempts, check, equal, tap, wait_until
 
 BINARY = sys.argv[1]
 SECOND_NS = 10**9
@@ -217,6 +217,19 @@ def test_spare_room_is_given_up_for_another_copy():
         front.restart()
         front.line.heal()
         front.await_line()
+
+
+def test_spare_room_is_given_up_for_the_limit_of_an_account():
+    with Site(BINARY, PIPIT) as site:
+        update(site, max_bytes=1 << 20)
+        url = f"nats://app:app@127.0.0.1:{site.hub.port('leafnode connections')}"
+        config = LISTENERS + f"""jetstream {{ store_dir: "@DIR@/copies" }}
+            accounts {{ APP {{ jetstream {{ disk_max_stream_bytes: 1MB }}, history: [CHAT] }} }}
+            leafnodes {{ remotes: [ {{ url: "{url}", account: APP, rooms: true }} ] }}"""
+        with ServerProcess(BINARY, config=config) as front:
+            front.ready()
+            wait_until(lambda: any(copy["name"] == "CHAT" for each in front.json("/overviewz").get("fronts", [])
+                                   for copy in each["copies"]) and front.get("/healthz")[0] == 200)
 
 
 def traffic_follows_changes(kind, per_subject):

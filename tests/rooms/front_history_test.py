@@ -86,6 +86,7 @@ def pages_move(site, first, second):
     equal(older(page, 203)["error"]["code"], 503)
     equal(older(page, 202)["messages"][-1]["seq"], 201)
     equal(older(page, END)["messages"][-1]["seq"], 201)
+    equal(older(page, END - 1)["error"]["code"], 503)  # by this a page learns that its front has lost the hub
     lost.flush()
     equal(list(page.kept) + list(lost.kept), [])
     first.line.heal()

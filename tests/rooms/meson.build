@@ -35,7 +35,7 @@ endforeach
 if not sanitized and tls_found
   foreach name : ['fronts', 'front_history', 'front_copies', 'presence_fronts']
     test('rooms, ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), short_minutes], env: python_env,
-      suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)
+      suite: ['process', 'rooms'], protocol: 'tap', timeout: 300)
   endforeach
 endif
 # Sanitizers have no short minutes. These cases need none.

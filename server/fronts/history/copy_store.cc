@@ -45,15 +45,16 @@ Result<js::SetupRef> configure_copy(js::Manager& manager, js::StreamConfig wante
   js::SetupRef stream = manager.catalogue().find(wanted.name);
   if (stream != nullptr && is_configured_as(stream->config, wanted)) return stream;
   Result<void> written = write_copy_config(manager, wanted);
-  if (!written && written.error().text.starts_with("insufficient")) {
-    // The store may still have room for all copies if none has spare bytes.
+  const bool lacks_room = !written && written.error().text.starts_with("insufficient");
+  // The store may still have room for all copies if none has spare bytes.
+  if (lacks_room)
     for (const js::SetupRef& other : manager.catalogue().all())
       if (js::StreamConfig config = other->config;
           origin_created_ns(config) != 0 && drop_spare_bytes(config))
         PIPIT_TRY(write_copy_config(manager, config));
-    drop_spare_bytes(wanted);
+  // The account's limit for one stream may refuse them, too.
+  if (!written && (drop_spare_bytes(wanted) || lacks_room))
     written = write_copy_config(manager, wanted);
-  }
   if (!written) return written.error();
   return manager.catalogue().find(wanted.name);
 }
@@ -171,7 +172,10 @@ Result<PieceFindings> apply_piece(js::Manager& manager, const OriginInfo& origin
   for (const OriginPiece::Message& message : piece.messages) {
     if (message.seq > state.value().committed_seq) break;
     if (!std::ranges::binary_search(own.value(), message.seq)) {
-      if (!has_just_left(*stream, origin, message, rules)) ++found.missing;
+      // The list ends early if it has a message whose removal is not committed yet.
+      if (!has_just_left(*stream, origin, message, rules) &&
+          !stream->store->read(stream->id, message.seq))
+        ++found.missing;
     } else if (rules.compares_times) {
       const auto copied = stream->store->read(stream->id, message.seq);
       if (!copied) continue;

@@ -16,7 +16,15 @@
 namespace pipit::fronts {
 namespace {
 
+struct InfoCluster {
+  std::string leader;
+};
+constexpr proto::JsonField<InfoCluster> kInfoClusterFields[] = {
+    {"leader", [](proto::JsonReader& json, InfoCluster& out) { json.read(out.leader); }}};
+constexpr proto::JsonShape<InfoCluster> kInfoCluster{"ClusterInfo", kInfoClusterFields};
+
 struct InfoAnswer {
+  std::optional<InfoCluster> cluster;
   proto::JsonText config;
   std::optional<proto::Timestamp> created;
   OriginInfo::Counts counts;
@@ -44,6 +52,8 @@ constexpr proto::JsonField<InfoAnswer> kInfoStateFields[] = {
 constexpr proto::JsonShape<InfoAnswer> kInfoState{"StreamState", kInfoStateFields};
 
 constexpr proto::JsonField<InfoAnswer> kInfoAnswerFields[] = {
+    {"cluster",
+     [](proto::JsonReader& json, InfoAnswer& out) { json.read(out.cluster, kInfoCluster); }},
     {"config", [](proto::JsonReader& json, InfoAnswer& out) { json.read(out.config); }},
     {"created",
      [](proto::JsonReader& json, InfoAnswer& out) { js::read_timestamp(json, out.created); }},
@@ -70,6 +80,7 @@ Result<OriginInfo> OriginInfo::read(std::string_view json) {
   info.created_ns = answer.created->unix_ns();
   info.counts = answer.counts;
   info.bytes = json.size();
+  info.has_leader = !answer.cluster || !answer.cluster->leader.empty();
   std::ranges::sort(answer.deleted);
   for (const int64_t number : answer.deleted) {
     const auto seq = static_cast<uint64_t>(number);

@@ -29,6 +29,7 @@ struct OriginInfo {
   Counts counts;
   SequenceRanges deleted;  // if the request has asked for them
   size_t bytes = 0;        // of the answer
+  bool has_leader = true;  // false: the hub's cluster is electing one for the stream
 
   // The error has the text of the hub's.
   static Result<OriginInfo> read(std::string_view json);

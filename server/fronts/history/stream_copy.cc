@@ -111,7 +111,8 @@ void StreamCopy::compare() {
 
 // A scan may take long, and pages need not wait for it.
 void StreamCopy::on_ask() {
-  if (round_ == nullptr || round_->scan == nullptr) return compare();
+  compare();  // also follows a scan that ends before the answer
+  if (round_ == nullptr || round_->scan == nullptr) return;
   ask_hub({}, [this, asked_ns = front_.reactor().after(0)](const OriginInfo& origin) {
     if (origin.created_ns == origin_.created_ns) set_origin_state(origin, asked_ns);
   });
@@ -169,7 +170,8 @@ void StreamCopy::on_origin(OriginInfo origin, int64_t asked_ns) {
   const bool has_lost = origin.created_ns == 0
                             ? copy != nullptr
                             : origin.counts.last_seq < round_->before.committed_seq;
-  doubts_ = has_lost ? doubts_ + 1 : 0;
+  // Without a leader any replica answers, also one that is behind.
+  doubts_ = has_lost && origin.has_leader ? doubts_ + 1 : 0;
   if (has_lost && doubts_ < kAnswersToBelieve) return end_round({});
   if (!is_same) {
     complete_at_.reset();
@@ -283,6 +285,7 @@ void StreamCopy::search(const CopyAudit::Search& wanted) {
         settle();
       });
   round_->scan->start();
+  if (is_due_) front_.reactor().timers().arm(ask_timer_, front_.reactor().now_ns());
 }
 
 void StreamCopy::on_piece(OriginPiece piece, bool is_last) {
@@ -311,7 +314,8 @@ void StreamCopy::fill_gap() {
   const OriginInfo::Counts& counts = round_->origin.counts;
   const uint64_t missing = audit_.missing();
   const Reactor& home = front_.reactor();
-  if (missing == 0 || home.now_ns() < next_fill_ns_ ||
+  // A blocked front would be left without a copy.
+  if (missing == 0 || home.now_ns() < next_fill_ns_ || condition().is_blocked ||
       (counts.bytes > kSmallStreamBytes && missing < counts.messages / kLargePart))
     return end_round(round_->scan_fault);
   // A gap that returns at once must not keep pages waiting again and again.
@@ -357,7 +361,8 @@ void StreamCopy::check_rights() {
 // Time counts only while the hub answers. A front that is merely cut off goes on serving its copy.
 void StreamCopy::watch_progress() {
   const uint64_t last_seq = state().committed_seq;
-  if (std::exchange(ticked_seq_, last_seq) != last_seq || lag_ == 0)
+  if (std::exchange(ticked_seq_, last_seq) != last_seq || lag_ == 0 ||
+      last_seq >= origin_.newest_seq)  // lag_ is not renewed during a scan
     stalled_ns_ = 0;
   else if (front_.line() == Line::up &&
            front_.reactor().now_ns() - origin_.asked_ns < kStalledNs / 4)
