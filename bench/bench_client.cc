@@ -216,14 +216,14 @@ void measure_distance(int port, int keys, int object_bytes) {
   });
   time_call("list " + many + " keys",
             [&] { require(std::cmp_equal(must(bucket.keys()).size(), keys), "keys are missing"); });
-  time_call("consume " + many + " messages", [&] {
+  time_call("consume " + many + " messages, 500 ahead", [&] {
     std::promise<void> all;
     int left = keys;
-    const auto consuming =
-        must(js.consume("KV_B", std::to_string(names++), [&](const pipit::MessageView& message) {
-          must(js.ack(message));
-          if (--left == 0) all.set_value();
-        }));
+    const auto consuming = must(js.consume("KV_B", std::to_string(names++), {.max_messages = 500},
+                                           [&](const pipit::MessageView& message) {
+                                             must(js.ack(message));
+                                             if (--left == 0) all.set_value();
+                                           }));
     await(all);
   });
   time_call("fetch " + many + " messages, 500 at a time", [&] {

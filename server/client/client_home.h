@@ -43,6 +43,7 @@ class ClientHome {
   virtual Result<void> check_call(const char* /*where*/) { return {}; }
   virtual bool may_call() const { return true; }
   // Whether an order is open that a handler has begun, other than the timer of a subscription.
+  // The drain of a subscription counts, too: the jobs of a worker may still run.
   bool has_calls_of_handlers() const;
   // As ClientLink::send_now().
   virtual void send_now() {}

@@ -62,7 +62,8 @@ std::chrono::milliseconds time_until(std::chrono::steady_clock::time_point deadl
 
 std::string naming_subject(std::string_view text, std::string_view subject) {
   constexpr size_t kLongest = 256;
-  std::string all = std::string(text) + ": ";
+  std::string all(text);
+  if (!subject.empty()) all += ": ";
   for (const char c : subject.substr(0, kLongest))
     all += static_cast<unsigned char>(c) < ' ' ? '?' : c;
   return all;
@@ -352,7 +353,7 @@ bool ClientLink::wait_until(std::unique_lock<std::mutex>& lock, Clock::time_poin
 }
 
 Result<void> ClientLink::wait(std::chrono::milliseconds timeout, const std::function<bool()>& told,
-                              const char* where) {
+                              const char* where, std::string_view about) {
   std::unique_lock lock(mutex_);
   for (uint64_t seen = progress_.load(std::memory_order_relaxed);;) {
     if (wait_until(lock, Clock::now() + bounded(timeout), [&] { return told() || closed(); }))
@@ -362,7 +363,7 @@ Result<void> ClientLink::wait(std::chrono::milliseconds timeout, const std::func
   }
   if (told()) return {};
   if (closed()) return closed_error(where);
-  return Error{Errc::timeout, 0, where, "no answer in time"};
+  return Error{Errc::timeout, 0, where, naming_subject("no answer in time", about)};
 }
 
 std::string ClientLink::make_inbox() {
@@ -567,8 +568,7 @@ void ClientLink::give_up(const RequestOrder& order, Errc code, const char* text,
   const bool unwanted = of != nullptr && of->closed.load(std::memory_order_seq_cst);  // I2
   const bool outer = std::exchange(in_handler, order.of_handler);
   if (!unwanted && !close_asked())
-    order.on_reply(Error{code, 0, "Client::request",
-                         order.subject.empty() ? text : naming_subject(text, order.subject)});
+    order.on_reply(Error{code, 0, "Client::request", naming_subject(text, order.subject)});
   in_handler = outer;
   if (alone) set_running(nullptr);
 }

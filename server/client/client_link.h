@@ -24,6 +24,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "pipit/client.h"
@@ -48,6 +49,7 @@ std::chrono::milliseconds bounded(std::chrono::milliseconds timeout);
 // Rounded up; 0 if it has passed.
 std::chrono::milliseconds time_until(std::chrono::steady_clock::time_point deadline);
 // The text of an error, followed by the subject that it is about. Control characters and an excessive length are left out.
+// An empty subject adds nothing.
 std::string naming_subject(std::string_view text, std::string_view subject);
 
 class ClientLink : public std::enable_shared_from_this<ClientLink> {
@@ -112,9 +114,9 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // [any thread] `change` makes true what somebody waits for.
   void tell(const std::function<void()>& change);
   // Until `told`, which is asked while nobody changes it. Waits longer than `timeout` while calls of
-  // this client make progress.
+  // this client make progress. `about`: the subject or name that the error of a timeout shows.
   Result<void> wait(std::chrono::milliseconds timeout, const std::function<bool()>& told,
-                    const char* where);
+                    const char* where, std::string_view about = {});
   // [any thread] A call with several steps, each with a timeout of its own, has finished one.
   void note_progress() { progress_.fetch_add(1, std::memory_order_relaxed); }
   // A subject for answers that no other call of this client uses, and a token may follow it.
@@ -159,6 +161,8 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   void send_now();
 
   RequestHints hints;
+  // The threads that are in a job of JetStream::work(). Use it only inside tell().
+  std::vector<std::thread::id> job_threads;
 
   // [reactor]
   ClientHome* client = nullptr;

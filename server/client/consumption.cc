@@ -15,8 +15,7 @@ namespace {
 // The lifetime of one pull request; then the next is sent.
 constexpr std::chrono::nanoseconds kExpires = std::chrono::seconds(30);
 constexpr std::chrono::milliseconds kRetry{100};
-// A distant consumer delivers one window in each round trip. nats.go takes as many.
-constexpr size_t kDistantWindow = 500, kWindowMost = 100'000;
+constexpr size_t kWindowMost = 100'000;
 // Nobody delivers again what an ordered consumer has lost. A heartbeat tells of a loss that no later
 // message shows.
 constexpr std::chrono::nanoseconds kHeartbeat = std::chrono::seconds(5);
@@ -88,10 +87,8 @@ Consumption::Consumption(ClientLink& link, Order order, std::chrono::millisecond
       order_(std::move(order)),
       inbox_(link.make_inbox() + '.'),
       consumer_(order_.consumer),
-      limits_{.batch = static_cast<int64_t>(std::min(order_.most > 0           ? order_.most
-                                                     : order_.api.is_distant() ? kDistantWindow
-                                                                               : size_t{kWindow},
-                                                     kWindowMost)),
+      limits_{.batch = static_cast<int64_t>(order_.most > 0 ? std::min(order_.most, kWindowMost)
+                                                            : size_t{kWindow}),
               .expires_ns = kExpires.count(),
               .max_bytes = pull_bytes(link.limits())},
       config_(order_.ordered.value_or(ConsumerConfig())),
@@ -243,7 +240,8 @@ void Consumption::call_later(std::chrono::milliseconds delay, bool again) {
 }
 
 void Consumption::removed() {
-  end_pushes(!is_closed());
+  // Before look_after(), the thread in begin() may still be setting subscription_.
+  end_pushes(looked_ && !is_closed());
   delete_consumer(consumer_);
   // on_end may only be called by a timer of the subscription, for which Subscription::close() waits.
   if (looked_) call_later(std::chrono::milliseconds(0), false);
@@ -271,7 +269,7 @@ void Consumption::recover() {
 
 // Over a socket only the server knows the rights of the user.
 void Consumption::refused(std::string_view subject) {
-  if (ended_) return;
+  if (ended_ || !looked_) return;
   if (order_.ordered) return refused_ordered(subject);
   if (subject == order_.api.subject(js::api::pull(order_.stream, consumer_, {})))
     end({Errc::denied, 0, kCall, proto::err::publish_violation(subject)});

@@ -167,7 +167,8 @@ void ClientHome::on_reply(const MessageView& message) {
 
 bool ClientHome::has_calls_of_handlers() const {
   return std::ranges::any_of(requests_, [](const auto& entry) {
-    return entry.second->order.of_handler && !entry.second->order.timer_of;
+    const RequestOrder& order = entry.second->order;
+    return order.kind == RequestOrder::Kind::drain || (order.of_handler && !order.timer_of);
   });
 }
 

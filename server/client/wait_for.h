@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "server/client/client_link.h"
@@ -22,10 +23,11 @@ class AwaitedResult {
       link->tell([&] { got->emplace(std::move(result)); });
     };
   }
-  Result<T> wait(Result<void> started, std::chrono::milliseconds timeout, const char* where) {
+  Result<T> wait(Result<void> started, std::chrono::milliseconds timeout, const char* where,
+                 std::string_view about) {
     if (!started.ok()) return started.take_error();
     const auto has_come = [this] { return got_->has_value(); };
-    PIPIT_TRY(link_.wait(time_until(began_ + bounded(timeout)), has_come, where));
+    PIPIT_TRY(link_.wait(time_until(began_ + bounded(timeout)), has_come, where, about));
     return std::move(**got_);
   }
 
@@ -38,13 +40,13 @@ class AwaitedResult {
 };
 
 // Passes a callback to `start`, and waits for its call. `timeout` ends the wait if the client's home does
-// not run. A call with several steps extends it by ClientLink::note_progress().
+// not run. A call with several steps extends it by ClientLink::note_progress(). `about`: as for ClientLink::wait().
 template <class T, class Start>
 Result<T> wait_for(ClientLink& link, std::chrono::milliseconds timeout, const char* where,
-                   const Start& start) {
+                   const Start& start, std::string_view about = {}) {
   PIPIT_TRY(link.may_wait(where));
   AwaitedResult<T> awaited(link);
-  return awaited.wait(start(awaited.callback()), timeout, where);
+  return awaited.wait(start(awaited.callback()), timeout, where, about);
 }
 
 }  // namespace pipit

@@ -102,6 +102,24 @@ TEST_CASE_FIXTURE(Queue, "a worker keeps its job alive, also while close() waits
   CHECK(finished);
 }
 
+TEST_CASE_FIXTURE(Queue, "a job may close its own worker") {
+  fill(1);
+  Tally assigned, closed;
+  Subscription worker;
+  Record<std::shared_future<void>> tasks;
+  WorkOptions options;
+  options.executor = [&](std::function<void()> task) {
+    tasks.add(std::async(std::launch::async, std::move(task)).share());
+  };
+  worker = good(works.work("JOBS", "worker", options, [&](const MessageView&) {
+    if (!assigned.reaches(1)) return;
+    worker.close();
+    closed.add();
+  }));
+  assigned.add();
+  CHECK(closed.reaches(1));
+}
+
 TEST_CASE_FIXTURE(Queue, "a worker ends with its consumer, or when its executor drops a task") {
   fill(1);
   Record<Errc> ends;
@@ -134,12 +152,16 @@ TEST_CASE_FIXTURE(Queue,
 TEST_CASE_FIXTURE(Queue, "Client::drain() lets a worker finish, although a job has one delivery") {
   fill(30, {.max_deliver = 1});
   Tally begun, released;
-  const Subscription worker =
+  Subscription worker =
       good(works.work("JOBS", "worker", {.concurrency = 2}, [&](const MessageView& job) {
         begun.add();
         if (released.reaches(1)) (void)works.ack_and_wait(job);
       }));
   REQUIRE(begun.reaches(2));
+  SUBCASE("alone") {}
+  SUBCASE("after the worker's own drain has begun") {
+    good(worker.drain(kLong, [](const Result<void>&) {}));
+  }
   std::promise<Result<void>> drained;
   good(client->drain(kLong, [&](Result<void> result) { drained.set_value(std::move(result)); }));
   good(client->flush(kLong));
@@ -253,6 +275,32 @@ TEST_CASE("a prefix leads to another API, and a list goes on after records that 
   CHECK(code_in(js.with_api_prefix("a.*").streams()) == Errc::invalid_argument);
 }
 
+TEST_CASE("a mirror is written without the prefix of its origin if that is denied") {
+  User device{"device", "secret", {}, {}};
+  device.permissions.publish.deny = {"origin.>"};
+  Options options = local_options();
+  options.authorization.users = {device};
+  StreamsWorld world(1, options);
+  const auto client = world.world.client({.user = "device", .password = "secret"});
+  const Subscription api = subscribed(*client, "far.>", [&](const MessageView& asked) {
+    (void)client->respond(asked, asked.subject == "far.$KV.B.a"
+                                     ? R"({"stream":"KV_B","seq":7})"
+                                     : R"({"config":{"name":"KV_M","max_msgs_per_subject":1,)"
+                                       R"("mirror":{"name":"KV_B","external":{"api":"origin"}}}})");
+  });
+  JetStream js = JetStream(*client, kLong).with_api_prefix("far");
+  CHECK(good(good(KeyValue::open(js, "M")).put("a", "")) == 7);
+}
+
+TEST_CASE("the timeout of a call that waits names its stream") {
+  StreamsWorld world(1);
+  const auto client = world.client();
+  const Subscription silent = subscribed(*client, "far.>", [](const MessageView&) {});
+  const auto late = JetStream(*client, 20ms).with_api_prefix("far").stream("ORDERS");
+  REQUIRE(code_in(late) == Errc::timeout);
+  CHECK(contains(late.error().text, "ORDERS"));
+}
+
 // -- Logins
 
 TEST_CASE("after a refused login the client pauses for all of reconnect_wait") {
@@ -332,9 +380,10 @@ TEST_CASE_FIXTURE(Distant, "many small messages take few requests" * needs_plain
           CHECK(current.reaches(1));
         }) <= 4);
   CHECK(got.count() == kKeys);
+  watch.close();  // its requests would count below
   good(js.create_consumer("KV_B", {.name = "c", .ack = AckPolicy::none}));
   // The first fetch learns that the consumer takes a limit of bytes.
-  await_state([&] { return pulls_of([&] { good(js.fetch("KV_B", "c", 100, 1s)); }) == 1; });
+  await_state([&] { return pulls_of([&] { good(js.fetch("KV_B", "c", 100, kLong)); }) == 1; });
   CHECK(pulls_of([&] { CHECK(good(js.fetch("KV_B", "c", 500, kLong)).size() == 500); }) == 1);
 }
 

@@ -324,13 +324,22 @@ TEST_CASE("objects: of many puts of one name at a time, the chunks of one stay")
 }
 
 TEST_CASE("objects: a get that fails says why, and leaves the file as it was") {
-  Shelf shelf;
+  Options options = local_options();
+  if (by_socket()) options.max_pending = 2 << 20;  // a quarter of it may be under way
+  Shelf shelf(options);
   ObjectStore& store = shelf.store;
   const ObjectInfo info = good(store.put("abc", bytes_of(1000), {.chunk_size = 100}));
+  uint64_t first_chunk = 100;
+  // Over a socket, a small object has arrived whole before its first chunk is written.
+  const auto keep_chunks_at_server = [&] {
+    if (!by_socket()) return;
+    first_chunk = 20'000;
+    good(store.put("abc", bytes_of(2'000'000), {.chunk_size = 20'000}));
+  };
   shelf.folder.write("file", "before");
   const auto fails = [&](Errc code, const char* words, const std::function<void()>& meanwhile) {
     const auto progress = [&](uint64_t bytes, uint64_t) {
-      if (bytes == 100 && meanwhile) meanwhile();
+      if (bytes == first_chunk && meanwhile) meanwhile();
       return code != Errc::closed;
     };
     check_error(store.get_file("abc", shelf.file, {progress}), code, words);
@@ -354,11 +363,13 @@ TEST_CASE("objects: a get that fails says why, and leaves the file as it was") {
     good(shelf.js.delete_message("OBJ_shelf", 4));
     fails(Errc::io, "missing", nullptr);
   }
-  // Over a socket all chunks have arrived by then: see client_production_test.cc.
-  if (!by_socket()) SUBCASE("replaced") {
+  // A consumer that pushes has sent all chunks by then.
+  if (chosen_way() != "least") SUBCASE("replaced") {
+      keep_chunks_at_server();
       fails(Errc::conflict, "replaced", [&] { good(store.put("abc", "new")); });
     }
-  if (!by_socket()) SUBCASE("deleted") {
+  if (chosen_way() != "least") SUBCASE("deleted") {
+      keep_chunks_at_server();
       fails(Errc::not_found, "deleted", [&] { good(store.erase("abc")); });
     }
   if (!by_socket()) SUBCASE("the server stops") {

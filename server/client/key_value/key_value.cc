@@ -204,14 +204,29 @@ Result<void> KeyValue::write(std::string_view key, std::string_view value,
   if (!on_done) return Error{Errc::invalid_argument, 0, where, "no callback"};
   const JsApi api(js_);
   const std::string subject = names_->prefix + std::string(key);
-  return publish_to_stream(
-      api, names_->origin_api.empty() ? api.key_subject(subject) : names_->origin_api + subject,
-      value, nullptr, options, js_.timeout_,
-      [then = std::move(on_done)](Result<PubAck> ack) {
-        if (!ack.ok()) return then(ack.take_error());
-        then(ack.value().seq);
+  const std::chrono::milliseconds timeout = js_.timeout_;
+  JetStream::OnPubAck done = [then = std::move(on_done)](Result<PubAck> ack) {
+    if (!ack.ok()) return then(ack.take_error());
+    then(ack.value().seq);
+  };
+  if (names_->origin_api.empty())
+    return publish_to_stream(api, api.key_subject(subject), value, nullptr, options, timeout,
+                             std::move(done), where);
+  // Some users may write only to the subject without the prefix of the origin.
+  const auto without_prefix = [api, subject, kept = std::string(value), options, timeout, done,
+                               where] {
+    return publish_to_stream(api, api.key_subject(subject), kept, nullptr, options, timeout, done,
+                             where);
+  };
+  auto sent = publish_to_stream(
+      api, names_->origin_api + subject, value, nullptr, options, timeout,
+      [without_prefix, done](Result<PubAck> ack) {
+        if (ack.ok() || ack.error().code != Errc::denied || !without_prefix().ok())
+          done(std::move(ack));
       },
       where);
+  if (!sent.ok() && sent.error().code == Errc::denied) return without_prefix();
+  return sent;
 }
 
 Result<void> KeyValue::put(std::string_view key, std::string_view value,

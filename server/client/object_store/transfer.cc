@@ -161,7 +161,7 @@ void Transfer::fail_late_requests() {
   }
   for (const OpenRequest& open : late) {
     open.forget->cancel();
-    open.fail({Errc::timeout, 0, where_, "no reply in time"});
+    open.fail({Errc::timeout, 0, where_, naming_subject("no reply in time", name_)});
   }
 }
 

@@ -35,8 +35,6 @@ constexpr size_t kMaxConcurrency = 1024;
 // Between two reports of progress. The longest also covers an ack_wait that an update has shortened.
 constexpr std::chrono::milliseconds kShortestBeat{1}, kUninformedBeat{1000}, kLongestBeat{5000};
 
-thread_local bool runs_job = false;
-
 // Its subscription, threads and tasks own it. No lock is held while it calls the link or the program.
 class JobRunner : public std::enable_shared_from_this<JobRunner> {
  public:
@@ -171,9 +169,11 @@ void JobRunner::run_job(const Message& job) {
   const auto state = subscription_.lock();
   if (link == nullptr || link->closed() || state == nullptr || state->closed.load())
     return answer(job->reply, js::kUnseenNak);
-  const bool outer = std::exchange(runs_job, true);
+  const std::thread::id thread = std::this_thread::get_id();
+  std::vector<std::thread::id>& in_jobs = link->job_threads;
+  link->tell([&] { in_jobs.push_back(thread); });
   on_job_(*job);
-  runs_job = outer;
+  link->tell([&] { in_jobs.erase(std::ranges::find(in_jobs, thread)); });
 }
 
 // If the client's queue is full, the next beat() calls it again.
@@ -272,7 +272,12 @@ void JobRunner::stop() {
 void JobRunner::close() {
   stop();
   const auto link = link_.lock();
-  if (runs_job || CallbackScope::here() || (link != nullptr && link->here())) return;
+  if (link == nullptr || link->here() || CallbackScope::here()) return;
+  // A job must not wait for itself, or for one of another worker that waits for it.
+  bool is_job = false;
+  link->tell(
+      [&] { is_job = std::ranges::count(link->job_threads, std::this_thread::get_id()) > 0; });
+  if (is_job) return;
   std::unique_lock lock(mutex_);
   is_idle_.wait(lock, [this] { return running_.empty(); });
   std::vector<std::thread> threads = std::exchange(threads_, {});

@@ -32,107 +32,121 @@ JetStream JetStream::with_api_prefix(std::string_view prefix) const {
 
 Result<PubAck> JetStream::publish(std::string_view subject, std::string_view payload,
                                   const PublishOptions& options) noexcept {
-  return wait_for<PubAck>(*link_, timeout_, "JetStream::publish", [&](auto then) {
-    return publish(subject, payload, options, std::move(then));
-  });
+  return wait_for<PubAck>(
+      *link_, timeout_, "JetStream::publish",
+      [&](auto then) { return publish(subject, payload, options, std::move(then)); }, subject);
 }
 Result<PubAck> JetStream::publish(std::string_view subject, Payload&& payload,
                                   const PublishOptions& options) noexcept {
-  return wait_for<PubAck>(*link_, timeout_, "JetStream::publish", [&](auto then) {
-    return publish(subject, std::move(payload), options, std::move(then));
-  });
+  return wait_for<PubAck>(
+      *link_, timeout_, "JetStream::publish",
+      [&](auto then) { return publish(subject, std::move(payload), options, std::move(then)); },
+      subject);
 }
 Result<void> JetStream::ack_and_wait(const MessageView& message) noexcept {
   return wait_for<void>(*link_, timeout_, "JetStream::ack_and_wait",
                         [&](auto then) { return ack_and_wait(message, std::move(then)); });
 }
 Result<StoredMessage> JetStream::message(std::string_view stream, uint64_t seq) noexcept {
-  return wait_for<StoredMessage>(*link_, timeout_, "JetStream::message",
-                                 [&](auto then) { return message(stream, seq, std::move(then)); });
+  return wait_for<StoredMessage>(
+      *link_, timeout_, "JetStream::message",
+      [&](auto then) { return message(stream, seq, std::move(then)); }, stream);
 }
 Result<StoredMessage> JetStream::last_message(std::string_view stream,
                                               std::string_view subject) noexcept {
-  return wait_for<StoredMessage>(*link_, timeout_, "JetStream::last_message", [&](auto then) {
-    return last_message(stream, subject, std::move(then));
-  });
+  return wait_for<StoredMessage>(
+      *link_, timeout_, "JetStream::last_message",
+      [&](auto then) { return last_message(stream, subject, std::move(then)); }, stream);
 }
 Result<void> JetStream::delete_message(std::string_view stream, uint64_t seq) noexcept {
-  return wait_for<void>(*link_, timeout_, "JetStream::delete_message",
-                        [&](auto then) { return delete_message(stream, seq, std::move(then)); });
+  return wait_for<void>(
+      *link_, timeout_, "JetStream::delete_message",
+      [&](auto then) { return delete_message(stream, seq, std::move(then)); }, stream);
 }
 Result<StreamInfo> JetStream::create_stream(const StreamConfig& config) noexcept {
-  return wait_for<StreamInfo>(*link_, timeout_, "JetStream::create_stream",
-                              [&](auto then) { return create_stream(config, std::move(then)); });
+  return wait_for<StreamInfo>(
+      *link_, timeout_, "JetStream::create_stream",
+      [&](auto then) { return create_stream(config, std::move(then)); }, config.name);
 }
 Result<StreamInfo> JetStream::update_stream(const StreamConfig& config) noexcept {
-  return wait_for<StreamInfo>(*link_, timeout_, "JetStream::update_stream",
-                              [&](auto then) { return update_stream(config, std::move(then)); });
+  return wait_for<StreamInfo>(
+      *link_, timeout_, "JetStream::update_stream",
+      [&](auto then) { return update_stream(config, std::move(then)); }, config.name);
 }
 Result<StreamInfo> JetStream::create_or_update_stream(const StreamConfig& config) noexcept {
   return wait_for<StreamInfo>(
       *link_, timeout_, "JetStream::create_or_update_stream",
-      [&](auto then) { return create_or_update_stream(config, std::move(then)); });
+      [&](auto then) { return create_or_update_stream(config, std::move(then)); }, config.name);
 }
 Result<StreamInfo> JetStream::stream(std::string_view name) noexcept {
-  return wait_for<StreamInfo>(*link_, timeout_, "JetStream::stream",
-                              [&](auto then) { return stream(name, std::move(then)); });
+  return wait_for<StreamInfo>(
+      *link_, timeout_, "JetStream::stream",
+      [&](auto then) { return stream(name, std::move(then)); }, name);
 }
 Result<std::vector<StreamInfo>> JetStream::streams(std::string_view subject) noexcept {
-  return wait_for<std::vector<StreamInfo>>(*link_, timeout_, "JetStream::streams", [&](auto then) {
-    return streams(subject, std::move(then));
-  });
+  return wait_for<std::vector<StreamInfo>>(
+      *link_, timeout_, "JetStream::streams",
+      [&](auto then) { return streams(subject, std::move(then)); }, subject);
 }
 Result<void> JetStream::delete_stream(std::string_view name) noexcept {
-  return wait_for<void>(*link_, timeout_, "JetStream::delete_stream",
-                        [&](auto then) { return delete_stream(name, std::move(then)); });
+  return wait_for<void>(
+      *link_, timeout_, "JetStream::delete_stream",
+      [&](auto then) { return delete_stream(name, std::move(then)); }, name);
 }
 Result<uint64_t> JetStream::purge(std::string_view stream, const PurgeOptions& options) noexcept {
-  return wait_for<uint64_t>(*link_, timeout_, "JetStream::purge",
-                            [&](auto then) { return purge(stream, options, std::move(then)); });
+  return wait_for<uint64_t>(
+      *link_, timeout_, "JetStream::purge",
+      [&](auto then) { return purge(stream, options, std::move(then)); }, stream);
 }
 Result<ConsumerInfo> JetStream::create_consumer(std::string_view stream,
                                                 const ConsumerConfig& config) noexcept {
-  return wait_for<ConsumerInfo>(*link_, timeout_, "JetStream::create_consumer", [&](auto then) {
-    return create_consumer(stream, config, std::move(then));
-  });
+  return wait_for<ConsumerInfo>(
+      *link_, timeout_, "JetStream::create_consumer",
+      [&](auto then) { return create_consumer(stream, config, std::move(then)); }, stream);
 }
 Result<ConsumerInfo> JetStream::update_consumer(std::string_view stream,
                                                 const ConsumerConfig& config) noexcept {
-  return wait_for<ConsumerInfo>(*link_, timeout_, "JetStream::update_consumer", [&](auto then) {
-    return update_consumer(stream, config, std::move(then));
-  });
+  return wait_for<ConsumerInfo>(
+      *link_, timeout_, "JetStream::update_consumer",
+      [&](auto then) { return update_consumer(stream, config, std::move(then)); }, stream);
 }
 Result<ConsumerInfo> JetStream::consumer(std::string_view stream, std::string_view name) noexcept {
-  return wait_for<ConsumerInfo>(*link_, timeout_, "JetStream::consumer",
-                                [&](auto then) { return consumer(stream, name, std::move(then)); });
+  return wait_for<ConsumerInfo>(
+      *link_, timeout_, "JetStream::consumer",
+      [&](auto then) { return consumer(stream, name, std::move(then)); }, stream);
 }
 Result<std::vector<ConsumerInfo>> JetStream::consumers(std::string_view stream) noexcept {
   return wait_for<std::vector<ConsumerInfo>>(
       *link_, timeout_, "JetStream::consumers",
-      [&](auto then) { return consumers(stream, std::move(then)); });
+      [&](auto then) { return consumers(stream, std::move(then)); }, stream);
 }
 Result<void> JetStream::delete_consumer(std::string_view stream, std::string_view name) noexcept {
-  return wait_for<void>(*link_, timeout_, "JetStream::delete_consumer",
-                        [&](auto then) { return delete_consumer(stream, name, std::move(then)); });
+  return wait_for<void>(
+      *link_, timeout_, "JetStream::delete_consumer",
+      [&](auto then) { return delete_consumer(stream, name, std::move(then)); }, stream);
 }
 
 Result<KeyValue> KeyValue::create_bucket(JetStream& js, const BucketConfig& config) noexcept {
-  return wait_for<KeyValue>(*js.link_, js.timeout_, "KeyValue::create_bucket",
-                            [&](auto then) { return create_bucket(js, config, std::move(then)); });
+  return wait_for<KeyValue>(
+      *js.link_, js.timeout_, "KeyValue::create_bucket",
+      [&](auto then) { return create_bucket(js, config, std::move(then)); }, config.bucket);
 }
 Result<KeyValue> KeyValue::create_or_update_bucket(JetStream& js,
                                                    const BucketConfig& config) noexcept {
   return wait_for<KeyValue>(
       *js.link_, js.timeout_, "KeyValue::create_or_update_bucket",
-      [&](auto then) { return create_or_update_bucket(js, config, std::move(then)); });
+      [&](auto then) { return create_or_update_bucket(js, config, std::move(then)); },
+      config.bucket);
 }
 Result<KeyValue> KeyValue::open(JetStream& js, std::string_view bucket) noexcept {
-  return wait_for<KeyValue>(*js.link_, js.timeout_, "KeyValue::open",
-                            [&](auto then) { return open(js, bucket, std::move(then)); });
+  return wait_for<KeyValue>(
+      *js.link_, js.timeout_, "KeyValue::open",
+      [&](auto then) { return open(js, bucket, std::move(then)); }, bucket);
 }
 Result<void> KeyValue::delete_bucket(JetStream& js, std::string_view bucket) noexcept {
-  return wait_for<void>(*js.link_, js.timeout_, "KeyValue::delete_bucket",
-                        [&](auto then) { return delete_bucket(js, bucket, std::move(then)); });
+  return wait_for<void>(
+      *js.link_, js.timeout_, "KeyValue::delete_bucket",
+      [&](auto then) { return delete_bucket(js, bucket, std::move(then)); }, bucket);
 }
 Result<std::vector<std::string>> KeyValue::buckets(JetStream& js) noexcept {
   return wait_for<std::vector<std::string>>(
@@ -144,45 +158,51 @@ Result<BucketInfo> KeyValue::info() noexcept {
                               [&](auto then) { return info(std::move(then)); });
 }
 Result<KeyValueEntry> KeyValue::get(std::string_view key) noexcept {
-  return wait_for<KeyValueEntry>(*js_.link_, js_.timeout_, "KeyValue::get",
-                                 [&](auto then) { return get(key, std::move(then)); });
+  return wait_for<KeyValueEntry>(
+      *js_.link_, js_.timeout_, "KeyValue::get",
+      [&](auto then) { return get(key, std::move(then)); }, key);
 }
 Result<KeyValueEntry> KeyValue::get(std::string_view key, uint64_t revision) noexcept {
-  return wait_for<KeyValueEntry>(*js_.link_, js_.timeout_, "KeyValue::get",
-                                 [&](auto then) { return get(key, revision, std::move(then)); });
+  return wait_for<KeyValueEntry>(
+      *js_.link_, js_.timeout_, "KeyValue::get",
+      [&](auto then) { return get(key, revision, std::move(then)); }, key);
 }
 Result<uint64_t> KeyValue::put(std::string_view key, std::string_view value) noexcept {
-  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::put",
-                            [&](auto then) { return put(key, value, std::move(then)); });
+  return wait_for<uint64_t>(
+      *js_.link_, js_.timeout_, "KeyValue::put",
+      [&](auto then) { return put(key, value, std::move(then)); }, key);
 }
 Result<uint64_t> KeyValue::create(std::string_view key, std::string_view value,
                                   std::chrono::seconds ttl) noexcept {
-  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::create",
-                            [&](auto then) { return create(key, value, ttl, std::move(then)); });
+  return wait_for<uint64_t>(
+      *js_.link_, js_.timeout_, "KeyValue::create",
+      [&](auto then) { return create(key, value, ttl, std::move(then)); }, key);
 }
 Result<uint64_t> KeyValue::update(std::string_view key, std::string_view value,
                                   uint64_t revision) noexcept {
-  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::update", [&](auto then) {
-    return update(key, value, revision, std::move(then));
-  });
+  return wait_for<uint64_t>(
+      *js_.link_, js_.timeout_, "KeyValue::update",
+      [&](auto then) { return update(key, value, revision, std::move(then)); }, key);
 }
 Result<uint64_t> KeyValue::erase(std::string_view key, uint64_t revision) noexcept {
-  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::erase",
-                            [&](auto then) { return erase(key, revision, std::move(then)); });
+  return wait_for<uint64_t>(
+      *js_.link_, js_.timeout_, "KeyValue::erase",
+      [&](auto then) { return erase(key, revision, std::move(then)); }, key);
 }
 Result<uint64_t> KeyValue::purge(std::string_view key, uint64_t revision) noexcept {
-  return wait_for<uint64_t>(*js_.link_, js_.timeout_, "KeyValue::purge",
-                            [&](auto then) { return purge(key, revision, std::move(then)); });
+  return wait_for<uint64_t>(
+      *js_.link_, js_.timeout_, "KeyValue::purge",
+      [&](auto then) { return purge(key, revision, std::move(then)); }, key);
 }
 Result<std::vector<std::string>> KeyValue::keys(std::string_view pattern) noexcept {
   return wait_for<std::vector<std::string>>(
       *js_.link_, js_.timeout_, "KeyValue::keys",
-      [&](auto then) { return keys(pattern, std::move(then)); });
+      [&](auto then) { return keys(pattern, std::move(then)); }, pattern);
 }
 Result<std::vector<KeyValueEntry>> KeyValue::history(std::string_view key) noexcept {
   return wait_for<std::vector<KeyValueEntry>>(
       *js_.link_, js_.timeout_, "KeyValue::history",
-      [&](auto then) { return history(key, std::move(then)); });
+      [&](auto then) { return history(key, std::move(then)); }, key);
 }
 
 }  // namespace pipit

@@ -217,7 +217,8 @@ struct DeliveryInfo {
 struct ConsumeOptions {
   // How many messages the client may hold at a time, counting the one in the callback and those
   // that wait for it. With 1 the next message is requested when the callback has returned.
-  // 0: 256; over a socket and in a domain 500. For long jobs see JetStream::work().
+  // 0: 256. A distant server delivers at most so many in each round trip; nats.go takes 500. For long
+  // jobs see JetStream::work().
   size_t max_messages = 0;
   // Called with the reason if no more messages will come; see consume().
   std::function<void(const Error&)> on_end = {};
@@ -361,8 +362,9 @@ class PIPIT_API JetStream {
   // consume() for long jobs. `on_job` does not run on the client's home, so it may block and make calls
   // that wait; it must not throw. It ends the job by ack(), nak() or term(). Subscription::drain() and
   // Client::drain() wait for all jobs that were taken. Subscription::close() and its destructor return
-  // those that have not started, and wait for the others, except in a job or callback. Client::close()
-  // does not wait for jobs, and they can acknowledge nothing after it. Errc::io: the system has no threads.
+  // those that have not started, and wait for the others, except in a callback or in a job of this client.
+  // Client::close() does not wait for jobs, and they can acknowledge nothing after it. Errc::io: the system
+  // has no threads.
   Result<Subscription> work(std::string_view stream, std::string_view consumer, WorkOptions options,
                             Callback<void(const MessageView&)> on_job) noexcept;
   // Calls `on_message` with the messages of a stream, in order and once each, and then with new ones. They

@@ -39,8 +39,8 @@ struct BucketConfig {
   std::map<std::string, std::string> metadata = {};
   // Further settings of its stream: see StreamConfig::more. info() leaves it empty.
   std::string more = {};
-  int replicas =
-      0;  // copies in a cluster; 0: the server's present value. "num_replicas" in `more` wins.
+  // Copies in a cluster; 0: the server's present value. "num_replicas" in `more` wins.
+  int replicas = 0;
 };
 
 struct BucketInfo {
