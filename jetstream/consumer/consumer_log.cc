@@ -178,8 +178,8 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage) {
       (void)all.state.apply(
           take_jobs(text.substr(text.size() - reader.left()), kJobsChanges, all.jobs));
     }
-    if (const auto one = found.find(name); one != found.end())
-      one->second.all.written_ns = std::max(one->second.all.written_ns, message.value().ts_ns);
+    if (const auto kept = found.find(name); kept != found.end())
+      kept->second.all.written_ns = std::max(kept->second.all.written_ns, message.value().ts_ns);
   }
   std::vector<Remembered> all;
   for (auto& [name, one] : found) {
