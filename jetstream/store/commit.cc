@@ -165,12 +165,14 @@ bool FileStore::take_turn() {
   std::optional<WriteFailure> failure = write_batch(batch);
   const bool tight = !failure && batch.begins && cuts_segments();
   lock.lock();
+  const bool was_read_only = is_read_only();
   if (failure) {
     const Ticket from = (failure->poisons ? durable_ : written_) + 1, through = next_ticket_ - 1;
     fail_all(*failure);
     lock.unlock();
     written_ = std::max(written_, through);
     if (from <= through) listener_->failed(from, through, failure->error);
+    if (was_read_only && failure->error.sys_errno == ENOSPC) listener_->writable_again();
     return true;
   }
   Batch done = std::move(batch);
@@ -180,7 +182,6 @@ bool FileStore::take_turn() {
   const std::shared_ptr<Segment> roomy =
       done.begins && (tight ? may_shrink(*written_to_) : is_roomy(*written_to_)) ? written_to_
                                                                                  : nullptr;
-  const bool was_read_only = is_read_only();
   commit(done);
   keep_bytes(done);
   const bool index_now = done.begins && unindexed_.size() > options_.unindexed_segments;

@@ -12,6 +12,13 @@ namespace {
 
 constexpr const char* kProbe = "probe";
 
+bool forbids_new_files(Vfs& vfs) {
+  if (const auto file = vfs.open(kProbe, Vfs::Mode::create); !file)
+    return forbids_writes(file.error());
+  (void)vfs.remove(kProbe);
+  return false;
+}
+
 }  // namespace
 
 std::optional<Error> FileStore::fault() {
@@ -101,20 +108,23 @@ bool FileStore::probe(uint64_t size, uint64_t besides) {
 // back all others, deletions too, so the disk is tried with a file of its own first.
 bool FileStore::try_again() {
   uint64_t usual = 0, wanted = 0, taken_back = 0;
-  bool failing = false;
+  bool failing = false, was_read_only = false;
   {
     const std::lock_guard lock(mutex_);
     const bool is_short = is_short_of_room();
     if (!failing_ && !is_short) return false;
     if (displaced_ || clock_.monotonic_ns() < blocked_until_ns_) return false;
     failing = failing_;
+    was_read_only = is_read_only();
     taken_back = taken_back_;
     usual = next_capacity();
     wanted = is_short ? std::max(usual, capacity_for(no_room_.bytes)) : usual;
   }
   // Segments are small on a disk that is nearly full, so one may fit although the refused message does not.
   const bool has_room = probe(wanted, usual);
-  if (!has_room && !(failing && wanted > usual && probe(usual, usual))) return false;
+  const bool fits = has_room || (failing && wanted > usual && probe(usual, usual));
+  // A disk that was read-only may be full now. Only a batch finds that out, and until then no deletion could make room.
+  if (!fits && (!was_read_only || forbids_new_files(vfs_))) return false;
   const std::lock_guard lock(mutex_);
   if (has_room && taken_back == taken_back_) no_room_ = {};
   if (!failing_ || displaced_ || !pending_.empty()) return false;

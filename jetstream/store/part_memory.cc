@@ -159,7 +159,8 @@ void FileStore::free_empty_parts() {
         stream == nullptr || stream->parts.empty() || stream->parts.back()->live == 0)
       unused += index->bytes();
   const bool is_idle = clock_.monotonic_ns() >= idle_at_ns_;
-  if (unused < kWorthRolling + (is_idle ? 0 : 2 * options_.index_bytes) || failing_ || reserve_.is_tight())
+  if (unused < kWorthRolling + (is_idle ? 0 : 2 * options_.index_bytes) || failing_ ||
+      reserve_.is_tight())
     return;
   must_roll_ = true;
   batch_for(0, false);
