@@ -277,6 +277,21 @@ def test_limits():
         check(code != 0 and f"cannot use the bans in {file}" in log, log)
 
 
+def test_health():
+    with ServerProcess(PIPIT, config=config(more='bans_file: "@DIR@/bans", http: "127.0.0.1:-1"')) as server:
+        def failed_parts():
+            return [each["what"] for each in server.json("/overviewz")["reasons"] if each["kind"] == "part_failed"]
+
+        with NatsClient(server.ready().port(), **password("mod")) as moderator:
+            (server.folder / "bans.new").mkdir()
+            equal(ask(moderator, "BAN", identity="ben", duration="1h")["error"]["code"], 500)
+            wait_until(lambda: failed_parts() == ["Bans cannot be stored"])
+            equal(server.get("/healthz")[0], 200)
+            (server.folder / "bans.new").rmdir()
+            check(ask(moderator, "BAN", identity="ben", duration="1h")["success"])
+            wait_until(lambda: not failed_parts())
+
+
 def test_configuration():
     for text, cause in ((config(more=""), "set bans_file"), (config(more="jetstream {}"), "set bans_file"),
                         (config("nobody"), '"nobody" is neither'), (config("other"), '"other" is neither'),
@@ -287,5 +302,5 @@ def test_configuration():
 
 
 tap([("every port", test_every_port), ("reasons", test_reasons), ("only moderators", test_only_moderators),
-     ("logout", test_logout), ("limits", test_limits), ("configuration", test_configuration)]
+     ("logout", test_logout), ("limits", test_limits), ("health", test_health), ("configuration", test_configuration)]
     + [("wills", test_wills)] * HAS_MQTT, at_once=3)

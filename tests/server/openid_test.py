@@ -385,6 +385,7 @@ def test_provider_that_comes_later():
 
     with WebServer(answer) as web:
         text = f"""listen: "127.0.0.1:-1"
+            http: "127.0.0.1:-1"
             authorization {{ timeout: TIME, openid {{ issuer: "{ISSUER}", audience: chat, keys_url: "{web.address}/keys" }} }}"""
         with ServerProcess(PIPIT, config=text.replace("TIME", "0.5")) as server:
             server.ready()
@@ -398,11 +399,17 @@ def test_provider_that_comes_later():
             for client in clients:
                 client.sendall(connect)
             server.wait_log("there are no keys yet")
+            wait_until(lambda: failed_parts(server) == [f"No keys for logins come from {web.address}/keys"])
             is_up.set()
             for client in clients:
                 with client, client.makefile("rb") as lines:
                     check(lines.readline().startswith(b"INFO "))
                     equal(lines.readline(), b"PONG\r\n")
+            wait_until(lambda: not failed_parts(server))
+
+
+def failed_parts(server):
+    return [each["what"] for each in server.json("/overviewz")["reasons"] if each["kind"] == "part_failed"]
 
 
 def fetched_config(addresses, authority):

@@ -99,6 +99,11 @@ std::string_view token_in(const proto::Connect& connect) {
   return {};
 }
 
+// For health. An empty `why` ends the failure.
+void set_key_failure(Broker& broker, const web::WebAddress& address, const std::string& why) {
+  broker.incidents.set_failure("No keys for logins come from " + address.shown(), why);
+}
+
 }  // namespace
 
 bool OpenIdAuthenticator::authenticate(const Settings& now,
@@ -140,13 +145,13 @@ OpenIdAuthenticator::Source::Source(OpenIdAuthenticator& owner, const OpenIdProv
             if (delay_ns == 0) return fetch();
             const auto due = std::chrono::steady_clock::now() + std::chrono::nanoseconds(delay_ns);
             authenticator.thread_.post_at(due, [this, url] {
-              if (authenticator.uses(url))
-                fetch();
-              else
-                keys.cancel();
+              if (authenticator.uses(url)) return fetch();
+              set_key_failure(authenticator.broker_, address, {});
+              keys.cancel();
             });
           },
-          [&owner](bool fault, const std::string& line) {
+          [this, &owner](bool fault, const std::string& line) {
+            set_key_failure(owner.broker_, address, fault ? line : std::string());
             owner.broker_.log.line(fault ? LogLevel::error : LogLevel::info, "openid: " + line);
           }),
       fetcher({provider.keys_ca_file, provider.keys_timeout_ns}, 1, 1) {}

@@ -31,7 +31,7 @@ class OpenIdAuthenticator final : public Authenticator {
     bool operator==(const Terms&) const = default;
   };
 
-  explicit OpenIdAuthenticator(const Broker& broker) : broker_(broker) {}
+  explicit OpenIdAuthenticator(Broker& broker) : broker_(broker) {}
   ~OpenIdAuthenticator() override { halt(); }
 
   bool authenticate(const Settings& now, const std::shared_ptr<const LoginRequest>& request,
@@ -77,7 +77,7 @@ class OpenIdAuthenticator final : public Authenticator {
                         const OpenIdProvider& provider);
   Source& source_of(const OpenIdProvider& provider);
 
-  const Broker& broker_;
+  Broker& broker_;
   // The thread's own. Whoever comes back with the same token, perhaps with thousands of others, costs no
   // second check of its signature: digests of those that were right, with the keys that said so.
   std::map<std::string, openid::KeyFile> keys_;             // by name of the file
