@@ -23,7 +23,7 @@ PARTS = {"jetstream": ("pipit::js::store::FileStore", ()), "mqtt": ("pipit::mqtt
          "history": ("pipit::rooms::HistorySource", ("jetstream",)), "presence": ("pipit::presence::RoomTable", ()),
          "http": ("pipit::http_api::HttpConnection", ()), "tokens": ("pipit::JwtAuthenticator", ()),
          "fronts": ("pipit::fronts::Front::", ("leaf", "history", "presence", "jetstream")),
-         "monitor": ("pipit::MonitorHttp", ()), "outbox": ("pipit::Outbox::", ("leaf", "jetstream")),
+         "monitor": ("pipit::MonitorHttp::bind(", ()), "outbox": ("pipit::Outbox::", ("leaf", "jetstream")),
          "leaf": ("pipit::LeafLink", ())}
 
 
