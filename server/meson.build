@@ -1,6 +1,8 @@
 # Each folder adds its files to the lists below. A list is one static library, which a unity build compiles as one unit.
 # Lists that end in `_fast` are built for speed. All others are built for size: put there what runs once, or on request.
 core_fast = []
+# Apart from the rest: in one unit with it, g++ reaches its limit of inlining, and a message takes a sixth longer.
+nats_fast = []
 core_cold = []
 core_root = files('connected_clients.cc', 'drive.cc', 'reactor_loop.cc', 'server.cc', 'server_impl.cc', 'server_part.cc')
 config_sources = []
@@ -29,6 +31,7 @@ server_needs = [protocol, transport_without_tls, router, jetstream, threads]
 server_libs = []
 # The fast ones come first, because the linker takes the first copy of a template.
 foreach name, unit : {
+    'nats_fast': [nats_fast, for_speed],
     'core_fast': [core_fast, for_speed],
     'client_fast': [client_fast, for_speed_with_exceptions],
     'parts_fast': [parts_fast, for_speed],

@@ -1,1 +1,1 @@
-core_fast += files('connection.cc', 'connection_verbs.cc')
+nats_fast += files('connection.cc', 'connection_verbs.cc')
