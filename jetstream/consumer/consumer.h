@@ -192,6 +192,8 @@ class Consumer final : private PullQueue::Wire {
     notes_.whole = whole;
     if (proven_from != 0 && proven_from < proven_from_) proven_from_ = proven_from;
   }
+  // Its next note has the whole state, and so replaces the dates of earlier notes.
+  void start_notes_anew() { noted_bytes_ = SIZE_MAX / 2; }
   void restore_jobs(std::string_view records, int64_t ahead_ns);
   // True: the caller has to wake it.
   bool set_receivers(LetterStreams streams);
