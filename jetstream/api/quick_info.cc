@@ -10,7 +10,8 @@ namespace pipit::js {
 
 bool QuickInfo::take(ApiRequest& request) {
   constexpr std::string_view kInfoPrefix = "$JS.API.CONSUMER.INFO.";
-  if (!request.subject.starts_with(kInfoPrefix) || !request.body.empty() || !request.headers.empty())
+  if (!request.subject.starts_with(kInfoPrefix) || !request.body.empty() ||
+      !request.headers.empty())
     return false;
   const std::string_view names = std::string_view(request.subject).substr(kInfoPrefix.size());
   const size_t dot = names.find('.');

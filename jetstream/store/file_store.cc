@@ -314,7 +314,8 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
     packed.resize(messages.size());
     lock.unlock();  // others need not wait for it
     for (size_t i = 0; i < messages.size(); ++i)
-      packed[i] = pack(messages[i].headers, messages[i].payload);
+      if (messages[i].copy == NewMessage::Copy::none)  // a copy is read without unpacking
+        packed[i] = pack(messages[i].headers, messages[i].payload);
     lock.lock();
     found = stream_of(id);
     if (!found) return found.take_error();

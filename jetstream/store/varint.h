@@ -33,7 +33,8 @@ class VarintReader {
   bool at_end() const { return rest_.empty(); }
   bool ok() const { return ok_; }
   size_t left() const { return rest_.size(); }
-  char take() {
+  // Also in the copy of number() that the linker may take from code which is built for size.
+  [[gnu::always_inline]] char take() {
     if (rest_.empty()) return fail(), '\0';
     const char c = rest_.front();
     rest_.remove_prefix(1);
