@@ -403,12 +403,13 @@ void Consumption::receive(const MessageView& message) {
   if (message.subject.starts_with(inbox_))
     return receive_answer(message.subject.substr(inbox_.size()), message);
   silent_looks_ = 0;
+  uint64_t backlog = 0;
   if (order_.ordered) {
     const auto place = JetStream::delivery(message);
     if (!place.ok() || place.value().consumer != consumer_) return;
     if (place.value().consumer_seq != consumer_seq_ + 1) return recover();
     ++consumer_seq_;
-    backlog_ = place.value().pending;
+    backlog = place.value().pending;
     // A replica that is behind may begin earlier than it was asked to.
     if (place.value().stream_seq <= stream_seq_) {
       puller_.on_message();
@@ -420,6 +421,8 @@ void Consumption::receive(const MessageView& message) {
   puller_.on_message();
   called_ = 1;
   ask_for_more();
+  // Only now, so that a feed which pauses at this message does not ask for all that is behind it.
+  backlog_ = backlog;
   order_.on_message(message);
   called_ = 0;
   if (order_.on_taken && !is_closed()) order_.on_taken();
