@@ -462,7 +462,10 @@ void Admission::on_clock_step() {
 // By the reactor's clock. INT64_MAX: the client has no login, or one that never ends.
 int64_t Admission::expiry_ns() const {
   const int64_t expires_ns = client_.details().expires_ns;
-  return client_.accepted_ && expires_ns != 0 ? expires_ns : INT64_MAX;
+  if (!client_.accepted_ || expires_ns == 0) return INT64_MAX;
+  // The clocks are read in this order, so that a timer for the result never comes before the date.
+  const int64_t left_ns = std::min(expires_ns - net::Loop::unix_ns(), INT64_MAX / 2);
+  return net::Loop::now_ns() + left_ns;
 }
 
 void Admission::check_proof() {
@@ -474,8 +477,9 @@ void Admission::check_proof() {
     set_expiry(state.expires_ns);
 }
 
-void Admission::on_timer(int64_t now_ns) {
-  if (decision_ != nullptr && now_ns < expiry_ns()) {
+void Admission::on_timer(int64_t) {
+  const int64_t expires_ns = client_.accepted_ ? client_.details().expires_ns : 0;
+  if (decision_ != nullptr && (expires_ns == 0 || net::Loop::unix_ns() < expires_ns)) {
     if (!decision_->timed()) {  // its authenticator has a deadline of its own
       if (expiry_ns() != INT64_MAX) reactor().timers().arm(*this, expiry_ns());
       return;
