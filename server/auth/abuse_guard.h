@@ -60,7 +60,7 @@ class AbuseGuard {
  public:
   // Addresses without a connection whose failures are remembered; beyond that the oldest are forgotten.
   static constexpr size_t kMaxIdle = 65536;
-  enum class Limit : uint8_t { connections, logins, rate, handshakes };
+  enum class Limit : uint8_t { connections, logins, rate, handshakes, origins };
   // The memory for the rates of users without a client. Under a memory limit it is a 128th of that, if this is less.
   static constexpr size_t kMaxIdleRateBytes = size_t{8} << 20;
 
@@ -139,7 +139,7 @@ class AbuseGuard {
   uint64_t sweep_at_bytes_ = 0;
   std::mutex handshakes_mutex_;
   std::map<std::pair<ConfigBlock, uint16_t>, Second> handshakes_;  // by port
-  std::array<Met, 4> met_;
+  std::array<Met, 5> met_;
 };
 
 }  // namespace pipit

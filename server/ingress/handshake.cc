@@ -221,8 +221,7 @@ void Handshake::on_upgrade(const net::WsUpgrade& request) {
       reason = reactor_.broker().memory.request_heads()->refuse(request.excess_head_bytes);
     }
     if (reason.starts_with(kOriginNotAllowed))
-      reason = refused_origin_line(reason.substr(kOriginNotAllowed.size()),
-                                   reactor_.settings().options.websocket, reactor_.now_ns());
+      reason = refused_origin_line(reason.substr(kOriginNotAllowed.size()), reactor_);
     if (!reason.empty()) log(LogLevel::error, "websocket handshake error: " + reason);
     return;
   }

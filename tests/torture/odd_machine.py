@@ -19,8 +19,9 @@ class OddMachine(ServerProcess):
     def __init__(self, programs: list[str], folder: str, more: str = "", **odd: int) -> None:
         self.odd = Path(folder) / "machine"
         self.change(**odd)
-        super().__init__(programs[0], config=CONFIG.format(store=Path(folder) / "store") + more,
-                         env=dict(os.environ, LD_PRELOAD=programs[1], MACHINE=str(self.odd)))
+        super().__init__(  # type: ignore[no-untyped-call]
+            programs[0], config=CONFIG.format(store=Path(folder) / "store") + more,
+            env=dict(os.environ, LD_PRELOAD=programs[1], MACHINE=str(self.odd)))
 
     def change(self, clock: int = 0, free: int = 0, no_directory_syncs: int = 0, no_quota: int = 0,
                local_locks: int = 0, writes_until_kill: int = 0, no_threads: int = 0) -> None:

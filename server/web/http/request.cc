@@ -185,9 +185,7 @@ std::optional<std::string> fault_of_page(const net::HttpHead& head,
 }
 
 Refusal refuse_origin(const Endpoint& client, const std::string& fault) {
-  const Reactor& home = client.reactor();
-  const std::string line =
-      refused_origin_line(fault, home.settings().options.websocket, home.now_ns());
+  const std::string line = refused_origin_line(fault, client.reactor());
   if (!line.empty()) client.say(LogLevel::error, line);
   return {403, std::string(kOriginNotAllowed) + fault};
 }
