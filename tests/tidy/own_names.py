@@ -14,7 +14,7 @@ INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^>"]+)[>"]', re.MULTILINE)
 NOT_CODE = re.compile(r'R"(\w*)\(.*?\)\1"|/\*.*?\*/|//[^\n]*|"(?:[^"\\\n]|\\.)*"|#include <[^\n]*', re.DOTALL)
 WORD = re.compile(r"\b[A-Za-z_]\w*\b")
 # Without those of objects, of the standard library and of the system, as in `::accept(`.
-CALL = re.compile(r"(?<![.>\w~])(?<!std::)(?<!chrono::)(?<![^\w>]::)(\w+)\(")
+CALL = re.compile(r"(?<![.>\w~])(?<!std::)(?<!chrono::)(?<!ranges::)(?<![^\w>]::)(\w+)\(")
 
 # Declarations at the start of a line belong to a namespace.
 KIND = r"(?:class|struct|union|enum class|enum)\s+(?!std::)(?:PIPIT_(?:API|ONE_COPY)\s+)?"
