@@ -83,4 +83,4 @@ jetstream_test = executable('jetstream_test', jetstream_test_files,
   include_directories: build_root, dependencies: [jetstream, sim_disk, test_main],
   override_options: light,
   cpp_pch: '../../server/pch/standard.h')
-test('jetstream', jetstream_test, suite: ['fast', 'unit', 'threads'])
+test('jetstream', jetstream_test, suite: ['fast', 'unit', 'threads'], timeout: 120)

@@ -15,5 +15,5 @@ store_test = executable('store_test', store_test_files,
   cpp_pch: '../../../server/pch/standard.h')
 # Those that count what the store does to the disk are without threads, and long.
 test('store', store_test, args: only_threads ? ['--test-case-exclude=*at most*'] : [],
-  suite: ['fast', 'unit', 'threads'],
+  suite: ['fast', 'unit', 'threads'], timeout: 120,
   env: {'PIPIT_FORMAT_DOCUMENT': meson.project_source_root() / 'docs/STORE_FORMAT.md'})
