@@ -111,7 +111,9 @@ Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order,
     return {};
   }
   item.old_bytes = job.value().headers.size();
-  job.value().headers = letter_headers(origin, *order.consumer, item, id, job.value());
+  // A number can come again after a restart with a clock that was set back.
+  job.value().headers = letter_headers(origin, *order.consumer, item,
+                                       id + '.' + std::to_string(death.seq), job.value());
   item.letter = std::move(job).value();
   item.id = std::move(key);
   return {};

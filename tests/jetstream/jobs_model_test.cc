@@ -64,6 +64,11 @@ class Episode {
     uint64_t letter = 0;       // the latest one
     bool is_replayed = false;  // that letter may be
   };
+  struct Letter {
+    uint64_t seq = 0;
+    int64_t date_ns = 0;
+    bool is_old = false;  // by the clock it was over a day old at a restart
+  };
 
   // Compilers evaluate arguments in different orders, so one call takes at most one random number.
   uint64_t below(uint64_t n) { return random_() % n; }
@@ -99,7 +104,11 @@ class Episode {
     server_.reset();
     is_kill ? vfs_.kill() : vfs_.power_cut();
     pass(below(2) == 0 ? kSecondNs : 3600 * kSecondNs);
+    const int64_t end_ns = clock_.wall;
     steps_.maybe(3);
+    // After a restart, a step forward can look like time that has passed.
+    for (auto& [id, letter] : ids_)
+      letter.is_old |= std::max(end_ns, clock_.wall) - letter.date_ns > kLetterIdLifeNs;
     for (auto& [name, job] : jobs_) job.reply.clear();
   }
 
@@ -171,6 +180,13 @@ class Episode {
     (void)server_->files->remove(server_->receiver->id, {seq, seq}, false);
   }
 
+  // The store keeps the id of a deleted letter for a day.
+  bool may_be_forgotten(const std::string& id) {
+    const auto found = ids_.find(id);
+    return found != ids_.end() && found->second.is_old &&
+           !server_->files->read(server_->receiver->id, found->second.seq);
+  }
+
   void look() {
     for (const Heard& heard : std::exchange(server_->clients.heard, {})) {
       const std::string name = heard.to.substr(heard.to.find('.') + 1);
@@ -182,9 +198,12 @@ class Episode {
     while (const auto message = server_->files->next(server_->receiver->id, {}, last_letter_ + 1)) {
       const std::string& name = message.value().payload;
       Job& job = jobs_.at(name);
-      check(job.letter == 0 || job.is_replayed, name, "it has a second letter");
-      check(ids_.emplace(letter::read(message.value().headers).value().id).second, name,
-            "its letter was stored twice");
+      const std::string id(letter::read(message.value().headers).value().id);
+      if (!may_be_forgotten(id)) {
+        check(job.letter == 0 || job.is_replayed, name, "it has a second letter");
+        check(!ids_.contains(id), name, "its letter was stored twice");
+      }
+      ids_[id] = {message.value().seq, clock_.wall, false};
       check(!job.is_done, name, "it has a letter, though its acknowledgement was confirmed");
       job.letter = last_letter_ = message.value().seq;
       job.has_ended = true;
@@ -265,7 +284,7 @@ class Episode {
   uint64_t key_kind_ = 0;
   std::unique_ptr<Server> server_;
   std::map<std::string, Job> jobs_;  // by payload
-  std::set<std::string> ids_;
+  std::map<std::string, Letter> ids_;
   std::set<uint64_t> deleted_;  // letters that the test has tried to delete
   uint64_t last_letter_ = 0;
   std::string fault_;

@@ -197,7 +197,7 @@ def a_letter_has_its_job_and_says_whence_and_why(server, client):
     client.end([second], "+TERM no\r\nway: " + "é" * 200)
     client.await_counts(D=2, Q=0)
     subject, headers = client.letter(1)
-    check(re.fullmatch(r"\d+\.\d+\.\d+", headers.pop("Pipit-Dead-Id")))
+    check(re.fullmatch(r"\d+\.\d+\.\d+\.\d+", headers.pop("Pipit-Dead-Id")))
     equal((subject, headers), ("q.a", {
         "Customer": "7", "Pipit-Dead-Stream": "Q", "Pipit-Dead-Consumer": "c", "Pipit-Dead-Sequence": "1", "Pipit-Dead-Time": stored_at,
         "Pipit-Dead-Deliveries": "2", "Pipit-Dead-Reason": "max_deliver", "Pipit-Dead-Msg-Id": "one"}))
