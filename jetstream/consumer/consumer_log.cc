@@ -147,7 +147,7 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage) {
     const auto message = store_.next(id_, {}, seq);
     if (!message && message.error().code != Errc::io) break;
     if (!message) {
-      // A damaged one is gone when it was found to be damaged, but one in a bad block stays.
+      // The store drops a damaged record when it reads it, but keeps one that it cannot read.
       const bool is_bad_block = message.error().sys_errno == EIO && faults > 0;
       if (!is_bad_block && ++faults < kFaultsMost) continue;
       seen.fault = message.error().text;

@@ -247,7 +247,7 @@ void Consumers::server_stops() {
 
 void Consumers::clock_was_set() {
   for (const auto& [name, each] : all_) {
-    // A restart goes by the latest date in the notes, so none of the old clock may stay beside a new one.
+    // Recovery uses the latest date in the notes, so notes from before the step are replaced.
     each->start_notes_anew();
     if (each->remembers_messages()) (void)save(*each, Consumer::Save::awaited);
     if (each->setup().rules().pause_until) wake(*each);

@@ -106,7 +106,7 @@ class Consumers final : public Receiver, public Consumer::World {
   // The stream is another one now.
   void stream_changed();
 
-  // Stores the dates of all waits anew, and has pauses end by the new date.
+  // After a clock step: stores the deadlines again, and moves the end of each pause to its date.
   void clock_was_set();
   // The store took back what was under way.
   void look_again() { lost_ = true; }

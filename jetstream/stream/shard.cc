@@ -205,7 +205,7 @@ bool Shard::is_behind() const {
 }
 
 void Shard::server_stops() {
-  // The next start could not tell a step of the last moment from the time between the runs.
+  // Records a recent clock step now. The next start would take it for downtime.
   (void)clock_.wall_ns();
   follow_clock();
   write_out();

@@ -67,7 +67,7 @@ OperatorMode::~OperatorMode() { broker_.operators = nullptr; }
 void OperatorMode::configure(AccountOptions account) {
   add_default_domain(broker_.options, account);
   if (account.name == broker_.settings()->system_account()) add_system_exports(account);
-  // Nobody is logged in to one that is new: there is nobody to ask.
+  // A new account has no clients yet, so no login has to be checked again.
   const bool known = broker_.accounts.options(account.name) != nullptr;
   for (const std::string& line : broker_.accounts.configure({std::move(account)}))
     broker_.log.line(LogLevel::warning, line);
