@@ -204,6 +204,7 @@ def test_an_upload_and_a_fetch_survive_a_small_feed():
             uploading = pool.submit(upload, hub, "down.upload")
             wait_until(lambda hub=hub: link_of(hub)["pending_bytes"] > MAX_PENDING // 4 * 3)
             office.subscribe("down.clock", 3)
+            office.flush()
             feed = NatsClient(hub.port())
             for number in range(100):
                 feed.publish("down.clock", b"%d" % number)

@@ -325,6 +325,7 @@ def case_messages_that_wait_for_a_full_store_close_nobody():
             for _ in range(12):
                 sensor.publish("fleet/all", bytes(50_000), qos=1, wait=False)
         backend.subscribe("large")
+        backend.flush()
         for sensor in sensors:
             sensor.publish("large", bytes(500_000))
             equal(len(backend.next().data), 500_000)
