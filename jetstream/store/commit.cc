@@ -76,6 +76,8 @@ void FileStore::plan_segment(Batch& batch, size_t size) {
   auto segment = std::make_shared<Segment>();
   segment->id = state_.next_segment;
   segment->format = {vfs_.random(), clock_.wall_ns()};
+  // Doubling after each full segment keeps checkpoints rare also where messages are deleted as fast as they come.
+  batch.grows = grow_segments(must_roll_ ? 0 : 2 * state_.active().capacity, size);
   segment->capacity = aligned(std::max(capacity_for(size), next_capacity()));
   const int64_t now = dead_at();
   for (const auto& old : state_.segments)
@@ -88,12 +90,24 @@ void FileStore::plan_segment(Batch& batch, size_t size) {
   records_ = 0;
 }
 
+bool FileStore::grow_segments(uint64_t least, uint64_t more) {
+  const uint64_t before = planned_bytes();
+  for (const auto& segment : state_.segments) more += segment->end;
+  grown_bytes_ = std::max({grown_bytes_.load(), least, more});
+  return planned_bytes() > before;
+}
+
+// Each segment costs two checkpoints, so it is not smaller than these.
+uint64_t FileStore::planned_bytes() const {
+  return std::min(segment_bytes(), std::max(grown_bytes_.load(), 2 * checkpoint_bytes_.load()));
+}
+
 uint64_t FileStore::next_capacity() {
   const auto free = vfs_.free_bytes();
   if (free && free.value() >= tight_.until_free) tight_ = {};
   // What is left of any segment fits into `room` (disk_reserve.h).
   const uint64_t share = free ? free.value() / 16 : options_.segment_bytes;
-  return std::min(segment_bytes(), std::max(kSmallestSegment, std::min(share, tight_.capacity)));
+  return std::min(planned_bytes(), std::max(kSmallestSegment, std::min(share, tight_.capacity)));
 }
 
 bool FileStore::tighten(uint64_t capacity) {
@@ -196,10 +210,11 @@ bool FileStore::take_turn() {
   if (!log_.has_unsynced()) definitions_.release();
   if (was_read_only) listener_->writable_again();
   if (done.last_ticket > 0) written_ = done.last_ticket;
-  listener_->written(written_);
   if (!log_.has_unsynced() && durable_ != written_) {
     durable_ = written_;
-    listener_->durable(durable_);
+    listener_->written_and_durable(durable_);
+  } else {
+    listener_->written(written_);
   }
   return true;
 }
@@ -241,6 +256,8 @@ std::optional<WriteFailure> FileStore::begin_segment(Batch& batch) {
   unfinished_.clear();
   if (auto kept = keep_poisoned_index(*batch.segment); !kept)
     return WriteFailure{kept.take_error(), false, false};
+  // The room for a copy of the larger segment has to be there before its messages are.
+  if (batch.grows) reserve_.replenish(false);
   auto created = log_.create_file(*batch.segment);
   const auto takes_reserve = [&](const auto& result) {
     if (result || result.error().sys_errno != ENOSPC || !batch.makes_room || !reserve_.use())

@@ -6,6 +6,7 @@
 //
 // Messages that are published never get any of the first two.
 //
+// Segments, `reserve` and `room` begin small, and grow with the store.
 // A new segment is at most a sixteenth of the free space, and `room` grows to the size of merged segments, so a copy of
 // any segment fits there. If a quota leaves less than the file system reports, segments shrink, down to 64 KiB. Under a
 // limit, or while less than 128 MiB are free, each sealed segment is cut to its last record. A segment without messages

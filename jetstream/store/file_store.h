@@ -71,7 +71,8 @@ class RevocableFile;
 class SegmentCopy;
 
 struct FileStoreOptions {
-  uint64_t segment_bytes = 32u << 20;  // smaller ones are made where the disk is small
+  uint64_t segment_bytes = 32u << 20;  // smaller ones are made where the disk or the store is small
+  uint64_t first_segment_bytes = 1u << 20;
   // These bound the index of a segment, which is in memory until the segment is sealed.
   uint32_t segment_records = 1u << 17;
   uint64_t index_bytes = 32u << 20;
@@ -229,7 +230,8 @@ class FileStore final : public Store {
   // [any thread] How often long questions have let others have the store.
   uint64_t given_way() const { return mutex_.given_way(); }
   const RecoveryReport& recovery() const { return report_; }
-  uint64_t segment_bytes() const;  // [any thread] of new segments, where the disk has room
+  uint64_t segment_bytes()
+      const;  // [any thread] of new segments, where the disk has room and the store is large
   // Records of sealed segments that are read again, to find damage before somebody needs them.
   // Reads one segment a call; false at the end of a round. [one thread at a time]
   bool scrub();
@@ -256,6 +258,7 @@ class FileStore final : public Store {
     std::shared_ptr<Segment> segment;  // where it is written
     // If it begins the segment:
     bool begins = false;
+    bool grows = false;  // segments are larger from this one on
     std::string checkpoint;
     std::vector<std::shared_ptr<Segment>> given_up;  // segments that the checkpoint does not name
     uint32_t number_before = 0, records_before = 0;
@@ -357,6 +360,9 @@ class FileStore final : public Store {
   int64_t dead_at() const;
   static uint64_t capacity_for(size_t size);  // of the smallest segment that holds such a record
   void plan_segment(Batch& batch, size_t size);
+  // Raises grown_bytes_ to `least`, and to the bytes of all segments with `more` besides. True: new segments are larger now.
+  bool grow_segments(uint64_t least, uint64_t more);
+  uint64_t planned_bytes() const;  // [any thread] of new segments, where the disk has room
   uint64_t next_capacity();
   // After a segment found no room. False: the next would be no smaller.
   bool tighten(uint64_t capacity);
@@ -454,11 +460,12 @@ class FileStore final : public Store {
   std::atomic<bool> waits_for_space_{
       false};  // publishers pause until tidy() has made the folder smaller
   std::atomic<uint64_t> checkpoint_bytes_{0};
-  std::atomic<uint64_t> moved_{0};  // as take_moved() returns it
+  std::atomic<uint64_t> grown_bytes_{options_.first_segment_bytes};  // bounds new segments
+  std::atomic<uint64_t> moved_{0};                                   // as take_moved() returns it
 
   DiskReserve reserve_{
       vfs_,
-      {options_.segment_bytes, options_.disk_limit != nullptr, [this] { return segment_bytes(); },
+      {options_.segment_bytes, options_.disk_limit != nullptr, [this] { return planned_bytes(); },
        [this] { return checkpoint_bytes_.load(); }}};
   DefinitionCopies definitions_{vfs_};
 

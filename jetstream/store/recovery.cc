@@ -390,6 +390,7 @@ void FileStore::settle_files(const std::vector<std::string>& names) {
          name == DefinitionCopies::kFreshName) &&
         !known.contains(name))
       (void)vfs_.remove(name);
+  (void)grow_segments(0, 0);
   reserve_.replenish(true);
 }
 
