@@ -34,6 +34,16 @@ constexpr size_t spare_list_of(size_t memory) {
   return width * 16 + (memory >> width) / (kLargeSlab / 16) % 16;
 }
 
+// The lock is held for a few instructions, and a slab that misses it costs two system calls and its page faults. So a thread
+// tries again for that long. It still does not wait for a holder that has lost its core.
+std::unique_lock<std::mutex> lock_if_quick(std::mutex& mutex) {
+  constexpr int kTries = 64;
+  std::unique_lock lock(mutex, std::defer_lock);
+  for (int tries = 0; tries < kTries && !lock.try_lock(); ++tries) {
+  }
+  return lock;
+}
+
 }  // namespace
 
 struct SlabHome {
@@ -89,7 +99,7 @@ Slab* SlabHome::make(uint32_t capacity, bool* alarm) {
 
 Slab* SlabHome::take_spare(size_t memory) {
   if (memory < kLargeSlab || memory > SlabPool::kMaxSpare) return nullptr;
-  const std::unique_lock lock(mutex, std::try_to_lock);
+  const std::unique_lock lock = lock_if_quick(mutex);
   Slab*& first = spares[spare_list_of(memory)];
   if (!lock.owns_lock() || first == nullptr) return nullptr;
   spare_room += memory;
@@ -99,7 +109,7 @@ Slab* SlabHome::take_spare(size_t memory) {
 bool SlabHome::keep_spare(Slab* slab) {
   const size_t memory = memory_of_slab(slab->capacity);
   if (memory < kLargeSlab) return false;
-  const std::unique_lock lock(mutex, std::try_to_lock);
+  const std::unique_lock lock = lock_if_quick(mutex);
   if (!lock.owns_lock() || memory > spare_room) return false;
   spare_room -= memory;
   slab->foreign.context = std::exchange(spares[spare_list_of(memory)], slab);

@@ -79,6 +79,10 @@ class SpscQueue {
   void pop() {
     PIPIT_ASSERT(popped_ != tail_seen_);
     read_->items[popped_ % kChunk] = T();
+    pop_emptied();
+  }
+  // [consumer] The same for an item that owns nothing. It is not written to, so its cache lines change cores less often.
+  void pop_emptied() {
     if (++popped_ % kChunk == 0) give_back(std::exchange(read_, read_->next));
   }
   // [consumer] Items taken since the last give_room().

@@ -24,8 +24,7 @@ void CallQueue::move_budget(uint64_t from, uint64_t to) {
 }
 
 // A single call larger than the limit passes alone.
-bool CallQueue::fits(size_t size, size_t beyond) const {
-  const uint64_t waiting = bytes();
+bool CallQueue::fits(uint64_t waiting, size_t size, size_t beyond) const {
   if (waiting == 0) return true;
   if (waiting + size > limits_.max_pending + beyond) return false;
   // The first step is free, so that the full queues of other clients do not stop this one.
@@ -34,8 +33,16 @@ bool CallQueue::fits(size_t size, size_t beyond) const {
              budget_->most + static_cast<int64_t>(beyond);
 }
 
+// Each read of taken_bytes_ takes its cache line from the reactor, so an earlier value serves for as long as it suffices.
+bool CallQueue::can_add(size_t size, size_t beyond) {
+  const uint64_t sent = sent_bytes_.load(std::memory_order_relaxed);
+  if (fits(sent - taken_seen_, size, beyond)) return true;
+  taken_seen_ = taken_bytes();
+  return fits(sent - taken_seen_, size, beyond);
+}
+
 bool CallQueue::has_room(size_t size) const {
-  return fits(size + sizeof(Command) + sizeof(Command::Other), 0);
+  return fits(bytes(), size + sizeof(Command) + sizeof(Command::Other), 0);
 }
 
 void CallQueue::push(Command&& command) {
@@ -61,7 +68,7 @@ CallQueue::Put CallQueue::put(const Outgoing& out, std::unique_ptr<Command::Othe
   if (copied) taken.owned = nullptr;
   std::unique_lock lock(mutex_);
   if (sealed_) return Put::over;
-  if (!fits(size, beyond)) return Put::full;
+  if (!can_add(size, beyond)) return Put::full;
   Composed composed = compose(taken, area_, true);
   Command command;
   command.message = composed.message;
@@ -84,7 +91,7 @@ CallQueue::Put CallQueue::put(std::unique_ptr<Command::Other>& other, size_t siz
   size += own_size(other.get());
   const std::lock_guard lock(mutex_);
   if (sealed_) return Put::over;
-  if (!fits(size, 0)) return Put::full;
+  if (!can_add(size, 0)) return Put::full;
   Command command;
   command.size = size;
   command.other = std::move(other);
@@ -112,10 +119,12 @@ void CallQueue::pop() {
   Command* const oldest = queue == nullptr ? nullptr : queue->front();
   PIPIT_ASSERT(oldest != nullptr);
   // Destroyed once the queue is whole again: a callback in it may own this client, and close it.
-  const std::unique_ptr<Command::Other> other = std::move(oldest->other);
+  std::unique_ptr<Command::Other> other;
+  if (oldest->other != nullptr) other = std::move(oldest->other);
+  if (oldest->slab) oldest->slab.reset();
   move_budget(done_bytes_ + oldest->size, done_bytes_);
   done_bytes_ += oldest->size;
-  queue->pop();
+  queue->pop_emptied();
   taken_bytes_.store(done_bytes_, std::memory_order_release);
 }
 

@@ -27,6 +27,7 @@
 #include "server/broker/client_limits.h"
 #include "server/buffers/memory/ledger.h"
 #include "server/buffers/outgoing.h"
+#include "transport/cache_line.h"
 #include "transport/slab.h"
 #include "transport/spsc_queue.h"
 
@@ -174,22 +175,26 @@ class CallQueue {
   static size_t own_size(const Command::Other* other) {
     return sizeof(Command) + (other == nullptr ? 0 : sizeof(Command::Other));
   }
-  bool fits(size_t size, size_t beyond) const;
-  void push(Command&& command);  // under mutex_
+  // `waiting`: bytes in the queue.
+  bool fits(uint64_t waiting, size_t size, size_t beyond) const;
+  bool can_add(size_t size, size_t beyond);  // under mutex_
+  void push(Command&& command);              // under mutex_
   // Adds `to` minus `from` to the budget. Both are rounded down to steps, so most calls cost no atomic operation.
   void move_budget(uint64_t from, uint64_t to);
 
   const ClientLimits& limits_;
   const std::shared_ptr<CallBudget> budget_;
   std::atomic<Queue*> queue_{nullptr};  // made when first needed
-  std::mutex mutex_;                    // I1, of what follows
+
+  alignas(net::kCacheLine) std::mutex mutex_;  // I1, of what follows
   ComposeArea area_;
   const std::byte* shown_ = nullptr;  // the area's slab that the reactor knows
   bool sealed_ = false;
   std::atomic<uint64_t> sent_bytes_{0};  // changed under mutex_
+  uint64_t taken_seen_ = 0;              // an earlier taken_bytes_
 
   // The reactor's.
-  net::SlabRef texts_;
+  alignas(net::kCacheLine) net::SlabRef texts_;
   uint64_t done_bytes_ = 0;
   std::atomic<uint64_t> taken_bytes_{0};  // done_bytes_, for other threads
 };

@@ -332,22 +332,29 @@ Result<void> ClientLink::may_wait(const char* where) const {
 }
 
 void ClientLink::tell(const std::function<void()>& change) {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   change();
-  wake();
+  wake(std::move(lock));
 }
 
-void ClientLink::wake() {
-  for (Waiting* const one : waiting_)
-    if (one->over()) one->changed.notify_one();
+// A woken thread often gets this core at once. If the mutex were still locked, it would have to sleep a second time.
+void ClientLink::wake(std::unique_lock<std::mutex> lock) {
+  std::shared_ptr<std::condition_variable> last;
+  for (const Waiting* const one : waiting_) {
+    if (!one->over()) continue;
+    if (last != nullptr) last->notify_one();
+    last = one->changed;
+  }
+  lock.unlock();
+  if (last != nullptr) last->notify_one();
 }
 
 bool ClientLink::wait_until(std::unique_lock<std::mutex>& lock, Clock::time_point deadline,
                             const std::function<bool()>& over) {
   PIPIT_ASSERT(lock.owns_lock());
-  Waiting self{over, {}};
+  Waiting self{over, std::make_shared<std::condition_variable>()};
   waiting_.push_back(&self);
-  const bool is_over = self.changed.wait_until(lock, deadline, over);
+  const bool is_over = self.changed->wait_until(lock, deadline, over);
   std::erase(waiting_, &self);
   return is_over;
 }
@@ -549,16 +556,14 @@ void ClientLink::end(proto::CloseReason why) {
   closed_.store(true, std::memory_order_seq_cst);
   // Destroyed without the lock: a callback may own this very client.
   std::vector<std::shared_ptr<SubscriptionState>> left;
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   left.swap(changes_);
-  wake();
+  wake(std::move(lock));
 }
 
 void ClientLink::set_running(const void* who) {
   running_.store(who, std::memory_order_seq_cst);  // I2
-  if (waiters_.load(std::memory_order_seq_cst) == 0) return;
-  const std::lock_guard lock(mutex_);
-  wake();
+  if (waiters_.load(std::memory_order_seq_cst) != 0) wake(std::unique_lock(mutex_));
 }
 
 void ClientLink::give_up(const RequestOrder& order, Errc code, const char* text, bool alone) {

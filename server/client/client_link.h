@@ -200,7 +200,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // is woken.
   struct Waiting {
     const std::function<bool()>& over;
-    std::condition_variable changed;
+    std::shared_ptr<std::condition_variable> changed;  // wake() may hold it beyond the wait
   };
 
   Error closed_error(const char* where) const;
@@ -228,7 +228,8 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // Returns the last result of `over`, which is called under mutex_. Requires: `lock` holds mutex_.
   bool wait_until(std::unique_lock<std::mutex>& lock, Clock::time_point deadline,
                   const std::function<bool()>& over);
-  void wake();  // under mutex_
+  // Releases `lock`, which holds mutex_, and wakes the threads whose wait is over.
+  void wake(std::unique_lock<std::mutex> lock);
   void wait_for_callback(const void* who);
   void change(const std::shared_ptr<SubscriptionState>& state);
   // Call this after a publish: if it was a reply to a request, one reply less is allowed.

@@ -104,9 +104,7 @@ bool ClientLink::may_wait_for_room() const {
 }
 
 void ClientLink::made_room() {
-  if (waiters_.fetch_add(0, std::memory_order_acq_rel) == 0) return;  // I3
-  const std::lock_guard lock(mutex_);
-  wake();
+  if (waiters_.fetch_add(0, std::memory_order_acq_rel) != 0) wake(std::unique_lock(mutex_));  // I3
 }
 
 }  // namespace pipit

@@ -98,6 +98,8 @@ class InprocClient final : public Endpoint, public ClientHome {
   void take_rights();
   // inproc_commands.cc. The most commands of other threads that run in a row, so that one client does not hold up the others.
   static constexpr uint64_t kCommandsInRow = 512;
+  // Whether the next row of a burst lets the callbacks of earlier messages run first.
+  bool yields_to_callbacks();
   // Runs the oldest `most` of the queued commands, in a call at home or in a turn.
   void take_commands(bool in_call, uint64_t most = kCommandsInRow);
   // May a call at home publish? It cannot wait, so a full mailbox does not stop it at once.
@@ -135,7 +137,9 @@ class InprocClient final : public Endpoint, public ClientHome {
   size_t ahead_ = 0;      // bytes published while a mailbox was full
   uint64_t pass_ = 0;     // bytes of commands that have shared a pause
   uint64_t commands_run_ = 0;
-  uint64_t portion_end_ = 0;  // Inbox::pushed() after the last portion from late_
+  bool in_burst_ = false;        // the last row of commands was a full one
+  int64_t yields_until_ns_ = 0;  // 0: it has not yielded since that row
+  uint64_t portion_end_ = 0;     // Inbox::pushed() after the last portion from late_
   bool catching_up_ = false;
   bool behind_ = false;  // it has run out of time, and the inbox has not been empty since
   uint64_t next_sid_ = 1;

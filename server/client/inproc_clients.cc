@@ -69,6 +69,10 @@ void InprocClients::make_due(InprocClient& client) {
   due_.push_back(&client);
 }
 
+bool InprocClients::has_callbacks() const {
+  return std::ranges::any_of(due_, [](const InprocClient* client) { return client->waiting(); });
+}
+
 // Of a reactor that is abandoned: nobody is called any more.
 InprocClients::~InprocClients() {
   for (const auto& link : turn_away()) link->calls().seal();

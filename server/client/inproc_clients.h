@@ -48,6 +48,8 @@ class InprocClients final : public LocalClients {
   // What `link` is asked for; its client is made if it has none yet.
   void serve(const std::shared_ptr<ClientLink>& link);
   void make_due(InprocClient& client);
+  // Whether messages wait for the callback of any client that is due.
+  bool has_callbacks() const;
   CallbackPace& pace() { return pace_; }
   LastPurges& last_purges() { return last_purges_; }
 

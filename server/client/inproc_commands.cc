@@ -6,6 +6,8 @@
 
 #include "server/broker/reactor.h"
 #include "server/client/inproc_client.h"
+#include "server/client/inproc_clients.h"
+#include "transport/loop.h"
 
 namespace pipit {
 namespace {
@@ -21,7 +23,7 @@ bool has_burst(ClientLink& link) { return link.calls().bytes() > link.limits().m
 bool InprocClient::run_commands() {
   // Asked first: what was published before it was closed is in the ring then.
   const bool close_asked = link_->close_asked();
-  take_commands(false);
+  if (close_asked || !yields_to_callbacks()) take_commands(false);
   make_changes();
   if (closing_ || pauses().any()) return false;
   if (link_->calls().front() != nullptr) return true;
@@ -31,11 +33,22 @@ bool InprocClient::run_commands() {
   return false;
 }
 
+// A row makes far more callbacks due than run in a row. Without this, a burst would pile up in the inboxes, and leave the
+// processor's caches before it is read. Slow callbacks hold up a row for only a short time.
+bool InprocClient::yields_to_callbacks() {
+  if (!in_burst_ || !InprocClients::of(reactor_).has_callbacks()) return false;
+  const int64_t now_ns = net::Loop::now_ns();
+  if (yields_until_ns_ == 0) yields_until_ns_ = now_ns + CallbackPace::kShortestNs;
+  return now_ns < yields_until_ns_;
+}
+
 // Who asked for them may have seen effects of messages that still wait in the mailbox, so that comes
 // between looking how many there are and running them.
 void InprocClient::take_commands(bool in_call, uint64_t most) {
   CallQueue& calls = link_->calls();
   uint64_t count = std::min(calls.count(), most);
+  in_burst_ = count == kCommandsInRow;
+  yields_until_ns_ = 0;
   if (count > 0 || in_call) reactor_.take_mail();
   if (count == 0) return;
   const auto goes_on = [&] { return !closing_ && (in_call ? may_publish() : !pauses().any()); };

@@ -5,10 +5,10 @@
 namespace pipit {
 
 bool Doorbell::ring(std::shared_ptr<ClientLink> caller) {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   if (shut_) return false;
   callers_.push_back(std::move(caller));
-  if (!paused_) notify();
+  if (!paused_) notify(std::move(lock));
   return true;
 }
 
@@ -18,15 +18,19 @@ void Doorbell::pause() {
 }
 
 void Doorbell::resume() {
-  const std::lock_guard lock(mutex_);
-  if (std::exchange(paused_, false) && !callers_.empty()) notify();
+  std::unique_lock lock(mutex_);
+  if (std::exchange(paused_, false) && !callers_.empty()) notify(std::move(lock));
 }
 
-void Doorbell::notify() {
-  rung_.store(true, std::memory_order_seq_cst);     // I1
-  if (sleeping_.load(std::memory_order_seq_cst) &&  // I1
-      sleeping_.exchange(false, std::memory_order_relaxed))
-    wake_();  // under the lock: shut() waits, and what it wakes outlives that
+// The woken reactor often gets this core at once. If mutex_ were still locked, it would have to sleep a second time.
+void Doorbell::notify(std::unique_lock<std::mutex> lock) {
+  rung_.store(true, std::memory_order_seq_cst);      // I1
+  if (!sleeping_.load(std::memory_order_seq_cst) ||  // I1
+      !sleeping_.exchange(false, std::memory_order_relaxed))
+    return;
+  lock.unlock();
+  const std::lock_guard waking(wake_mutex_);  // shut() waits for it, and the reactor outlives that
+  if (wake_) wake_();
 }
 
 Doorbell::Callers Doorbell::take() {
@@ -43,6 +47,10 @@ bool Doorbell::prepare_sleep() {
 }
 
 Doorbell::Callers Doorbell::shut() {
+  {
+    const std::lock_guard waking(wake_mutex_);
+    wake_ = nullptr;
+  }
   const std::lock_guard lock(mutex_);
   shut_ = true;
   rung_.store(false, std::memory_order_relaxed);

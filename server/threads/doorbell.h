@@ -51,14 +51,16 @@ class Doorbell {
   Callers shut();
 
  private:
-  void notify();  // with the lock
+  // Releases `lock`, which holds mutex_.
+  void notify(std::unique_lock<std::mutex> lock);
 
   std::atomic<std::thread::id> thread_{};
   std::atomic<bool> begun_{false}, rung_{false}, sleeping_{false};
-  std::mutex mutex_;  // of what follows
-  std::function<void()> wake_;
+  std::mutex mutex_;  // of callers_ and the flags
   Callers callers_;
   bool shut_ = false, paused_ = false;
+  std::mutex wake_mutex_;       // the reactor takes it only in shut()
+  std::function<void()> wake_;  // null after shut()
 };
 
 }  // namespace pipit
