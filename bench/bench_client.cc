@@ -22,6 +22,7 @@
 #include <string>
 #include <utility>
 
+#include "bench/must.h"
 #include "pipit/connect.h"
 #include "pipit/jetstream.h"
 #include "pipit/key_value.h"
@@ -36,18 +37,9 @@ constexpr int kRounds = 3, kBatch = 256, kPayloadBytes = 128;
 constexpr std::chrono::milliseconds kPatience{30'000};
 constexpr int kPublishes = 3'000'000, kRequests = 20'000, kStored = 300'000;
 
-void require(bool holds, const char* what) {
-  if (holds) return;
-  (void)std::fprintf(stderr, "bench_client: %s\n", what);
-  std::_Exit(1);
-}
+using bench::must;
+using bench::require;
 void must(natsStatus status) { require(status == NATS_OK, natsStatus_GetText(status)); }
-void must(const pipit::Result<void>& result) { require(result.ok(), result.error().text.c_str()); }
-template <class T>
-T must(pipit::Result<T> result) {
-  if (!result.ok()) require(false, result.error().text.c_str());
-  return std::move(result).value();
-}
 
 // In the child: a server with a responder and a full stream. Writes its port to `socket`, and runs until that is closed.
 void serve(int socket, int stored) {

@@ -33,6 +33,14 @@ if nats_c.found() and get_option('jetstream')
   benches_built += bench_client
 endif
 
+zeromq = dependency('libzmq', required: false, include_type: 'system')
+if zeromq.found()
+  bench_threads = executable('bench_threads', 'bench_threads.cc', include_directories: build_root,
+    dependencies: [server, zeromq, threads])
+  benchmark('bench_threads', bench_threads, timeout: 300)
+  benches_built += bench_threads
+endif
+
 load_tls = dependency('openssl', version: '>=3.0', required: false)
 if zlib.found() and load_tls.found()
   pipit_load = executable('pipit_load', 'load_api.cc', 'load_consume.cc', 'load_delay.cc', 'load_device.cc',

@@ -4,7 +4,8 @@
 // Callbacks take turns in small batches, and are bounded in number each turn together with the calls of
 // other threads. So neither two clients that answer each other for ever nor a thread that publishes without
 // a pause stop the reactor or another client. Before the callbacks, the reactor runs the oldest queued calls
-// of each client, at most InprocClient::kCommandsInRow. Reactor's thread only.
+// of each client, at most InprocClient::kCommandsInRow. In a burst of more, each further row waits for the callbacks that
+// are due, but for at most a millisecond. Reactor's thread only.
 //
 // Order is the same as for clients on a socket: earlier mail for other reactors becomes visible before callbacks run,
 // and the reactor takes its mail before it runs calls.

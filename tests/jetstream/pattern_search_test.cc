@@ -116,7 +116,7 @@ struct FileChat : StoreFixture {
   explicit FileChat(uint32_t segment_records, size_t cache_bytes = 4U << 20) {
     store.reset();
     put_back(vfs, {});
-    options.segment_bytes = 4U << 20;
+    options.segment_bytes = options.first_segment_bytes = 4U << 20;
     options.segment_records = segment_records;
     options.cache_bytes = cache_bytes;
     open();

@@ -441,6 +441,26 @@ TEST_CASE("two clients that answer each other for ever leave the others their tu
   CHECK(world.server->timeout() == milliseconds(0));
 }
 
+TEST_CASE("a burst of another thread arrives in order while other callbacks never end") {
+  constexpr size_t kBurst = 3000;
+  World world;
+  auto busy = world.client(), sender = world.client(), receiver = world.client();
+  const Subscription again = subscribed(
+      *busy, "again", [&](const MessageView&) { (void)busy->publish("again", "").ok(); });
+  REQUIRE(busy->publish("again", "").ok());
+  Seen seen;
+  const Subscription sub = subscribed(*receiver, "burst", seen.callback());
+  std::vector<std::string> sent;
+  std::thread([&] {
+    while (sent.size() < kBurst &&
+           sender->publish("burst", sent.emplace_back(std::to_string(sent.size()))).ok()) {
+    }
+  }).join();
+  REQUIRE(sent.size() == kBurst);
+  world.run_until([&] { return seen.payloads.size() == kBurst; });
+  CHECK(seen.payloads == sent);
+}
+
 TEST_CASE("messages are kept beyond their callback, small and large") {
   World world;
   auto client = world.client();

@@ -32,6 +32,7 @@ class Simulation final : public StoreListener {
     vfs_.lie = lie;
     options_.segment_bytes = (64u << 10) + below(4) * (32u << 10);
     options_.segment_records = static_cast<uint32_t>(20 + below(400));
+    if (seed % 3 == 1) options_.first_segment_bytes = 64u << 10;
     options_.cache_bytes = 32u << 10;
     options_.batch_bytes = 2000 + below(20'000);
     options_.sync_always = below(5) != 0;

@@ -519,7 +519,7 @@ TEST_CASE("a store begins, goes on and starts again with less than a segment of 
   f.make({});
   REQUIRE(f.append("a").ok());
   f.settle();
-  f.options.segment_bytes = 32u << 20;
+  f.options.segment_bytes = f.options.first_segment_bytes = 32u << 20;
   f.vfs.capacity = uint64_t{1} << 40;
   const auto appends = [&f] {
     f.listener.errors.clear();

@@ -68,7 +68,7 @@ struct Filled : StoreFixture {
 
 uint64_t bytes_for_ten(const Shape& shape) {
   Filled filled;
-  filled.options.segment_bytes = 4U << 20;
+  filled.options.segment_bytes = filled.options.first_segment_bytes = 4U << 20;
   filled.options.sync_always = false;
   REQUIRE(filled.store->close().ok());
   filled.open();

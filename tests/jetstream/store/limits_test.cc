@@ -26,7 +26,7 @@ struct Limited : StoreFixture {
 
   ~Limited() { store.reset(); }  // before `counting`
   Limited() {
-    options.segment_bytes = 4 * kMegabyte;
+    options.segment_bytes = options.first_segment_bytes = 4 * kMegabyte;
     options.sync_always = false;
   }
   // As after a kill, with the options as they are now.
@@ -266,6 +266,45 @@ TEST_CASE_FIXTURE(
   CHECK(messages() == kept);
   disk_limit = int64_t{1} << 30;
   CHECK(store->segment_bytes() == options.segment_bytes);
+}
+
+struct Growing : Limited {
+  Growing() {
+    store.reset();
+    put_back(vfs, {});
+    options = {};
+    vfs.capacity = 200 * kMegabyte;  // so small that the store keeps room for a copy
+    REQUIRE(restart().ok());
+  }
+  uint64_t largest_segment() {
+    uint64_t bytes = 0;
+    for (const std::string& name : vfs.names())
+      if (name.ends_with(".seg")) bytes = std::max<uint64_t>(bytes, vfs.bytes(name).size());
+    return bytes;
+  }
+};
+
+TEST_CASE_FIXTURE(Growing, "the folder grows with the store, and room for a copy comes first") {
+  make({});
+  fill(500, 100);
+  CHECK(folder_bytes() < 3 * kMegabyte);
+  REQUIRE(restart().ok());
+  CHECK(folder_bytes() < 3 * kMegabyte);
+  // Nothing tidies meanwhile, as when the disk fills within a second.
+  for (int round = 0; round < 8; ++round) {
+    fill(10, 100'000);
+    CHECK(vfs.bytes("room").size() >= largest_segment());
+  }
+  CHECK(largest_segment() >= 8 * kMegabyte);
+  REQUIRE(restart().ok());
+  CHECK(vfs.bytes("room").size() >= 7 * kMegabyte);
+  CHECK(messages() == 580);
+}
+
+TEST_CASE_FIXTURE(Growing, "segments also grow while a stream stays small") {
+  make({.max_bytes = 300'000});
+  fill(80, 100'000);
+  CHECK(largest_segment() >= 8 * kMegabyte);
 }
 
 }  // namespace

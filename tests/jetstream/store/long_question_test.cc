@@ -72,7 +72,7 @@ struct Questions {
 };
 
 TEST_CASE_FIXTURE(StoreFixture, "a question to the segment that is written gives way to others") {
-  options.segment_bytes = 32u << 20;
+  options.segment_bytes = options.first_segment_bytes = 32u << 20;
   open();
   make({});
   Questions questions{*store, id, [this] { return store->given_way(); }};

@@ -92,7 +92,7 @@ TEST_CASE_FIXTURE(StoreFixture, "a filter with a prefix gets no other answers th
     store.reset();
     vfs.kill();
     for (const std::string& name : vfs.names()) REQUIRE(vfs.remove(name).ok());
-    options.segment_bytes = segment_bytes;
+    options.segment_bytes = options.first_segment_bytes = segment_bytes;
     open();
     make({});
     std::mt19937_64 random(segment_bytes);
@@ -143,7 +143,7 @@ TEST_CASE_FIXTURE(StoreFixture, "a filter that takes whatever begins so is not a
 
 TEST_CASE_FIXTURE(StoreFixture,
                   "of many subjects only those are looked at that begin as they should") {
-  options.segment_bytes = 4u << 20;
+  options.segment_bytes = options.first_segment_bytes = 4u << 20;
   open();
   make({});
   for (int i = 0; i < 60'000; ++i) {
