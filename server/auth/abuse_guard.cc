@@ -157,19 +157,20 @@ std::shared_ptr<RateBucket> AbuseGuard::bucket_of(const std::string& user, int64
   return rate_of(user, now_ns).bucket;
 }
 
-int64_t AbuseGuard::history_wait_ns(const std::string& user, const RateLimits& limits,
-                                    const HistoryRange& range, int64_t now_ns) {
+int64_t AbuseGuard::history_wait_ns(const std::string& user, const HistoryRange& range,
+                                    int64_t now_ns) {
   const std::lock_guard lock(users_mutex_);
   const auto found = users_.find(user);
-  return found == users_.end() ? 0 : found->second.history.wait_ns(limits, range, now_ns);
+  return found == users_.end() ? 0 : found->second.history.wait_ns(range, now_ns);
 }
 
-void AbuseGuard::count_history(const std::string& user, const HistoryRange& range, size_t messages,
-                               size_t bytes, int64_t now_ns) {
+void AbuseGuard::count_history(const std::string& user, const RateLimits& limits,
+                               const HistoryRange& range, size_t messages, size_t bytes,
+                               int64_t now_ns) {
   const std::lock_guard lock(users_mutex_);
   HistoryAllowance& history = rate_of(user, now_ns).history;
   const size_t before = history.heap_bytes();
-  history.count(range, messages, bytes, now_ns);
+  history.count(limits, range, messages, bytes, now_ns);
   users_memory_.add(history.heap_bytes());
   users_memory_.remove(before);
 }

@@ -60,7 +60,7 @@ class AbuseGuard {
  public:
   // Addresses without a connection whose failures are remembered; beyond that the oldest are forgotten.
   static constexpr size_t kMaxIdle = 65536;
-  enum class Limit : uint8_t { connections, logins, rate, handshakes, origins };
+  enum class Limit : uint8_t { connections, logins, rate, handshakes, origins, history };
   // The memory for the rates of users without a client. Under a memory limit it is a 128th of that, if this is less.
   static constexpr size_t kMaxIdleRateBytes = size_t{8} << 20;
 
@@ -81,10 +81,9 @@ class AbuseGuard {
   // until it is full again, or there is no room.
   std::shared_ptr<RateBucket> bucket_of(const std::string& user, int64_t now_ns);
   // These two are those of the user's HistoryAllowance.
-  int64_t history_wait_ns(const std::string& user, const RateLimits& limits,
-                          const HistoryRange& range, int64_t now_ns);
-  void count_history(const std::string& user, const HistoryRange& range, size_t messages,
-                     size_t bytes, int64_t now_ns);
+  int64_t history_wait_ns(const std::string& user, const HistoryRange& range, int64_t now_ns);
+  void count_history(const std::string& user, const RateLimits& limits, const HistoryRange& range,
+                     size_t messages, size_t bytes, int64_t now_ns);
 
   // A limit was met. Returns what to log: how often since the last line, or 0: nothing, as there was
   // one a moment ago.
@@ -139,7 +138,7 @@ class AbuseGuard {
   uint64_t sweep_at_bytes_ = 0;
   std::mutex handshakes_mutex_;
   std::map<std::pair<ConfigBlock, uint16_t>, Second> handshakes_;  // by port
-  std::array<Met, 5> met_;
+  std::array<Met, 6> met_;
 };
 
 }  // namespace pipit

@@ -7,10 +7,12 @@
 namespace pipit {
 namespace {
 
-bool is_used_up(uint64_t used, int64_t per_second, uint64_t least) {
-  constexpr uint64_t kPeriodSeconds = HistoryAllowance::kPeriodNs / kNsPerSecond;
-  return per_second > 0 && used >= least &&
-         used / kPeriodSeconds >= static_cast<uint64_t>(per_second);
+// The time in which the allowance regains `used` messages or bytes.
+double refill_ns(size_t used, int64_t per_second, uint64_t least) {
+  constexpr double kPeriodSeconds = static_cast<double>(HistoryAllowance::kPeriodNs) / kNsPerSecond;
+  if (per_second <= 0) return 0;
+  return static_cast<double>(used) * kNsPerSecond /
+         std::max(static_cast<double>(per_second), static_cast<double>(least) / kPeriodSeconds);
 }
 
 }  // namespace
@@ -24,22 +26,24 @@ bool HistoryAllowance::is_repeated(const HistoryRange& range) const {
          });
 }
 
-int64_t HistoryAllowance::wait_ns(const RateLimits& limits, const HistoryRange& range,
-                                  int64_t now_ns) const {
-  const bool is_spent = is_used_up(messages_, limits.msgs, kLeastMessages) ||
-                        is_used_up(bytes_, limits.bytes, kLeastBytes);
-  return is_spent && is_in_use(now_ns) && is_repeated(range) ? ends_ns_ - now_ns : 0;
+// In the next period nothing counts as repeated.
+int64_t HistoryAllowance::wait_ns(const HistoryRange& range, int64_t now_ns) const {
+  const int64_t until_ns = std::min(full_at_ns_ - kPeriodNs, ends_ns_);
+  return until_ns > now_ns && is_repeated(range) ? until_ns - now_ns : 0;
 }
 
-void HistoryAllowance::count(const HistoryRange& range, size_t messages, size_t bytes,
-                             int64_t now_ns) {
-  if (!is_in_use(now_ns)) {
-    *this = {};
+void HistoryAllowance::count(const RateLimits& limits, const HistoryRange& range, size_t messages,
+                             size_t bytes, int64_t now_ns) {
+  if (now_ns >= ends_ns_) {
+    sent_.clear();
     ends_ns_ = now_ns + kPeriodNs;
   }
   if (is_repeated(range)) {
-    messages_ += messages;
-    bytes_ += bytes;
+    const double cost_ns = std::max(refill_ns(messages, limits.msgs, kLeastMessages),
+                                    refill_ns(bytes, limits.bytes, kLeastBytes));
+    // The debt beyond the allowance is that of one period at most.
+    full_at_ns_ = std::min(std::max(full_at_ns_, now_ns) + static_cast<int64_t>(cost_ns),
+                           now_ns + 2 * kPeriodNs);
   }
   // Workers that share a consumer each get scattered messages, so a full table closes gaps.
   const bool is_full = sent_.size() == kMaxRanges;

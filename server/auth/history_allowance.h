@@ -1,8 +1,8 @@
 // HistoryAllowance: bounds how much history one limited user gets again.
 //
 // It remembers which sequences of which subjects the user was sent in the present period. Other messages are free, so a
-// first read, scrolling back and catching up are never slowed. Repeated ones count, and beyond the allowance they wait for
-// the next period. It knows no threads and no clock.
+// first read, scrolling back and catching up are never slowed. Repeated ones use up an allowance, which fills again evenly
+// within a period. Beyond it they flow at that pace. It knows no threads and no clock.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -29,20 +29,21 @@ class HistoryAllowance {
   static constexpr size_t kMaxRanges = 256;
 
   // The nanoseconds until `range` may be sent; 0: now.
-  int64_t wait_ns(const RateLimits& limits, const HistoryRange& range, int64_t now_ns) const;
+  int64_t wait_ns(const HistoryRange& range, int64_t now_ns) const;
   // `range` was sent, and had this many messages and bytes.
-  void count(const HistoryRange& range, size_t messages, size_t bytes, int64_t now_ns);
+  void count(const RateLimits& limits, const HistoryRange& range, size_t messages, size_t bytes,
+             int64_t now_ns);
 
   // False: it remembers nothing that matters any more.
-  bool is_in_use(int64_t now_ns) const { return now_ns < ends_ns_; }
+  bool is_in_use(int64_t now_ns) const { return now_ns < ends_ns_ || now_ns < full_at_ns_; }
   size_t heap_bytes() const { return sent_.capacity() * sizeof(HistoryRange); }
 
  private:
   bool is_repeated(const HistoryRange& range) const;
 
   std::vector<HistoryRange> sent_;
-  uint64_t messages_ = 0, bytes_ = 0;  // that were repeated
-  int64_t ends_ns_ = 0;                // of the period
+  int64_t full_at_ns_ = 0;  // when the whole allowance is available again
+  int64_t ends_ns_ = 0;     // of the period
 };
 
 }  // namespace pipit

@@ -56,8 +56,8 @@ int64_t charge_history(const Broker& broker, const proto::Permit& permit, const 
   AbuseGuard& guard = Logins::of(broker).abuse;
   const std::string key = key_of_payer(permit);
   const int64_t now_ns = net::Loop::now_ns();
-  const int64_t wait_ns = guard.history_wait_ns(key, limits, range, now_ns);
-  guard.count_history(key, range, 1, bytes, now_ns);
+  const int64_t wait_ns = guard.history_wait_ns(key, range, now_ns);
+  guard.count_history(key, limits, range, 1, bytes, now_ns);
   return wait_ns;
 }
 

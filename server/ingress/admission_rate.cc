@@ -138,16 +138,16 @@ std::optional<int64_t> Admission::book(size_t messages, size_t bytes) {
 int64_t Admission::history_wait_ns(const HistoryRange& range) {
   if (!has_rate()) return 0;
   const int64_t wait_ns =
-      Logins::of(client_.broker_)
-          .abuse.history_wait_ns(history_key(), limits_->rates, range, reactor().now_ns());
-  if (wait_ns != 0) log_limit(AbuseGuard::Limit::rate);
+      Logins::of(client_.broker_).abuse.history_wait_ns(history_key(), range, reactor().now_ns());
+  if (wait_ns != 0) log_limit(AbuseGuard::Limit::history);
   return wait_ns;
 }
 
 void Admission::count_history(const HistoryRange& range, size_t messages, size_t bytes) {
   if (has_rate())
     Logins::of(client_.broker_)
-        .abuse.count_history(history_key(), range, messages, bytes, reactor().now_ns());
+        .abuse.count_history(history_key(), limits_->rates, range, messages, bytes,
+                             reactor().now_ns());
 }
 
 }  // namespace pipit

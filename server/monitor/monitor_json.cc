@@ -72,13 +72,15 @@ void write_certificate_end(DocumentWriter& w, const Listeners& listeners, WayIn 
 void write_abuse(DocumentWriter& w, const Broker& broker, const Settings& now) {
   using Limit = AbuseGuard::Limit;
   const bool rates = now.users.limit_rates() || Logins::of(broker).abuse.counted(Limit::rate) > 0 ||
+                     Logins::of(broker).abuse.counted(Limit::history) > 0 ||
                      RateLimits::merged({}, now.options, kNatsTcp).any() ||
                      RateLimits::merged({}, now.options, kNatsWebsocket).any();
   if (!rates && !limits_addresses(now.options)) return;
   w.key("limits_met").begin_object();
   w.field("connections_per_address", Logins::of(broker).abuse.counted(Limit::connections));
   w.field("failed_logins", Logins::of(broker).abuse.counted(Limit::logins));
-  w.field("publish_rate", Logins::of(broker).abuse.counted(Limit::rate)).end_object();
+  w.field("publish_rate", Logins::of(broker).abuse.counted(Limit::rate));
+  w.field("repeated_history", Logins::of(broker).abuse.counted(Limit::history)).end_object();
 }
 
 double as_seconds(int64_t ns) { return static_cast<double>(ns) / 1e9; }

@@ -71,8 +71,8 @@ def backend_of(server):
     return backend
 
 
-def times_met(server):
-    return server.json("/varz")["limits_met"]["publish_rate"]
+def times_met(server, limit="publish_rate"):
+    return server.json("/varz")["limits_met"][limit]
 
 
 def publish_by(way, server, subject, text, **claims):
@@ -258,20 +258,30 @@ def fill_with_history(backend):
 def new_consumers_get_history_again_only_within_the_allowance(kind):
     def watch(name, subject, count):
         add_consumer(ann, name, deliver_subject="_INBOX.watch", filter_subject=subject)
-        equal([ann.next().subject.decode() for _ in range(count)], [subject] * count)
+        for _ in range(count):
+            next_on(subject)
+
+    def next_on(subject):
+        while (message := ann.next()).subject != subject.encode():
+            equal(message.subject, b"chat.a")  # of the late consumer
+        return message
 
     with running("max_bytes_per_second: 10000") as server:
         backend, ann = backend_of(server), limited(server, kind)
         fill_with_history(backend)
         ann.subscribe("_INBOX.watch")
-        for name in ("first", "second", "third"):
+        ann.subscribe("_INBOX.late", 3)
+        watch("first", "chat.a", 4)
+        began = time.monotonic()
+        for name in ("second", "third"):
             watch(name, "chat.a", 4)
-        watch("late", "chat.a", 1)
+        add_consumer(ann, "late", deliver_subject="_INBOX.late", filter_subject="chat.a")
         for name in "bcd":  # a first read is free
             watch(name, f"chat.{name}", 4)
-        equal(deliveries(backend, "late"), 1)
+        # The allowance regains one of these messages in 3.8 s. A consumer learns of the debt by its next message.
+        check(deliveries(backend, "late") <= 2 + (time.monotonic() - began) / 3.8)
         backend.request("chat.b", "live")
-        equal(ann.next().data, b"live")
+        equal(next_on("chat.b").data, b"live")
 
 
 @case("reply", "plain", "guest")
@@ -288,7 +298,8 @@ def batches_of_direct_gets_are_repeated_only_within_the_allowance(kind):
     with running("max_bytes_per_second: 10000", "no_auth_user: guest") as server:
         backend, ann = backend_of(server), limited(server, kind)
         fill_with_history(backend)
-        equal([status_of(ann, "chat.a") for _ in range(4)], [b"204", b"204", b"204", b"429"])
+        equal([status_of(ann, "chat.a") for _ in range(3)], [b"204"] * 3)
+        wait_until(lambda: status_of(ann, "chat.a") == b"429")
         equal(status_of(ann, "chat.b"), b"204")
         equal(status_of(limited(server, kind), "chat.a"), b"204" if kind == "guest" else b"429")  # guests have a rate each
         equal(status_of(backend, "chat.a"), b"204")
@@ -344,10 +355,14 @@ def a_page_with_30_rooms_does_not_notice_and_a_loop_does():
         backend.request("chat.other", "hello")
         for _ in range(5):
             page = open_page()
+        equal(times_met(server, "repeated_history"), 0)
+        wait_until(lambda: b'"code":429' in page.request("$PIPIT.BEFORE.9999.50.chat.0").data)
+        server.wait_log("reads the same history again")
+        # Beyond the allowance, the rooms follow one another.
+        for room in range(2, 5):
+            page.subscribe(f"$PIPIT.LAST.50.chat.{room}", 50 + room)
+        equal(len({page.next().subject for _ in range(3 * 50)}), 3)
         equal(times_met(server), 0)
-        equal(json.loads(page.request("$PIPIT.BEFORE.9999.50.chat.0").data)["error"]["code"], 429)
-        page.subscribe("$PIPIT.LAST.50.chat.0", 40)
-        wait_until(lambda: times_met(server) == 2)
         page.subscribe("$PIPIT.LAST.50.chat.other", 41)
         equal(page.next().subject, b"chat.other")
         backend.request("chat.1", "live")

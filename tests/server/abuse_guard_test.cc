@@ -148,7 +148,7 @@ TEST_CASE("rates of users without a client are charged to the ledger, and bounde
   uint64_t most = 0;
   for (int i = 0; i < 5000; ++i) {
     guard.bucket_of(std::to_string(i), 0)->take({1, 0}, 0, 0);
-    guard.count_history(std::to_string(i), {1, 1, 50}, 50, 5000, 0);
+    guard.count_history(std::to_string(i), {1, 0}, {1, 1, 50}, 50, 5000, 0);
     most = std::max(most, charged());
   }
   CHECK(most >= kLimit / 256);
@@ -161,25 +161,50 @@ TEST_CASE("rates of users without a client are charged to the ledger, and bounde
   CHECK(guard.bucket_of("ann", 5000 * kNsPerSecond) == connected);
 }
 
-TEST_CASE("only history that is read again counts, and waits for the next period") {
+TEST_CASE("only history that is read again counts") {
   constexpr size_t kMany = HistoryAllowance::kLeastMessages;
+  constexpr int64_t kPeriodNs = HistoryAllowance::kPeriodNs;
   const RateLimits limits{10, 0};
   HistoryAllowance allowance;
-  allowance.count({1, 1000, 99'999}, 99'000, 0, 0);
-  CHECK(allowance.wait_ns(limits, {1, 2000, 2050}, 1) == 0);
-  allowance.count({1, 2000, 7999}, kMany, 0, 1);
-  CHECK(allowance.wait_ns(limits, {1, 2000, 2050}, 2) == HistoryAllowance::kPeriodNs - 2);
-  CHECK(allowance.wait_ns({1000, 0}, {1, 2000, 2050}, 2) == 0);
+  allowance.count(limits, {1, 1000, 99'999}, 99'000, 0, 0);
+  CHECK(allowance.wait_ns({1, 2000, 2050}, 1) == 0);
+  HistoryAllowance of_higher_rate = allowance;
+  of_higher_rate.count({1000, 0}, {1, 2000, 19'999}, 3 * kMany, 0, 1);
+  CHECK(of_higher_rate.wait_ns({1, 2000, 2050}, 2) == 0);
+  allowance.count(limits, {1, 2000, 19'999}, 3 * kMany, 0, 1);
+  CHECK(allowance.wait_ns({1, 2000, 2050}, 2) == kPeriodNs - 2);
   for (const HistoryRange& fresh :
        {HistoryRange{1, 950, 999}, {1, 100'000, 100'050}, {2, 2000, 2050}})
-    CHECK(allowance.wait_ns(limits, fresh, 2) == 0);
+    CHECK(allowance.wait_ns(fresh, 2) == 0);
   // Ever new subjects are no way around it.
   for (uint64_t subject = 2; subject <= HistoryAllowance::kMaxRanges; ++subject)
-    allowance.count({subject, 1, 1}, 1, 0, 2);
-  CHECK(allowance.wait_ns(limits, {0, 1, 1}, 2) > 0);
-  CHECK(allowance.wait_ns(limits, {1, 2000, 2050}, HistoryAllowance::kPeriodNs) == 0);
-  allowance.count({1, 2000, 2050}, 51, 0, HistoryAllowance::kPeriodNs);
-  CHECK(allowance.wait_ns(limits, {1, 2000, 2050}, HistoryAllowance::kPeriodNs + 1) == 0);
+    allowance.count(limits, {subject, 1, 1}, 1, 0, 2);
+  CHECK(allowance.wait_ns({0, 1, 1}, 2) > 0);
+  CHECK(allowance.wait_ns({1, 2000, 2050}, kPeriodNs) == 0);
+  allowance.count(limits, {1, 2000, 2050}, 51, 0, kPeriodNs);
+  CHECK(allowance.wait_ns({1, 2000, 2050}, kPeriodNs + 1) == 0);
+}
+
+TEST_CASE("beyond the allowance a page gets its rooms evenly, also across periods") {
+  constexpr int64_t kRoomNs = kNsPerSecond / 4;  // 50 of 6,000 messages in 30 s
+  HistoryAllowance allowance;
+  int64_t now_ns = kNsPerSecond;
+  const auto reload = [&] {
+    int64_t longest_ns = 0;
+    for (uint64_t room = 0; room < 30; ++room) {
+      const int64_t wait_ns = allowance.wait_ns({room, 1, 50}, now_ns);
+      longest_ns = std::max(longest_ns, wait_ns);
+      allowance.count({100, 0}, {room, 1, 50}, 50, 5000, now_ns += wait_ns);
+    }
+    return longest_ns;
+  };
+  for (int i = 0; i < 5; ++i) CHECK(reload() == 0);
+  CHECK(reload() == kRoomNs);
+  CHECK(now_ns == kNsPerSecond + 29 * kRoomNs);
+  for (int i = 0; i < 20; ++i) CHECK(reload() <= kRoomNs);
+  CHECK(now_ns > 4 * HistoryAllowance::kPeriodNs);
+  now_ns += 2 * HistoryAllowance::kPeriodNs;
+  CHECK_FALSE(allowance.is_in_use(now_ns));
 }
 
 }  // namespace abuse_guard_test

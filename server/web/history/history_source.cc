@@ -328,7 +328,9 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
     if (wait_ns > 0 || !client.has_room(next->size())) {
       reader.position = next->seq() - 1;
       reader.step = wait_ns > 0 ? Step::paced : Step::blocked;
-      if (wait_ns > 0) reactor_.timers().arm(reader, reactor_.after(wait_ns));
+      // Each reader of the user that wakes up reads the store again, even if it then has to wait further.
+      if (wait_ns > 0)
+        reactor_.timers().arm(reader, reactor_.after(std::max(wait_ns, kNsPerSecond)));
       break;
     }
     bytes += next->size();
