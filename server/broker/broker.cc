@@ -78,6 +78,7 @@ void Broker::change_settings(Options now) {
   configure_accounts(before->options.account_options, made->options.account_options);
   accounts.guard_senders(SenderAccounts::of(made->options));
   made->login_version = before->login_version + (made->same_logins(*before) ? 0 : 1);
+  made->note_changes(*before);
   build_infos(*made);
   log.change(made->options);
   {

@@ -1,6 +1,7 @@
 #include "server/broker/settings.h"
 
 #include <algorithm>
+#include <functional>
 #include <numeric>
 #include <optional>
 #include <utility>
@@ -9,6 +10,7 @@
 #include "server/accounts/account.h"
 #include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
+#include "server/config/reload_check.h"
 
 namespace pipit {
 namespace {
@@ -193,6 +195,36 @@ bool Settings::same_logins(const Settings& other) const {
          // Users of an OpenID provider may have the default permissions of their account.
          (options.authorization.openid.empty() ||
           options.account_options == theirs.account_options);
+}
+
+size_t Settings::bit_of(std::string_view name) {
+  return std::hash<std::string_view>()(name.empty() ? Accounts::kGlobal : name) % kNameBits;
+}
+
+void Settings::note_changes(const Settings& before) {
+  reloads_ = before.reloads_ + 1;
+  // An auth callout may have been asked about another user than the one that it has granted.
+  changes_names_only_ = users.empty() == before.users.empty() && !options.auth_callout.enabled() &&
+                        differ_in_users_only(before.options, options);
+  if (!changes_names_only_) return;
+  for (const User& was : before.options.authorization.users)
+    if (const User* const now = users.find_login(login_name(was)); now == nullptr || *now != was)
+      changed_names_[bit_of(login_name(was))] = true;
+  for (const std::string& name : before.options.accounts)
+    if (!has_account(name)) changed_names_[bit_of(name)] = true;
+  for (const Settings* const one : {&before, &std::as_const(*this)})
+    for (const AccountOptions& account : one->options.account_options) {
+      const AccountOptions* const other =
+          (one == this ? before : *this).options_of_account(account.name);
+      if (other == nullptr || *other != account) changed_names_[bit_of(account.name)] = true;
+    }
+}
+
+// A reactor may skip the settings of a reload that another one follows at once.
+bool Settings::is_unchanged_for(const Settings& before, std::string_view user,
+                                std::string_view account) const {
+  return changes_names_only_ && reloads_ == before.reloads_ + 1 && !changed_names_[bit_of(user)] &&
+         !changed_names_[bit_of(account)];
 }
 
 proto::Info Settings::info(WayIn way) const {

@@ -1,6 +1,8 @@
 // Settings: the options that hold now, and what follows from them. Immutable: a reload makes new
 // ones.
 #pragma once
+#include <bitset>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -59,6 +61,12 @@ struct Settings {
   }
   // True if every login has the same result with `other`.
   bool same_logins(const Settings& other) const;
+  // Call it once, on the settings that replace `before`. Its time grows with the users and accounts.
+  void note_changes(const Settings& before);
+  // True if the change from `before` to these settings certainly changes nothing for a client that has logged in as this user
+  // of this account, unless its certificate has named it.
+  bool is_unchanged_for(const Settings& before, std::string_view user,
+                        std::string_view account) const;
   // The address of the client itself. `socket_host` is that of its socket or PROXY header. `info` may be null.
   std::string_view client_host(const std::string& socket_host, const PeerInfo* info) const {
     const bool named = info != nullptr && !info->forwarded_for.empty();
@@ -93,6 +101,15 @@ struct Settings {
   uint32_t login_version = 0;  // another one with each reload that changes authorization
   int64_t since_wall_ns = 0;   // Unix time
   proto::Info tcp_info, ws_info;
+
+ private:
+  static constexpr size_t kNameBits = 1 << 15;
+  static size_t bit_of(std::string_view name);
+
+  uint32_t reloads_ = 0;  // that came before these settings
+  bool changes_names_only_ = false;
+  // The users and accounts that the reload has changed or removed, by a hash of their names. Others may share a bit.
+  std::bitset<kNameBits> changed_names_;
 };
 
 // A copy without users and accounts, of which there may be 100,000: those are in Settings. `all` is as

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <type_traits>
+#include <vector>
 
 #include "pipit/options.h"
 #include "server/config/config_origins.h"
@@ -50,6 +51,26 @@ const auto& spokesman(const OperatorOptions& operators) {
 }
 const auto& spokesman(const JetStreamOptions& jetstream) { return jetstream.enabled; }
 
+template <class T, class... Others>
+constexpr bool kIsAnyOf = (std::same_as<T, Others> || ...);
+
+// `before` is a field of `was`. Every field is compared, also a new one, unless it is named here or is a callback.
+template <class T>
+bool is_same_for_clients([[maybe_unused]] const Options& was, const T& before, const T& after) {
+  if constexpr (kIsAnyOf<T, Authorization, JetStreamOptions, std::vector<User>,
+                         std::vector<AccountOptions>, decltype(Options::origins)> ||
+                !std::equality_comparable<T>)
+    return true;
+  else if constexpr (std::same_as<T, std::string>)
+    return &before == &was.config_digest || before == after;
+  else if constexpr (std::same_as<T, std::vector<std::string>>)
+    return &before == &was.accounts || before == after;
+  else if constexpr (std::same_as<T, OperatorOptions>)
+    return before.pinned_accounts == after.pinned_accounts;  // JWTs of accounts apply by themselves
+  else
+    return before == after;
+}
+
 }  // namespace
 
 std::string unreloadable(const Options& was, const Options& now) {
@@ -81,6 +102,16 @@ std::string unreloadable(const Options& was, const Options& now) {
   if (names.empty()) return names;
   // What is only missing now is missing where it stood.
   return error_at(place != nullptr ? place : former, "a running server cannot change " + names);
+}
+
+bool differ_in_users_only(const Options& was, const Options& now) {
+  const auto same_fields = [&was]<class T>(const T& before, const T& after) {
+    constexpr auto kTable = option_fields::kTableFor<T>;
+    return kTable([&](const auto&... field) {
+      return (is_same_for_clients(was, before.*field.member, after.*field.member) && ...);
+    });
+  };
+  return same_fields(was, now) && same_fields(was.authorization, now.authorization);
 }
 
 }  // namespace pipit

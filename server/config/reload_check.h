@@ -1,4 +1,4 @@
-// Finds the changes of options that a running server refuses. option_fields.h lists them.
+// Compares the options before and after a reload. option_fields.h lists the changes that a running server refuses.
 #pragma once
 #include <string>
 
@@ -9,5 +9,8 @@ namespace pipit {
 // An error that names the fields of `now` that differ from `was` and that a running server cannot
 // change, as Options calls them, and where a configuration says them; empty: there are none.
 std::string unreloadable(const Options& was, const Options& now);
+
+// True if only the lists of users and accounts, the options of accounts, or fields that concern no open connection differ.
+bool differ_in_users_only(const Options& was, const Options& now);
 
 }  // namespace pipit

@@ -568,6 +568,10 @@ void Admission::on_account_changed() {
 void Admission::on_reload(const Settings& before) {
   if (!is_open_) return;
   const Settings& now = settings();
+  // All clients of a reactor take the settings in one turn, so that a lost right ends at one point. Most need no work.
+  if (client_.accepted_ && client_.is_client() && !now.mapped(client_.way_) &&
+      now.is_unchanged_for(before, client_.details().user, client_.account().name))
+    return;
   if (!client_.awaits_proxy_header()) count_address();
   if (!now.trusts_proxy(client_.peer_info().proxy)) {
     log_denial(kProxyNotTrusted);
