@@ -50,6 +50,7 @@ void ReactorLoop::run() {
 
 void ReactorLoop::poll() {
   if (ended_) return;
+  reactor_.skip_time_between_turns();
   const bool own_work = !reactor_.asleep();
   if (own_work && reactor_.now_ns() - looked_ns_ < kLookNs) {
     turn();
@@ -171,6 +172,8 @@ void ReactorLoop::turn() {
   }
   const bool sleep = reactor_.prepare_sleep();
   loop_.do_not_sleep(!sleep);
+  const int64_t end_ns = net::Loop::now_ns();
+  reactor_.end_turn(end_ns);
   if (!sleep) return;
   const int64_t deadline = reactor_.next_deadline_ns();
   if (deadline == net::TimerHeap::kNever) {
@@ -179,8 +182,7 @@ void ReactorLoop::turn() {
     // Not from the turn's begin: what is due at once would sleep for as long as the turn took, a whole
     // millisecond at least.
     // No event reports a step of the system's clock, by which some deadlines move.
-    const int64_t left =
-        std::clamp<int64_t>(deadline - net::Loop::now_ns(), 0, ClockWatch::kLookEveryNs);
+    const int64_t left = std::clamp<int64_t>(deadline - end_ns, 0, ClockWatch::kLookEveryNs);
     loop_.arm_timer((left + kNsPerMs - 1) / kNsPerMs);
   }
 }

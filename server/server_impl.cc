@@ -123,6 +123,7 @@ void Server::Impl::end_reactors() {
   }
   close_listeners();
   stop_parts(StopStep::ports);
+  broker_.background.stop();
   stop_parts(StopStep::links);
   logins_.stop();
   bans_.stop();
@@ -311,11 +312,17 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
     broker_.log.line(LogLevel::info, "Closing " + std::to_string(surplus) +
                                          " connections to fall within max_connections");
   }
+  // All copies of the callback share one reference, so that it can give that away.
+  const auto former = std::make_shared<std::shared_ptr<const Settings>>(std::move(before));
   context_.on_reactors(
       [this](size_t i) { loops_[i]->reactor().take_settings(); },
-      [this, before = std::move(before), done = done ? std::move(done) : std::function([] {})] {
-        await_parts([&](ServerPart& part, const auto& then) { part.finish_reload(*before, then); },
+      [this, former, done = done ? std::move(done) : std::function([] {})] {
+        await_parts([&](ServerPart& part, const auto& then) { part.finish_reload(**former, then); },
                     done);
+        // Freeing so many users would hold up the reactor.
+        constexpr size_t kManyUsers = 2000;
+        if ((*former)->options.authorization.users.size() >= kManyUsers)
+          (void)broker_.background.try_post([last = std::move(*former)] {});
       });
   return {};
 }
@@ -392,6 +399,7 @@ void Server::Impl::stop_serving() {
 
 // On reactor 0. First slow checks, whose answers go to reactors; then clients.
 void Server::Impl::stop_services(bool all_run) {
+  broker_.background.stop();
   stop_parts(StopStep::services);
   // The last messages have to reach the links to hubs, on whatever reactor, before these close.
   loops_[0]->reactor().mailbox().publish();

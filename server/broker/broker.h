@@ -31,6 +31,7 @@
 #include "server/router/epoch.h"
 #include "transport/byte_stream.h"
 #include "transport/start_thread.h"
+#include "transport/worker_pool.h"
 
 namespace pipit {
 
@@ -128,6 +129,10 @@ struct Broker {
   mutable std::mutex settings_mutex_;  // of what follows
   std::shared_ptr<Settings> settings_;
   std::map<const Account*, std::shared_ptr<ClientLimits>> client_limits_;
+
+ public:
+  // For rare work that would hold up a reactor, such as a long list of monitoring. Stop it before the reactors end.
+  net::WorkerPool background;  // last: its tasks may use everything above
 };
 
 }  // namespace pipit

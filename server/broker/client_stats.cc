@@ -23,7 +23,7 @@ void ClientStats::note_pending(uint64_t bytes, int64_t now_ns, int64_t minute_ns
 }
 
 uint64_t ClientStats::pending_peak(uint64_t pending, int64_t now_ns, int64_t minute_ns) const {
-  return lag_ == nullptr ? pending : std::max(pending, lag_->peak.bytes(now_ns / minute_ns));
+  return lag_ == nullptr ? pending : std::max(pending, lag_->peak.value(now_ns / minute_ns));
 }
 
 void ClientStats::copy_to(ConnectionSnapshot& snapshot) const {

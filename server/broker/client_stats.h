@@ -42,7 +42,7 @@ class ClientStats {
   bool has_dropped_lately(int64_t now_ns, int64_t minute_ns) const;
   // Call it when a full socket has room again: the pending bytes are then at their peak.
   void note_pending(uint64_t bytes, int64_t now_ns, int64_t minute_ns);
-  // The larger of `pending` and the recent peak: see PendingPeak.
+  // The larger of `pending` and the recent peak: see RecentPeak.
   uint64_t pending_peak(uint64_t pending, int64_t now_ns, int64_t minute_ns) const;
 
   // Copies the counters and the round-trip time.
@@ -56,7 +56,7 @@ class ClientStats {
   struct Lag {
     uint64_t stalls = 0, dropped = 0;
     int64_t dropped_ns = 0;  // of the latest count_dropped()
-    PendingPeak peak;
+    RecentPeak peak;
   };
   Lag& lag();
 

@@ -402,13 +402,17 @@ ConnectionSnapshot Endpoint::snapshot(bool with_subscriptions) const {
   s.account = account_->name;
   stats_.copy_to(s);
   details().copy_to(s);
-  if (with_subscriptions)
-    subscriptions_.for_each([&](const SubscriptionRecord& sub) {
-      s.subscriptions_list.push_back({std::string(sub.subject()), std::string(sub.queue()),
-                                      std::string(sub.sid()), account_->name, sub.delivered,
-                                      sub.max, number()});
-    });
+  if (with_subscriptions) copy_subscriptions(s, 0, SIZE_MAX);
   return s;
+}
+
+uint32_t Endpoint::copy_subscriptions(ConnectionSnapshot& s, uint32_t slot, size_t count) const {
+  if (slot == 0) s.subscriptions_list.reserve(subscriptions_.size());
+  return subscriptions_.for_some(slot, count, [&](const SubscriptionRecord& sub) {
+    s.subscriptions_list.push_back({std::string(sub.subject()), std::string(sub.queue()),
+                                    std::string(sub.sid()), account_->name, sub.delivered, sub.max,
+                                    number()});
+  });
 }
 
 }  // namespace pipit

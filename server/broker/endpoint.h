@@ -113,6 +113,8 @@ class Endpoint : private Pauses::Reader {
   virtual proto::Permit::Rate publish_rate() const { return {}; }
   Wants wants() const { return wants_; }
   ConnectionSnapshot snapshot(bool with_subscriptions) const;
+  // Appends the subscriptions in `count` slots from `slot` on to the list of `s`. Returns the next slot; 0: these were the last.
+  uint32_t copy_subscriptions(ConnectionSnapshot& s, uint32_t slot, size_t count) const;
   // "127.0.0.1:4711 - cid:7 - "v1.2:go:name" - "$G/user:joe" - what", as far as it is known.
   void say(LogLevel level, std::string_view what) const;
 

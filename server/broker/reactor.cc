@@ -17,6 +17,8 @@ namespace {
 // What may be remembered of closed connections: the names and subjects in it are the clients' to
 // choose.
 constexpr size_t kClosedBytes = 16 * 1024 * 1024;
+// As closing_work_. A turn closes more clients than a listener accepts, so those that come back find their places free.
+constexpr size_t kWorkOfClose = 32, kClosingWorkPerTurn = 96 * kWorkOfClose;
 
 }  // namespace
 
@@ -123,6 +125,9 @@ void Reactor::turn() {
   take_mail();
   for (const auto& task : tasks) task();
   timers_.run(now_ns_);
+  if (!departed_.empty()) [[unlikely]]
+    close_some_departed();
+  closing_work_ = 0;
   if (local_clients_ != nullptr) local_clients_->turn();
   working_.swap(due_workers_);
   for (Endpoint* worker : working_) worker->work();
@@ -208,7 +213,8 @@ void Reactor::resume_congested() {
 }
 
 bool Reactor::prepare_sleep() {
-  if (!dirty_.empty() || !graveyard_.empty() || !events_.empty()) return false;
+  if (!dirty_.empty() || !graveyard_.empty() || !departed_.empty() || !events_.empty())
+    return false;
   if (local_clients_ != nullptr && local_clients_->busy()) return false;
   if (std::any_of(due_workers_.begin(), due_workers_.end(),
                   [](const Endpoint* worker) { return worker->busy(); }))
@@ -227,10 +233,16 @@ bool Reactor::prepare_sleep() {
 
 void Reactor::wake_up() {
   asleep_ = false;
-  now_ns_ = clock_();
+  turn_began_ns_ = now_ns_ = clock_();
   mailbox_.woke();
   doorbell_->woke();
   broker_.epoch.online(index_);
+}
+
+void Reactor::end_turn(int64_t end_ns) {
+  const int64_t took_ns = end_ns - (turn_began_ns_ == 0 ? now_ns_ : turn_began_ns_);
+  turn_began_ns_ = end_ns;
+  longest_turn_us_.note(static_cast<uint64_t>(took_ns) / 1000, end_ns / broker_.health_minute_ns);
 }
 
 int64_t Reactor::next_deadline_ns() const { return timers_.next_deadline_ns(); }
@@ -290,6 +302,26 @@ void Reactor::remember_closed(const Endpoint& endpoint) {
   }
 }
 
+void Reactor::close_departed(Endpoint& client, proto::CloseReason reason) {
+  if (departed_.empty() && closing_work_ < kClosingWorkPerTurn)
+    return close_counted(client, reason);
+  client.pauses().pause(Pause::departed);
+  departed_.push_back({client.origin(), reason});
+}
+
+void Reactor::close_counted(Endpoint& client, proto::CloseReason reason) {
+  closing_work_ += kWorkOfClose + std::min(client.subscriptions().size(), kDropsPerTurn);
+  client.close(reason);
+}
+
+void Reactor::close_some_departed() {
+  size_t done = 0;
+  for (; done < departed_.size() && closing_work_ < kClosingWorkPerTurn; ++done)
+    if (Endpoint* const client = find(departed_[done].client))
+      close_counted(*client, departed_[done].reason);
+  departed_.erase(departed_.begin(), departed_.begin() + static_cast<std::ptrdiff_t>(done));
+}
+
 void Reactor::bury(Endpoint& endpoint) { graveyard_.push_back(endpoint.slot()); }
 
 Endpoint* Reactor::find_link(uint64_t number) {
@@ -298,59 +330,6 @@ Endpoint* Reactor::find_link(uint64_t number) {
            shown_number(each->cid()) == shown_number(number);
   });
   return found == slots_.end() ? nullptr : found->get();
-}
-
-ReactorSnapshot Reactor::snapshot(const SnapshotRequest& request) const {
-  ReactorSnapshot s = snapshot_of_counters(request);
-  add_connections(s, request, 0, slots_.size());
-  return s;
-}
-
-ReactorSnapshot Reactor::snapshot_of_counters(const SnapshotRequest& request) const {
-  ReactorSnapshot s;
-  for (const Traffic& each : counters_.traffic) s.traffic += each;
-  s.traffic_of_accounts.assign(counters_.traffic.begin(), counters_.traffic.end());
-  s.slow_consumers = counters_.slow_consumers;
-  s.slow_links = counters_.slow_links;
-  s.stale_connections = counters_.stale_connections;
-  s.stalled_clients = counters_.stalled_clients;
-  s.disk_waits = counters_.disk_waits.figures();
-  s.dropped_msgs = counters_.dropped_msgs;
-  s.unheard_msgs = counters_.unheard.count;
-  s.permission_violations = counters_.forbidden.count;
-  s.matches = counters_.matches;
-  s.fanout_sum = counters_.fanout_sum;
-  s.fanout_max = counters_.fanout_max;
-  const router::CacheStats cache = delivery_.cache_stats();
-  s.cache_lookups = cache.lookups;
-  s.cache_hits = cache.hits;
-  s.cache_entries = cache.entries;
-  if (request.closed) s.closed.assign(closed_.begin(), closed_.end());
-  return s;
-}
-
-size_t Reactor::add_connections(ReactorSnapshot& s, const SnapshotRequest& request, size_t from,
-                                size_t count) const {
-  const size_t end = std::min(from + count, slots_.size());
-  for (; from < end; ++from) {
-    const Endpoint* const connection = slots_[from].get();
-    if (connection == nullptr || connection->closing()) continue;
-    // The subscriptions of a hub arrive before its first PONG. Until then its link does not count as connected.
-    if (connection->is_link() &&
-        ((connection->cid() & kOfHub) == 0 || connection->stats().rtt_ns != 0)) {
-      ++s.leaf_links;
-      if (request.links) s.links.push_back(connection->snapshot(request.subscriptions));
-    }
-    if (!connection->is_client()) continue;
-    ++s.connections;
-    if (request.open) s.open.push_back(connection->snapshot(request.subscriptions));
-    if (request.sums) {
-      s.open_traffic += connection->stats().traffic();
-      s.open_pending_bytes += connection->pending_bytes();
-      s.open_subscriptions += connection->subscriptions().size();
-    }
-  }
-  return end == slots_.size() ? 0 : end;
 }
 
 }  // namespace pipit

@@ -105,6 +105,12 @@ class Reactor {
   }
   // prepare_sleep() said yes, and nobody called since.
   bool asleep() const { return asleep_; }
+  // The loop has done all of a turn. That began when the reactor woke up or, without a sleep, at the end of the turn before.
+  void end_turn(int64_t end_ns);
+  // The time until the next turn() is the program's, and belongs to no turn.
+  void skip_time_between_turns() { turn_began_ns_ = 0; }
+  // By the clock, in this minute and the one before.
+  uint64_t longest_turn_us() const;
   // When to be called again at the latest.
   int64_t next_deadline_ns() const;
 
@@ -118,11 +124,10 @@ class Reactor {
   // Lame duck: INFO to all now, after `grace` close them one by one over `duration`.
   void lame_duck(int64_t grace_ns, int64_t duration_ns);
   ReactorSnapshot snapshot(const SnapshotRequest& request) const;
-  // The same in steps. add_connections() takes `count` slots from `from` on, and returns the slot to go on with; 0: these
-  // were the last.
+  // The same in steps. add_connections() does the work of one turn from `at` on. True: it has added the last connection, and
+  // `at` is at the beginning again.
   ReactorSnapshot snapshot_of_counters(const SnapshotRequest& request) const;
-  size_t add_connections(ReactorSnapshot& s, const SnapshotRequest& request, size_t from,
-                         size_t count) const;
+  bool add_connections(ReactorSnapshot& s, const SnapshotRequest& request, SnapshotPlace& at) const;
 
   // For Endpoint and Delivery.
   // Has work() of this endpoint called once, late in this turn or in the next one. Call it once for each work().
@@ -174,6 +179,8 @@ class Reactor {
     return end == slots_.size() ? 0 : end;
   }
   void remember_closed(const Endpoint& endpoint);
+  // Closes a client that has left. If many leave at once, it is paused, and closed in one of the next turns.
+  void close_departed(Endpoint& client, proto::CloseReason reason);
   void bury(Endpoint& endpoint);
   // Unique among the subscriptions of this reactor, 2^32 subscriptions long.
   uint32_t next_generation() { return ++generation_; }
@@ -231,6 +238,8 @@ class Reactor {
   void wake_up();
   void flush_dirty();
   void clear_graveyard();
+  void close_counted(Endpoint& client, proto::CloseReason reason);
+  void close_some_departed();
   bool may_resume() const {
     return !congested_.empty() && !mailbox_.congested() && !memory_.pauses_publishers();
   }
@@ -246,6 +255,8 @@ class Reactor {
   const Clock clock_;
   int64_t now_ns_;
   int64_t polled_ns_ = 0;
+  int64_t turn_began_ns_ = 0;  // 0: with turn()
+  RecentPeak longest_turn_us_;
   int64_t clock_look_ns_ = 0;  // when to look for a step of the system's clock
   int64_t clock_offset_ns_;    // that its endpoints know of
   uint32_t generation_ = 0;
@@ -274,6 +285,12 @@ class Reactor {
   std::vector<Endpoint*> dirty_, flushing_;
   std::vector<Origin> congested_;
   std::vector<uint32_t> graveyard_;
+  struct Departed {
+    Origin client;
+    proto::CloseReason reason;
+  };
+  std::vector<Departed> departed_;         // the oldest first
+  size_t closing_work_ = 0;                // of this turn; dropping one subscription counts 1
   std::deque<ConnectionSnapshot> closed_;  // the latest: max_closed_clients, and a limit of bytes
   size_t closed_bytes_ = 0;
   size_t open_ = 0, own_ = 0;

@@ -1,17 +1,20 @@
 #include "server/broker/reactor_snapshots.h"
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <memory>
 #include <utility>
 
 #include "server/broker/broker.h"
+#include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
 
 namespace pipit {
 namespace {
 
-constexpr size_t kSlotsOfASum = 512;  // in one turn of a reactor
+// As SnapshotPlace::work.
+constexpr size_t kSnapshotWorkPerTurn = 4096, kWorkOfSlot = 8, kWorkOfConnection = 8;
 
 struct SnapshotCollection {
   SnapshotCollection(Broker& shared, const SnapshotRequest& wanted,
@@ -22,17 +25,17 @@ struct SnapshotCollection {
   const SnapshotRequest request;
   const std::function<void(std::vector<ReactorSnapshot>)> then;
   std::vector<ReactorSnapshot> snapshots = std::vector<ReactorSnapshot>(broker.reactors.size());
+  std::vector<SnapshotPlace> places = std::vector<SnapshotPlace>(broker.reactors.size());
   std::atomic<size_t> missing{broker.reactors.size()};
 };
 
-// Scrapes come all the time, so their sums are made in steps. Lists and the counts of other pages are of one moment.
-void collect_from(const std::shared_ptr<SnapshotCollection>& all, size_t index, size_t slot) {
+void collect_from(const std::shared_ptr<SnapshotCollection>& all, size_t index) {
   Reactor& reactor = *all->broker.reactors[index];
   ReactorSnapshot& own = all->snapshots[index];
-  if (slot == 0) own = reactor.snapshot_of_counters(all->request);
-  const size_t count = all->request.sums ? kSlotsOfASum : reactor.slot_count();
-  if (const size_t next = reactor.add_connections(own, all->request, slot, count); next != 0) {
-    reactor.mailbox().post([all, index, next] { collect_from(all, index, next); });
+  SnapshotPlace& place = all->places[index];
+  if (place.work == 0) own = reactor.snapshot_of_counters(all->request);
+  if (!reactor.add_connections(own, all->request, place)) {
+    reactor.mailbox().post([all, index] { collect_from(all, index); });
     return;
   }
   // acq_rel: the last reactor must see what all others stored.
@@ -42,11 +45,83 @@ void collect_from(const std::shared_ptr<SnapshotCollection>& all, size_t index, 
 
 }  // namespace
 
+uint64_t Reactor::longest_turn_us() const {
+  return longest_turn_us_.value(now_ns_ / broker_.health_minute_ns);
+}
+
+ReactorSnapshot Reactor::snapshot(const SnapshotRequest& request) const {
+  ReactorSnapshot s = snapshot_of_counters(request);
+  for (SnapshotPlace at; !add_connections(s, request, at);) {
+  }
+  return s;
+}
+
+ReactorSnapshot Reactor::snapshot_of_counters(const SnapshotRequest& request) const {
+  ReactorSnapshot s;
+  for (const Traffic& each : counters_.traffic) s.traffic += each;
+  s.traffic_of_accounts.assign(counters_.traffic.begin(), counters_.traffic.end());
+  s.slow_consumers = counters_.slow_consumers;
+  s.slow_links = counters_.slow_links;
+  s.stale_connections = counters_.stale_connections;
+  s.stalled_clients = counters_.stalled_clients;
+  s.disk_waits = counters_.disk_waits.figures();
+  s.dropped_msgs = counters_.dropped_msgs;
+  s.unheard_msgs = counters_.unheard.count;
+  s.permission_violations = counters_.forbidden.count;
+  s.matches = counters_.matches;
+  s.fanout_sum = counters_.fanout_sum;
+  s.fanout_max = counters_.fanout_max;
+  const router::CacheStats cache = delivery_.cache_stats();
+  s.cache_lookups = cache.lookups;
+  s.cache_hits = cache.hits;
+  s.cache_entries = cache.entries;
+  s.longest_turn_us = longest_turn_us();
+  if (request.closed) s.closed.assign(closed_.begin(), closed_.end());
+  return s;
+}
+
+bool Reactor::add_connections(ReactorSnapshot& s, const SnapshotRequest& request,
+                              SnapshotPlace& at) const {
+  for (const size_t until = at.work + kSnapshotWorkPerTurn; at.slot < slots_.size(); ++at.slot) {
+    if (at.work >= until) return false;
+    at.work += kWorkOfSlot;
+    uint32_t from = std::exchange(at.subscription, 0);
+    const Endpoint* const connection = slots_[at.slot].get();
+    if (connection == nullptr || connection->closing()) continue;
+    // The subscriptions of a hub arrive before its first PONG. Until then its link does not count as connected.
+    const bool is_link = connection->is_link() &&
+                         ((connection->cid() & kOfHub) == 0 || connection->stats().rtt_ns != 0);
+    if (!is_link && !connection->is_client()) continue;
+    if (is_link ? request.links : request.open) {
+      // Another connection may have got the slot of the one that was half copied.
+      if (from == 0 || at.connection.cid != connection->number()) {
+        at.connection = connection->snapshot(false);
+        at.work += kWorkOfConnection;
+        from = 0;
+      }
+      if (request.subscriptions) {
+        at.work += std::min(connection->subscriptions().size(), kSnapshotWorkPerTurn);
+        at.subscription = connection->copy_subscriptions(at.connection, from, kSnapshotWorkPerTurn);
+        if (at.subscription != 0) return false;
+      }
+      (is_link ? s.links : s.open).push_back(std::move(at.connection));
+    }
+    ++(is_link ? s.leaf_links : s.connections);
+    if (request.sums && !is_link) {
+      s.open_traffic += connection->stats().traffic();
+      s.open_pending_bytes += connection->pending_bytes();
+      s.open_subscriptions += connection->subscriptions().size();
+    }
+  }
+  at.slot = 0;
+  return true;
+}
+
 void collect_snapshots(Broker& broker, const SnapshotRequest& request,
                        std::function<void(std::vector<ReactorSnapshot>)> then) {
   const auto all = std::make_shared<SnapshotCollection>(broker, request, std::move(then));
   for (size_t i = 0; i < broker.reactors.size(); ++i)
-    broker.reactors[i]->mailbox().post([all, i] { collect_from(all, i, 0); });
+    broker.reactors[i]->mailbox().post([all, i] { collect_from(all, i); });
 }
 
 }  // namespace pipit

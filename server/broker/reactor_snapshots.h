@@ -1,4 +1,5 @@
-// Collects what every reactor knows, without a lock: each one copies it in its own turn.
+// Collects what every reactor knows, without a lock: each one copies it in its own turns. Many connections take
+// several turns, so a snapshot may or may not have those that open or close meanwhile.
 #pragma once
 #include <functional>
 #include <vector>

@@ -31,17 +31,17 @@ SubjectTally& SubjectTally::operator+=(const SubjectTally& other) {
   return *this;
 }
 
-void PendingPeak::note(uint64_t bytes, int64_t this_minute) {
+void RecentPeak::note(uint64_t sample, int64_t this_minute) {
   if (const auto minute = static_cast<uint32_t>(this_minute); minute != minute_) {
     before_ = minute - minute_ == 1 ? latest_ : 0;
     latest_ = 0;
     minute_ = minute;
   }
-  latest_ = static_cast<uint32_t>(std::clamp<uint64_t>(bytes, latest_, UINT32_MAX));
+  latest_ = static_cast<uint32_t>(std::clamp<uint64_t>(sample, latest_, UINT32_MAX));
 }
 
-uint64_t PendingPeak::bytes(int64_t this_minute) const {
-  PendingPeak now = *this;
+uint64_t RecentPeak::value(int64_t this_minute) const {
+  RecentPeak now = *this;
   now.note(0, this_minute);
   return std::max(now.latest_, now.before_);
 }

@@ -54,11 +54,11 @@ struct SubjectTally {
 
 inline constexpr int64_t kHealthMinuteNs = 60'000'000'000;
 
-// The most bytes that have waited for a client in this minute and the one before. Minutes are passed as their numbers.
-class PendingPeak {
+// The highest value in this minute and the one before, up to UINT32_MAX. Minutes are passed as their numbers.
+class RecentPeak {
  public:
-  void note(uint64_t bytes, int64_t this_minute);
-  uint64_t bytes(int64_t this_minute) const;
+  void note(uint64_t sample, int64_t this_minute);
+  uint64_t value(int64_t this_minute) const;
 
  private:
   uint32_t minute_ = 0;  // the one that latest_ is of
@@ -84,7 +84,7 @@ struct ConnectionSnapshot {
   std::string_view reason;  // static text, empty while open
   int64_t rtt_ns = 0;
   uint64_t pending_bytes = 0, stalls = 0, subscriptions = 0;
-  uint64_t pending_peak = 0;  // see PendingPeak
+  uint64_t pending_peak = 0;  // see RecentPeak
   uint64_t dropped_msgs = 0;  // as it read too slowly
   Traffic traffic;
   std::string name, lang, version, user;
@@ -118,6 +118,7 @@ struct ReactorSnapshot {
   uint64_t unheard_msgs = 0, permission_violations = 0;
   uint64_t cache_lookups = 0, cache_hits = 0, cache_entries = 0;
   uint64_t matches = 0, fanout_sum = 0, fanout_max = 0;
+  uint64_t longest_turn_us = 0;  // see Reactor::longest_turn_us()
   // Sums over the connections that are open now.
   Traffic open_traffic;
   uint64_t open_pending_bytes = 0, open_subscriptions = 0;
@@ -130,6 +131,14 @@ struct SnapshotRequest {
   bool open = false, closed = false, subscriptions = false;
   bool links = false;
   bool sums = false;  // over the open connections
+};
+
+// How far a reactor has come with a snapshot that takes several turns.
+struct SnapshotPlace {
+  size_t slot = 0;
+  uint32_t subscription = 0;      // the next slot of subscriptions; 0: no connection is half copied
+  ConnectionSnapshot connection;  // the one that is half copied
+  size_t work = 0;                // so far; copying one subscription counts 1
 };
 
 }  // namespace pipit

@@ -135,8 +135,10 @@ class SocketEndpoint : public RemoteEndpoint {
     }
     // A peer that has ended only its own side may still read.
     if (closing_) return outbound_.empty() ? hang_up() : void();
-    if (sys_errno != 0) return close(CloseReason::read_error);
-    if (!stream_->faulted()) return close(CloseReason::client_closed);
+    if (sys_errno != 0 || !stream_->faulted()) {
+      const auto reason = sys_errno != 0 ? CloseReason::read_error : CloseReason::client_closed;
+      return is_client() ? reactor_.close_departed(*this, reason) : close(reason);
+    }
     say(LogLevel::error, "WebSocket fault: " + std::string(why));
     close(code == 1009 ? CloseReason::max_payload : CloseReason::protocol_violation);
   }

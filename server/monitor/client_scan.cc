@@ -84,6 +84,7 @@ struct ClientScan {
       all.traffic += part.seen.traffic;
       all.unheard += part.seen.unheard;
       all.forbidden += part.seen.forbidden;
+      all.longest_turn_us = std::max(all.longest_turn_us, part.seen.longest_turn_us);
       const std::vector<Traffic>& accounts = part.seen.traffic_of_accounts;
       if (all.traffic_of_accounts.size() < accounts.size())
         all.traffic_of_accounts.resize(accounts.size());
@@ -111,6 +112,7 @@ void scan_some(const std::shared_ptr<ClientScan>& scan, Reactor& reactor) {
   for (const Traffic& each : traffic) part.seen.traffic += each;
   part.seen.unheard = reactor.counters().unheard;
   part.seen.forbidden = reactor.counters().forbidden;
+  part.seen.longest_turn_us = reactor.longest_turn_us();
   // acq_rel: whoever is last must see what all others stored.
   if (scan->missing.fetch_sub(1, std::memory_order_acq_rel) == 1)
     scan->broker.reactors[0]->mailbox().post([scan] { scan->finish(); });

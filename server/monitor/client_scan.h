@@ -35,6 +35,7 @@ struct ClientsSeen {
   Traffic traffic;                           // since the start
   std::vector<Traffic> traffic_of_accounts;  // by Account::index
   SubjectTally unheard, forbidden;           // as in ReactorCounters
+  uint64_t longest_turn_us = 0;              // of all reactors
   std::vector<ConnectionSnapshot> top;       // sorted
 };
 

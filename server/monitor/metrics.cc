@@ -326,6 +326,15 @@ void write_process_metrics(MetricWriter& out, std::string_view labels,
   out.sample(labels, seen.open_files_limit);
 }
 
+void write_reactor_metrics(MetricWriter& out, std::string_view labels, const MonitorInput& in) {
+  uint64_t longest_us = 0;
+  for (const ReactorSnapshot& reactor : in.reactors)
+    longest_us = std::max(longest_us, reactor.longest_turn_us);
+  out.begin("pipit", "reactor", "longest_turn_seconds",
+            "Longest turn of a reactor in the last one to two minutes; its clients wait meanwhile");
+  out.sample(labels, static_cast<double>(longest_us) / 1e6);
+}
+
 // The other figures of the ledger come from /varz.
 void write_memory_metrics(MetricWriter& out, std::string_view labels, const MemorySnapshot& now) {
   out.begin("pipit", "memory", "bytes", "Memory of the server, by what holds it");
@@ -378,6 +387,7 @@ void write_metrics(PageText& page, MonitorInput& in, const MonitorQuery& query) 
   write_link_metrics(out, system, labels, in);
   if (in.status.outboxes) write_outbox_metrics(out, labels, in.status.outboxes());
   write_front_metrics(out, labels, in.broker);
+  write_reactor_metrics(out, labels, in);
   write_memory_metrics(out, labels, in.broker.memory.snapshot());
   write_health_metrics(out, system, labels, in.status);
   if (in.status.overview != nullptr)

@@ -21,6 +21,7 @@
 #include "server/monitor/monitor_statsz.h"
 #include "server/monitor/status_sources.h"
 #include "server/monitor/stream_reports.h"
+#include "transport/loop.h"
 
 namespace pipit {
 namespace {
@@ -100,6 +101,11 @@ SnapshotRequest snapshots_for(MonitorPage page, const MonitorQuery& query) {
   return request;
 }
 
+// These pages grow with the connections or subscriptions, and read nothing that belongs to reactor 0.
+bool is_about_connections(MonitorPage page) {
+  return page == MonitorPage::connz || page == MonitorPage::subsz || page == MonitorPage::leafz;
+}
+
 // A page on its way. One reactor after the other uses it.
 struct PageRequest {
   MonitorPage page;
@@ -109,17 +115,22 @@ struct PageRequest {
 };
 using PageRequestRef = std::shared_ptr<const PageRequest>;
 
-// [reactor 0]
+// [reactor 0, or any thread for a page that is_about_connections()]
 void finish_page(Broker& broker, const PageRequestRef& request) {
   MonitorInput& in = *request->in;
-  in.now_ns = broker.wall_ns(broker.reactors[0]->now());
+  in.now_ns = broker.wall_ns(Instant(net::Loop::now_ns()));
   const auto text = std::make_shared<PageText>();
+  // An answer in the system account is one message. Without this, reactor 0 would write its lists again.
+  if (is_about_connections(request->page) && !in.indented && broker.memory.limit() == 0)
+    text->keep_all_text();
   write_page(*text, request->page, in, request->query);
   size_t bytes = 0;
   for (const ReactorSnapshot& reactor : in.reactors)
     for (const auto* const list : {&reactor.open, &reactor.closed, &reactor.links})
       for (const ConnectionSnapshot& connection : *list) bytes += connection.bytes();
   text->keep(request->in, bytes);
+  if (is_about_connections(request->page))
+    return void(broker.reactors[0]->mailbox().post([request, text] { request->then(text); }));
   if (request->page != MonitorPage::metrics) return request->then(text);
   if (broker.streams == nullptr) {
     MetricWriter(*text).finish();
@@ -129,33 +140,58 @@ void finish_page(Broker& broker, const PageRequestRef& request) {
                                  [request, text] { request->then(text); });
 }
 
-// As collect_snapshots(), but of the open connections it keeps only those that the page may show.
-void collect_list(Broker& broker, const PageRequestRef& request, size_t index) {
-  if (index == broker.reactors.size())
-    return void(
-        broker.reactors[0]->mailbox().post([&broker, request] { finish_page(broker, request); }));
-  broker.reactors[index]->mailbox().post([&broker, request, index] {
-    constexpr size_t kSlotsOfAPart = 1;  // a client may have very many subscriptions
-    const Reactor& reactor = *broker.reactors[index];
-    const SnapshotRequest wanted = snapshots_for(request->page, request->query);
-    const auto add = request->page == MonitorPage::subsz ? &add_to_subsz : &add_to_connz;
-    MonitorInput& in = *request->in;
-    ReactorSnapshot& own = in.reactors.emplace_back(reactor.snapshot_of_counters(wanted));
-    // One list for all reactors.
-    std::vector<ConnectionSnapshot> kept = std::exchange(in.reactors.front().open, {});
-    size_t slot = 0;
-    do {
-      slot = reactor.add_connections(own, wanted, slot, kSlotsOfAPart);
-      in.left_out += add(kept, std::exchange(own.open, {}), request->query);
-    } while (slot != 0);
-    in.reactors.front().open = std::move(kept);
-    collect_list(broker, request, index + 1);
-  });
-}
+// As collect_snapshots(), but of the open connections it keeps only those that the page may show. One reactor after the
+// other copies a part in each turn. A long list is sorted and written in the background. One thread at a time uses it.
+class ListCollection : public std::enable_shared_from_this<ListCollection> {
+ public:
+  ListCollection(Broker& broker, PageRequestRef request, const SnapshotRequest& wanted)
+      : broker_(broker), request_(std::move(request)), wanted_(wanted) {}
+
+  void ask_for_part() {
+    broker_.reactors[index_]->mailbox().post([self = shared_from_this()] { self->copy_part(); });
+  }
+
+ private:
+  // Up to about a hundred connections, a list needs no thread.
+  static constexpr size_t kShortWork = 2048, kFewClosed = 128;
+
+  void copy_part() {
+    const Reactor& reactor = *broker_.reactors[index_];
+    std::vector<ReactorSnapshot>& parts = request_->in->reactors;
+    if (parts.size() == index_) {
+      parts.push_back(reactor.snapshot_of_counters(wanted_));
+      closed_ += parts.back().closed.size();
+    }
+    if (reactor.add_connections(parts.back(), wanted_, place_)) ++index_;
+    const bool is_short = place_.work <= kShortWork && closed_ <= kFewClosed;
+    if (is_short || !broker_.background.try_post([self = shared_from_this()] { self->add_part(); }))
+      add_part();
+  }
+
+  void add_part() {
+    MonitorInput& in = *request_->in;
+    const auto add = request_->page == MonitorPage::subsz ? &add_to_subsz : &add_to_connz;
+    in.left_out += add(kept_, std::exchange(in.reactors.back().open, {}), request_->query);
+    if (index_ < broker_.reactors.size()) return ask_for_part();
+    in.reactors.front().open = std::move(kept_);
+    if (is_about_connections(request_->page)) return finish_page(broker_, request_);
+    broker_.reactors[0]->mailbox().post(
+        [self = shared_from_this()] { finish_page(self->broker_, self->request_); });
+  }
+
+  Broker& broker_;
+  const PageRequestRef request_;
+  const SnapshotRequest wanted_;
+  size_t index_ = 0;  // of the reactor that copies the next part
+  SnapshotPlace place_;
+  size_t closed_ = 0;
+  std::vector<ConnectionSnapshot> kept_;  // of all reactors
+};
 
 void collect_page(Broker& broker, const PageRequestRef& request) {
   const SnapshotRequest wanted = snapshots_for(request->page, request->query);
-  if (wanted.open) return collect_list(broker, request, 0);
+  if (wanted.open || wanted.closed || request->page == MonitorPage::leafz)
+    return std::make_shared<ListCollection>(broker, request, wanted)->ask_for_part();
   collect_snapshots(broker, wanted, [&broker, request](std::vector<ReactorSnapshot> snapshots) {
     request->in->reactors = std::move(snapshots);
     finish_page(broker, request);

@@ -343,18 +343,20 @@ void write_list_of_streams(StoreFigures& store) {
 
 std::string client_json(const Endpoint& client, int64_t now_ns) {
   std::vector<ConnectionSnapshot> one;
-  one.push_back(client.snapshot(true));
-  std::vector<SubscriptionSnapshot>& all = one.front().subscriptions_list;
+  one.push_back(client.snapshot(false));
+  std::vector<const SubscriptionRecord*> all;
+  all.reserve(client.subscriptions().size());
+  client.subscriptions().for_each([&all](const SubscriptionRecord& sub) { all.push_back(&sub); });
   const auto end = all.begin() + static_cast<ptrdiff_t>(std::min(all.size(), kSubscriptionsShown));
-  std::ranges::partial_sort(all, end, std::greater(), &SubscriptionSnapshot::delivered);
+  std::ranges::partial_sort(all, end, std::greater(), &SubscriptionRecord::delivered);
   all.erase(end, all.end());
   std::string out;
   JsonWriter w(out);
   write_clients(w.begin_object(), "clients", one, now_ns);
   w.key("subscriptions").begin_array();
-  for (const SubscriptionSnapshot& each : all) {
-    w.begin_object().field("subject", each.subject).field("queue", each.queue);
-    w.field("sid", each.sid).field("delivered", each.delivered).end_object();
+  for (const SubscriptionRecord* const each : all) {
+    w.begin_object().field("subject", each->subject()).field("queue", each->queue());
+    w.field("sid", each->sid()).field("delivered", each->delivered).end_object();
   }
   w.end_array().end_object();
   return out;
@@ -377,6 +379,7 @@ std::string overview_json(const StatusSources& status, const Overview& overview,
   write_fronts(w, broker);
   write_tally(w, "unheard_msgs", broker, now.seen.unheard);
   write_tally(w, "permission_violations", broker, now.seen.forbidden);
+  w.field("longest_turn_us", now.seen.longest_turn_us);
   if (query.view == View::overview) {
     w.field("store_at", ms(now.store.at_ns));
     write_consumers(w, now.store.behind);

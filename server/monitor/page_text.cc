@@ -8,9 +8,8 @@
 namespace pipit {
 
 void PageText::add_items(size_t count, std::function<void(size_t item)> write) {
-  constexpr size_t kWrittenOnce = 64 * 1024;  // most answers are shorter
   size_t first = 0;
-  while (first < count && text_.size() < kWrittenOnce) write(first++);
+  while (first < count && text_.size() < written_once_) write(first++);
   if (first == count) return;
   const size_t offset = text_.size();
   for (size_t item = first; item < count; ++item) {

@@ -4,6 +4,7 @@
 // One thread at a time: one writes it, then reactor 0 reads it.
 #pragma once
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -20,6 +21,8 @@ class PageText {
 
   // What is appended here is kept as it is.
   std::string& text() { return text_; }
+  // From now on lists are kept as text, too. That takes more memory, and reading takes no time.
+  void keep_all_text() { written_once_ = SIZE_MAX; }
   // Adds a list. `write` appends one item to text(). It is called now, to learn the size, and again for each reader, so it
   // has to write the same each time.
   void add_items(size_t count, std::function<void(size_t item)> write);
@@ -55,6 +58,8 @@ class PageText {
   std::vector<std::shared_ptr<const void>> kept_;
   size_t listed_ = 0;  // bytes of all lists
   size_t kept_bytes_ = 0;
+  size_t written_once_ =
+      64 * 1024;  // bytes up to which lists are kept as text; most answers are shorter
 };
 
 }  // namespace pipit

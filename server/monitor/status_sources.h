@@ -1,5 +1,5 @@
 // StatusSources: everything that the monitoring pages and the system account report on. The server owns one, and fills it
-// before the reactors run. After that it is used on reactor 0 only.
+// before the reactors run. After that it is used on reactor 0 only, except for `outboxes`.
 #pragma once
 #include <cstdint>
 #include <functional>

@@ -91,13 +91,13 @@ TEST_CASE("figures are worded as people read them") {
 
 TEST_CASE("the peak of what waits for a client stays for a minute at least, and two at most") {
   const int64_t minute = 1000;
-  PendingPeak peak;
+  RecentPeak peak;
   peak.note(900, minute);
   peak.note(100, minute);
   peak.note(500, minute + 1);
-  CHECK(peak.bytes(minute + 1) == 900);
-  CHECK(peak.bytes(minute + 2) == 500);
-  CHECK(peak.bytes(minute + 3) == 0);
+  CHECK(peak.value(minute + 1) == 900);
+  CHECK(peak.value(minute + 2) == 500);
+  CHECK(peak.value(minute + 3) == 0);
 }
 
 TEST_CASE("the tallies of reactors are added, and the latest example is kept") {

@@ -9,6 +9,8 @@ if not sanitized
 endif
 test('overview of monitoring', python, args: [files('overview_test.py'), pipit], env: python_env,
   suite: 'process', protocol: 'tap', timeout: 120)
+test('long lists of monitoring', python, args: [files('long_lists_test.py'), pipit], env: python_env,
+  suite: ['process', 'threads'], protocol: 'tap', timeout: 120)
 if get_option('mqtt').allowed()
   test('monitoring of an edge', python, args: [files('edge_test.py'), pipit], env: python_env,
     suite: 'process', protocol: 'tap', timeout: 120)

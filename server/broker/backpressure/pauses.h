@@ -25,6 +25,8 @@ enum class Pause : uint8_t {
   mqtt_store,     // many of its MQTT messages are not stored yet
   http_request,   // much has arrived behind an HTTP request that is not answered yet
   leaf_interest,  // the interest of its account is not announced yet
+  mqtt_retained,  // the retained messages for its last SUBSCRIBE are searched
+  departed,       // it has left, and waits for Reactor::close_departed()
 };
 
 class Pauses final : private net::Timer {

@@ -185,7 +185,8 @@ const views = {
     const accountRate = (a, way) => pace(`account ${a.name} ${way}`, a[way], a.seen);
     const s = data.server, limits = fact("Connected", num(data.clients), s.max_connections > 0 ? `of ${num(s.max_connections)}` : "") +
       fact("Open files", num(s.open_files), `of ${num(s.open_files_limit)}`);
-    return `${state()}${facts(limits + strayFacts())}<section><div class="head"><h2>Clients</h2><span class="soft">${all.length < data.clients ? `${num(all.length)} of ${num(data.clients)}; the broker has sorted them` : ""}</span>${filterBox}</div>${
+    const turn = fact("Longest turn of a reactor", (data.longest_turn_us / 1000).toFixed(1), "ms, in the last one to two minutes");
+    return `${state()}${facts(limits + strayFacts() + turn)}<section><div class="head"><h2>Clients</h2><span class="soft">${all.length < data.clients ? `${num(all.length)} of ${num(data.clients)}; the broker has sorted them` : ""}</span>${filterBox}</div>${
       table("clients", "Clients", [clientName, column("Address", c => c.ip), column("Over", c => c.over, null, "wideonly"), column("Library", c => `${c.lang} ${c.version}`.trim(), null, "wideonly"),
         column("In /s", c => rate(c, "in"), c => num(rate(c, "in")), "n wideonly"), column("Out /s", c => rate(c, "out"), c => num(rate(c, "out")), "n wideonly"), unsent, trip,
         column("Connected for", c => c.age, c => span(c.age), "n wideonly")], all, { column: 6, way: -1 })}</section>${absentSessions()}<div class="two">${
