@@ -147,7 +147,8 @@ void MqttConnection::on_disconnect(std::string_view body) {
   if (packet.reason != Reason::disconnect_with_will) will_.reset();
   // A WebSocket client sends a Close frame after DISCONNECT. mqtt.js reports an error if it cannot.
   awaits_end_ = way_.transport == Transport::websocket;
-  close(CloseReason::client_closed);
+  if (awaits_end_) return close(CloseReason::client_closed);  // a pause would hide that frame
+  reactor_.close_departed(*this, CloseReason::client_closed);
 }
 
 // ---- What is sent.
@@ -211,6 +212,7 @@ size_t MqttConnection::pending_bytes() const {
 
 size_t MqttConnection::queued_bytes() const {
   size_t bytes = pending_bytes() - unsent_bytes() + window_.copied_bytes();
+  if (search_ != nullptr && !closing_) bytes += search_->bytes;
   if (queue_ != nullptr && !closing_ && queue_->session().unfinished != nullptr)
     for (const DueMessage& due : queue_->session().unfinished->due) bytes += due.weight();
   return bytes;

@@ -17,6 +17,7 @@
 //   mqtt_connection_login.cc      CONNECT, login, the session
 //   mqtt_connection_publish.cc    PUBLISH from the client, its will
 //   mqtt_connection_subscribe.cc  SUBSCRIBE and UNSUBSCRIBE
+//   mqtt_connection_retained.cc   SUBACK, and the retained messages that follow it
 //   mqtt_connection_deliver.cc    PUBLISH to the client, and its acknowledgements
 #pragma once
 #include <cstdint>
@@ -34,6 +35,7 @@
 #include "server/mqtt/pending_writes.h"
 #include "server/mqtt/qos2_publishes.h"
 #include "server/mqtt/queues/session_queue.h"
+#include "server/mqtt/retained/retained_search.h"
 #include "server/mqtt/send_window.h"
 #include "server/mqtt/sessions/session.h"
 #include "server/mqtt/sessions/wills.h"
@@ -166,7 +168,16 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   bool remove_filter(std::string_view filter);
   // True: the session has changed.
   bool leave_denied_groups();
-  void send_retained(std::string_view filter, const Granted& granted);
+
+  // mqtt_connection_retained.cc
+  void begin_search(std::unique_ptr<RetainedSearch> search);
+  static void search_in_next_turn(Reactor& reactor, std::vector<Origin>& line);
+  // Takes its work from `looks`. True: the search has ended, and `search_` is null.
+  bool continue_search(size_t& looks);
+  void send_retained(const std::string& filter, std::vector<RetainedRef> found);
+  // During a search. False: the caller has to send the message.
+  bool hold_live(const Sending& sending);
+  void release_live();
 
   // mqtt_connection_deliver.cc
   // As send_or_wait(), for a message that is not from the queue and must not overtake those.
@@ -191,6 +202,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   std::unique_ptr<SessionQueue> queue_;
   std::unique_ptr<Qos2Publishes> qos2_;         // null: not needed yet
   std::shared_ptr<MemoryOwner> session_owner_;  // null: not needed yet
+  std::unique_ptr<RetainedSearch> search_;      // null: none is running
   std::unique_ptr<WillMessage> will_;
   std::unique_ptr<std::map<uint16_t, std::string>> aliases_;
   Publication* publishing_ = nullptr;  // during route()

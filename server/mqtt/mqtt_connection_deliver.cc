@@ -27,6 +27,7 @@ namespace {
 
 // Bytes pending after which a device is flushed within a turn.
 constexpr size_t kFlushedEarly = 64 * 1024;
+constexpr size_t kRetainedPerTurn = 2048;  // of those that have waited for the client
 constexpr int64_t kOwnDelayMs = 1000;
 
 bool is_imported(std::string_view headers, uint8_t qos) {
@@ -91,7 +92,7 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
   }
   QueueOrder* const order = queue_ == nullptr ? nullptr : queue_->order();
   if (comes_by_queue || may_come_by_queue || order != nullptr || window_.has_waiting() ||
-      sending.qos > 0)
+      sending.qos > 0 || search_ != nullptr)
     sending.sender = service_.senders().find(reactor_.index(), message.headers(), origin_cid);
   const bool is_live = is_wanted && !comes_by_queue;
   if (!is_live && (sending.sender == kNoSender || !(comes_by_queue || may_come_by_queue)))
@@ -117,7 +118,7 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
     return result;
   }
   if (is_queued && !granted.shared && queue_ != nullptr) queue_->note_sent_live(message);
-  send_in_order(sending);
+  if (search_ == nullptr || !hold_live(sending)) send_in_order(sending);
   count_out(*sub, message.reply, message.body().size());
   return result;
 }
@@ -180,7 +181,14 @@ void MqttConnection::repeat_unanswered() {
 // Outside of deliveries.
 void MqttConnection::send_waiting() {
   if (closing_) return;
-  while (window_.may_pop(releases()) && !blocked_) transmit(sending_of(window_.pop()));
+  for (size_t sent = 0; window_.may_pop(releases()) && !blocked_; ++sent) {
+    // No live message passes a retained one, so the rest can wait for the next turn: see flush().
+    if (sent >= kRetainedPerTurn && window_.has_waiting_states()) {
+      reactor_.mark_dirty(*this);
+      break;
+    }
+    transmit(sending_of(window_.pop()));
+  }
   if (queue_ != nullptr) queue_->flush_soon();
 }
 

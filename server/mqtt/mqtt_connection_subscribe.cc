@@ -1,16 +1,13 @@
 // Topic filters of a device as subscriptions of its endpoint. "a/#" has two records, since it matches "a" as well.
-#include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "protocol/errors.h"
 #include "protocol/mqtt/packet.h"
 #include "protocol/mqtt/topics.h"
 #include "protocol/quote.h"
-#include "protocol/to_size.h"
-#include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
 #include "server/mqtt/service.h"
 #include "server/mqtt/sessions/filters.h"
@@ -157,12 +154,21 @@ void MqttConnection::finish_subscribe(const Subscribing& subscribing) {
   std::vector<Reason> reasons;
   reasons.reserve(subscribing.filters.size());
   for (const Subscribing::One& one : subscribing.filters) reasons.push_back(one.reason);
-  send(suback(Packet::suback, version_, subscribing.packet_id, reasons));
+  auto search = std::make_unique<RetainedSearch>();
+  search->suback = suback(Packet::suback, version_, subscribing.packet_id, reasons);
   for (const Subscribing::One& one : subscribing.filters) {
-    if (!one.retained || closing_) continue;
-    if (const SubscriptionRecord* const sub = subscriptions_.find(one.filter))
-      send_retained(one.filter, filters_.of(*sub));
+    const SubscriptionRecord* const sub = subscriptions_.find(one.filter);
+    if (!one.retained || sub == nullptr || filters_.of(*sub).shared) continue;
+    const std::string_view topics =
+        is_reserved(one.filter, true) ? kAllFigures : std::string_view(one.filter);
+    // A user who may subscribe to "a.>" but not to "a" has no record for the parent of "a/#".
+    const bool has_parent = subscriptions_.find(parent_id(one.filter)) != nullptr;
+    for (const std::string_view each :
+         {has_parent ? parent_of(topics) : std::string_view(), topics})
+      if (!each.empty())
+        search->parts.push_back({one.filter, proto::mqtt::pattern_of_filter(each)});
   }
+  begin_search(std::move(search));
 }
 
 Device::Reason MqttConnection::add_filter(const RequestedFilter& requested, uint32_t id, Way way) {
@@ -213,36 +219,6 @@ Device::Reason MqttConnection::listen_to(std::string_view pattern, std::string_v
   }
   filters_.set(*sub, granted);
   return Reason::success;
-}
-
-void MqttConnection::send_retained(std::string_view filter, const Granted& granted) {
-  if (granted.shared) return;
-  // A user who may subscribe to "a.>" but not to "a" has no record for the parent of "a/#".
-  const bool has_parent = subscriptions_.find(parent_id(filter)) != nullptr;
-  if (is_reserved(filter, true)) filter = kAllFigures;
-  // A client may subscribe again and again without reading.
-  const auto most = to_size(reactor_.settings().options.max_pending);
-  const auto send_all = [&](std::string_view topics) {
-    for (const RetainedRef& retained :
-         mqtt_account_->retained().find(proto::mqtt::pattern_of_filter(topics))) {
-      const proto::Message& message = retained->held.message;
-      if (granted.leading_wildcard && message.subject.front() == '$') continue;
-      if (rights_.get() != nullptr && !rights_.get()->may_receive(message.subject, {})) continue;
-      Sending sending{message, retained->held.slab, std::min(granted.qos, retained->qos), true};
-      if (sending.qos == 2 && reactor_.settings().options.mqtt.reject_qos2_publish) {
-        log_refusal("a retained message with QoS 2 is not sent, because of reject_qos2_publish",
-                    LogLevel::warning);
-        continue;
-      }
-      if (granted.id != 0) sending.subscription_ids = {&granted.id, 1};
-      sending.is_state = true;
-      send_in_order(sending);
-      if (pending_bytes() > most)
-        return close_slow_consumer(*this, CloseReason::slow_consumer_pending);
-    }
-  };
-  if (has_parent) send_all(parent_of(filter));
-  if (!closing_) send_all(filter);
 }
 
 void MqttConnection::on_unsubscribe(std::string_view body) {

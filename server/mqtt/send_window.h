@@ -76,6 +76,7 @@ class SendWindow {
   }
   void keep(DueMessage due);
   bool has_waiting() const { return waiting_ != nullptr; }
+  bool has_waiting_states() const { return waiting_ != nullptr && waiting_->states > 0; }
   size_t waiting_bytes() const { return waiting_ == nullptr ? 0 : waiting_->bytes; }
   // True if a message waits, and the oldest one may be sent.
   bool may_pop(Releases releases) const {

@@ -165,7 +165,10 @@ void MqttAccount::publish_will(JsApiClient& api, Session& session) {
 }
 
 Service::Service(Broker& broker, int port)
-    : broker_(broker), port_(port), senders_(broker.reactors.size()) {
+    : broker_(broker),
+      port_(port),
+      senders_(broker.reactors.size()),
+      searchers_(broker.reactors.size()) {
   Reactor& first = *broker.reactors[0];
   first.mailbox().post([this, &first] { RetainedListener::open(first, *this); });
 }

@@ -102,6 +102,8 @@ class Service final : public SessionReports {
   MqttAccount& realm(const Account& account);
   std::vector<MqttAccount*> realms() const;  // those that were made so far
   Senders& senders() { return senders_; }
+  // [that reactor] Its connections whose RetainedSearch waits for a step, the next one first.
+  std::vector<Origin>& searchers(size_t reactor) { return searchers_[reactor]; }
 
   // SessionReports
   Figures figures() const override;
@@ -113,6 +115,7 @@ class Service final : public SessionReports {
   Broker& broker_;
   const int port_;
   Senders senders_;
+  std::vector<std::vector<Origin>> searchers_;
   mutable std::mutex mutex_;
   std::map<uint32_t, std::unique_ptr<MqttAccount>> realms_;  // by Account::index
 };

@@ -2,6 +2,7 @@
 if get_option('mqtt').allowed()
   mqtt_tests = {'between': 'between MQTT and NATS', 'crowd': 'many clients', 'home': 'devices at home', 'kept': 'sessions', 'kill': 'sessions over kills', 'limits': 'small boxes', 'odd': 'odd packets', 'programs': 'known programs',
                 'corners': 'slow lines, expiry and interrupted saves', 'order': 'order of one client',
+                'retained_search': 'long searches for retained messages',
                 'granted': 'rights on every way', 'known': 'settings of known programs', 'model': 'sessions against a model', 'once': 'each copy once', 'queue': 'queues', 'records': 'records', 'restart': 'restarts and deleted streams', 'rights': 'logins and rights'}
   foreach name, what : mqtt_tests
     test('mqtt, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env,

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <mutex>
+#include <optional>
 #include <shared_mutex>
 #include <utility>
 
+#include "pipit/result.h"
 #include "protocol/sorted_subjects.h"
 #include "protocol/subject.h"
 #include "server/mqtt/message_headers.h"
@@ -76,10 +78,12 @@ Retained::Kept Retained::set(std::string_view subject, std::string_view reply,
   bytes_ += growth.counted;
   charge_.set(static_cast<size_t>(static_cast<int64_t>(charge_.bytes()) + growth.memory));
   auto found = by_subject_.find(subject);
-  if (found != by_subject_.end())
+  if (found != by_subject_.end()) {
     by_expiry_.erase({found->second->expires_ms, subject});
-  else
+    found->second->is_outdated.store(true, std::memory_order_relaxed);
+  } else {
     found = by_subject_.emplace(subject, nullptr).first;
+  }
   if (made->expires_ms != 0) by_expiry_.emplace(made->expires_ms, found->first);
   found->second = std::move(made);
   return Kept::yes;
@@ -97,6 +101,7 @@ void Retained::erase(BySubject::iterator entry) {
   bytes_ -= weight(*entry->second);
   charge_.remove(static_cast<size_t>(weight(*entry->second) + entry_bytes(entry->first)));
   by_expiry_.erase({entry->second->expires_ms, entry->first});
+  entry->second->is_outdated.store(true, std::memory_order_relaxed);
   by_subject_.erase(entry);
 }
 
@@ -110,17 +115,35 @@ std::vector<std::string> Retained::remove_expired(int64_t now_ms, size_t most) {
 
 std::vector<RetainedRef> Retained::find(std::string_view pattern) const {
   std::vector<RetainedRef> matching;
+  std::string from;
+  size_t looks = SIZE_MAX;
+  find_some(pattern, from, looks, matching);
+  return matching;
+}
+
+bool Retained::find_some(std::string_view pattern, std::string& from, size_t& looks,
+                         std::vector<RetainedRef>& found) const {
+  PIPIT_ASSERT(looks > 0);
   const std::shared_lock lock(mutex_);
   if (!proto::has_wildcard(pattern)) {
-    if (const auto found = by_subject_.find(pattern); found != by_subject_.end())
-      matching.push_back(found->second);
-    return matching;
+    if (const auto at = by_subject_.find(pattern); at != by_subject_.end())
+      found.push_back(at->second);
+    --looks;
+    return true;
   }
-  proto::find_colliding(by_subject_, pattern, [&](const auto& entry) {
-    if (proto::matches(pattern, entry.first)) matching.push_back(entry.second);
-    return false;
-  });
-  return matching;
+  for (auto at = by_subject_.lower_bound(std::exchange(from, {})); at != by_subject_.end();) {
+    if (looks == 0) {
+      from = at->first;
+      return false;
+    }
+    --looks;
+    const std::optional<std::string> next = proto::skip_unless_colliding(at->first, pattern);
+    if (!next && proto::matches(pattern, at->first)) found.push_back(at->second);
+    if (next && next->empty()) break;
+    ++at;
+    if (next && at != by_subject_.end() && at->first < *next) at = by_subject_.lower_bound(*next);
+  }
+  return true;
 }
 
 size_t Retained::size() const {

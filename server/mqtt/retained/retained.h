@@ -5,6 +5,8 @@
 //
 // Expired messages are deleted. Under memory_limit, deleting a message, or replacing it by one that is no larger, always works.
 #pragma once
+#include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -25,6 +27,7 @@ struct RetainedMessage {
   HeldMessage held;
   int64_t expires_ms = 0;  // Unix time; 0: never
   uint8_t qos = 0;
+  mutable std::atomic<bool> is_outdated{false};  // it was replaced or deleted
 };
 using RetainedRef = std::shared_ptr<const RetainedMessage>;
 
@@ -60,6 +63,10 @@ class Retained {
   std::vector<std::string> remove_expired(int64_t now_ms, size_t most);
   // Those that match `pattern`, by subject.
   std::vector<RetainedRef> find(std::string_view pattern) const;
+  // The same in steps: appends to `found` from the subject `from` on, which is empty at first. Each subject that it looks at
+  // takes one of `looks`. True: the search has ended, and `from` is empty again. Requires: looks > 0.
+  bool find_some(std::string_view pattern, std::string& from, size_t& looks,
+                 std::vector<RetainedRef>& found) const;
 
   size_t size() const;
   int64_t bytes() const;
