@@ -209,7 +209,7 @@ Usage Catalogue::totals() const {
 Usage Catalogue::usage() const {
   Usage usage = totals();
   for (const SetupRef& stream : all())
-    if (const auto state = stream->store->state(stream->id))
+    if (const auto state = stream->store->state_now(stream->id))
       usage.messages += state.value().messages;
   return usage;
 }

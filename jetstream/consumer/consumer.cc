@@ -116,7 +116,7 @@ void Consumer::unpin(std::string_view group, std::string_view reason) {
 // Returns the pending messages that the stream no longer has.
 std::vector<uint64_t> Consumer::find_gone() {
   std::vector<uint64_t> gone;
-  const auto state = world_.stream().store->state(world_.stream().id);
+  const auto state = world_.stream().store->state_now(world_.stream().id);
   if (!state) return gone;
   const store::StreamState& now = state.value();
   if (now.first_seq > 0) state_.forget({0, now.first_seq - 1});
@@ -198,7 +198,7 @@ void Consumer::set_pace() {
   if (!Pace::is_wanted(config())) return;
   constexpr uint64_t kBurst = 1u << 20;  // as large as a message may be, if nobody says otherwise
   const StreamSetup& stream = world_.stream();
-  const auto state = stream.store->state(stream.id);
+  const auto state = stream.store->state_now(stream.id);
   const int32_t largest = stream.config.max_msg_size;
   extras_.make().pace.emplace(state ? state.value().last_seq : 0,
                               largest > 0 ? static_cast<uint64_t>(largest) : kBurst);
@@ -331,7 +331,7 @@ void Consumer::skip(uint64_t through) {
 }
 
 uint64_t Consumer::stream_end() const {
-  const auto state = world_.stream().store->state(world_.stream().id);
+  const auto state = world_.stream().store->state_now(world_.stream().id);
   return state ? state.value().last_seq : 0;
 }
 
@@ -437,7 +437,7 @@ void Consumer::server_stops() {
 }
 
 ConsumerReport Consumer::report() {
-  const auto state = world_.stream().store->state(world_.stream().id);
+  const auto state = world_.stream().store->state_now(world_.stream().id);
   if (state) state_.removed_below(state.value().first_seq);
   if (jobs_) jobs_->settle();
   // That may have freed a key or begun its time, of which messages_went() then knows nothing.

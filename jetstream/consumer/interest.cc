@@ -90,7 +90,7 @@ bool Interest::run(const StreamSetup& stream, RecentMessages& recent) {
     sweep_.reset();
   }
   if (ranges_.empty() && !sweep_) return false;
-  const auto state = stream.store->state(stream.id);
+  const auto state = stream.store->state_now(stream.id);
   if (!state) return false;
   uint64_t waiting = 0;
   for (Range& range : ranges_) {

@@ -20,7 +20,7 @@ MessageFeed::Step MessageFeed::step(const StreamSetup& stream, const ConsumerFil
   if (ahead_at_ < ahead_.size()) return Step::ready;
   ahead_.clear();
   ahead_at_ = ahead_bytes_ = 0;
-  const auto state = stream.store->state(stream.id);
+  const auto state = stream.store->state_now(stream.id);
   if (!state) return Step::at_end;
   const uint64_t committed = state.value().committed_seq;
   // What has gone from the front need not be looked for.
@@ -51,7 +51,7 @@ bool MessageFeed::offer(const MessageRef& message) {
 // Those of last_per_subject are counted as they are read.
 void MessageFeed::recount(const StreamSetup& stream, const ConsumerFilter& filter,
                           RecentMessages& recent) {
-  const auto state = stream.store->state(stream.id);
+  const auto state = stream.store->state_now(stream.id);
   if (!state || gone_from(state.value()) == gone_ || next_ > counted_) return;
   if (pending_ == 0 || has_unread_lasts()) return;
   const uint64_t committed = state.value().committed_seq;
@@ -99,7 +99,7 @@ bool MessageFeed::count_new(const StreamSetup& stream, const ConsumerFilter& fil
     rest();
     recount(stream, filter, recent);
   }
-  const auto state = stream.store->state(stream.id);
+  const auto state = stream.store->state_now(stream.id);
   if (!state) return true;
   const uint64_t committed = state.value().committed_seq;
   // After a start, near the end: so few need no search.

@@ -57,13 +57,13 @@ void FileStore::is_written(size_t bytes) {
   report_writes();  // publishers wait for that memory
 }
 
-Result<Receipt> FileStore::put(Record& record, std::span<const Erase> erases, Batch* in,
-                               bool again) {
+Result<Receipt> FileStore::put(Record& record, std::span<const Erase> erases, Batch* in, bool again,
+                               Patience patience) {
   Batch& batch = in ? *in : batch_for(record.most_size(), record.kind == RecordKind::message);
   const uint64_t offset = batch.offset + batch.bytes.size();
   record.batch = batch.number;
   const size_t undo_before = batch.undo.size();
-  if (auto applied = state_.apply(record, offset, true, &batch.undo, again); !applied) {
+  if (auto applied = state_.apply(record, offset, true, &batch.undo, again, patience); !applied) {
     Undo part(std::make_move_iterator(batch.undo.begin() + static_cast<ptrdiff_t>(undo_before)),
               std::make_move_iterator(batch.undo.end()));
     batch.undo.resize(undo_before);
@@ -186,7 +186,7 @@ Result<StreamSettings> FileStore::settings(StreamId id) {
   return stream.value()->settings;
 }
 
-Result<StreamState> FileStore::state(StreamId id) {
+Result<StreamState> FileStore::state_of(StreamId id, Patience patience) {
   const std::lock_guard lock(mutex_);
   auto found = stream_of(id);
   if (!found) return found.take_error();
@@ -198,8 +198,14 @@ Result<StreamState> FileStore::state(StreamId id) {
   state.committed_seq = std::min(stream.committed_seq, stream.last_seq);
   state.last_ts_ns = stream.last_ts_ns;
   state.ticket = stream.last_ticket;
-  auto first = state_.first(stream);
-  if (!first) return first.take_error();
+  auto first = state_.first(stream, patience);
+  if (!first && patience == Patience::wait) return first.take_error();
+  if (!first) {
+    const Part& part =
+        **std::ranges::find_if(stream.parts, [](const auto& each) { return each->live > 0; });
+    state.first_seq = part.gone.next_absent(part.first_seq);
+    return state;
+  }
   state.first_seq = first.value()         ? first.value()->seq
                     : stream.last_seq > 0 ? stream.last_seq + 1
                                           : 0;
@@ -358,7 +364,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
       }
       record.group_first = group ? first : 0;
       record.group_last = group ? last : 0;
-      auto put = this->put(record, {}, &batch, verdict.value().again);
+      auto put = this->put(record, {}, &batch, verdict.value().again, patience);
       if (!put) return put.take_error();
       receipt = put.value();
     }
@@ -371,6 +377,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
     const Errc code = over.error().code;
     if (patience == Patience::wait || (code != Errc::timeout && code != Errc::io))
       return over.take_error();
+    if (messages.front().patience == Patience::now) return too_slow();
     const int64_t most = std::max<int64_t>(stream.settings.max_msgs_per_subject, 1);
     lock.unlock();
     std::vector<IndexEntry> oldest;

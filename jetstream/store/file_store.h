@@ -138,7 +138,8 @@ class FileStore final : public Store {
   Result<Receipt> delete_stream(StreamId id) override;
   std::vector<std::pair<StreamId, std::string>> streams() override;
   Result<StreamSettings> settings(StreamId id) override;
-  Result<StreamState> state(StreamId id) override;
+  Result<StreamState> state(StreamId id) override { return state_of(id, Patience::wait); }
+  Result<StreamState> state_now(StreamId id) override { return state_of(id, Patience::now); }
   Result<void> count_bytes(StreamId id, std::atomic<uint64_t>* of_owner) override;
   bool holds_more(uint64_t bytes) override;
   Result<std::vector<SequenceRange>> lost(StreamId id) override;
@@ -149,6 +150,7 @@ class FileStore final : public Store {
   Result<Receipt> append_all(StreamId id, std::span<const NewMessage> messages) override;
   Result<Receipt> append_at(StreamId id, uint64_t expected_last, uint64_t seq,
                             const NewMessage& message) override;
+  void prefetch(StreamId id, std::string_view subject, uint64_t bytes) override;
   void write_out() override;
   bool is_behind() const override {
     return behind_.load(std::memory_order_relaxed) ||
@@ -161,6 +163,8 @@ class FileStore final : public Store {
   Result<Receipt> purge(StreamId id, const SubjectFilter& filter, uint64_t below,
                         uint64_t keep) override;
   Result<Receipt> roll_up(StreamId id, const SubjectFilter& filter, uint64_t seq) override;
+  Result<Receipt> roll_up_more(StreamId id, const SubjectFilter& filter, uint64_t seq,
+                               uint64_t& from, Patience patience) override;
   Result<std::unique_ptr<Snapshot>> snapshot(StreamId id) override;
   Result<StoredMessage> read(StreamId id, uint64_t seq) override;
   Result<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) override;
@@ -181,8 +185,10 @@ class FileStore final : public Store {
   Result<uint64_t> find_last_match(StreamId id, const SubjectFilter& filter) override;
   Result<uint64_t> find_last_match_now(StreamId id, const SubjectFilter& filter) override;
   Result<uint64_t> find_id(StreamId id, std::string_view message_id, int64_t since_ns) override;
+  Result<uint64_t> find_id_now(StreamId id, std::string_view message_id, int64_t since_ns) override;
   Result<uint64_t> first_since(StreamId id, int64_t ts_ns) override;
   Result<std::vector<Due>> due(StreamId id, int64_t now_ns, size_t limit) override;
+  Result<std::vector<Due>> due_now(StreamId id, int64_t now_ns, size_t limit) override;
   Result<int64_t> next_due(StreamId id) override;
   Result<void> subjects(
       StreamId id, const SubjectFilter& filter,
@@ -275,13 +281,14 @@ class FileStore final : public Store {
 
   FileStore(Vfs& vfs, Clock& clock, StoreListener& listener, const FileStoreOptions& options);
 
+  Result<StreamState> state_of(StreamId id, Patience patience);  // takes the lock
   // file_store.cc, with the lock
   Result<void> admit(size_t bytes);
   void is_written(size_t bytes);  // or will never be
   Result<Stream*> stream_of(StreamId id);
   // Gives the record its batch's number. `in`: the batch that it must be in.
   Result<Receipt> put(Record& record, std::span<const Erase> erases = {}, Batch* in = nullptr,
-                      bool again = false);
+                      bool again = false, Patience patience = Patience::wait);
   void tell(Batch& batch);
   struct Verdict {
     uint64_t evicts = 0;
@@ -297,7 +304,7 @@ class FileStore final : public Store {
   Result<Receipt> append_group(StreamId id, std::span<const NewMessage> messages,
                                const Place* place, Patience patience = Patience::now);
   Result<Receipt> put_removals(Stream& stream, const std::vector<SequenceRange>& ranges, bool erase,
-                               uint64_t in_favour_of = 0);
+                               uint64_t in_favour_of = 0, Patience patience = Patience::wait);
   // trim.cc, with the lock
   Result<uint64_t> over_limits(Stream& stream, size_t most = ~size_t{0},
                                Patience patience = Patience::wait);
@@ -308,7 +315,8 @@ class FileStore final : public Store {
   Result<void> trim_oldest(StreamId id, Ticket& through);
   // reads.cc. Without the lock: messages that the filter takes, and the sequence to go on with.
   Result<uint64_t> search(StreamId id, const SubjectFilter& filter, SequenceRange range,
-                          size_t most, std::vector<IndexEntry>& found, View view = View::under_way);
+                          size_t most, std::vector<IndexEntry>& found, View view = View::under_way,
+                          Patience patience = Patience::wait);
   // Looks into parts, one after the other, without the lock but for the one that is written: from
   // the oldest to the newest that reaches beyond `seq`, or back from the newest that begins before.
   // `look` says whether it goes on. With a `subject`, parts are left out whose filter does not have it.
@@ -319,7 +327,7 @@ class FileStore final : public Store {
   Result<uint64_t> last_seq(StreamId id);
   Result<uint64_t> committed(StreamId id);  // where readers see the stream end
   Result<void> look_through(StreamId id, uint64_t seq, Way way, const Look& look,
-                            std::string_view subject = {});
+                            std::string_view subject = {}, Patience patience = Patience::wait);
   void remember(StreamId id, const SubjectFilter& filter, const Stream::LastMatch& match);
   // The newest message of a subject up to `through`, or the n-th newest; 0: none.
   Result<uint64_t> newest(StreamId id, std::string_view subject, uint64_t through, View view,
@@ -328,13 +336,19 @@ class FileStore final : public Store {
   // The newest message of a range that the filter takes; 0: there is none. Looks at `most` messages;
   // nothing: it would take more to find out.
   Result<std::optional<uint64_t>> look_back(StreamId id, const SubjectFilter& filter,
-                                            SequenceRange range, size_t most);
+                                            SequenceRange range, size_t most, Patience patience);
+  // find_last_match_now() for a filter without a literal. With Patience::wait it reads the disk, but no more messages.
+  Result<uint64_t> find_last_match_near(StreamId id, const SubjectFilter& filter,
+                                        Patience patience);
+  Result<uint64_t> look_up_id(StreamId id, std::string_view message_id, int64_t since_ns,
+                              Patience patience);
   template <class Question>
   auto ask_in_time(StreamId id, const Question& question)
       -> decltype(question(std::declval<Stream&>(), Patience::now));
-  // All of the purges; only if the stream has come as far as `reached`.
+  // All of the purges; only if the stream has come as far as `reached`. `piece`, if not null, is `from` of roll_up_more().
   Result<Receipt> purge_through(StreamId id, const SubjectFilter& filter, uint64_t last,
-                                uint64_t keep, uint64_t reached);
+                                uint64_t keep, uint64_t reached, uint64_t* piece = nullptr,
+                                Patience patience = Patience::wait);
   Result<uint64_t> keep_from(StreamId id, const SubjectFilter& filter, uint64_t through,
                              uint64_t keep, std::optional<uint64_t> matching);
   Result<StoredMessage> fetch(std::unique_lock<FairMutex> lock, StreamId id,

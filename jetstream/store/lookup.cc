@@ -392,7 +392,8 @@ Result<uint64_t> State::search(const Part& part, Index& index, const Search& sea
     if (filter.visit != nullptr && subject != kNone) [[unlikely]]
       PIPIT_TRY(visit_entry(index, entry, *filter.visit));
     found.push_back(entry);
-    if (found.size() == search.most) return entry.seq + 1;
+    // The entry after the last wanted one may lie in a block that is not in memory.
+    if (found.size() == search.most || entry.seq == search.through) return entry.seq + 1;
   }
 }
 

@@ -32,8 +32,9 @@ class MemoryStore::Hold {
 };
 
 template <class Piece>
-Result<void> MemoryStore::ask(StreamId id, const Piece& piece) {
-  for (;;) {
+Result<void> MemoryStore::ask(StreamId id, const Piece& piece, const std::function<void()>* pause) {
+  for (bool is_first = true;; is_first = false) {
+    if (pause != nullptr && !is_first) (*pause)();
     auto guarded = find(id);
     if (!guarded) return guarded.take_error();
     const Hold stream(guarded.value());
@@ -88,10 +89,8 @@ Result<Receipt> MemoryStore::create_stream(std::string_view name, const StreamSe
 }
 
 Result<Receipt> MemoryStore::update_stream(StreamId id, const StreamSettings& settings) {
-  auto stream = hold(id);
-  if (!stream) return stream.take_error();
-  stream.value()->settings = settings;
-  stream.value()->enforce_limits();
+  std::optional<std::string> from = "";
+  PIPIT_TRY(ask(id, [&](MemoryStream& stream) { return stream.enforce_more(settings, from); }));
   return Receipt{};
 }
 
@@ -215,7 +214,7 @@ Result<Receipt> MemoryStore::purge(StreamId id, const SubjectFilter& filter, uin
   bool more = true;
   // Then the messages that are kept need not be listed.
   const bool keeps_newest = keep > 0 && filter.literal.empty() && !filter.matches && below == 0;
-  PIPIT_TRY(ask(id, [&](MemoryStream& stream) {
+  const auto remove_more = [&](MemoryStream& stream) {
     if (keeps_newest) {
       for (size_t i = 0; i < kRemovedAtOnce && stream.messages.size() > keep; ++i, ++removed)
         stream.remove(stream.messages.begin());
@@ -228,7 +227,29 @@ Result<Receipt> MemoryStore::purge(StreamId id, const SubjectFilter& filter, uin
     for (size_t i = 0; i < kRemovedAtOnce && matching.size() > keep; ++i, matching.pop_front())
       removed += stream.remove({matching.front(), matching.front()});
     return more || matching.size() > keep;
-  }));
+  };
+  PIPIT_TRY(ask(id, remove_more, filter.pause));
+  return Receipt{removed, 0, 0};
+}
+
+Result<Receipt> MemoryStore::roll_up_more(StreamId id, const SubjectFilter& filter, uint64_t seq,
+                                          uint64_t& from, Patience) {
+  constexpr size_t kRemovedMost = 1024;
+  auto guarded = find(id);
+  if (!guarded) return guarded.take_error();
+  const Hold stream(guarded.value());
+  MemoryStream::Listing listing{from, seq - 1, ~size_t{0}};
+  uint64_t removed = 0;
+  bool more = true;
+  // Each listing finds a few messages of one subject, or else looks at a thousand messages.
+  for (int left = filter.literal.empty() ? 4 : 64; more && left > 0 && removed < kRemovedMost;
+       --left) {
+    more = stream->list_more(filter, listing);
+    for (const uint64_t each : listing.found) removed += stream->remove({each, each});
+    listing.found.clear();
+  }
+  from = more ? listing.from : seq;
+  if (more) guarded.value()->mutex.give_way();
   return Receipt{removed, 0, 0};
 }
 

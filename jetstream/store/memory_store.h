@@ -6,6 +6,7 @@
 // MemoryOwner bound that.
 #pragma once
 #include <atomic>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -48,6 +49,8 @@ class MemoryStore final : public Store {
   Result<Receipt> remove(StreamId id, SequenceRange range, bool erase) override;
   Result<Receipt> purge(StreamId id, const SubjectFilter& filter, uint64_t below,
                         uint64_t keep) override;
+  Result<Receipt> roll_up_more(StreamId id, const SubjectFilter& filter, uint64_t seq,
+                               uint64_t& from, Patience patience) override;
   Result<std::unique_ptr<Snapshot>> snapshot(StreamId id) override;
   Result<StoredMessage> read(StreamId id, uint64_t seq) override;
   Result<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) override;
@@ -96,9 +99,9 @@ class MemoryStore final : public Store {
   class Hold;
   Result<std::shared_ptr<GuardedStream>> find(StreamId id);
   Result<Hold> hold(StreamId id);
-  // Piece by piece: calls `piece` with the stream as long as that says that there is more.
+  // Piece by piece: calls `piece` with the stream as long as that says that there is more, and `pause` in between.
   template <class Piece>
-  Result<void> ask(StreamId id, const Piece& piece);
+  Result<void> ask(StreamId id, const Piece& piece, const std::function<void()>* pause = nullptr);
 
   Clock& clock_;
   CountedBytes& counted_;

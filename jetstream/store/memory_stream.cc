@@ -162,23 +162,32 @@ void MemoryStream::append(const NewMessage& message, int64_t now_ns, Clock& cloc
     remove(messages.begin());
 }
 
-void MemoryStream::enforce_limits() {
-  if (const int64_t most = settings.max_msgs_per_subject; most > 0) {
-    std::vector<std::pair<uint64_t, uint64_t>> over;  // a subject's oldest, how many
-    for (const auto& [text, chain] : subjects)
-      if (chain.count > static_cast<uint64_t>(most))
-        over.emplace_back(chain.first, chain.count - static_cast<uint64_t>(most));
-    for (auto [seq, count] : over) {
-      for (; count > 0; --count) {
-        const auto oldest = messages.find(seq);
-        seq = oldest->second.next;
-        remove(oldest);
+bool MemoryStream::enforce_more(const StreamSettings& limits, std::optional<std::string>& from) {
+  // The new max_bytes holds only at the end, or an append would remove the rest at once.
+  const int64_t max_bytes = settings.max_bytes;
+  settings = limits;
+  settings.max_bytes = max_bytes;
+  size_t left = kLookedAtOnce;
+  if (const int64_t most = limits.max_msgs_per_subject; most > 0 && from) {
+    for (auto at = subjects.lower_bound(*from); at != subjects.end(); --left) {
+      if (left == 0) {
+        from = std::string(at->first);
+        return true;
       }
+      if (at->second.count > static_cast<uint64_t>(most))
+        remove(messages.find(at->second.first));
+      else
+        ++at;
     }
   }
-  if (settings.discard_new) return;
-  while (!messages.empty() && too_many(settings, messages.size())) remove(messages.begin());
-  enforce_bytes();
+  from.reset();
+  for (; !limits.discard_new && (too_many(limits, messages.size()) || too_large(limits, bytes));
+       --left) {
+    if (left == 0) return true;
+    remove(messages.begin());
+  }
+  settings.max_bytes = limits.max_bytes;
+  return false;
 }
 
 void MemoryStream::enforce_bytes() {

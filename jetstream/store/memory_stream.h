@@ -91,8 +91,10 @@ class MemoryStream {
   // Updates `charge`.
   void report_memory();
   void append(const NewMessage& message, int64_t now_ns, Clock& clock);
-  void enforce_limits();  // after an update
-  void enforce_bytes();   // after appends
+  // Takes new settings, and removes some of the messages that exceed them. `from`: the subject to go on with, at first the
+  // empty one. False: that was all.
+  bool enforce_more(const StreamSettings& limits, std::optional<std::string>& from);
+  void enforce_bytes();  // after appends
   // Returns what follows it. `erase`: snapshots do not have it either.
   Messages::iterator remove(Messages::iterator message, bool erase = false);
   uint64_t remove(SequenceRange range, bool erase = false);

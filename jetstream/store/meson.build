@@ -11,7 +11,7 @@ subdir('platform')
 # These run at the start, in the background or on request. store_thread.cc needs exceptions.
 store_cold = files('check.cc', 'checkpoint.cc', 'definition_copies.cc', 'definitions.cc', 'disk_limit.cc',
   'disk_reserve.cc', 'erasure.cc', 'faults.cc', 'lost_definitions.cc', 'file_snapshot.cc', 'memory_snapshot.cc',
-  'part_memory.cc', 'recovery.cc', 'scrub.cc', 'segment_copy.cc', 'store_thread.cc', 'stream_list.cc', 'tidy.cc')
+  'part_memory.cc', 'prefetch.cc', 'recovery.cc', 'scrub.cc', 'segment_copy.cc', 'store_thread.cc', 'stream_list.cc', 'tidy.cc')
 store_lib = static_library('pipit_store', store_sources, kwargs: folder_library,
   cpp_args: ['-Wconversion'], override_options: one_part + no_exceptions + busy,
   dependencies: [xxhash, lz4, threads])

@@ -47,17 +47,13 @@ class NamedRows {
   std::vector<uint32_t> rows_;
 };
 
-// With Patience::now: who may wait finds out.
-bool would_wait(const Error& error) {
-  return error.code == Errc::timeout || error.code == Errc::io;
-}
-
 }  // namespace
 
 // Sealed segments are searched without the lock: only whoever searches waits for the disk. The
 // segment that is written is searched under it, a piece at a time.
 Result<uint64_t> FileStore::search(StreamId id, const SubjectFilter& filter, SequenceRange range,
-                                   size_t most, std::vector<IndexEntry>& found, View view) {
+                                   size_t most, std::vector<IndexEntry>& found, View view,
+                                   Patience patience) {
   uint64_t from = range.first;
   const Part* again = nullptr;  // the part that is written, after its first piece
   NamedRows named;
@@ -87,7 +83,7 @@ Result<uint64_t> FileStore::search(StreamId id, const SubjectFilter& filter, Seq
     } else {
       const Part copy = *part;
       lock.unlock();
-      auto index = files_.index(copy.segment, copy.count, id);
+      auto index = files_.index(copy.segment, copy.count, id, patience);
       if (!index) {
         if (has_part(id, part)) return index.take_error();
         continue;  // its segment was written again meanwhile, and is gone
@@ -149,7 +145,7 @@ Result<StoredMessage> FileStore::read(StreamId id, uint64_t seq) {
     auto place = state_.locate(*stream.value(), seq, View::committed, patience);
     if (place && !place.value()) return no_such_message();
     if (place) return fetch(std::move(lock), id, *place.value());
-    if (patience == Patience::wait || !would_wait(place.error())) return place.take_error();
+    if (patience == Patience::wait || !needs_patience(place.error())) return place.take_error();
     lock.unlock();
     // What the index says of it is in the cache then.
     std::vector<IndexEntry> found;
@@ -194,7 +190,7 @@ Result<std::vector<uint64_t>> FileStore::list(StreamId id, const SubjectFilter& 
 }
 
 Result<void> FileStore::look_through(StreamId id, uint64_t seq, Way way, const Look& look,
-                                     std::string_view subject) {
+                                     std::string_view subject, Patience patience) {
   const uint64_t hash = hash_subject(subject);
   for (;;) {
     std::unique_lock lock(mutex_);
@@ -217,7 +213,7 @@ Result<void> FileStore::look_through(StreamId id, uint64_t seq, Way way, const L
     } else {
       const Part copy = *part;
       lock.unlock();
-      auto index = files_.index(copy.segment, copy.count, id);
+      auto index = files_.index(copy.segment, copy.count, id, patience);
       more = index ? look(copy, *index.value()) : Result<bool>(index.take_error());
       // Its segment may have been written again meanwhile, and be gone.
       if (!more && !has_part(id, part)) continue;
@@ -301,7 +297,8 @@ Result<uint64_t> FileStore::find_last(StreamId id, std::string_view subject) {
 }
 
 Result<std::optional<uint64_t>> FileStore::look_back(StreamId id, const SubjectFilter& filter,
-                                                     SequenceRange range, size_t most) {
+                                                     SequenceRange range, size_t most,
+                                                     Patience patience) {
   constexpr size_t kUnderLock = 1024;  // under the lock
   if (range.last < range.first) return std::optional<uint64_t>(0);
   std::optional<uint64_t> newest = 0;
@@ -338,7 +335,7 @@ Result<std::optional<uint64_t>> FileStore::look_back(StreamId id, const SubjectF
     }
     return true;
   };
-  PIPIT_TRY(look_through(id, range.last, Way::backwards, look));
+  PIPIT_TRY(look_through(id, range.last, Way::backwards, look, {}, patience));
   return newest;
 }
 
@@ -353,9 +350,9 @@ void FileStore::remember(StreamId id, const SubjectFilter& filter, const Stream:
 }
 
 // A reactor asks, for each publish that expects a pattern's last sequence.
-Result<uint64_t> FileStore::find_last_match_now(StreamId id, const SubjectFilter& filter) {
+Result<uint64_t> FileStore::find_last_match_near(StreamId id, const SubjectFilter& filter,
+                                                 Patience patience) {
   constexpr size_t kLookedAtMost = 512;  // messages
-  if (!filter.literal.empty()) return find_last(id, filter.literal);
   Stream::LastMatch before, now;
   {
     const std::lock_guard lock(mutex_);
@@ -368,10 +365,10 @@ Result<uint64_t> FileStore::find_last_match_now(StreamId id, const SubjectFilter
         found != known.end() && found->second.taken_back == taken_back_)
       before = found->second;
   }
-  auto newest = look_back(id, filter, {before.through + 1, now.through}, kLookedAtMost);
+  auto newest = look_back(id, filter, {before.through + 1, now.through}, kLookedAtMost, patience);
   // Else the one that was known, or what is before it if it went.
   if (newest && newest.value() == uint64_t{0})
-    newest = look_back(id, filter, {1, before.newest}, kLookedAtMost);
+    newest = look_back(id, filter, {1, before.newest}, kLookedAtMost, patience);
   if (!newest) return newest.take_error();
   if (!newest.value()) return Error{Errc::timeout, 0, "store", "it would have to look at much"};
   now.newest = *newest.value();
@@ -380,7 +377,8 @@ Result<uint64_t> FileStore::find_last_match_now(StreamId id, const SubjectFilter
 }
 
 Result<uint64_t> FileStore::find_last_match(StreamId id, const SubjectFilter& filter) {
-  auto near = find_last_match_now(id, filter);
+  if (!filter.literal.empty()) return find_last(id, filter.literal);
+  auto near = find_last_match_near(id, filter, Patience::wait);
   if (near || near.error().code != Errc::timeout) return near;
   Stream::LastMatch match;
   {
@@ -394,7 +392,7 @@ Result<uint64_t> FileStore::find_last_match(StreamId id, const SubjectFilter& fi
   if (!newest) return newest;
   auto end = last_seq(id);
   if (!end) return end;
-  auto since = look_back(id, filter, {committed + 1, end.value()}, ~size_t{0});
+  auto since = look_back(id, filter, {committed + 1, end.value()}, ~size_t{0}, Patience::wait);
   if (!since) return since.take_error();
   match.through = std::max(committed, end.value());
   match.newest = *since.value() != 0 ? *since.value() : newest.value();
@@ -403,6 +401,11 @@ Result<uint64_t> FileStore::find_last_match(StreamId id, const SubjectFilter& fi
 }
 
 Result<uint64_t> FileStore::find_id(StreamId id, std::string_view message_id, int64_t since_ns) {
+  return look_up_id(id, message_id, since_ns, Patience::wait);
+}
+
+Result<uint64_t> FileStore::look_up_id(StreamId id, std::string_view message_id, int64_t since_ns,
+                                       Patience patience) {
   if (message_id.empty()) return uint64_t{0};
   const MessageId wanted = hash_id(message_id);
   std::vector<std::pair<std::shared_ptr<Segment>, uint32_t>> sealed;  // where and of how many
@@ -424,7 +427,7 @@ Result<uint64_t> FileStore::find_id(StreamId id, std::string_view message_id, in
     }
   }
   for (const auto& [segment, count] : sealed) {
-    auto index = files_.index(segment, count, id);
+    auto index = files_.index(segment, count, id, patience);
     if (!index) return index.take_error();
     auto seq = index.value()->find_id(wanted, since_ns);
     if (!seq) return seq;
@@ -480,7 +483,7 @@ auto FileStore::ask_in_time(StreamId id, const Question& question)
     auto stream = stream_of(id);
     if (!stream) return stream.take_error();
     auto answer = question(*stream.value(), Patience::now);
-    if (answer || !would_wait(answer.error())) return answer;
+    if (answer || !needs_patience(answer.error())) return answer;
     copy.id = id;
     copy.settings = stream.value()->settings;
     for (const auto& part : stream.value()->parts)

@@ -16,6 +16,11 @@ inline Error too_slow() {
   return {Errc::timeout, 0, "store", "it would have to wait for the disk"};
 }
 
+// For an error of a call with Patience::now. Only a call that may wait repairs damage, or reports it.
+inline bool needs_patience(const Error& error) {
+  return error.code == Errc::timeout || error.code == Errc::io;
+}
+
 inline Error not_the_last() {
   return {Errc::invalid_argument, 0, "store", "the last sequence is another one"};
 }

@@ -2,6 +2,7 @@
 // so that others have their turn.
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/refusals.h"
@@ -20,10 +21,17 @@ void gather(std::vector<SequenceRange>& ranges, uint64_t seq) {
     ranges.push_back({seq, seq});
 }
 
+// True if State::remove() needs few steps and no disk to delete all messages up to `through`.
+bool is_near_live_end(const Stream& stream, uint64_t through) {
+  const size_t i = stream.part_at(through + 1);
+  return i == stream.parts.size() ||
+         (stream.parts[i]->live_index && stream.parts[i]->last_seq - through <= State::kShortTail);
+}
+
 }  // namespace
 
 Result<Receipt> FileStore::put_removals(Stream& stream, const std::vector<SequenceRange>& ranges,
-                                        bool erase, uint64_t in_favour_of) {
+                                        bool erase, uint64_t in_favour_of, Patience patience) {
   if (erase) messages_.clear();
   Receipt receipt{0, next_ticket_ - 1, next_ticket_ - 1};
   for (size_t at = 0; at < ranges.size(); at += kRangesPerRecord) {
@@ -49,7 +57,7 @@ Result<Receipt> FileStore::put_removals(Stream& stream, const std::vector<Sequen
     record.ts_ns = clock_.wall_ns();
     record.payload = payload;
     const uint64_t before = stream.messages;
-    auto put = this->put(record, erases);
+    auto put = this->put(record, erases, nullptr, false, patience);
     if (!put) return put;
     receipt.seq += before - stream.messages;
     receipt.ticket = receipt.through = put.value().ticket;
@@ -83,8 +91,17 @@ Result<Receipt> FileStore::roll_up(StreamId id, const SubjectFilter& filter, uin
   return purge_through(id, filter, seq - 1, 0, seq);
 }
 
+Result<Receipt> FileStore::roll_up_more(StreamId id, const SubjectFilter& filter, uint64_t seq,
+                                        uint64_t& from, Patience patience) {
+  auto removed = purge_through(id, filter, seq - 1, 0, seq, &from, patience);
+  if (!removed && patience == Patience::now && needs_patience(removed.error())) return too_slow();
+  return removed;
+}
+
 Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filter, uint64_t last,
-                                         uint64_t keep, uint64_t reached) {
+                                         uint64_t keep, uint64_t reached, uint64_t* piece,
+                                         Patience patience) {
+  uint64_t from = piece == nullptr ? 0 : std::exchange(*piece, reached);
   uint64_t through = 0, taken_back = 0;
   const bool all = filter.literal.empty() && !filter.matches;
   std::optional<uint64_t> matching;  // if it is known without a search
@@ -99,7 +116,12 @@ Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filte
     through = std::min(last, stream.value()->last_seq);
     if (stream.value()->messages == 0 || through == 0) return receipt;
     if (all && through == stream.value()->last_seq) matching = stream.value()->messages;
-    if (matching && keep == 0) return put_removals(*stream.value(), {{0, through}}, false, reached);
+    const bool has_many = stream.value()->messages > kPurgedAtOnce;
+    if ((matching && keep == 0) ||
+        (all && reached != 0 && has_many && is_near_live_end(*stream.value(), through)))
+      return put_removals(*stream.value(), {{0, through}}, false, reached);
+    // The search for a pattern has no bound but the stream's length.
+    if (patience == Patience::now && filter.matches && has_many) return too_slow();
   }
   if (keep > 0) {
     auto end = keep_from(id, filter, through, keep, matching);
@@ -107,11 +129,13 @@ Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filte
     if (end.value() == 0) return receipt;
     through = end.value() - 1;
   }
-  for (uint64_t from = 0; from <= through;) {
+  while (from <= through) {
     std::vector<IndexEntry> found;
-    auto resume = search(id, filter, {from, through}, kPurgedAtOnce, found);
+    auto resume =
+        search(id, filter, {from, through}, kPurgedAtOnce, found, View::under_way, patience);
     if (!resume) return resume.take_error();
     if (found.empty()) break;
+    if (from > 0 && filter.pause != nullptr) (*filter.pause)();
     std::vector<SequenceRange> ranges;
     for (const IndexEntry& entry : found) gather(ranges, entry.seq);
     if (all) ranges = {{from, found.back().seq}};
@@ -121,11 +145,14 @@ Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filte
     // Earlier pieces may be there again, and the last ticket would not say so; or the message is
     // gone for which they go.
     if (taken_back_ != taken_back) return blocked_by_;
-    auto put = put_removals(*stream.value(), ranges, false, reached);
+    auto put = put_removals(*stream.value(), ranges, false, reached, patience);
     if (!put) return put;
     receipt.seq += put.value().seq;
     receipt.ticket = receipt.through = put.value().ticket;
     from = std::max(resume.value(), from + 1);
+    if (piece == nullptr) continue;
+    if (found.size() == kPurgedAtOnce) *piece = std::min(from, reached);
+    break;
   }
   return receipt;
 }
@@ -138,6 +165,7 @@ Result<uint64_t> FileStore::keep_from(StreamId id, const SubjectFilter& filter, 
     uint64_t count = 0, last = 0;
     for (uint64_t from = 0; from <= through && count < most;) {
       std::vector<IndexEntry> found;
+      if (from > 0 && filter.pause != nullptr) (*filter.pause)();
       const uint64_t piece = std::min<uint64_t>(kPurgedAtOnce, most - count);
       auto resume = search(id, filter, {from, through}, to_size(piece), found);
       if (!resume) return resume.take_error();

@@ -182,7 +182,7 @@ void State::count_removed(Stream& stream, Part& part, uint64_t messages, uint64_
   stream.bytes -= bytes;
 }
 
-Result<uint64_t> State::remove(Stream& stream, SequenceRange range, Undo* undo) {
+Result<uint64_t> State::remove(Stream& stream, SequenceRange range, Undo* undo, Patience patience) {
   uint64_t removed = 0;
   if (!undo) ++stream.removals;  // else let_go() counts it
   if (stream.first && range.first <= stream.first->seq && stream.first->seq <= range.last)
@@ -191,31 +191,40 @@ Result<uint64_t> State::remove(Stream& stream, SequenceRange range, Undo* undo) 
     const std::shared_ptr<Part> part = stream.parts[i];
     if (part->first_seq > range.last) break;
     if (part->live == 0) continue;
-    if (range.first <= part->first_seq && range.last >= part->last_seq) {
+    const uint64_t last = std::min(range.last, part->last_seq);
+    const bool leaves_few =
+        part->live_index && part->live > 2 * kShortTail && part->last_seq - last <= kShortTail;
+    if (range.first <= part->first_seq && (last == part->last_seq || leaves_few)) {
+      uint64_t messages = part->live, bytes = part->live_bytes;
+      if (leaves_few)
+        for (auto stays = part->live_index->entries().rbegin(); stays->seq > last; ++stays)
+          if (!part->gone.contains(stays->seq)) {
+            --messages;
+            bytes -= stays->bytes;
+          }
       if (undo)
         undo->push_back({.kind = UndoStep::Kind::remove_part,
                          .stream = stream.id,
-                         .seq = part->last_seq,
-                         .messages = part->live,
-                         .bytes = part->live_bytes,
+                         .seq = last,
+                         .messages = messages,
+                         .bytes = bytes,
                          .whole = std::make_unique<UndoStep::WholePart>(
                              UndoStep::WholePart{part, part->gone})});
-      removed += part->live;
-      part->take({part->first_seq, part->last_seq}, undo != nullptr);
-      count_removed(stream, *part, part->live, part->live_bytes);
+      removed += messages;
+      part->take({part->first_seq, last}, undo != nullptr);
+      count_removed(stream, *part, messages, bytes);
       continue;
     }
-    auto index = this->index(*part, stream.id);
+    auto index = this->index(*part, stream.id, patience);
     if (!index) return index.take_error();
     auto start = index.value()->lower_bound(range.first);
     if (!start) return start.take_error();
     IndexEntry entry;
     uint64_t before = 0;  // nothing is between two entries, so that what goes is one run
-    for (uint32_t number = start.value();; ++number) {
+    for (uint32_t number = start.value(); before != last; ++number) {
       auto next = part->next_live(*index.value(), number, entry);
       if (!next) return next.take_error();
-      if (next.value() >= index.value()->size() || entry.seq > std::min(range.last, part->last_seq))
-        break;
+      if (next.value() >= index.value()->size() || entry.seq > last) break;
       if (undo)
         undo->push_back({.kind = UndoStep::Kind::remove,
                          .stream = stream.id,
@@ -297,7 +306,7 @@ void State::find_again(Stream& stream, SequenceRange range) {
 }
 
 Result<void> State::apply(const Record& record, uint64_t offset, bool body_good, Undo* undo,
-                          bool again) {
+                          bool again, Patience patience) {
   if (record.kind == RecordKind::stream_drop) {
     const auto found = streams.find(record.stream);
     if (found == streams.end()) return {};
@@ -331,7 +340,7 @@ Result<void> State::apply(const Record& record, uint64_t offset, bool body_good,
       append(stream, record, offset, body_good, undo);
       if (again) stream.subjects.reset();  // nothing needs to be looked up
       if (record.evicts != 0) {
-        auto removed = remove(stream, {record.evicts, record.evicts}, undo);
+        auto removed = remove(stream, {record.evicts, record.evicts}, undo, patience);
         if (!removed) return removed.take_error();
         // Else it was the only message of its part, and the whole part has gone.
         if (again && undo && removed.value() > 0 && undo->back().kind == UndoStep::Kind::remove) {
@@ -348,7 +357,7 @@ Result<void> State::apply(const Record& record, uint64_t offset, bool body_good,
       for (size_t at = 0; at + 16 <= record.payload.size(); at += 16) {
         const SequenceRange range{get<uint64_t>(record.payload.data() + at),
                                   get<uint64_t>(record.payload.data() + at + 8)};
-        auto removed = remove(stream, range, undo);
+        auto removed = remove(stream, range, undo, patience);
         if (!removed) return removed.take_error();
         // What somebody deleted is not missed.
         const auto meets = [&](SequenceRange lost) {

@@ -160,8 +160,8 @@ struct UndoStep {
     append,
     skip,
     remove,
-    replace,  // the same, in favour of a newer message of that subject
-    remove_part,
+    replace,      // the same, in favour of a newer message of that subject
+    remove_part,  // all of a part up to `seq`
     found,
     create,
     update,
@@ -215,7 +215,7 @@ class State {
   // its message a lost one. Fails only if an index cannot be read.
   // `again`: the stream is known to have a message of that subject already.
   Result<void> apply(const Record& record, uint64_t offset, bool body_good, Undo* undo,
-                     bool again = false);
+                     bool again = false, Patience patience = Patience::wait);
   void take_back(Undo& undo);
   // What these steps deleted is gone for readers, too.
   void let_go(const Undo& undo);
@@ -279,8 +279,11 @@ class State {
   Result<std::vector<Due>> due(Stream& stream, int64_t now_ns, size_t limit, Patience patience);
   Result<int64_t> next_due(Stream& stream, Patience patience);
 
-  // Deletes what is there of a range; counts what it deletes.
-  Result<uint64_t> remove(Stream& stream, SequenceRange range, Undo* undo);
+  // Deletes what is there of a range; counts what it deletes. It takes one step for each whole part. It also takes one for
+  // the front of a large part whose index is in memory, if at most kShortTail sequences of that part follow the range.
+  static constexpr uint64_t kShortTail = 1024;
+  Result<uint64_t> remove(Stream& stream, SequenceRange range, Undo* undo,
+                          Patience patience = Patience::wait);
   // Of a sealed part that had more messages than are in its index, as some records were damaged:
   // counts what there is, and says which were lost. `damaged`: where they may have been.
   Result<std::vector<SequenceRange>> recount(Stream& stream, Part& part, Index& index,

@@ -97,6 +97,9 @@ struct NewMessage {
   // the next such message of its subject; see Store::copies(). `drop` ends that copy. Erasure does not reach copies.
   enum class Copy : uint8_t { none, keep, drop };
   Copy copy = Copy::none;
+  // `now`: if the stream's limits would have to read the disk, the append changes nothing and returns Errc::timeout. See
+  // Store::prefetch().
+  Patience patience = Patience::wait;
 };
 
 struct StoredMessage {
@@ -148,6 +151,8 @@ struct SubjectFilter {
   // Only for Store::list() with a filter that takes all: called with each listed message, perhaps under the store's lock.
   using Visit = std::function<void(uint64_t seq, std::string_view subject)>;
   const Visit* visit = nullptr;
+  // Only for Store::purge(): called between the pieces of a long purge, without a lock. It may use the store.
+  const std::function<void()>* pause = nullptr;
 };
 
 class StoreListener {
@@ -206,7 +211,10 @@ class Store {
   virtual Result<Receipt> delete_stream(StreamId id) = 0;
   virtual std::vector<std::pair<StreamId, std::string>> streams() = 0;
   virtual Result<StreamSettings> settings(StreamId id) = 0;
-  virtual Result<StreamState> state(StreamId id) = 0;  // cheap
+  virtual Result<StreamState> state(StreamId id) = 0;  // cheap, but may read the disk
+  // state() without a wait. If only the disk knows the first message, `first_ts_ns` is 0, and `first_seq` may be too low by
+  // sequences that have no message.
+  virtual Result<StreamState> state_now(StreamId id) { return state(id); }
   // The stream's bytes count for holds_more() from now on, until it is gone, and in `of_owner`, which is
   // not null only if it outlives the store.
   virtual Result<void> count_bytes(StreamId id, std::atomic<uint64_t>* of_owner) = 0;
@@ -234,6 +242,9 @@ class Store {
   // `seq` does not come behind it.
   virtual Result<Receipt> append_at(StreamId id, uint64_t expected_last, uint64_t seq,
                                     const NewMessage& message) = 0;
+  // Reads into the caches what the stream's limits need to append a message of this subject and counted size.
+  virtual void prefetch([[maybe_unused]] StreamId id, [[maybe_unused]] std::string_view subject,
+                        [[maybe_unused]] uint64_t bytes) {}
   // Who appended messages that said `more_comes` has no more. Writes what is under way, if that is
   // little and need not be synced, so that the caller does not wait for a disk; else has it done.
   virtual void write_out() {}
@@ -255,6 +266,13 @@ class Store {
   // has failed. For who appended it, before anybody else appends.
   virtual Result<Receipt> roll_up(StreamId id, const SubjectFilter& filter, uint64_t seq) {
     return purge(id, filter, seq, 0);
+  }
+  // A short piece of roll_up(), from the sequence `from` on. It moves `from`, which is `seq` after the last piece. With
+  // Patience::now it may return Errc::timeout.
+  virtual Result<Receipt> roll_up_more(StreamId id, const SubjectFilter& filter, uint64_t seq,
+                                       uint64_t& from, [[maybe_unused]] Patience patience) {
+    from = seq;
+    return roll_up(id, filter, seq);
   }
 
   // Each of these questions is answered as of one moment during the call; only a snapshot answers
@@ -304,18 +322,26 @@ class Store {
   // looked at the next time.
   virtual Result<uint64_t> find_last_match(StreamId id, const SubjectFilter& filter) = 0;
   // ... for whoever must not keep others waiting: Errc::timeout where more than some hundred messages
-  // or subjects would have to be looked at.
+  // or subjects would have to be looked at, or the disk would have to be read.
   virtual Result<uint64_t> find_last_match_now(StreamId id, const SubjectFilter& filter) = 0;
   // The sequence of the newest message with that id whose time is at least `since_ns`; 0: none.
   // Sees what is under way, and what was deleted within the stream's duplicate window; not what was
   // lost. A full disk may forget what was deleted, a restart what was erased.
   virtual Result<uint64_t> find_id(StreamId id, std::string_view message_id, int64_t since_ns) = 0;
+  // The same, or Errc::timeout if it would have to read the disk.
+  virtual Result<uint64_t> find_id_now(StreamId id, std::string_view message_id, int64_t since_ns) {
+    return find_id(id, message_id, since_ns);
+  }
   // The first message whose time is at least `ts_ns`, if times rise along the stream; last + 1:
   // none.
   virtual Result<uint64_t> first_since(StreamId id, int64_t ts_ns) = 0;
   // At most `limit` messages that max_age or their own time has run out for, by sequence. Who calls
   // removes them. A message behind one that is younger waits for it.
   virtual Result<std::vector<Due>> due(StreamId id, int64_t now_ns, size_t limit) = 0;
+  // The same, or Errc::timeout if it would have to read the disk.
+  virtual Result<std::vector<Due>> due_now(StreamId id, int64_t now_ns, size_t limit) {
+    return due(id, now_ns, limit);
+  }
   // When due() has something (more); a time that is over: now; 0: never.
   virtual Result<int64_t> next_due(StreamId id) = 0;
   // Every subject with a message that the filter takes, in no order, and how many it has. `visit` is

@@ -30,6 +30,7 @@ struct PendingAck {
     arrival,   // consumers wait for it
     consumer,  // an acknowledgement to a consumer, which wants an answer
     read,      // direct gets wait for it
+    rollup,    // the message of a long rollup, which goes on when that is safe
   };
 
   Stream* stream = nullptr;   // null: of Shard::when_settled(), and `seq` is its number

@@ -442,7 +442,8 @@ std::optional<std::string> Consumers::state_of(std::string_view name) {
 std::optional<ConsumerReport> Consumers::report(std::string_view name) {
   if (look_at_) look_for_gone();
   // Who has asked for a message, and then for this, finds it delivered.
-  if ((!awake_.empty() || has_arrived_) && run()) shard_.deliver_soon(stream_);
+  if ((!awake_.empty() || has_arrived_) && !stream_.rolls_up() && run())
+    shard_.deliver_soon(stream_);
   Consumer* const one = find(name);
   if (one == nullptr) return {};
   if (one->selective_at() != 0) one->skip(examined_);
@@ -519,7 +520,7 @@ void Consumers::wake_matching() {
   constexpr uint64_t kReadCost = 4, kRunCost = 64;
   // Limits the memory of the messages that are handed over. Consumers read further ones themselves.
   constexpr size_t kHandedBytesMost = 1u << 20;
-  const auto state = stream().store->state(stream().id);
+  const auto state = stream().store->state_now(stream().id);
   if (!state) return;
   const uint64_t committed = state.value().committed_seq;
   if (committed <= examined_) return;

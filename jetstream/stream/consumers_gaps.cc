@@ -50,7 +50,7 @@ void Consumers::after_clean_up(std::function<void()> then) {
 
 // Those before the stream's first message need no search.
 void Consumers::want_gaps() {
-  const auto state = stream().store->state(stream().id);
+  const auto state = stream().store->state_now(stream().id);
   if (!state || state.value().messages == state.value().last_seq + 1 - state.value().first_seq)
     return;
   gaps_.wanted = true;

@@ -69,7 +69,7 @@ bool wants_marker(const StreamSetup& setup, const store::Due& due) {
 Outcome replace_due(const StreamSetup& setup, int64_t now_ns, const Expiry::Append& append) {
   const auto due = setup.store->due(setup.id, now_ns, kPerTurnRead);
   if (!due) return {false, false};
-  const auto state = setup.store->state(setup.id);
+  const auto state = setup.store->state_now(setup.id);
   if (!state) return {false, false};
   bool early = false;  // some cannot be read yet
   for (const store::Due& each : due.value()) {
@@ -119,6 +119,25 @@ void Expiry::run_shifted(const StreamSetup& setup, int64_t now_ns, const Shift& 
   const int64_t age_ns = setup.config.max_age_ns;
   const int64_t due_ns = store::later(state.value().first_ts_ns + shift.ns, age_ns);
   next_ns_ = age_ns == 0 || state.value().messages == 0 ? 0 : std::max(due_ns, now_ns + kPauseNs);
+}
+
+bool look_up_due(const StreamSetup& setup, int64_t now_ns, store::Patience patience) {
+  if (setup.memory_store != nullptr) return true;
+  const bool markers = setup.config.subject_delete_marker_ttl_ns > 0;
+  const bool waits = patience == store::Patience::wait;
+  const size_t most = markers ? kPerTurnRead : kPerTurn;
+  const auto due = waits ? setup.store->due(setup.id, now_ns, most)
+                         : setup.store->due_now(setup.id, now_ns, most);
+  if (!due) return due.error().code != Errc::timeout;
+  if (!markers) return true;
+  for (const store::Due& each : due.value()) {
+    if (waits)
+      wants_marker(setup, each);
+    else if (const auto last = setup.store->last_now(setup.id, each.subject);
+             !last && last.error().code == Errc::timeout)
+      return false;
+  }
+  return true;
 }
 
 void expire_all(const StreamSetup& setup, int64_t now_ns) {

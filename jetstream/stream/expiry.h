@@ -58,6 +58,9 @@ bool heeds_ttl(const StreamConfig& config, int64_t ttl_ns);
 // Removes one committed message whose time is over, or replaces it by a delete marker. False: the store has refused.
 bool expire_message(const StreamSetup& setup, const store::Due& due, const Expiry::Append& append);
 
+// [any thread] Looks up what Expiry::run() needs at this date. With Patience::now, it returns false if that would wait for the disk.
+bool look_up_due(const StreamSetup& setup, int64_t now_ns, store::Patience patience);
+
 // Before the stream opens: everything that ran out while nobody looked. A stream with delete
 // markers, and an outbox with messages from before a step of the clock, keep it for their first turn.
 void expire_all(const StreamSetup& setup, int64_t now_ns);

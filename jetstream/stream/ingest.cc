@@ -38,7 +38,7 @@ Verdict wrong_last_sequence(uint64_t actual) {
 }
 
 uint64_t last_seq_of(const StreamSetup& setup) {
-  const auto state = setup.store->state(setup.id);
+  const auto state = setup.store->state_now(setup.id);
   return state ? state.value().last_seq : 0;
 }
 

@@ -48,6 +48,11 @@ struct Publish {
   bool in_batch = false;  // of one of either kind, whose headers are checked in another order
   // For messages that are stored together: the effects of the earlier ones. Null: this one is stored alone.
   const BatchSoFar* batch = nullptr;
+  // For a publish that is stored alone, which later ones can wait for (stream_defer.cc).
+  store::Patience patience = store::Patience::wait;  // as in store::NewMessage
+  bool may_roll_up_later = false;
+  bool is_cold = false;         // a result: it was not stored, because that needs the disk
+  bool rolls_up_later = false;  // a result: it was stored, and its rollup has more to remove
 };
 
 struct Verdict {

@@ -174,7 +174,7 @@ void Stream::store_letters(const LetterOrderRef& order, const std::function<void
   std::vector<Grouped> group;
   std::vector<LetterOrder::Item*> appended;
   const bool replaces = order->old_home && order->old_home->is_same(*setup_);
-  const auto state = setup_->store->state(setup_->id);
+  const auto state = setup_->store->state_now(setup_->id);
   uint64_t spare_bytes =
       config.max_bytes > 0 ? static_cast<uint64_t>(config.max_bytes) : UINT64_MAX;
   if (state) spare_bytes -= std::min(spare_bytes, state.value().bytes);

@@ -26,7 +26,7 @@ bool account_has_room(const StreamSetup& stream, uint64_t more) {
 // By how much a stream grows at most if it gets `bytes`: not beyond its own max_bytes.
 uint64_t growth_of(const StreamSetup& stream, uint64_t bytes) {
   if (bytes == 0 || stream.config.max_bytes <= 0) return bytes;
-  const auto state = stream.store->state(stream.id);
+  const auto state = stream.store->state_now(stream.id);
   if (!state) return bytes;
   const auto most = static_cast<uint64_t>(stream.config.max_bytes);
   return std::min(bytes, most - std::min(most, state.value().bytes));
@@ -39,7 +39,7 @@ uint64_t kept_free_by(const StreamSetup& stream) {
   const bool is_outbox =
       config.retention == Retention::workqueue && config.metadata.contains(kOutboxKey);
   if (config.max_bytes > 0 || !(is_outbox || stream.name() == kRetainedStream)) return 0;
-  const auto state = stream.store->state(stream.id);
+  const auto state = stream.store->state_now(stream.id);
   return state ? state.value().bytes / 3 : 0;
 }
 
@@ -75,6 +75,12 @@ std::optional<JsErr> find_limit_reached(const StreamSetup& stream,
   return reached;
 }
 
+bool weighs_replaced(const StreamSetup& stream, uint64_t bytes) {
+  const uint64_t kept_free = stream.config.max_msgs_per_subject == 1 ? kept_free_by(stream) : 0;
+  return kept_free > 0 &&
+         !(server_has_room(stream, kept_free) && account_has_room(stream, kept_free + bytes));
+}
+
 bool exceeds_a_limit(const StreamSetup& stream, uint64_t messages, uint64_t bytes) {
   if (!has_room(stream) || !account_has_room(stream, bytes)) return true;
   if (stream.memory_store != nullptr &&
@@ -85,7 +91,7 @@ bool exceeds_a_limit(const StreamSetup& stream, uint64_t messages, uint64_t byte
   store::StreamSettings limits;
   limits.max_msgs = stream.config.max_msgs;
   limits.max_bytes = stream.config.max_bytes;
-  const auto state = stream.store->state(stream.id);
+  const auto state = stream.store->state_now(stream.id);
   return state &&
          !store::admits(limits, state.value().messages + messages, state.value().bytes + bytes);
 }

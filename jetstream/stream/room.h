@@ -29,4 +29,7 @@ bool exceeds_a_limit(const StreamSetup& stream, uint64_t messages, uint64_t byte
 uint64_t counted_size(const StreamSetup& stream, std::string_view subject, std::string_view headers,
                       std::string_view payload);
 
+// True if find_limit_reached() may read the message that a new one of this counted size replaces.
+bool weighs_replaced(const StreamSetup& stream, uint64_t bytes);
+
 }  // namespace pipit::js

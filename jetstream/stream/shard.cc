@@ -208,6 +208,7 @@ void Shard::server_stops() {
   // Records a recent clock step now. The next start would take it for downtime.
   (void)clock_.wall_ns();
   follow_clock();
+  for (const auto& [name, stream] : streams_) stream->server_stops();
   write_out();
   for (const auto& [name, stream] : streams_) stream->consumers().server_stops();
 }

@@ -150,19 +150,22 @@ bool Stream::receive(const HostMessage& message) {
     return receive(imported);
   }
   if (!deferred_.empty()) [[unlikely]]
-    defer(message, [this](const HostMessage& kept) { take(kept); });
+    defer(message, [this](const HostMessage& kept) { take(kept, store::Patience::now); });
   else
-    take(message);
+    take(message, store::Patience::now);
   return true;
 }
 
-void Stream::take(const HostMessage& message) {
-  if (closed_ || (!message.headers.empty() && must_search(message))) return;
+void Stream::take(const HostMessage& message, store::Patience patience) {
+  if (closed_) return;
+  if (patience == store::Patience::now && (!message.headers.empty() || setup_->republish) &&
+      must_look_up(message))
+    return take_later(message);
   if (setup_->receives_letters) [[unlikely]]
     if (const auto headers = without_letter_headers(message.headers)) {
       HostMessage plain = message;
       plain.headers = *headers;
-      return take(plain);
+      return take(plain, patience);
     }
   Publish publish;
   publish.subject = message.subject;
@@ -191,7 +194,13 @@ void Stream::take(const HostMessage& message) {
         !given.empty())
       return take_fast(publish, message.reply, given);
   const bool batches = setup_->config.allow_atomic && !publish.headers.empty();
-  if (!batches || !take_batch(publish)) append(publish);
+  if (batches && take_batch(publish)) return;
+  if (!stops_) publish.patience = patience;
+  // What a schedule does next depends on the result of its rollup.
+  publish.may_roll_up_later = !stops_ && setup_->schedules == 0;
+  append(publish);
+  if (publish.is_cold) [[unlikely]]
+    take_later(message);
 }
 
 Schedules::Sent Stream::append(Publish& publish) {
@@ -219,6 +228,9 @@ Schedules::Sent Stream::append(Publish& publish) {
   StoredPlace place;
   const auto appended = put(publish, verdict, failures, place);
   if (!appended) {
+    publish.is_cold =
+        publish.patience == store::Patience::now && appended.error().code == Errc::timeout;
+    if (publish.is_cold) return Schedules::Sent::later;
     if (publish.reply.empty() && !publish.by_stream) dropped(store_error(appended.error()));
     if (appended.error().code == Errc::slow_consumer)
       too_many(publish.reply);
@@ -228,7 +240,10 @@ Schedules::Sent Stream::append(Publish& publish) {
         appended.error().code == Errc::exhausted && !store::is_no_room_in_memory(appended.error());
     return is_final ? Schedules::Sent::refused : Schedules::Sent::later;
   }
-  wait_and_republish(publish, appended.value(), place);
+  if (publish.rolls_up_later) [[unlikely]]
+    begin_rollup(publish, appended.value(), place);
+  else
+    wait_and_republish(publish, appended.value(), place);
   return Schedules::Sent::stored;
 }
 
@@ -247,7 +262,7 @@ Result<store::Receipt> Stream::put(Publish& publish, const Verdict& verdict, uin
     place.seq = receipt.seq;
   else
     ingest_.skipped(publish, receipt.seq);
-  follow_up(publish, receipt);
+  publish.rolls_up_later = !follow_up(publish, receipt);
   return appended;
 }
 
@@ -264,6 +279,7 @@ store::NewMessage Stream::new_message(const Publish& publish) const {
   message.more_comes = true;
   message.synced = publish.is_synced;
   message.replaces = publish.replaces;
+  message.patience = publish.patience;
   return message;
 }
 
@@ -273,17 +289,26 @@ std::optional<JsErr> Stream::find_full(const Publish& publish) const {
   return find_limit_reached(*setup_, {&message, 1});
 }
 
+bool Stream::roll_up(const Publish& publish, store::Receipt& receipt) {
+  store::SubjectFilter filter;
+  // A subject with wildcards is stored as it is, and replaces all that it matches.
+  if (publish.rollup == Publish::Rollup::subject) filter = filter_of(publish.subject);
+  // Whether a marker exceeds a limit depends on the result.
+  const bool in_pieces =
+      publish.may_roll_up_later && !(publish.beyond_limits && publish.payload.empty());
+  uint64_t from = 0;
+  const auto purged = in_pieces ? setup_->store->roll_up_more(setup_->id, filter, receipt.seq, from,
+                                                              store::Patience::now)
+                                : setup_->store->roll_up(setup_->id, filter, receipt.seq);
+  // Where nothing went, the ticket may be that of a stream which is synced much later.
+  if (purged && purged.value().seq > 0)
+    receipt.through = std::max(receipt.through, purged.value().ticket);
+  return !in_pieces || (purged ? from >= receipt.seq : purged.error().code != Errc::timeout);
+}
+
 // What comes of a message that was appended.
-void Stream::follow_up(const Publish& publish, store::Receipt& receipt) {
-  if (publish.rollup != Publish::Rollup::none) {
-    store::SubjectFilter filter;
-    // A subject with wildcards is stored as it is, and replaces all that it matches.
-    if (publish.rollup == Publish::Rollup::subject) filter = filter_of(publish.subject);
-    // Where nothing went, the ticket may be that of a stream which is synced much later.
-    const auto purged = setup_->store->roll_up(setup_->id, filter, receipt.seq);
-    if (purged && purged.value().seq > 0)
-      receipt.through = std::max(receipt.through, purged.value().ticket);
-  }
+bool Stream::follow_up(const Publish& publish, store::Receipt& receipt) {
+  const bool is_rolled_up = publish.rollup == Publish::Rollup::none || roll_up(publish, receipt);
   // A dead letter is no marker, whatever headers its job had.
   if (publish.beyond_limits && !(setup_->receives_letters && letter::read(publish.headers)))
       [[unlikely]] {
@@ -314,6 +339,7 @@ void Stream::follow_up(const Publish& publish, store::Receipt& receipt) {
     expect_messages(receipt.ticket);
   else if (consumers_.remember_messages())
     expect_messages(receipt.through);
+  return is_rolled_up;
 }
 
 bool Stream::is_kept(const Verdict& verdict, std::string_view subject) const {
@@ -342,7 +368,7 @@ void Stream::tell_dropped() {
 
 // The sequences of messages that are not kept are used up.
 Result<store::Receipt> Stream::skip(int64_t ts_ns, uint64_t count) {
-  const auto state = setup_->store->state(setup_->id);
+  const auto state = setup_->store->state_now(setup_->id);
   if (!state) return state.error();
   return setup_->store->skip(setup_->id, state.value().last_seq + count, ts_ns);
 }
@@ -404,6 +430,7 @@ void Stream::look_again(Instant at) {
 }
 
 void Stream::deliver() {
+  if (rolls_up()) return;
   if (consumers_.run()) shard_.deliver_soon(*this);
   shard_.tend_at(*this, consumers_.next_at());
 }
@@ -414,7 +441,7 @@ void Stream::expect_messages() {
 
 store::Ticket Stream::under_way() {
   if (last_ticket_ <= readable_ticket_) return 0;
-  const auto state = setup_->store->state(setup_->id);
+  const auto state = setup_->store->state_now(setup_->id);
   if (!state) return 0;
   if (state.value().last_seq > state.value().committed_seq) return state.value().ticket;
   readable_ticket_ = std::max(last_ticket_, state.value().ticket);
@@ -440,7 +467,8 @@ void Stream::expect_messages(store::Ticket ticket) {
 // Limits may have taken messages that consumers have delivered.
 void Stream::expect_removals() {
   if (!consumers_.remember_messages()) return;
-  if (const auto state = setup_->store->state(setup_->id)) expect_messages(state.value().ticket);
+  if (const auto state = setup_->store->state_now(setup_->id))
+    expect_messages(state.value().ticket);
 }
 
 void Stream::have_arrived(store::Ticket ticket) {
@@ -449,7 +477,7 @@ void Stream::have_arrived(store::Ticket ticket) {
   consumers_.arrived();
   if (std::exchange(has_waiters_, false)) shard_.waiters().wake(setup_->name());
   if (!consumers_.remember_messages()) return;
-  const auto state = setup_->store->state(setup_->id);
+  const auto state = setup_->store->state_now(setup_->id);
   if (!state) return;
   const bool all = state.value().ticket <= ticket;
   consumers_.have_gone(state.value(), all);
@@ -466,14 +494,21 @@ void Stream::answer_when_safe(store::Ticket ticket, std::string_view reply) {
   wait(ack, texts);
 }
 
-void Stream::expire(int64_t date_ns, const Expiry::Append& append_marker) {
+Expiry::Append Stream::marker_appender() {
+  return [this](std::string_view subject, std::string_view headers) {
+    return send(subject, headers, {}) == Schedules::Sent::stored;
+  };
+}
+
+void Stream::expire(int64_t date_ns, store::Patience patience) {
   Expiry::Shift shift;
   if (outbox_age_ != nullptr) {
     date_ns = outbox_age_->date_ns(*setup_);
     shift = outbox_age_->shift(*setup_);
   }
+  if (patience == store::Patience::now && must_look_up_due(date_ns, date_ns - shift.ns)) return;
   if (shift.through == UINT64_MAX)
-    expiry_.run(*setup_, date_ns, append_marker);
+    expiry_.run(*setup_, date_ns, marker_appender());
   else
     expiry_.run_shifted(*setup_, date_ns, shift);
   expect_removals();
@@ -484,11 +519,8 @@ Instant Stream::tend(Instant now) {
   const int64_t date_ns = shard_.clock().offset().date_of(now);
   const auto is_due = [now](Instant at) { return at && at <= now; };
   if (is_due(consumers_.next_at())) shard_.deliver_soon(*this);
-  const auto append_marker = [this](std::string_view subject, std::string_view headers) {
-    return send(subject, headers, {}) == Schedules::Sent::stored;
-  };
-  if (is_due(instant_of(expiry_.next_ns()))) expire(date_ns, append_marker);
-  if (backfill_ != nullptr && backfill_->run(setup_, date_ns, schedules_, append_marker)) {
+  if (is_due(instant_of(expiry_.next_ns()))) expire(date_ns, store::Patience::now);
+  if (backfill_ != nullptr && backfill_->run(setup_, date_ns, schedules_, marker_appender())) {
     expect_removals();
     if (backfill_->is_finished()) backfill_.reset();
   }
@@ -577,6 +609,7 @@ void Stream::stored(const PendingAck& ack, const AckTexts& texts) {
   pending_bytes_ -= ack.bytes;
   if (ack.kind == PendingAck::Kind::arrival) return have_arrived(ack.ticket);
   if (ack.kind == PendingAck::Kind::read) return direct_.committed(ack.ticket);
+  if (ack.kind == PendingAck::Kind::rollup) return continue_rollup(nullptr);
   if (ack.kind == PendingAck::Kind::consumer) return answer(texts.reply, {});
   if (!texts.subject.empty() && shard_.host() != nullptr)
     shard_.host()->publish({texts.subject, {}, texts.headers, texts.payload});
@@ -589,6 +622,7 @@ void Stream::failed(const PendingAck& ack, const AckTexts& texts, const Error& e
   pending_bytes_ -= ack.bytes;
   if (ack.kind == PendingAck::Kind::arrival) return have_arrived(ack.ticket);
   if (ack.kind == PendingAck::Kind::read) return direct_.committed(ack.ticket);
+  if (ack.kind == PendingAck::Kind::rollup) return continue_rollup(&error);
   if (ack.kind == PendingAck::Kind::consumer) return;  // it is sent again
   if (ack.kind != PendingAck::Kind::publish) return failed_fast(ack, texts, error);
   refuse(texts.reply, store_error(error));

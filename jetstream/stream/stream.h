@@ -38,6 +38,7 @@
 namespace pipit::js {
 
 class Backfill;
+struct LongRollup;
 class OutboxAge;
 class Shard;
 
@@ -51,12 +52,16 @@ class Stream final : public Receiver, private Schedules::Sink {
   bool open(const RestoredConsumers* restored = nullptr);
   void update(SetupRef setup);
   void close();
+  // [Shard] Does all that is deferred, and defers nothing from now on.
+  void server_stops();
 
   bool receive(const HostMessage& message) override;
   bool receive_traced(const HostMessage& message, bool only, const Tell& tell) override;
   bool is_outbox() const override { return setup_->config.metadata.contains(kOutboxKey); }
-  // Does something wait for a search? Then what comes next waits behind it (stream_defer.cc).
+  // True if a publish waits for a worker. Then what comes next waits for that publish (stream_defer.cc).
   bool defers() const { return !deferred_.empty(); }
+  // True during a long rollup, in which consumers must not run.
+  bool rolls_up() const { return rollup_ != nullptr; }
   void defer(const HostMessage& message, std::function<void(const HostMessage&)> take);
   // Runs `task` when all publishes that have come are taken; at once, if they are.
   void do_behind(std::function<void()> task);
@@ -121,18 +126,31 @@ class Stream final : public Receiver, private Schedules::Sink {
     Host::Subscription subscription = 0;
   };
 
-  void take(const HostMessage& message);
+  // With Patience::now it leaves slow lookups to a worker, and takes the message later.
+  void take(const HostMessage& message, store::Patience patience);
   Outcome foresee(const HostMessage& message);
-  // The pattern of which a publish expects the last sequence; empty: none.
-  static std::string_view expected_pattern(std::string_view headers);
-  // True: it is taken later.
-  bool must_search(const HostMessage& message);
-  // True: the last message of a pattern is searched for, and `then` follows.
-  bool search_first(std::vector<std::string> patterns, std::function<void()> then);
+  // stream_defer.cc. True if the checks of this publish would be slow.
+  bool must_look_up(const HostMessage& message);
+  void look_up_first(const HostMessage& message, std::function<void(const HostMessage&)> then);
+  void take_later(const HostMessage& message);
+  // True: a worker reads what is due at `due_ns`, and expire() is called again with `date_ns`.
+  bool must_look_up_due(int64_t date_ns, int64_t due_ns);
+  // Defers all that comes. `then` runs first when the stream resumes or closes.
+  void suspend(std::function<void()> then);
+  void resume_after(std::function<void()> work);  // which a worker does
+  void resume_soon();
   void commit_checked(const Publish& last, std::string_view id,
                       std::vector<AtomicBatches::Message> messages);
   void do_deferred();
   void end_deferred();
+  // stream_rollup.cc
+  void begin_rollup(const Publish& publish, const store::Receipt& receipt,
+                    const StoredPlace& place);
+  // `fault`: why its message was not stored; null: it is safe.
+  void continue_rollup(const Error* fault);
+  void end_rollup();
+  store::Ticket latest_ticket();
+
   std::vector<Ear> wanted();
   void listen(std::vector<Ear> wanted);
   void answer(std::string_view reply, std::string_view ack);
@@ -151,7 +169,8 @@ class Stream final : public Receiver, private Schedules::Sink {
   void ended(uint64_t seq) override { consumers_.done({seq, seq}); }
   Instant schedules_wanted();
   Instant instant_of(int64_t date_ns) const;
-  void expire(int64_t date_ns, const Expiry::Append& append_marker);
+  Expiry::Append marker_appender();
+  void expire(int64_t date_ns, store::Patience patience);
   // A message of a source, on its way into the store with others (stream_copies.cc).
   struct Grouped {
     static constexpr uint64_t kInGroup = uint64_t{1} << 63;
@@ -169,7 +188,9 @@ class Stream final : public Receiver, private Schedules::Sink {
   store::NewMessage new_message(const Publish& publish) const;
   // The limit of the server or the account that refuses this one message.
   std::optional<JsErr> find_full(const Publish& publish) const;
-  void follow_up(const Publish& publish, store::Receipt& receipt);
+  // These two return false if the rollup has more to remove, which needs Publish::may_roll_up_later.
+  bool follow_up(const Publish& publish, store::Receipt& receipt);
+  bool roll_up(const Publish& publish, store::Receipt& receipt);
   Result<store::Receipt> skip(int64_t ts_ns, uint64_t count = 1);
   uint64_t last_on(std::string_view subject);
   // What of a message is published again; the texts view into it.
@@ -243,8 +264,11 @@ class Stream final : public Receiver, private Schedules::Sink {
   };
   std::deque<Deferred> deferred_;
   size_t deferred_bytes_ = 0;
-  bool searches_ = false, closed_ = false;
-  ApiError* refusal_ = nullptr;  // of the message that is just taken, if it is traced
+  bool suspended_ = false;  // the first of `deferred_` waits for a worker
+  bool closed_ = false, stops_ = false;
+  bool reads_due_ = false;              // a worker reads what expires next
+  std::shared_ptr<LongRollup> rollup_;  // null: none is going on; others have only weak pointers
+  ApiError* refusal_ = nullptr;         // of the message that is just taken, if it is traced
   std::shared_ptr<char> life_ =
       std::make_shared<char>();  // whoever searches knows if this has gone
   int64_t due_ns_ = 0;

@@ -56,7 +56,7 @@ void Stream::commit(const Publish& last, std::string_view id,
                     const std::vector<AtomicBatches::Message>& messages) {
   if (!has_room(*setup_)) return refuse(last.reply, api_error(JsErr::insufficient_resources));
   const uint64_t failures = shard_.progress().failures();
-  const auto state = setup_->store->state(setup_->id);
+  const auto state = setup_->store->state_now(setup_->id);
   const uint64_t last_seq = state ? state.value().last_seq : 0;
   std::vector<Publish> batch(messages.size());
   std::vector<store::NewMessage> news;

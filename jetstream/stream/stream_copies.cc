@@ -32,7 +32,7 @@ Error refusal(const Verdict& verdict) {
 bool may_be_full(const StreamSetup& stream, const std::vector<store::StoredMessage>& more) {
   const StreamConfig& config = stream.config;
   if (config.max_msgs <= 0 && config.max_bytes <= 0) return false;
-  const auto state = stream.store->state(stream.id);
+  const auto state = stream.store->state_now(stream.id);
   if (!state) return true;
   constexpr uint64_t kHeadersAdded = 512;  // when they are stored
   uint64_t bytes = state.value().bytes;

@@ -1,82 +1,113 @@
-// Stream: publishes that expect the last sequence of a pattern. Where that takes long to find, another
-// thread looks for it, and whatever comes to this stream meanwhile is done afterwards, in its order.
+// Stream: publishes for which something has to be read from the disk, or searched for long. A worker does that first, and
+// whatever comes to this stream meanwhile is done afterwards, in its order. The publish is then checked and stored in one step,
+// as any other.
 #include <algorithm>
 #include <memory>
 
 #include "jetstream/config/memory_sizes.h"
-#include "jetstream/setup/pattern_set.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/kept_message.h"
+#include "jetstream/stream/lookups.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
-#include "protocol/subject.h"
 
 namespace pipit::js {
 namespace {
 
-constexpr std::string_view kExpectsPattern = "Nats-Expected-Last-Subject-Sequence-Subject";
 // Deferred messages are handled in slices, one a turn.
 constexpr size_t kDoneAtOnce = 256;
 
 }  // namespace
 
-std::string_view Stream::expected_pattern(std::string_view headers) {
-  if (headers.find(kExpectsPattern) == headers.npos) return {};
-  const PublishHeaders asks(headers);
-  const std::string_view pattern = asks[PublishHeader::expected_last_subject_seq_subject];
-  const bool asked = !asks[PublishHeader::expected_last_subject_seq].empty();
-  return asked && proto::has_wildcard(pattern) ? pattern : std::string_view();
+bool Stream::must_look_up(const HostMessage& message) {
+  // An atomic batch is checked as a whole when its last message arrives.
+  if (stops_ || (setup_->config.allow_atomic &&
+                 !PublishHeaders(message.headers)[PublishHeader::batch_id].empty()))
+    return false;
+  return !look_up_for_publish(*setup_, message, shard_.clock().wall_ns(), store::Patience::now);
 }
 
-bool Stream::must_search(const HostMessage& message) {
-  const std::string_view pattern = expected_pattern(message.headers);
-  if (pattern.empty()) return false;
-  // An atomic batch is checked as a whole when its last message arrives.
-  if (setup_->config.allow_atomic &&
-      !PublishHeaders(message.headers)[PublishHeader::batch_id].empty())
-    return false;
-  return search_first({std::string(pattern)},
-                      [this, kept = KeptMessage(message)] { take(kept.view()); });
+void Stream::look_up_first(const HostMessage& message,
+                           std::function<void(const HostMessage&)> then) {
+  const auto kept = std::make_shared<const KeptMessage>(message);
+  suspend([kept, then = std::move(then)] { then(kept->view()); });
+  resume_after([kept, setup = setup_, now_ns = shard_.clock().wall_ns()] {
+    look_up_for_publish(*setup, kept->view(), now_ns, store::Patience::wait);
+  });
+}
+
+// The second attempt may wait, so that it succeeds even if the caches have lost what the worker read.
+void Stream::take_later(const HostMessage& message) {
+  look_up_first(message, [this](const HostMessage& kept) { take(kept, store::Patience::wait); });
 }
 
 void Stream::commit_checked(const Publish& last, std::string_view id,
                             std::vector<AtomicBatches::Message> messages) {
-  std::vector<std::string> patterns;
-  for (const AtomicBatches::Message& message : messages)
-    if (const std::string_view pattern = expected_pattern(message.headers); !pattern.empty())
-      patterns.emplace_back(pattern);
-  if (patterns.empty()) return commit(last, id, messages);
-  std::sort(patterns.begin(), patterns.end());
-  patterns.erase(std::unique(patterns.begin(), patterns.end()), patterns.end());
-  const auto then =
-      [this, reply = std::string(last.reply), ts_ns = last.ts_ns, name = std::string(id),
-       batch = std::make_shared<const std::vector<AtomicBatches::Message>>(std::move(messages))] {
+  const auto look_up = [setup = setup_, ts_ns = last.ts_ns](
+                           const std::vector<AtomicBatches::Message>& all,
+                           store::Patience patience) {
+    bool were_quick = true;
+    for (const AtomicBatches::Message& each : all)
+      were_quick &= look_up_for_publish(*setup, {each.subject, {}, each.headers, each.payload},
+                                        ts_ns, patience);
+    return were_quick;
+  };
+  if (stops_ || look_up(messages, store::Patience::now)) return commit(last, id, messages);
+  const auto batch =
+      std::make_shared<const std::vector<AtomicBatches::Message>>(std::move(messages));
+  suspend(
+      [this, reply = std::string(last.reply), ts_ns = last.ts_ns, name = std::string(id), batch] {
         Publish publish;
         publish.reply = reply;
         publish.ts_ns = ts_ns;
         commit(publish, name, *batch);
-      };
-  if (!search_first(std::move(patterns), then)) then();
+      });
+  resume_after([look_up, batch] { look_up(*batch, store::Patience::wait); });
 }
 
-bool Stream::search_first(std::vector<std::string> patterns, std::function<void()> then) {
-  std::erase_if(patterns, [this](const std::string& pattern) {
-    const auto last = setup_->store->find_last_match_now(setup_->id, filter_of(pattern));
-    return last || last.error().code != Errc::timeout;
-  });
-  if (patterns.empty()) return false;
-  searches_ = true;
+void Stream::suspend(std::function<void()> then) {
+  suspended_ = true;
   shard_.defers(deferred_.empty() ? 1 : 0);
   deferred_.push_front({std::move(then), 0});
-  shard_.reader().read(shard_.home(), [this, life = std::weak_ptr<char>(life_), setup = setup_,
-                                       patterns = std::move(patterns)] {
-    // The store remembers what it finds.
-    for (const std::string& pattern : patterns)
-      (void)setup->store->find_last_match(setup->id, filter_of(pattern)).ok();
-    return [this, life] {
-      if (life.expired()) return;
-      searches_ = false;
-      do_deferred();
+}
+
+void Stream::resume_after(std::function<void()> work) {
+  shard_.reader().read(shard_.home(),
+                       [this, life = std::weak_ptr<char>(life_), work = std::move(work)] {
+                         work();
+                         return [this, life] {
+                           if (life.expired()) return;
+                           suspended_ = false;
+                           do_deferred();
+                         };
+                       });
+}
+
+void Stream::resume_soon() {
+  suspended_ = false;
+  shard_.tend_at(*this, Instant::past());
+}
+
+// The workers end before the store closes, so the reactor has to wait for the disk now.
+void Stream::server_stops() {
+  stops_ = true;
+  suspended_ = false;
+  while (!deferred_.empty()) do_deferred();
+}
+
+// The second attempt has the same date, so it needs no more than the worker has read.
+bool Stream::must_look_up_due(int64_t date_ns, int64_t due_ns) {
+  if (!reads_due_ && look_up_due(*setup_, due_ns, store::Patience::now)) return false;
+  expiry_.look_again(0);
+  if (std::exchange(reads_due_, true)) return true;
+  shard_.reader().read(shard_.home(), [&shard = shard_, setup = setup_, date_ns, due_ns] {
+    look_up_due(*setup, due_ns, store::Patience::wait);
+    return [&shard, setup, date_ns] {
+      Stream* const there = shard.host() == nullptr ? nullptr : shard.find_same(*setup);
+      if (there == nullptr) return;
+      there->reads_due_ = false;
+      there->expire(date_ns, store::Patience::wait);
+      shard.tend_at(*there, Instant::past());
     };
   });
   return true;
@@ -102,7 +133,7 @@ void Stream::do_behind(std::function<void()> task) {
 }
 
 void Stream::do_deferred() {
-  for (size_t i = 0; i < kDoneAtOnce && !searches_ && !deferred_.empty(); ++i) {
+  for (size_t i = 0; i < kDoneAtOnce && !suspended_ && !deferred_.empty(); ++i) {
     // It stays in front meanwhile, so that what it brings about waits behind the others.
     const Deferred next = std::move(deferred_.front());
     deferred_.front() = {};
@@ -115,7 +146,7 @@ void Stream::do_deferred() {
     shard_.reader().undefer(next.bytes);
     if (deferred_.empty()) shard_.defers(-1);
   }
-  if (!searches_ && !deferred_.empty()) shard_.tend_at(*this, shard_.clock().now());
+  if (!suspended_ && !deferred_.empty()) shard_.tend_at(*this, shard_.clock().now());
 }
 
 // Gets are answered, and whoever waits for publishes goes on; these are no more for this stream.

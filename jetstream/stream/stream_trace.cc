@@ -56,7 +56,7 @@ bool Stream::receive_traced(const HostMessage& message, bool only, const Tell& t
     if (!only) {
       ApiError refusal;
       refusal_ = &refusal;
-      take(traced);
+      take(traced, store::Patience::wait);
       refusal_ = nullptr;
       if (outcome.error.empty() && refusal.err_code != 0)
         outcome.error = traced_text(refusal, PublishHeaders(traced.headers));
@@ -64,10 +64,9 @@ bool Stream::receive_traced(const HostMessage& message, bool only, const Tell& t
     tell(outcome);
   };
   const auto search = [this, take_it](const HostMessage& traced) {
-    const std::string_view pattern = closed_ ? "" : expected_pattern(traced.headers);
-    if (pattern.empty() ||
-        !search_first({std::string(pattern)},
-                      [take_it, kept = KeptMessage(traced)] { take_it(kept.view()); }))
+    if (!closed_ && must_look_up(traced))
+      look_up_first(traced, take_it);
+    else
       take_it(traced);
   };
   if (deferred_.empty()) {

@@ -83,7 +83,7 @@ bool look_here(Reactor& here, const Account& account, const std::vector<std::str
     if (shard.host() != nullptr) static_cast<JsHost*>(shard.host())->wake();
     return true;
   }
-  if (const auto state = setup.store->state(setup.id)) look.last_seq = state.value().last_seq;
+  if (const auto state = setup.store->state_now(setup.id)) look.last_seq = state.value().last_seq;
   for (const std::string& name : names) {
     const js::ConsumerRef consumer = setup.consumers->find(name);
     const auto encoded = stream->consumers().state_of(name);

@@ -11,7 +11,7 @@ stream with `persist_mode: async`. There the early ack has to be found.
 import json
 import threading
 
-from tests.support.nats_client import NatsClient
+from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import tap, wait_until
 from tests.torture.gated import Gated
 
@@ -60,6 +60,25 @@ def failed_sync():
         answers = [json.loads(it.client.answer(inbox).data) for inbox in inboxes]
         wrong = [answer for answer in answers if answer.get("error", {}).get("code") != 503]
         assert not wrong, wrong
+
+
+def failed_rollup(kind):
+    """It is too long for one piece."""
+    with Gated() as it:
+        it.api("STREAM.CREATE.S", '{"name":"S","allow_rollup_hdrs":true}')
+        it.client.send(NatsClient.frame("S", b"x") * 3000)
+        before = it.api("STREAM.INFO.S")["state"]
+        it.shut()
+        inbox = it.client.new_inbox()
+        it.client.publish("S", b"sum", header_block([(b"Nats-Rollup", kind)]), inbox)
+        it.wait_asked()
+        assert not it.arrived()
+        it.path.write_text("broken")
+        it.open()
+        answer = json.loads(it.client.answer(inbox).data)
+        assert answer["error"]["code"] == 503, answer
+        after = it.api("STREAM.INFO.S")["state"]
+        assert after == before, after
 
 
 def fast(it, seq, operation=1):
@@ -154,6 +173,8 @@ tap([
     ("the answer to a delete of a stream waits for the sync",
      lambda: answer_waits("STREAM.DELETE.S", "")),
     ("no ack follows a sync that failed", failed_sync),
+    ("a rollup of a subject removes nothing if its sync fails", lambda: failed_rollup(b"sub")),
+    ("a rollup of a stream removes nothing if its sync fails", lambda: failed_rollup(b"all")),
     ("answers of a fast batch wait for the sync", fast_answers_wait),
     ("a fast batch ends before the message of which the sync failed", fast_batch_ends),
     ("publishes without a reply that the disk cannot take wait for it", flood_is_held_back),

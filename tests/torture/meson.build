@@ -42,6 +42,10 @@ if not sanitized
   test('torture, a disk that turns read-only', python, args: [files('read_only_disk_test.py'), pipit],
     depends: read_only, env: torture_env + {'READ_ONLY_SO': read_only.full_path()},
     suite: ['torture', 'genuine'], protocol: 'tap', timeout: 180)
+  cold_disk = shared_module('cold_disk', 'cold_disk.c', name_prefix: '',
+    dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
+  test('torture, reactors beside a cold disk', python, args: [files('cold_disk_test.py'), pipit, cold_disk],
+    env: torture_env, suite: 'torture', protocol: 'tap', timeout: 180)
   shared_module('late_threads', 'late_threads.c', name_prefix: '',
     dependencies: [dependency('dl'), threads], override_options: ['c_std=gnu11'])
 endif

@@ -49,7 +49,7 @@ StreamTail::StreamTail(Reactor& reactor, const Account& account, std::string nam
 
 void StreamTail::start() {
   if (stream_ != nullptr)
-    if (const auto state = stream_->store->state(stream_->id))
+    if (const auto state = stream_->store->state_now(stream_->id))
       position_ = state.value().committed_seq;
   wait();
 }
@@ -88,7 +88,7 @@ void StreamTail::on_woken(bool ended) {
 }
 
 void StreamTail::read_new() {
-  const auto state = stream_->store->state(stream_->id);
+  const auto state = stream_->store->state_now(stream_->id);
   const uint64_t committed = state ? state.value().committed_seq : 0;
   if (committed > position_ + kMaxLag) return skip_to(committed);
   size_t bytes = 0;

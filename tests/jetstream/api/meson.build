@@ -47,6 +47,8 @@ test('JetStream in ordinary use', python, args: [files('ordinary_use_test.py'), 
   suite: 'jetstream', protocol: 'tap', timeout: 60)
 test('JetStream applies an update to stored messages', python, args: [files('backfill_test.py'), pipit],
   env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 60)
+test('JetStream removes many messages in pieces', python, args: [files('long_removals_test.py'), pipit],
+  env: api_test_env, suite: ['jetstream', 'genuine', 'threads'], protocol: 'tap', timeout: 180)
 test('JetStream with full storage', python, args: [files('full_storage_test.py'), pipit], env: api_test_env,
   suite: 'jetstream', protocol: 'tap', timeout: 60)
 test('JetStream gives workers their jobs', python, args: [files('workers_test.py'), pipit], env: api_test_env,

@@ -1,0 +1,77 @@
+// Stream: a rollup that has many messages to remove, or has to read the disk for it. Its message is committed first. Then a
+// worker removes the older ones in pieces, and the publisher gets its acknowledgement when that is committed, too. Until then
+// the stream defers publishes, gets and requests of the API, and its consumers rest, so they see the rollup at one point.
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "jetstream/setup/pattern_set.h"
+#include "jetstream/stream/direct_reader.h"
+#include "jetstream/stream/long_rollup.h"
+#include "jetstream/stream/shard.h"
+#include "jetstream/stream/stream.h"
+
+namespace pipit::js {
+
+void Stream::begin_rollup(const Publish& publish, const store::Receipt& receipt,
+                          const StoredPlace& place) {
+  rollup_ = std::make_shared<LongRollup>(publish, receipt, place);
+  suspend([this] { end_rollup(); });
+  PendingAck commit;
+  commit.ticket = commit.through = receipt.ticket;
+  commit.kind = PendingAck::Kind::rollup;
+  wait(commit, {});
+}
+
+void Stream::continue_rollup(const Error* fault) {
+  if (rollup_ == nullptr) return;  // the stream has closed, or the server stops
+  rollup_->uncommitted = 0;
+  if (fault != nullptr) {
+    rollup_->fault = *fault;
+    return resume_soon();
+  }
+  const auto resume = [this, life = std::weak_ptr<LongRollup>(rollup_)] {
+    if (!life.expired()) resume_soon();
+  };
+  std::function<void()> await_commit = [this, life = std::weak_ptr<LongRollup>(rollup_), resume] {
+    if (life.expired()) return;
+    expect_removals();
+    shard_.when_settled(setup_->ack_when, latest_ticket(), resume);
+  };
+  shard_.reader().read(shard_.home(), [setup = setup_, pattern = rollup_->pattern,
+                                       seq = rollup_->seq, from = uint64_t{0},
+                                       then = std::move(await_commit)]() mutable {
+    // If the store fails, the older messages stay, as after a short rollup.
+    const bool goes_on =
+        setup->store->roll_up_more(setup->id, filter_of(pattern), seq, from, store::Patience::wait)
+            .ok();
+    return goes_on && from < seq ? std::function<void()>() : then;
+  });
+}
+
+void Stream::end_rollup() {
+  const std::shared_ptr<const LongRollup> rollup = std::exchange(rollup_, nullptr);
+  if (stops_ && !rollup->fault)
+    (void)setup_->store->roll_up(setup_->id, filter_of(rollup->pattern), rollup->seq).ok();
+  Publish publish;
+  publish.subject = rollup->message.subject;
+  publish.reply = rollup->message.reply;
+  publish.headers = rollup->message.headers;
+  publish.payload = rollup->message.payload;
+  if (rollup->fault)
+    refuse(publish.reply, store_error(*rollup->fault));
+  else
+    wait_and_republish(
+        publish, {rollup->seq, rollup->uncommitted, std::max(rollup->uncommitted, latest_ticket())},
+        rollup->place);
+  // Now, because the next deferred publish may be a long rollup again.
+  if (!closed_) deliver();
+}
+
+store::Ticket Stream::latest_ticket() {
+  const auto state = setup_->store->state_now(setup_->id);
+  return state ? state.value().ticket : 0;
+}
+
+}  // namespace pipit::js
