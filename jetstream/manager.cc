@@ -22,6 +22,7 @@ class Manager::Inlet final : public Receiver {
     request.headers = message.headers;
     request.body = message.payload;
     request.by_server = message.by_server;
+    request.from = message.from;
     request.requester = std::make_shared<Requester>(message);
     // Behind the delivery, and before the response can leave. Reads are audited when they fail only.
     if (!endpoint.starts_with("STREAM.MSG.GET."))
@@ -122,10 +123,10 @@ void Manager::assemble() {
   backups_ = std::make_unique<BackupApi>(settings_, *catalogue_, homes_, clock_, *transfers_,
                                          [this](Advisory each) { advise(std::move(each)); });
   api_->set_backups(*backups_);
-  api_->set_pause([this] { worker_->let_others(); });
   worker_ = std::make_unique<Worker>(
       to_size(settings_.request_queue_limit),
       [this](const ApiRequest& request) { execute(request); }, settings_.memory.get());
+  api_->set_worker(*worker_);
   quick_info_ = std::make_unique<QuickInfo>(
       *api_, *catalogue_, *worker_, [this](const ApiRequest& request, std::string response) {
         answer(request, std::move(response), {});
@@ -184,7 +185,7 @@ void Manager::await_change(const std::string& name, SetupRef known, uint64_t seq
                 if (Stream* const stream = shard.find(name)) stream->wake_waiters_later();
                 bool has_changed = catalogue_->find(name) != known;
                 if (!has_changed && known != nullptr) {
-                  const auto state = known->store->state(known->id);
+                  const auto state = known->store->state_now(known->id);
                   has_changed = state && state.value().committed_seq > seq;
                 }
                 if (has_changed) shard.waiters().wake(name);
@@ -261,8 +262,16 @@ Result<void> Manager::remove_messages(const SetupRef& stream,
 void Manager::run_on_worker(std::function<void()> task) { worker_->push(std::move(task)); }
 
 void Manager::survey_consumers(std::function<void(ConsumerSurvey)> then) {
-  worker_->push(
-      [this, then = std::move(then)] { then(consumers_->look_at_all(catalogue_->all())); });
+  worker_->push([this, then = std::move(then)] {
+    settle_consumers();
+    then(look_at_consumers());
+  });
+}
+
+void Manager::settle_consumers() { consumers_->settle_all(catalogue_->all()); }
+
+Manager::ConsumerSurvey Manager::look_at_consumers() const {
+  return consumers_->look_at_all(catalogue_->all());
 }
 
 // [any thread]

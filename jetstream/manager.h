@@ -76,6 +76,10 @@ class Manager final : public StorageUser {
   // server stops first, nobody does.
   using ConsumerSurvey = ConsumerApi::Survey;
   void survey_consumers(std::function<void(ConsumerSurvey)> then);
+  // Its two halves, for a caller that does not want to hold up the API. [the worker] The first waits until earlier publishes
+  // are committed. [a thread that may wait for reactors and the disk] The second takes long.
+  void settle_consumers();
+  ConsumerSurvey look_at_consumers() const;
   // [any thread] Runs `task` on the worker, which may read files; never if the server stops first.
   void run_on_worker(std::function<void()> task);
   // [the worker, or the start before the reactors run] Executes a request of the server itself, and returns the response.

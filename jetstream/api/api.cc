@@ -115,8 +115,9 @@ std::string Api::execute(const ApiRequest& request) {
   std::string text;
   proto::JsonWriter json(text);
   json.begin_object().field("type", type_of(*found));
-  ApiCall call{{},   {},       request.body,  request.headers,
-               json, endpoint, request.reply, request.by_server};
+  ApiCall call{{},          {},       request.body,  request.headers,
+               json,        endpoint, request.reply, request.by_server,
+               request.from};
   proto::Tokens wanted, given;
   if (found->subject != ">" && wanted.split(found->subject) && given.split(endpoint))
     for (size_t i = 0; i < wanted.size(); ++i)

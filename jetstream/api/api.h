@@ -29,6 +29,7 @@ struct ApiCall {
   std::string_view endpoint;  // the subject behind api::kPrefix
   std::string_view reply;
   bool by_server = false;  // as in HostMessage
+  uint64_t from = 0;       // as in HostMessage
 };
 
 // Nothing: it went well and the response is written.
@@ -56,8 +57,8 @@ class Api {
   // [start] Without it there are no snapshots and restores. Outlives this.
   void set_backups(BackupApi& backups) { backups_ = &backups; }
 
-  // [start] Called between two steps of a request that takes long. It may execute other requests.
-  void set_pause(std::function<void()> pause) { pause_ = std::move(pause); }
+  // [start] Between two steps of a request that takes long, this worker executes other requests. Outlives the requests.
+  void set_worker(Worker& worker) { worker_ = &worker; }
 
   // [worker] The response; empty: none is due.
   std::string execute(const ApiRequest& request);
@@ -123,7 +124,8 @@ class Api {
   store::Clock& clock_;
   BackupApi* backups_ = nullptr;
   std::string headers_;
-  std::function<void()> then_, pause_ = [] {};
+  Worker* worker_ = nullptr;
+  std::function<void()> then_;
   std::atomic<uint64_t> total_{0}, errors_{0};
 };
 

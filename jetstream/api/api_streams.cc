@@ -1,6 +1,7 @@
 // Requests about streams as a whole.
 #include <algorithm>
 
+#include <functional>
 #include <map>
 
 #include "jetstream/api/api.h"
@@ -113,7 +114,9 @@ ApiOutcome Api::stream_info(ApiCall& call) {
     };
     const auto asked = static_cast<uint64_t>(std::max<int64_t>(request.offset, 0));
     auto page =
-        find_subject_page(list, asked, kSubjectsLimit, room_in_transit(*settings_.memory), pause_);
+        find_subject_page(list, asked, kSubjectsLimit, room_in_transit(*settings_.memory), [this] {
+          if (worker_ != nullptr) worker_->let_others();
+        });
     if (!page) return stream_error(JsErr::stream_general, page.error());
     total = page.value().total;
     details.subjects = std::move(page.value().subjects);
@@ -169,6 +172,8 @@ ApiOutcome Api::stream_list(ApiCall& call) {
   json.field("limit", kListLimit).key("streams").begin_array();
   catalogue_.homes().catch_up();
   for (const SetupRef& stream : selection.streams) {
+    Homes& homes = catalogue_.homes();
+    if (homes.shard(homes.of(stream->name())).defers()) homes.catch_up(stream->name());
     settle(*stream);
     json.begin_object();
     write_config_and_state(json, settings_, *stream, WithServer::no);
@@ -193,7 +198,14 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
   if (stream->config.sealed) return api_error(JsErr::sealed);
   if (stream->config.deny_purge)
     return api_error(JsErr::purge_failed, "stream purge not permitted");
-  const store::SubjectFilter filter = filter_of(request.filter);
+  store::SubjectFilter filter = filter_of(request.filter);
+  // Other requests use `commits_`, too. The store itself ends the purge if a write has failed meanwhile.
+  const std::function<void()> pause = [&] {
+    worker_->let_unrelated(stream->name(), call.from);
+    commits_.begin();
+  };
+  // Manager::execute_here() has no reply subject, and is part of a task that must not be interrupted.
+  if (worker_ != nullptr && !call.reply.empty()) filter.pause = &pause;
   catalogue_.homes().catch_up(stream->name());
   const auto before = stream->store->state(stream->id);
   commits_.begin();

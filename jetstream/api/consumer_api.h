@@ -1,7 +1,7 @@
 // ConsumerApi: makes, changes, deletes and looks at the consumers of one account, on their streams'
 // reactors, and waits until that is on the disk.
 //
-// One thread, the worker of the API, except for look_now() and stats().
+// One thread, the worker of the API, except for look_now(), look_at_all() and stats().
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -62,7 +62,9 @@ class ConsumerApi {
                 ConsumerState& out) const;
   // All of these streams, by the name of the stream, then by their own.
   using Survey = std::map<std::string, std::vector<ConsumerState>, std::less<>>;
-  Survey look_at_all(const std::vector<SetupRef>& streams);
+  // [a thread that may wait for reactors and the disk] Call settle_all() first, so that earlier publishes count.
+  Survey look_at_all(const std::vector<SetupRef>& streams) const;
+  void settle_all(const std::vector<SetupRef>& streams);
   // [a thread that may wait for reactors] Cheaper than look_at_all(): it does not ask the store.
   std::vector<StreamStats> stats(const std::vector<SetupRef>& streams) const;
   std::optional<ApiError> remove(const SetupRef& stream, const ConsumerRef& consumer);
@@ -85,7 +87,6 @@ class ConsumerApi {
   bool is_heard(const SetupRef& stream, const ConsumerRef& consumer);
   std::string new_name(const StreamSetup& stream) const;
   void settle(const StreamSetup& stream);
-  void settle_all(const std::vector<SetupRef>& streams);
   template <class Change>
   std::optional<ApiError> change(const SetupRef& stream, const Change& change);
 

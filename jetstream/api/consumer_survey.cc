@@ -74,8 +74,7 @@ void ConsumerApi::settle_all(const std::vector<SetupRef>& streams) {
   (void)commits_.wait(latest, when);
 }
 
-ConsumerApi::Survey ConsumerApi::look_at_all(const std::vector<SetupRef>& streams) {
-  settle_all(streams);
+ConsumerApi::Survey ConsumerApi::look_at_all(const std::vector<SetupRef>& streams) const {
   Survey survey;
   visit_consumers<ConsumerReport>(
       homes_, streams, &Consumers::report,

@@ -1,11 +1,28 @@
 #include "jetstream/api/worker.h"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "jetstream/config/memory_sizes.h"
 #include "pipit/result.h"
 
 namespace pipit::js {
+namespace {
+
+constexpr int kLevelsMost = 8;  // of requests that take long, one within another
+
+// True if any token is the stream's name, or the response has figures of all streams.
+bool request_concerns(std::string_view subject, std::string_view stream) {
+  if (subject == "$JS.API.INFO" || subject == "$JS.API.STREAM.LIST") return true;
+  for (size_t dot = 0; dot != subject.npos; subject.remove_prefix(dot + 1)) {
+    dot = subject.find('.');
+    if (subject.substr(0, dot) == stream) return true;
+  }
+  return false;
+}
+
+}  // namespace
 
 Worker::Worker(size_t limit, std::function<void(const ApiRequest&)> execute,
                const MemoryUse* memory)
@@ -84,14 +101,19 @@ void Worker::run_one(std::unique_lock<std::mutex>& lock) {
     lock.unlock();
     task();
   } else {
-    const ApiRequest request = std::move(queue_.front());
-    queue_.pop_front();
-    queued_bytes_ -= request.body.size();
-    lock.unlock();
-    execute_(request);
+    run_request(lock, 0);
   }
   lock.lock();
   if (--executing_ == 0) idle_.notify_all();
+}
+
+// Returns without the lock.
+void Worker::run_request(std::unique_lock<std::mutex>& lock, size_t at) {
+  const ApiRequest request = std::move(queue_[at]);
+  queue_.erase(queue_.begin() + static_cast<ptrdiff_t>(at));
+  queued_bytes_ -= request.body.size();
+  lock.unlock();
+  execute_(request);
 }
 
 void Worker::finish() {
@@ -100,7 +122,6 @@ void Worker::finish() {
 }
 
 void Worker::let_others() {
-  constexpr int kLevelsMost = 8;  // of requests that take long, one within another
   if (level_ == kLevelsMost) return;
   ++level_;
   {
@@ -108,6 +129,28 @@ void Worker::let_others() {
     while (is_due()) run_one(lock);
   }
   --level_;
+}
+
+void Worker::let_unrelated(std::string_view stream, uint64_t from) {
+  // So the long request goes on under any load, and a long queue does not hold the lock.
+  constexpr int kLookedAtMost = 128;
+  if (level_ == kLevelsMost) return;
+  const int level =
+      std::exchange(level_, kLevelsMost);  // a nested request would not know of `stream`
+  std::vector<uint64_t> waiting;           // the connections of the requests that are passed over
+  std::unique_lock lock(mutex_);
+  for (int looked = 0; looked < kLookedAtMost && waiting.size() < queue_.size(); ++looked) {
+    const ApiRequest& next = queue_[waiting.size()];
+    if (next.from == from || std::ranges::find(waiting, next.from) != waiting.end() ||
+        request_concerns(next.subject, stream)) {
+      waiting.push_back(next.from);
+      continue;
+    }
+    run_request(lock, waiting.size());
+    lock.lock();
+    waiting.clear();  // a full queue may have been dropped meanwhile
+  }
+  level_ = level;
 }
 
 void Worker::begin_stop() {

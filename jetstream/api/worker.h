@@ -6,12 +6,14 @@
 // publishes. It changes a running stream by posting a new immutable StreamSetup to that reactor.
 #pragma once
 #include <condition_variable>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "jetstream/runtime/worker_pool.h"
 #include "server/buffers/budget/memory_use.h"
@@ -24,6 +26,7 @@ struct ApiRequest {
   std::string subject, reply, headers, body;
   std::shared_ptr<Requester> requester = nullptr;
   bool by_server = false;  // as in HostMessage
+  uint64_t from = 0;       // as in HostMessage
 };
 
 class Worker {
@@ -47,6 +50,9 @@ class Worker {
   // [in a request or task] For a request that takes long, between two of its steps: executes the requests that have
   // come meanwhile. Does nothing if such requests are nested some levels deep already.
   void let_others();
+  // [in a request] The same for a request of `from` that is changing a stream. It executes no tasks, and of the first waiting
+  // requests only those that do not concern that stream. The requests of each connection keep their order.
+  void let_unrelated(std::string_view stream, uint64_t from);
   // Executes what has come and what comes, on threads of `pool`, which outlives this.
   void start(WorkerPool& pool);
   // [any thread except the worker's] Returns when all requests have been executed, or at once if the worker was not
@@ -64,6 +70,7 @@ class Worker {
   bool is_idle() const { return !claimed_ && executing_ == 0 && queue_.empty() && tasks_.empty(); }
   // With the lock, which it gives back meanwhile. Requires: there is something to do.
   void run_one(std::unique_lock<std::mutex>& lock);
+  void run_request(std::unique_lock<std::mutex>& lock, size_t at);  // of `queue_`
 
   const size_t limit_;
   const MemoryUse* const memory_;

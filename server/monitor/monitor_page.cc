@@ -114,6 +114,10 @@ void finish_page(Broker& broker, const PageRequestRef& request) {
   MonitorInput& in = *request->in;
   in.now_ns = broker.wall_ns(broker.reactors[0]->now());
   const auto text = std::make_shared<PageText>();
+  if (in.consumers != nullptr && request->page != MonitorPage::metrics)  // /jsz lists streams
+    return broker.streams->write_aside(
+        [request, text] { write_page(*text, request->page, *request->in, request->query); },
+        [request, text] { request->then(text); });
   write_page(*text, request->page, in, request->query);
   size_t bytes = 0;
   for (const ReactorSnapshot& reactor : in.reactors)

@@ -43,6 +43,8 @@ class StreamReports {
   // called by another thread, or at once with nothing.
   virtual void ask_consumers(const MonitorQuery& query,
                              std::function<void(ConsumerDetailsRef)> then) const = 0;
+  // Calls `write` on a thread that may take long, and may call the next two functions. Then calls `then` on reactor 0.
+  virtual void write_aside(std::function<void()> write, std::function<void()> then) const = 0;
   virtual void write_jsz(PageText& page, const MonitorInput& in,
                          const MonitorQuery& query) const = 0;
   // The same for query.account alone.

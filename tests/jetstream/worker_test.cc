@@ -40,6 +40,31 @@ TEST_CASE("requests that come while another takes long are executed in between")
   CHECK(told == "longshortalso longlast.");
 }
 
+TEST_CASE("only unrelated requests of other connections pass one that changes a stream") {
+  WorkerPool pool(1, [](const std::string&) {});
+  std::string told;
+  Worker* self = nullptr;
+  Worker worker(10, [&](const ApiRequest& request) {
+    if (request.body == "p") self->let_unrelated("S", request.from);
+    if (request.body == "e") self->let_others();
+    told += request.body;
+  });
+  self = &worker;
+  const auto push = [&](const std::string& endpoint, const char* body, uint64_t from) {
+    worker.push({"$JS.API." + endpoint, {}, {}, body, nullptr, false, from});
+  };
+  push("STREAM.PURGE.S", "p", 1);
+  push("STREAM.INFO.T", "a", 1);
+  push("CONSUMER.INFO.S.c", "b", 2);
+  push("STREAM.INFO.T", "c", 2);
+  push("STREAM.LIST", "d", 3);
+  push("STREAM.INFO.ST", "e", 4);
+  push("CONSUMER.CREATE.T", "f", 4);
+  worker.start(pool);
+  worker.finish();
+  CHECK(told == "efpabcd");
+}
+
 TEST_CASE("all requests that wait are executed before a worker has finished") {
   int executed = 0;
   WorkerPool pool(1, [](const std::string&) {});

@@ -21,6 +21,7 @@ class JetStreamReports final : public StreamReports {
   std::string refusal(std::string_view endpoint, bool in_system_account) const override;
   void ask_consumers(const MonitorQuery& query,
                      std::function<void(ConsumerDetailsRef)> then) const override;
+  void write_aside(std::function<void()> write, std::function<void()> then) const override;
   void write_jsz(PageText& page, const MonitorInput& in, const MonitorQuery& query) const override;
   void write_account_jsz(PageText& page, const MonitorInput& in,
                          const MonitorQuery& query) const override;

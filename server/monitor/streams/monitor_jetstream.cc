@@ -1,9 +1,11 @@
 #include <algorithm>
+#include <atomic>
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -16,6 +18,7 @@
 #include "protocol/rfc3339.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
+#include "server/broker/reactor.h"
 #include "server/monitor/streams/consumer_details.h"
 #include "server/monitor/streams/jetstream_reports.h"
 
@@ -163,6 +166,22 @@ std::vector<js::Manager*> asked_accounts(const js::JetStream& jetstream,
   return all;
 }
 
+// [the thread of later()] An account that has lost JetStream meanwhile is left out.
+ConsumerDetailsRef find_details(const js::JetStream& jetstream,
+                                const std::vector<std::string>& accounts, bool of_consumers) {
+  const auto details = std::make_shared<ConsumerDetails>();
+  for (const std::string& name : accounts) {
+    const js::Manager* const account = jetstream.find(name);
+    if (account == nullptr) continue;
+    if (of_consumers) details->of_accounts[name] = account->look_at_consumers();
+    ConsumerDetails::Subjects& subjects = details->subjects[name];
+    for (const js::SetupRef& stream : account->catalogue().all())
+      if (const auto count = stream->store->subject_count(stream->id))
+        subjects[stream->name()] = count.value();
+  }
+  return details;
+}
+
 }  // namespace
 
 bool JetStreamReports::has(std::string_view account, std::string_view stream,
@@ -185,34 +204,26 @@ void JetStreamReports::ask_consumers(const MonitorQuery& query,
   if (!query.streams) return then(nullptr);
   const std::vector<js::Manager*> accounts = asked_accounts(jetstream_, query);
   if (accounts.empty()) return then(nullptr);
-  // Each account has a thread of its own that answers.
-  struct Gathered {
-    std::mutex mutex;
-    size_t left = 0;
-    std::shared_ptr<ConsumerDetails> details = std::make_shared<ConsumerDetails>();
-  };
-  const auto gathered = std::make_shared<Gathered>();
-  gathered->left = accounts.size();
-  for (js::Manager* const account : accounts) {
-    const auto take = [gathered, then, account](js::Manager::ConsumerSurvey survey) {
-      const std::string& name = account->settings().account;
-      ConsumerDetails::Subjects subjects;
-      for (const js::SetupRef& stream : account->catalogue().all())
-        if (const auto count = stream->store->subject_count(stream->id))
-          subjects[stream->name()] = count.value();
-      {
-        const std::lock_guard lock(gathered->mutex);
-        gathered->details->of_accounts[name] = std::move(survey);
-        gathered->details->subjects[name] = std::move(subjects);
-        if (--gathered->left > 0) return;
-      }
-      then(gathered->details);
-    };
-    if (query.consumers)
-      account->survey_consumers(take);
-    else
-      account->run_on_worker([take] { take({}); });
-  }
+  std::vector<std::string> names;
+  for (const js::Manager* const account : accounts) names.push_back(account->settings().account);
+  const auto look = std::make_shared<const std::function<void()>>(
+      [&jetstream = jetstream_, names = std::move(names), consumers = query.consumers,
+       then = std::move(then)] { then(find_details(jetstream, names, consumers)); });
+  // The workers of the API only finish what came before. They would hold up requests if they did the rest, too.
+  const auto left = std::make_shared<std::atomic<size_t>>(accounts.size());
+  for (js::Manager* const account : accounts)
+    account->run_on_worker(
+        [&jetstream = jetstream_, account, look, left, settles = query.consumers] {
+          if (settles) account->settle_consumers();
+          if (--*left == 0) jetstream.later(*look);
+        });
+}
+
+void JetStreamReports::write_aside(std::function<void()> write, std::function<void()> then) const {
+  jetstream_.later([&broker = broker_, write = std::move(write), then = std::move(then)] {
+    write();
+    broker.reactors[0]->mailbox().post(then);
+  });
 }
 
 void JetStreamReports::write_account_jsz(PageText& page, const MonitorInput& in,
