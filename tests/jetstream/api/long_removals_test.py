@@ -39,9 +39,9 @@ def rollup(kind):
 
 
 @contextmanager
-def filled(binary, storage):
+def filled(binary, storage, more=""):
     """The subjects s.0 and s.1 have every second message."""
-    with ServerProcess(binary, config=CONFIG) as server, NatsClient(server.ready().port()) as client:
+    with ServerProcess(binary, config=CONFIG + more) as server, NatsClient(server.ready().port()) as client:
         api(client, "STREAM.CREATE.S", storage=storage, **SETTINGS)
         client.send(b"".join(client.frame(f"s.{each % 2}", "x") for each in range(COUNT - 1)))
         equal(json.loads(client.request("s.1", "x").data)["seq"], COUNT)
@@ -101,7 +101,8 @@ def a_stop_finishes_a_rollup(binary, storage):
 
 
 def a_stream_is_deleted_during_a_rollup(binary, storage):
-    with filled(binary, storage) as (_, client):
+    # With more reactors, the deletion may overtake the publish.
+    with filled(binary, storage, ", reactors: 1") as (_, client):
         ack, deleted = map(client.answer, send(client, rollup(b"sub"), ("$JS.API.STREAM.DELETE.S", "", b"")))
         equal((json.loads(ack.data)["seq"], json.loads(deleted.data)["success"]), (COUNT + 1, True))
         api(client, "STREAM.CREATE.S", storage=storage, **SETTINGS)
