@@ -120,6 +120,10 @@ void finish_page(Broker& broker, const PageRequestRef& request) {
   MonitorInput& in = *request->in;
   in.now_ns = broker.wall_ns(Instant(net::Loop::now_ns()));
   const auto text = std::make_shared<PageText>();
+  if (in.consumers != nullptr && request->page != MonitorPage::metrics)  // /jsz lists streams
+    return broker.streams->write_aside(
+        [request, text] { write_page(*text, request->page, *request->in, request->query); },
+        [request, text] { request->then(text); });
   // An answer in the system account is one message. Without this, reactor 0 would write its lists again.
   if (is_about_connections(request->page) && !in.indented && broker.memory.limit() == 0)
     text->keep_all_text();
