@@ -1,7 +1,7 @@
 client_fast += files('call_queue.cc', 'cancellable.cc', 'client.cc', 'client_home.cc', 'client_link.cc',
   'client_link_queue.cc', 'consumption.cc', 'deliveries.cc', 'feed.cc', 'inproc_client.cc', 'inproc_clients.cc',
-  'inproc_commands.cc', 'inproc_slow.cc', 'last_purges.cc', 'message.cc', 'pending_request.cc', 'remote_state.cc',
+  'inproc_commands.cc', 'inproc_slow.cc', 'message.cc', 'pending_request.cc', 'remote_state.cc',
   'unseen_messages.cc', 'wire_text.cc')
 client_cold += files('client_drain.cc', 'jetstream_calls.cc', 'key_value/key_value.cc', 'key_value/key_watch.cc',
-  'ordered_consumer.cc', 'pushed_messages.cc', 'streams/jetstream.cc', 'streams/job_queues.cc', 'streams/job_runner.cc',
+  'last_purges.cc', 'ordered_consumer.cc', 'pushed_messages.cc', 'streams/jetstream.cc', 'streams/job_queues.cc', 'streams/job_runner.cc',
   'streams/stored_reads.cc', 'streams/waiting_calls.cc')

@@ -1,1 +1,2 @@
-core_fast += files('identity.cc', 'nkey.cc')
+core_fast += files('identity.cc')
+core_cold += files('nkey.cc')
