@@ -462,10 +462,17 @@ bool Consumers::receive(const HostMessage& message) {
     Consumer* const one = find(token_before_end(message.subject, 0));
     if (one == nullptr) return false;
     const std::string_view refusal = refusal_of_pull(*one, message);
-    if (refusal.empty())
+    const auto pull = [this](const HostMessage& kept) {
+      if (Consumer* const still = find(token_before_end(kept.subject, 0)))
+        still->pull(kept.reply, kept.payload, kept.headers);
+    };
+    if (!refusal.empty()) {
+      if (!message.reply.empty()) publish({message.reply, {}, refusal, {}});
+    } else if (stream_.defers()) {
+      stream_.defer(message, pull, false);  // it has to find what was published before it
+    } else {
       one->pull(message.reply, message.payload, message.headers);
-    else if (!message.reply.empty())
-      publish({message.reply, {}, refusal, {}});
+    }
     return true;
   }
   if (message.subject.starts_with(kFlow)) {

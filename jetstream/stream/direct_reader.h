@@ -38,6 +38,7 @@ class DirectReader {
   // [home reactor] Publishes wait for what it reads, and weigh that much. True: whoever publishes more
   // should pause until is_behind() says no.
   bool defer(size_t bytes) { return deferred_bytes_.fetch_add(bytes) + bytes > deferred_max_; }
+  size_t deferred_max() const { return deferred_max_; }  // beyond it, defer() says true
   void undefer(size_t bytes) { deferred_bytes_.fetch_sub(bytes); }
   bool is_behind() const { return deferred_bytes_.load() > deferred_max_ / 2; }
   // `pool` outlives this.

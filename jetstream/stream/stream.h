@@ -62,7 +62,9 @@ class Stream final : public Receiver, private Schedules::Sink {
   bool defers() const { return !deferred_.empty(); }
   // True during a long rollup, in which consumers must not run.
   bool rolls_up() const { return rollup_ != nullptr; }
-  void defer(const HostMessage& message, std::function<void(const HostMessage&)> take);
+  // If too much waits, a message with a reply subject is refused, unless `may_refuse` is false.
+  void defer(const HostMessage& message, std::function<void(const HostMessage&)> take,
+             bool may_refuse = true);
   // Runs `task` when all publishes that have come are taken; at once, if they are.
   void do_behind(std::function<void()> task);
 
@@ -261,6 +263,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   struct Deferred {
     std::function<void()> run;  // empty: it is being run
     size_t bytes = 0;
+    size_t weight = 0;  // for DirectReader::defer()
   };
   std::deque<Deferred> deferred_;
   size_t deferred_bytes_ = 0;
@@ -270,7 +273,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   std::shared_ptr<LongRollup> rollup_;  // null: none is going on; others have only weak pointers
   ApiError* refusal_ = nullptr;         // of the message that is just taken, if it is traced
   std::shared_ptr<char> life_ =
-      std::make_shared<char>();  // whoever searches knows if this has gone
+      std::make_shared<char>();  // tells a worker's callback whether this is gone
   int64_t due_ns_ = 0;
   store::Ticket last_ticket_ = 0;         // of the latest append
   store::Ticket readable_ticket_ = 0;     // all up to here was seen to be committed

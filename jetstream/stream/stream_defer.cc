@@ -10,6 +10,7 @@
 #include "jetstream/stream/lookups.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
+#include "protocol/to_size.h"
 
 namespace pipit::js {
 namespace {
@@ -113,18 +114,23 @@ bool Stream::must_look_up_due(int64_t date_ns, int64_t due_ns) {
   return true;
 }
 
-void Stream::defer(const HostMessage& message, std::function<void(const HostMessage&)> take) {
+void Stream::defer(const HostMessage& message, std::function<void(const HostMessage&)> take,
+                   bool may_refuse) {
   const Settings& settings = shard_.settings();
   const bool many = deferred_.size() >= static_cast<uint64_t>(settings.max_buffered_msgs) ||
                     deferred_bytes_ >= std::min(static_cast<uint64_t>(settings.max_buffered_bytes),
                                                 room_in_transit(*settings.memory));
-  if (many && !message.reply.empty() && !setup_->config.no_ack) return too_many(message.reply);
+  if (many && may_refuse && !message.reply.empty() && !setup_->config.no_ack)
+    return too_many(message.reply);
   KeptMessage kept(message);
   const size_t bytes = kept.size() + sizeof(kept);
-  if (shard_.reader().defer(bytes)) shard_.host()->hold_back();
+  // Publishers of small messages have to pause, too, before max_buffered_msgs refuses them.
+  const auto half = static_cast<uint64_t>(settings.max_buffered_msgs) / 2 + 1;
+  const size_t weight = std::max(bytes, to_size(shard_.reader().deferred_max() / half));
+  if (shard_.reader().defer(weight)) shard_.host()->hold_back();
   deferred_bytes_ += bytes;
   deferred_.push_back(
-      {[kept = std::move(kept), take = std::move(take)] { take(kept.view()); }, bytes});
+      {[kept = std::move(kept), take = std::move(take)] { take(kept.view()); }, bytes, weight});
 }
 
 void Stream::do_behind(std::function<void()> task) {
@@ -136,14 +142,14 @@ void Stream::do_deferred() {
   for (size_t i = 0; i < kDoneAtOnce && !suspended_ && !deferred_.empty(); ++i) {
     // It stays in front meanwhile, so that what it brings about waits behind the others.
     const Deferred next = std::move(deferred_.front());
-    deferred_.front() = {};
+    deferred_.front().run = nullptr;
     next.run();
     const auto done = std::find_if(deferred_.begin(), deferred_.end(),
                                    [](const Deferred& each) { return !each.run; });
     if (done == deferred_.end()) return;  // the stream was closed
     deferred_.erase(done);
     deferred_bytes_ -= next.bytes;
-    shard_.reader().undefer(next.bytes);
+    shard_.reader().undefer(next.weight);
     if (deferred_.empty()) shard_.defers(-1);
   }
   if (!suspended_ && !deferred_.empty()) shard_.tend_at(*this, shard_.clock().now());
@@ -153,10 +159,12 @@ void Stream::do_deferred() {
 void Stream::end_deferred() {
   if (deferred_.empty()) return;
   shard_.defers(-1);
-  shard_.reader().undefer(std::exchange(deferred_bytes_, 0));
+  deferred_bytes_ = 0;
   closed_ = true;
-  for (const Deferred& each : std::exchange(deferred_, {}))
+  for (const Deferred& each : std::exchange(deferred_, {})) {
+    shard_.reader().undefer(each.weight);
     if (each.run) each.run();
+  }
 }
 
 }  // namespace pipit::js

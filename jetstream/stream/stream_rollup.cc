@@ -1,6 +1,7 @@
 // Stream: a rollup that has many messages to remove, or has to read the disk for it. Its message is committed first. Then a
 // worker removes the older ones in pieces, and the publisher gets its acknowledgement when that is committed, too. Until then
-// the stream defers publishes, gets and requests of the API, and its consumers rest, so they see the rollup at one point.
+// the stream defers publishes, gets, pulls and questions about its state, and its consumers rest, so they see the rollup at one
+// point. A crash before the acknowledgement may leave the message and some of the older ones.
 #include <algorithm>
 #include <functional>
 #include <memory>

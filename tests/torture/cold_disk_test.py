@@ -46,9 +46,9 @@ def key_message(key):
 
 
 @contextmanager
-def cold_stream(message=key_message, **settings):
+def cold_stream(message=key_message, config=CONFIG, **settings):
     """Yields the server and a client. The message of key N has the sequence N + 1."""
-    with ServerProcess(PIPIT, config=CONFIG, env={**os.environ, "LD_PRELOAD": SHIM, "COLD_DISK": "waits"}) as server:
+    with ServerProcess(PIPIT, config=config, env={**os.environ, "LD_PRELOAD": SHIM, "COLD_DISK": "waits"}) as server:
         with NatsClient(server.ready().port()) as client:
             api(client, "STREAM.CREATE.S", name="S", subjects=["s.>"], **settings)
             client.send(b"".join(client.frame(*message(key)) for key in range(COUNT)))
@@ -99,12 +99,31 @@ def limits_remove_old_messages():
             equal(state(client)["messages"], COUNT)
 
 
+def a_pull_finds_what_was_published_before_it():
+    with cold_stream(max_msgs_per_subject=1) as (_, client):
+        config = {"durable_name": "c", "ack_policy": "explicit", "deliver_policy": "new"}
+        api(client, "CONSUMER.DURABLE.CREATE.S.c", stream_name="S", config=config)
+        for key in SOME:
+            pull = client.frame("$JS.API.CONSUMER.MSG.NEXT.S.c", '{"batch":1,"no_wait":true}', reply=client.new_inbox())
+            client.send(client.frame(f"s.{key}", "new") + pull)
+            equal(client.next().subject, b"s.%d" % key)
+
+
 def duplicates_are_found():
     def message(key):
         return "s.all", "x", header("Nats-Msg-Id", key)
 
     with cold_stream(message) as (_, client):
         equal(sequences(publish_all(client, [message(key) for key in SOME])), [key + 1 for key in SOME])
+
+
+def a_burst_of_small_updates_is_paused_and_not_refused():
+    """They expect a wrong sequence. Stored ones would also wait for the disk, and so could be refused for that."""
+    count, config = 40_000, CONFIG.replace("reactors: 2", "reactors: 1").replace(" }", ", max_buffered_msgs: 8000 }")
+    with cold_stream(config=config) as (_, client):
+        wrong, reply = header("Nats-Expected-Last-Subject-Sequence", 0), client.new_inbox()
+        client.send(b"".join(client.frame(f"s.{each * 97 % COUNT}", "n", wrong, reply) for each in range(count)))
+        equal(set(sequences(json.loads(client.next().data) for _ in range(count))), {10071})
 
 
 def counters_go_on():
@@ -159,5 +178,6 @@ def a_stop_stores_the_publishes_that_wait():
 
 tap([(case.__name__.replace("_", " "), case) for case in (
     only_the_first_of_two_updates_finds_the_expected_sequence, an_atomic_batch_expects_sequences, limits_remove_old_messages,
+    a_pull_finds_what_was_published_before_it, a_burst_of_small_updates_is_paused_and_not_refused,
     duplicates_are_found, counters_go_on, a_republish_names_the_last_sequence, a_rollup_removes_its_subject, messages_expire,
     a_work_queue_is_emptied, a_stop_stores_the_publishes_that_wait)])

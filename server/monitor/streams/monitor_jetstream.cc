@@ -45,7 +45,8 @@ void write_config(proto::DocumentWriter& w, const Broker& broker) {
 
 // Of the configuration. What is 0 sets none.
 void write_limits(proto::DocumentWriter& w, const Broker& broker) {
-  const JetStreamOptions& now = broker.settings()->options.jetstream;
+  const auto settings = broker.settings();  // a reload may replace them meanwhile
+  const JetStreamOptions& now = settings->options.jetstream;
   w.key("limits").begin_object();
   for (const auto& [name, limit] :
        {std::pair{"max_request_batch", now.max_request_batch},
