@@ -163,7 +163,13 @@ def index_larger_than_the_limit():
             check_stored(client, "LONG", subject(count - 2), count - 1, b"value")
 
     with ServerProcess(PIPIT, config_with()) as server, Peak(0) as peak:
+        # Only a large store begins with a segment of the full size.
         with NatsClient(server.port()) as client:
+            create_stream(client, "FILLER")
+            equal(publish_many(client, lambda _: "FILLER.x", 340, bytes(100_000)), None)
+        restart(server, signal.SIGINT, config_with())
+        with NatsClient(server.port()) as client:
+            check(api(client, "STREAM.DELETE.FILLER")["success"])
             create_stream(client, "LONG")
             equal(publish_many(client, subject, count, b"value"), None)
         start_and_read(server, signal.SIGKILL)
