@@ -206,6 +206,7 @@ void JetStreamReports::ask_consumers(const MonitorQuery& query,
   const std::vector<js::Manager*> accounts = asked_accounts(jetstream_, query);
   if (accounts.empty()) return then(nullptr);
   std::vector<std::string> names;
+  names.reserve(accounts.size());
   for (const js::Manager* const account : accounts) names.push_back(account->settings().account);
   const auto look = std::make_shared<const std::function<void()>>(
       [&jetstream = jetstream_, names = std::move(names), consumers = query.consumers,
