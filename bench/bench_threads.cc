@@ -151,11 +151,12 @@ int run(double scale) {
   std::puts(
       "| time of a message, ns | Pipit | with 2 reactors | ZeroMQ | Pipit's share of ZeroMQ's |");
   std::puts("|---|---:|---:|---:|---:|");
-  for (const Load& load :
-       {Load{"publish 16 bytes", 16, scaled(2'000'000)}, Load{"128 bytes", 128, scaled(1'000'000)},
-        Load{"publish 1 KiB", 1024, scaled(400'000)}, Load{"16 KiB", 16'384, scaled(100'000)},
-        Load{"publish to 10 subscribers", 128, scaled(200'000), 10},
-        Load{"request and reply", 128, scaled(10'000), 1, true, 1}})
+  for (const Load& load : {Load{"publish 16 bytes", 16, scaled(2'000'000)},
+                           Load{"publish 128 bytes", 128, scaled(1'000'000)},
+                           Load{"publish 1 KiB", 1024, scaled(400'000)},
+                           Load{"publish 16 KiB", 16'384, scaled(100'000)},
+                           Load{"publish to 10 subscribers", 128, scaled(200'000), 10},
+                           Load{"request and reply", 128, scaled(10'000), 1, true, 1}})
     print_row(load);
   return 0;
 }
