@@ -152,11 +152,6 @@ void Storage::durable(store::Ticket through) {
   tell_commit();
 }
 
-void Storage::written_and_durable(store::Ticket through) {
-  commits_.written = through;
-  durable(through);
-}
-
 void Storage::tell_commit() {
   const std::lock_guard telling(telling_mutex_);
   told_.clear();

@@ -96,7 +96,6 @@ class Storage final : public store::StoreListener {
   // StoreListener
   void written(store::Ticket through) override;
   void durable(store::Ticket through) override;
-  void written_and_durable(store::Ticket through) override;
   void failed(store::Ticket from, store::Ticket through, const Error& error) override;
   void lost(store::StreamId stream, store::SequenceRange range) override;
   void displaced(const Error* why) override;

@@ -210,11 +210,10 @@ bool FileStore::take_turn() {
   if (!log_.has_unsynced()) definitions_.release();
   if (was_read_only) listener_->writable_again();
   if (done.last_ticket > 0) written_ = done.last_ticket;
+  listener_->written(written_);
   if (!log_.has_unsynced() && durable_ != written_) {
     durable_ = written_;
-    listener_->written_and_durable(durable_);
-  } else {
-    listener_->written(written_);
+    listener_->durable(durable_);
   }
   return true;
 }

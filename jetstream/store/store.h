@@ -162,11 +162,6 @@ class StoreListener {
   virtual void written(Ticket through) = 0;
   // ... is on the disk.
   virtual void durable(Ticket through) = 0;
-  // Both at once. A listener that wakes threads overrides it, so that they wake once.
-  virtual void written_and_durable(Ticket through) {
-    written(through);
-    durable(through);
-  }
   // None of [from, through] took effect; those that were written() before have, and stay readable,
   // but may not survive a power cut.
   virtual void failed(Ticket from, Ticket through, const Error& error) = 0;
