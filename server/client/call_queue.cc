@@ -118,10 +118,11 @@ void CallQueue::pop() {
   Queue* const queue = queue_.load(std::memory_order_relaxed);
   Command* const oldest = queue == nullptr ? nullptr : queue->front();
   PIPIT_ASSERT(oldest != nullptr);
-  // Destroyed once the queue is whole again: a callback in it may own this client, and close it.
+  // Both are destroyed once the queue is whole again: a callback, or the release of a payload, may use this client.
   std::unique_ptr<Command::Other> other;
+  net::SlabRef slab;
   if (oldest->other != nullptr) other = std::move(oldest->other);
-  if (oldest->slab) oldest->slab.reset();
+  if (oldest->slab) slab = std::move(oldest->slab);
   move_budget(done_bytes_ + oldest->size, done_bytes_);
   done_bytes_ += oldest->size;
   queue->pop_emptied();
