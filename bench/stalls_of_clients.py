@@ -60,6 +60,8 @@ def retained_search(topic: str, displays: int, binary: str, config: str, size: i
             each.take({"#": values + ALARMS, "site/+/alarm": ALARMS}.get(topic, 0))
             equal(each.waiting(), [])
 
+    if size > MOST_RETAINED:
+        print(f"max_retained_bytes allows only {MOST_RETAINED:,} retained messages.", file=sys.stderr)
     values = min(size, MOST_RETAINED) - ALARMS
     with ServerProcess(binary, PORTS + MQTT + config) as server, ExitStack() as stack:
         port = server.ready().port("MQTT clients")
