@@ -319,7 +319,7 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
       [this, former, done = done ? std::move(done) : std::function([] {})] {
         await_parts([&](ServerPart& part, const auto& then) { part.finish_reload(**former, then); },
                     done);
-        // Freeing so many users would hold up the reactor.
+        // A worker frees former settings with many users, because the reactor's clients would wait meanwhile.
         constexpr size_t kManyUsers = 2000;
         if ((*former)->options.authorization.users.size() >= kManyUsers)
           (void)broker_.background.try_post([last = std::move(*former)] {});

@@ -132,7 +132,7 @@ void Worker::let_others() {
 }
 
 void Worker::let_unrelated(std::string_view stream, uint64_t from) {
-  // So the long request goes on under any load, and a long queue does not hold the lock.
+  // The limit lets the calling request continue under any load, and keeps the lock short while the queue is long.
   constexpr int kLookedAtMost = 128;
   if (level_ == kLevelsMost) return;
   const int level =

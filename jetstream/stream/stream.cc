@@ -300,7 +300,7 @@ bool Stream::roll_up(const Publish& publish, store::Receipt& receipt) {
   const auto purged = in_pieces ? setup_->store->roll_up_more(setup_->id, filter, receipt.seq, from,
                                                               store::Patience::now)
                                 : setup_->store->roll_up(setup_->id, filter, receipt.seq);
-  // Where nothing went, the ticket may be that of a stream which is synced much later.
+  // If the rollup removed no message, its ticket may belong to another stream, which is synced much later.
   if (purged && purged.value().seq > 0)
     receipt.through = std::max(receipt.through, purged.value().ticket);
   return !in_pieces || (purged ? from >= receipt.seq : purged.error().code != Errc::timeout);

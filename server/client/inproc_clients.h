@@ -4,8 +4,8 @@
 // Callbacks take turns in small batches, and are bounded in number each turn together with the calls of
 // other threads. So neither two clients that answer each other for ever nor a thread that publishes without
 // a pause stop the reactor or another client. Before the callbacks, the reactor runs the oldest queued calls
-// of each client, at most InprocClient::kCommandsInRow. In a burst of more, each further row waits for the callbacks that
-// are due, but for at most a millisecond. Reactor's thread only.
+// of each client, at most InprocClient::kCommandsInRow. If a client has queued more, the reactor first runs due
+// callbacks for up to a millisecond, and then its next calls. Used only on the reactor's thread.
 //
 // Order is the same as for clients on a socket: earlier mail for other reactors becomes visible before callbacks run,
 // and the reactor takes its mail before it runs calls.

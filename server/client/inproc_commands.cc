@@ -33,8 +33,8 @@ bool InprocClient::run_commands() {
   return false;
 }
 
-// A row makes far more callbacks due than run in a row. Without this, a burst would pile up in the inboxes, and leave the
-// processor's caches before it is read. Slow callbacks hold up a row for only a short time.
+// The reactor runs 512 calls in a row, but only 64 callbacks. So the messages of a burst would pile up in the inboxes, and
+// leave the processor's caches before they are read. The time limit keeps slow callbacks from holding up the publisher.
 bool InprocClient::yields_to_callbacks() {
   if (!in_burst_ || !InprocClients::of(reactor_).has_callbacks()) return false;
   const int64_t now_ns = net::Loop::now_ns();

@@ -161,7 +161,7 @@ void MqttConnection::finish_subscribe(const Subscribing& subscribing) {
     if (!one.retained || sub == nullptr || filters_.of(*sub).shared) continue;
     const std::string_view topics =
         is_reserved(one.filter, true) ? kAllFigures : std::string_view(one.filter);
-    // A user who may subscribe to "a.>" but not to "a" has no record for the parent of "a/#".
+    // "a/#" also matches the topic "a". That subscription is missing if the user's permissions deny "a".
     const bool has_parent = subscriptions_.find(parent_id(one.filter)) != nullptr;
     for (const std::string_view each :
          {has_parent ? parent_of(topics) : std::string_view(), topics})
