@@ -47,7 +47,8 @@ def greeting(front, name, **claims):
 
 def is_banned(front, name):
     line = greeting(front, name)
-    check(line == "PONG" or line.startswith(REFUSED + "banned until "), line)
+    # A ban may arrive between the login and the PING.
+    check(line == "PONG" or line.startswith((REFUSED + "banned until ", REVOKED + "banned until ")), line)
     return line != "PONG"
 
 
