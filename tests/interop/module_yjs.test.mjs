@@ -190,9 +190,12 @@ describe("the provider for Yjs", { concurrency: 4 }, () => {
   });
 
   test("an editor who types after a purge stores the whole document again, and writes snapshots again", async (t) => {
-    const { world, synced, head } = await start(t), ann = await synced(editorOf("ann"), { snapshotEvery: 4 });
-    await ann.store("before the purge ");
-    await eventually(async () => (await head())?.mark.count > 11);
+    const { world, synced, head } = await start(t), dan = await synced(editorOf("dan"));
+    await dan.store("before the purge ");
+    dan.provider.destroy();
+    // Ann writes exactly one snapshot. A purge during a second one would take its parts and leave its head.
+    const ann = await synced(editorOf("ann"), { snapshotEvery: 4 });
+    await eventually(async () => (await head())?.mark.count === 17);
     for (const stream of ["EDITS", "SNAPSHOTS"]) await world.ask(`$JS.API.STREAM.PURGE.${stream}`);
     await ann.store("a");
     const ben = await synced(editorOf("ben"), { readOnly: true });
