@@ -196,7 +196,6 @@ bool Delivery::is_elsewhere(const router::MatchResult& match) const {
 
 void Delivery::publish_run(std::string_view to, Endpoint& publisher,
                            std::span<const proto::Message> messages, const net::SlabRef& slab) {
-  PIPIT_ASSERT(!publisher.wants().no_responders);
   const router::MatchResult* const match = cache_of(publisher.account()).find(to);
   if (messages.size() == 1 || !is_elsewhere(*match)) {
     for (size_t left = messages.size(); left > 0; --left)
@@ -204,7 +203,9 @@ void Delivery::publish_run(std::string_view to, Endpoint& publisher,
     return;
   }
   busy_ = true;
-  RequestPiece request;
+  // Of several reactors, none can tell alone that nobody has taken a message.
+  const bool asks = publisher.wants().no_responders && match->slices.size() == 1;
+  RequestPiece request = asks ? RequestPiece::whole() : RequestPiece();
   const Origin origin = origin_of(&publisher);
   proto::Message run;
   run.payload = {reinterpret_cast<const char*>(messages.data()), messages.size_bytes()};
@@ -358,9 +359,11 @@ void Delivery::dispatch(MailItem& item) {
     case MailItem::Kind::run: {
       const auto* const messages =
           reinterpret_cast<const proto::Message*>(item.message.payload.data());
-      for (size_t left = item.message.payload.size() / sizeof(proto::Message); left > 0; --left)
-        to_plain(*item.match, item.match->slices[item.slice],
-                 {messages[left - 1], item.slab, item.origin, item.request});
+      for (size_t left = item.message.payload.size() / sizeof(proto::Message); left > 0; --left) {
+        const Parcel one{messages[left - 1], item.slab, item.origin, item.request};
+        if (!to_plain(*item.match, item.match->slices[item.slice], one) && item.request)
+          found_nobody(one);
+      }
       return;
     }
     case MailItem::Kind::queue:

@@ -230,8 +230,9 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
                                 const net::SlabRef& slab, uint64_t origin_cid) {
   SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   if (sub == nullptr) {
-    if (unseen_.has_missed(ref, message.reply)) make_due();
-    return Delivered::no;
+    if (!unseen_.has_missed(ref, message.reply)) return Delivered::no;
+    make_due();
+    return Delivered::yes;  // else the consumer would take it back a second time
   }
   const bool with_headers = message.header_size > 0 && wants_.headers;
   if (late_ != nullptr && keep_late(ref, *sub, message)) return Delivered::yes;

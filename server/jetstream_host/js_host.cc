@@ -116,6 +116,7 @@ JsHost::JsHost(Reactor& reactor, uint32_t slot, uint64_t cid, std::string_view a
     : InternalEndpoint(reactor, slot, cid), wake_timer_(*this, &JsHost::on_wake_timer) {
   // A stream may capture what another one republishes.
   wants_.echo = wants_.headers = true;
+  wants_.no_responders = true;
   pauses().never_stall();
   enter(account);
 }
@@ -224,6 +225,14 @@ void JsHost::send_run() {
 void JsHost::take_back(std::string_view reply) {
   if (reply.starts_with(js::kAckPrefix))
     publish({.subject = reply, .payload = js::kUnseenNak, .by_server = true});
+}
+
+// The subscription can end while the message is on its way to the subscriber's reactor.
+bool JsHost::send_no_responders(const router::SubRef&, const proto::Message& message) {
+  if (message.to.empty() || !message.reply.starts_with(js::kAckPrefix)) return false;
+  undelivered_.push_back({std::string(message.to), std::string(message.reply)});
+  wake();
+  return true;
 }
 
 void JsHost::send(const proto::Message& message, const net::SlabRef& slab, bool only_by_links) {
@@ -410,6 +419,9 @@ void JsHost::wake() {
 void JsHost::work() {
   const uint64_t before = delivered_bytes_;
   drain();
+  // A subscriber who is still there has refused the message, and would refuse it again.
+  for (const Undelivered& each : std::exchange(undelivered_, {}))
+    if (!has_interest(each.to)) take_back(each.reply);
   const bool has_drained = !pauses().any();
   is_due_ = has_news_ = false;
   in_turn_ = true;

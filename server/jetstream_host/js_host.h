@@ -61,6 +61,8 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
                     const net::SlabRef& slab, uint64_t origin_cid) override;
   Delivered deliver_traced(const router::SubRef& ref, const proto::Message& message,
                            const net::SlabRef& slab, uint64_t origin_cid) override;
+  // A delivery of a consumer has reached no subscriber. The next turn takes it back if none is left.
+  bool send_no_responders(const router::SubRef&, const proto::Message& message) override;
   void wait_for_link(const Origin& link) override;
   void link_has_room(const Origin& link) override;
   bool works() const override { return true; }
@@ -73,6 +75,10 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
     proto::Message message;
     net::SlabRef slab;
     bool only_by_links = false;  // as in js::HostMessage
+  };
+
+  struct Undelivered {
+    std::string to, reply;
   };
 
   struct FullLink {
@@ -118,6 +124,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   js::Guest* guest_ = nullptr;
   std::vector<js::Receiver*> receivers_;  // by slot of the subscription's record
   std::deque<Waiting> waiting_;
+  std::vector<Undelivered> undelivered_;
   std::vector<FullLink> full_links_;
   uint64_t last_pause_ = 0;
   uint64_t delivered_bytes_ = 0;    // by consumers; counted only under a memory limit

@@ -11,7 +11,7 @@ from tests.jetstream.api.full_storage_test import api, create, publish, state
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
-CONFIG = 'listen: "127.0.0.1:-1"\njetstream { store_dir: "@DIR@/js" }\n'
+CONFIG = 'listen: "127.0.0.1:-1"\nreactors: 2\njetstream { store_dir: "@DIR@/js" }\n'
 SECOND_NS = 1_000_000_000
 HOUR_NS = 3600 * SECOND_NS
 
@@ -130,6 +130,27 @@ def a_mirror_that_is_ahead_deletes_no_new_job(server, client):
     equal([state(client, name)["messages"] for name in "SMT"], [2, 5, 1])
 
 
+def a_job_on_its_way_to_a_worker_who_leaves_is_not_used_up(server, client):
+    jobs = 3000
+    create(client, "S", storage="memory")
+    consumer(client, "c", max_deliver=1, max_ack_pending=-1, ack_wait=HOUR_NS)
+    client.send(client.frame("S.a", b"job") * jobs)
+    wait_until(lambda: state(client, "S")["messages"] == jobs)
+    seen = []
+    # One of the workers is not on the stream's reactor. The filler varies the time between a request and its UNSUB.
+    with NatsClient(server.port()) as first, NatsClient(server.port()) as second:
+        for turn in range(jobs // 5):
+            worker, inbox = (first, second)[turn % 2], f"jobs.{turn}"
+            worker.subscribe(inbox)
+            worker.publish("$JS.API.CONSUMER.MSG.NEXT.S.c", b"4", reply=inbox)
+            worker.send(worker.frame("filler", b"") * (turn % 100 * 20) + b"UNSUB 2\r\n")
+            worker.flush()
+        seen += [*first.kept, *second.kept]
+    client.publish("$JS.API.CONSUMER.MSG.NEXT.S.c", str(jobs), reply=client.new_inbox())
+    seen += [client.next() for _ in range(jobs - len(seen))]
+    equal(sorted(int(job.reply.split(b".")[5]) for job in seen), list(range(1, jobs + 1)))
+
+
 def run(case, *more):
     with ServerProcess(sys.argv[1], CONFIG) as server, NatsClient(server.ready().port()) as client:
         case(server, client, *more)
@@ -138,5 +159,6 @@ def run(case, *more):
 CASES = [(an_update_keeps_the_filters_of_a_work_queue_apart,), (flow_control_keeps_its_heartbeat,),
          (the_last_nak_holds_nothing_up,), (the_delay_of_a_nak_replaces_the_backoff,),
          (a_schedule_needs_no_consumer_of_its_own,), (an_acknowledged_schedule_still_runs, "interest"),
-         (an_acknowledged_schedule_still_runs, "workqueue"), (a_mirror_that_is_ahead_deletes_no_new_job,)]
+         (an_acknowledged_schedule_still_runs, "workqueue"), (a_mirror_that_is_ahead_deletes_no_new_job,),
+         (a_job_on_its_way_to_a_worker_who_leaves_is_not_used_up,)]
 tap([(", ".join([case.__name__, *more]), partial(run, case, *more)) for case, *more in CASES], at_once=4)
