@@ -262,7 +262,7 @@ def a_receiver_that_refuses_loses_nothing(_, client):
     client.api("STREAM.PURGE.D")
     client.await_counts(D=1, Q=3)
     client.replay()
-    client.receiver("", "UPDATE")
+    client.receiver("", "UPDATE", max_msgs=1, discard="new")  # with room, it could take a retry during the update
     equal((names(client.fetch()), client.count("Q"), client.state()["pipit"]["given_up"]), (["e"], 3, 2))
     client.receiver(name="M", storage="memory")
     wait_until(lambda: "in memory" in client.state()["pipit"].get("refusal", ""))

@@ -213,6 +213,7 @@ def replays_share_nothing_with_new_jobs_of_their_sequences(server, client):
           {"already_replaying": 2, "not_of_this_consumer": 1, "no_such_letter": 1})
     client.end([present, replays[1]])
     client.await_counts(D=4, Q=1)
+    wait_until(lambda: figures(client, "replaying") == [3])  # the consumer learns later that the letter is deleted
     client.end([replays[1]])  # once more, when that replay has ended
     client.subscribe("$JS.EVENT.ADVISORY.CONSUMER.MSG_NAKED.>")
     client.publish(replays[2].reply, "-NAK")
@@ -297,7 +298,8 @@ def failed_replays_of_a_former_receiver_leave_room_for_others(_, client):
     client.end(client.fetch(count, wait=True), "+TERM")
     equal(client.replay("E.Q.c"), (1, 0, 0))
     client.end(client.fetch(), "+TERM")  # its new letter needs no room, so it must not wait behind the others
-    wait_until(lambda: client.replay("E.Q.c") == (1, 0, 0))
+    wait_until(lambda: figures(client, "replaying") == [count])  # an earlier request could choose the old letter
+    equal(client.replay("E.Q.c"), (1, 0, 0))
     client.end(client.fetch())
     client.await_counts(D=count - 1, E=1)
 

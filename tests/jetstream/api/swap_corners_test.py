@@ -311,6 +311,8 @@ def acknowledged_out_of_order(store):
             lamp = old.device(name, clean=False)
             lamp.subscribe("in/#", qos=1)
             lamp.goodbye()
+        # A consumer that has not noticed the goodbye yet would count the next message as delivered.
+        wait_until(lambda: not any(each.get("push_bound") for each in old.api("CONSUMER.LIST.$MQTT_msgs")["consumers"]))
         lamp, hub = old.device("lamp", clean=False), old.device("hub")
         for number in range(5):
             hub.publish("in/x", b"%d" % number, qos=1)

@@ -17,6 +17,7 @@ import struct
 import subprocess
 import sys
 import tempfile
+import time
 from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
@@ -56,6 +57,7 @@ accounts {
 RETENTIONS = ("limits", "interest", "workqueue")
 FILTERS = {"lamp": ["t/#"], "valve": ["t/a/+", "t/b/x"], "panel": ["t/+/x", "t/a/#"]}
 TOPICS = ("t/a/x", "t/b/x", "t/a/y", "t/a", "t")
+ACK_WAIT_NS = 300_000_000
 BURST = 12  # far below the limits of the streams, so that these never remove what is still to be copied
 
 
@@ -144,7 +146,7 @@ class Life:
         streams += [(user, name, config) for (user, name), (config, _) in plan.copies.items()]
         answers = [self.api(user, f"STREAM.CREATE.{name}", {"name": name, **config}) for user, name, config in streams]
         for user, stream, name, only in plan.readers:
-            config = {"durable_name": name, "ack_policy": "explicit", "ack_wait": 300_000_000, "filter_subject": only}
+            config = {"durable_name": name, "ack_policy": "explicit", "ack_wait": ACK_WAIT_NS, "filter_subject": only}
             body = {"stream_name": stream, "config": config}
             answers.append(self.api(user, f"CONSUMER.DURABLE.CREATE.{stream}.{name}", body))
         equal([each for each in answers if "error" in each], [])
@@ -213,15 +215,18 @@ class Life:
         """Acknowledges this share of the messages."""
         user, stream, name, _ = reader
         client = self.clients[user]
-        inbox = client.new_inbox()
+        inbox, began_ns = client.new_inbox(), time.monotonic_ns()
         client.publish(
             f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}", json.dumps({"batch": batch, "no_wait": True}), reply=inbox
         )
         messages = []
         while len(messages) < batch and not (message := client.next()).status:
             messages.append(message)
-        for message in messages:
-            self.got[reader][message.data] += 1
+        # A request that lasts for ack_wait gets its own messages again, because none of them is acknowledged yet.
+        is_slow = time.monotonic_ns() - began_ns >= ACK_WAIT_NS
+        places = [tuple(map(int, message.reply.split(b".")[-5:-3])) for message in messages]
+        for message, (deliveries, seq) in zip(messages, places, strict=True):
+            self.got[reader][message.data] += not (is_slow and (deliveries - 1, seq) in places)
             if dice.random() < share:
                 client.request(message.reply, "+ACK")
                 self.done[reader].add(message.data)

@@ -127,8 +127,11 @@ def a_loss_that_the_stream_has_passed():
         check(b"error" in client.request("$JS.API.STREAM.MSG.GET.S", b'{"seq":1}').data)
         server.wait_log("damage took messages 1 to 1")
         server.stop()
+        sealed = set(server.folder.rglob("*.seg"))
         client = start(server)
         await_reason(server, "1 message of S is damaged")
+        # The start sorts the segment into a new one, which would stay sound if the damage came during the copy.
+        wait_until(lambda: any(b"message 1." in path.read_bytes() for path in {*server.folder.rglob("*.seg")} - sealed))
         spoil(server, b"message 1.", 4)
         check(b"error" in client.request("$JS.API.STREAM.MSG.GET.S", b'{"seq":2}').data)
         api(client, "STREAM.PURGE.S")
