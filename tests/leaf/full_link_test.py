@@ -48,11 +48,15 @@ def numbered(number):
     return (b"%d " % number).ljust(SIZE, b"x")
 
 
+def publish_all(client, subject):
+    for number in range(COUNT):
+        client.publish(subject, numbered(number))
+    client.flush()
+
+
 def upload(hub, subject):
     with NatsClient(hub.port()) as client:
-        for number in range(COUNT):
-            client.publish(subject, numbered(number))
-        client.flush()
+        publish_all(client, subject)
 
 
 def expect_all(listener, subjects):
@@ -68,7 +72,9 @@ def test_publishers_pause():
     subjects = ["far.a", "far.b", "far.c"]
     for reactors in (1, 3):
         with frozen_link(reactors) as (hub, line, listener), ThreadPoolExecutor() as pool:
-            uploads = [pool.submit(upload, hub, subject) for subject in subjects]
+            # They stay connected, because one may have sent everything before the link's reactor pauses it.
+            clients = {subject: NatsClient(hub.port()) for subject in subjects}
+            uploads = [pool.submit(publish_all, client, subject) for subject, client in clients.items()]
             await_full(hub)
             wait_until(lambda: hub.json("/varz")["stalled_clients"] >= len(subjects))
             if reactors == 1:  # else messages may still be on their way from other reactors

@@ -145,6 +145,7 @@ def test_an_outbox_adds_little_to_a_link_that_is_half_full():
         line.freeze()
         pool.submit(upload, edge, "up.video")
         wait_until(lambda: link_of(edge)["pending_bytes"] > MAX_PENDING // 4 * 3)
+        link_of(edge)  # each reactor answers this, so the uploader has paused and passed on its last messages
         before = link_of(edge)["out_bytes"]
         for number in range(COUNT):
             shop.request("telemetry", numbered(number, 5000))

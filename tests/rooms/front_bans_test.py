@@ -275,8 +275,10 @@ def entries_are_lost_on_the_way(hub):
         entry = json.dumps({"until": time.time_ns() + HOUR_NS})
         # Another client of the hub pulls from the front's consumer: the last entry, and then the first of a series.
         for names in (["ben"], ["cat", "dan", "eve"]):
-            front.line.freeze()
             consumers = partial(site.api, "CONSUMER.LIST." + BUCKET)
+            # A request of the front that is still on its way would take the entry.
+            wait_until(lambda listed=consumers: any(each["num_waiting"] for each in listed()["consumers"]))
+            front.line.freeze()
             wait_until(lambda listed=consumers: not any(each["num_waiting"] for each in listed()["consumers"]))
             for name in names:
                 site.backend.request(subject_of("ban", name), entry)
@@ -355,6 +357,7 @@ def test_full_disks():
     with new_site(PIPIT) as site:
         front = site.front()
         mia, obstacle = front.page("mia"), front.folder / "copies" / "bans.json.new"
+        wait_until(obstacle.with_suffix("").exists)  # a healthy front may still be writing its first file
         obstacle.mkdir()
         must(mia, "BAN", "ben")
         check(is_banned(front, "ben"))

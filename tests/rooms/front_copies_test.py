@@ -202,7 +202,8 @@ def test_a_small_gap_in_a_large_stream_is_reported():
         front.line.heal()
         front.wait_log('"CHAT" has a gap. It lacks 1 older')
         answer = older(client)
-        equal((len(answer["messages"]), answer["partial"], front.fronts()[""]["lag"]), (19, True, 1))
+        equal((len(answer["messages"]), answer["partial"]), (19, True))
+        wait_until(lambda: front.fronts()[""]["lag"] == 1)  # the log line comes first
         equal(front.get("/healthz")[0], 200)
         client.request("$JS.API.STREAM.DELETE.CHAT")
         wait_until(lambda: len(older(client).get("messages", [])) == 20 and "partial" not in older(client))
@@ -287,12 +288,14 @@ def hub_with_rights(without=None):
 def the_rights_of_the_manual(kind):
     with Site(BINARY, kind, hub_config=hub_with_rights()) as site:
         def restart_hub(without):
+            front.line.cut()  # another server may get the old port
             site.hub.stop()
             config = site.hub.config.read_text()
             new = hub_with_rights(without).replace("@DIR@", str(site.hub.folder))
             site.hub.config.write_text(config[:config.index("jetstream {")] + new)
             site.hub.launch()
             front.line.target = site.hub.ready().port("leafnode connections")
+            front.line.heal()
 
         store(site.backend, "chat.a", *range(100), *["x" * 100_000] * 30)  # flow control begins after 2 MB
         front = site.front(is_cut=True)
@@ -306,8 +309,9 @@ def the_rights_of_the_manual(kind):
         front.line.heal()
         wait_until(lambda: older(client, END, "chat.b")["messages"])
         store(client, "chat.b", "through the front")
-        ban = front.page("mia").request("$PIPIT.BAN", json.dumps({"identity": identity("gil"), "duration": "1h"}))
-        check(b'"confirmed":1' in ban.data, ban.data)
+        mia, ban = front.page("mia"), json.dumps({"identity": identity("gil"), "duration": "1h"})
+        # With short minutes, a line that is late by half a second counts as stalled, and bans are refused meanwhile.
+        wait_until(lambda: b'"confirmed":1' in mia.request("$PIPIT.BAN", ban).data)
         equal([each for each in front.json("/overviewz")["reasons"] if "denies" in str(each)], [])
         check("partial" not in older(client))
 

@@ -24,6 +24,11 @@ def older(client, before=END, subject="chat.a"):
     return json.loads(client.request(f"$PIPIT.BEFORE.{before}.1000.{subject}").data)
 
 
+def await_last_before(client, before, seq):
+    """Beyond the end of its copy a front asks the hub, and answers 503 if that takes two seconds."""
+    wait_until(lambda: older(client, before).get("messages", [{"seq": 0}])[-1]["seq"] == seq)
+
+
 def await_history(client, seqs, subject="chat.a"):
     wait_until(lambda: [each["seq"] for each in older(client, END, subject).get("messages", [{"seq": 0}])] == list(seqs))
 
@@ -94,7 +99,7 @@ def pages_move(site, first, second):
     store(ann, "chat.a", 204)
     equal(take(page), [Stored("204", 204, 203)])
     equal(resumed.texts(1), ["204"])
-    equal(older(page, 9999)["messages"][-1]["seq"], 204)
+    await_last_before(page, 9999, 204)
 
 
 def deletions(site, front):
@@ -113,7 +118,7 @@ def deletions(site, front):
     front.line.heal()
     await_history(client, [201, 204, 205])
     wait_until(lambda: front.fronts()[""]["lag"] == 0)
-    equal(older(client, 207)["messages"][-1]["seq"], 205)
+    await_last_before(client, 207, 205)
 
 
 def restarts(front):
@@ -232,7 +237,8 @@ def test_the_limits_of_the_hub():
 
 
 def test_the_choice_of_a_copy():
-    with Site(BINARY, PIPIT, streams={"CHAT": "chat.*", "TEAM": "team.*", "OWN": "own.*"}) as site:
+    # Real minutes, because a front forgets that a stream is missing as soon as its line seems stalled.
+    with Site(BINARY, PIPIT, streams={"CHAT": "chat.*", "TEAM": "team.*", "OWN": "own.*"}, minute_s=60) as site:
         for subject in ("chat.a", "team.a", "team.a", "own.a"):
             store(site.backend, subject, "hello")
         front = site.front("history: [CHAT, TEAM, LATER]")
@@ -254,7 +260,7 @@ def test_the_choice_of_a_copy():
         front.config.write_text(config.replace('/copies"', '/copies", streams: [ { name: OWN, subjects: ["local.*"] } ]'))
         front.send(signal.SIGHUP)
         wait_until(lambda: json.loads(client.request("$JS.API.STREAM.NAMES").data)["streams"] == ["CHAT", "OWN"])
-        equal([copy["name"] for copy in front.fronts()[""]["copies"]], ["CHAT"])
+        wait_until(lambda: [copy["name"] for copy in front.fronts()[""]["copies"]] == ["CHAT"])
         equal(copy_info(client, "OWN")["config"]["subjects"], ["local.*"])
 
 
@@ -285,9 +291,13 @@ def test_lag_is_shown():
         second.ready().await_line()
         store(site.backend, "chat.a", *["x" * 30_000] * 10)
         wait_until(lambda: first.fronts().get("front2", {}).get("lag", 0) > 0 and first.fronts()[""]["lag"] == 0)
-        lag = second.fronts()[""]["lag"]
-        check(any(line.startswith("pipit_front_lag_messages") and line.endswith(f" {lag}")
-                  for line in second.get("/metrics")[2].splitlines()), lag)
+
+        def metrics_show_the_lag():  # it still grows if the hub was asked between two of the messages
+            lag = second.fronts()[""]["lag"]
+            return lag > 0 and any(line.startswith("pipit_front_lag_messages") and line.endswith(f" {lag}")
+                                   for line in second.get("/metrics")[2].splitlines())
+
+        wait_until(metrics_show_the_lag)
         wait_until(lambda: '\\"CHAT\\" is behind the hub' in second.get("/overviewz")[2])
         equal(older(second.backend(), 11)["error"]["code"], 503)
         wait_until(lambda: "the hub has new messages, and none can be copied" in second.get("/healthz?details=true")[2])

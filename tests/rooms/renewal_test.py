@@ -196,7 +196,7 @@ def test_a_refused_login_closes_the_client():
 
 def test_the_old_login_expires_during_a_slow_login():
     with World() as world:
-        world.start(exp=int(time.time()) + 8)
+        world.ready().start(exp=int(time.time()) + 8)
         world.connect_again()
         world.has_ended("-ERR 'User Authentication Expired'")
 
