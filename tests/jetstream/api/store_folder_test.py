@@ -116,7 +116,11 @@ def displaced(pipit, change, undo, told):
         equal(publish(client), None)
         equal(health(server), (200, {"status": "ok"}))
         folder = server.folder / "js"
+        # The server keeps the first reason that it finds, so it must not see half of the change.
+        server.send(signal.SIGSTOP)
+        os.waitid(os.P_PID, server.pid, os.WSTOPPED)
         change(folder)
+        server.send(signal.SIGCONT)
         server.wait_log(rf"\[ERR\] JetStream store {folder}/jetstream/pipit: {told}; messages are refused")
         error = publish(client)
         equal((error["code"], error["err_code"]), (503, 10077))
