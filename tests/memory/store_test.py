@@ -98,6 +98,8 @@ def streams_written_in_turn():
             for _ in range(rounds // 8):
                 client.send(one_round * 8)
                 check(b"error" not in client.request("S0.x", payload).data)
+            # The acknowledgements of S0 say nothing about a stream on the other reactor.
+            equal(state_of(client, "S1")["messages"], rounds)
             # Without merges the short form takes 2.5 MB. Files tell less: those of merged segments may stay for long.
             wait_until(lambda: 0 < bytes_of_parts(server) < (32 if FULL else 1.5) * MB)
         restart(server, signal.SIGKILL, config_with(limit_mb))

@@ -154,6 +154,7 @@ def logins_end_by_the_date(folder):
     preload = ", ".join(f'{each.public}: "{account_jwt(operator, each)}"' for each in (account, system))
     more = f"""operator: "{jwt("operator", operator, operator.public)}"
 system_account: {system.public}
+authorization {{ timeout: 60 }}
 resolver: MEMORY
 resolver_preload {{ {preload} }}
 """
@@ -168,7 +169,8 @@ resolver_preload {{ {preload} }}
 
 
 def delayed_will(folder):
-    with OddMachine(PROGRAMS, folder, 'server_name: s\nmqtt { listen: "127.0.0.1:-1" }\n', clock=-DAY_S) as server:
+    more = 'server_name: s\nhttp: "127.0.0.1:-1"\nmqtt { listen: "127.0.0.1:-1" }\n'
+    with OddMachine(PROGRAMS, folder, more, clock=-DAY_S) as server:
         client = server.client()
 
         def due_s():
@@ -182,6 +184,8 @@ def delayed_will(folder):
         Device(server.port("MQTT clients"), "plug", 5, will=Message("gone", b"!"), properties=[(SESSION_EXPIRY, DAY_S)],
                will_properties=[(WILL_DELAY, HOUR_S)]).vanish()
         wait_until(due_s)
+        # The connection holds the session until its last write is on the disk.
+        wait_until(lambda: server.json("/varz")["mqtt"]["absent_sessions"] == 1)
         server.change()
         wait_until(lambda: due_s() > time.time())
 
