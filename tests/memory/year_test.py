@@ -54,7 +54,8 @@ def config(day=None):
         reactors: 2
         memory_limit: 64MB
         max_closed_clients: 50    # the list for /connz would take up to a 64th of the limit
-        websocket {{ listen: "127.0.0.1:-1", no_tls: true }}
+        authorization {{ timeout: 60 }}
+        websocket {{ listen: "127.0.0.1:-1", no_tls: true, handshake_timeout: "60s" }}
         mqtt {{ listen: "127.0.0.1:-1" }}
         leafnodes {{ listen: "127.0.0.1:-1" }}
         jetstream {{ store_dir: store, max_file_store: {DISK_LIMIT}, sync_interval: "2m" }}

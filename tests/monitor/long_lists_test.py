@@ -12,6 +12,7 @@ from tests.support.nats_client import NatsClient
 from tests.support.server_process import Client, ServerProcess, check, equal, tap, wait_until
 
 CONFIG = """listen: "127.0.0.1:-1", http: "127.0.0.1:-1", reactors: 2, system_account: SYS, no_auth_user: app
+authorization { timeout: 60 }
 accounts { APP { users: [{ user: app, password: pw }] }, SYS { users: [{ user: admin, password: pw }] } }"""
 MANY, CLIENTS = 5000, 600
 

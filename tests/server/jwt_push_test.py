@@ -31,6 +31,7 @@ def config(resolver="full", more=""):
     return f"""listen: "127.0.0.1:-1", http: "127.0.0.1:-1"
         operator: {jwt("operator", OPERATOR, OPERATOR.public, name="birds")}
         system_account: {SYSTEM.public}
+        authorization {{ timeout: 60 }}
         jetstream {{ store_dir: "@DIR@/js", max_memory_store: 10MB, max_file_store: 10MB }}
         resolver {{ type: {resolver}, dir: "@DIR@/jwt" }}
         {more}"""

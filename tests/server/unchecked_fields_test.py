@@ -107,7 +107,7 @@ def test_the_name_of_the_service_exempts_nobody():
 
 def test_nor_does_that_name_beside_a_token():
     def conversation(binary):
-        text = f"""{HEAD} websocket {{ listen: "127.0.0.1:-1", no_tls: true, authorization {{ token: t }} }}
+        text = f"""{HEAD} websocket {{ listen: "127.0.0.1:-1", no_tls: true, authorization {{ token: t, timeout: 60 }} }}
             authorization {{ timeout: 60, user: service, password: x
               auth_callout {{ issuer: {ISSUER.public}, auth_users: [ service ] }} }}"""
         with ServerProcess(binary, config=text) as server:
@@ -177,7 +177,7 @@ def test_a_guest_leaves_with_no_auth_user_whatever_it_has_sent():
 
 
 def test_a_second_connect_renames_nobody():
-    text = f"""{HEAD} websocket {{ listen: "127.0.0.1:-1", no_tls: true, authorization {{ token: t }} }}
+    text = f"""{HEAD} websocket {{ listen: "127.0.0.1:-1", no_tls: true, authorization {{ token: t, timeout: 60 }} }}
         authorization {{ timeout: 60, user: service, password: x
           auth_callout {{ issuer: {ISSUER.public}, auth_users: [ service ] }} }}"""
     with ServerProcess(PIPIT, config=text) as server:
