@@ -392,7 +392,8 @@ describe("the module for pages", { concurrency: 4 }, () => {
     await ben.run(() => { visitor.pipit.nats.subscribe("chat.aside", { callback: () => { throw new Error("heard"); } }); });
     await ben.run(() => { visitor.states = []; });
     await moderate("LOGOUT");
-    await ben.until(() => traffic.received.includes("logged out") && visitor.states.at(-1) === "online");
+    // If the new token arrives before the old socket has closed, the page reports "online" for that socket, too.
+    await ben.until(() => traffic.received.includes("logged out") && visitor.states.some((name) => name !== "online") && visitor.states.at(-1) === "online");
     await ben.run(() => visitor.pipit.nats.flush());
     await mia.run(() => visitor.pipit.send("chat.aside", "hello"));
     await ben.until(() => visitor.errors.includes("heard"));

@@ -180,6 +180,10 @@ describe("the provider for Yjs", { concurrency: 4 }, () => {
     ben.provider.destroy();
     await hub.crash(() => cpSync(hub.storeDirectory, copy, { recursive: true }));
     await ann.store("lost");
+    // An editor notices the loss by the last edit that it has read, and reading may lag behind the acknowledgements.
+    ann.provider.disconnect();
+    ann.provider.connect();
+    await eventually(() => ann.provider.synced);
     await cut(ann.line, ann.pipit);
     await hub.crash(() => { rmSync(hub.storeDirectory, { recursive: true }); cpSync(copy, hub.storeDirectory, { recursive: true }); });
     const cy = await synced(editorOf("cy"));
