@@ -353,6 +353,7 @@ struct Distant {
   }
   // The pull requests that `call` sends, without the probe of the right to them.
   size_t pulls_of(const std::function<void()>& call) {
+    good(client->flush(kLong));  // the last request of an earlier call may not have left yet
     line.record();
     call();
     return line.count("\"batch\"");
@@ -382,8 +383,12 @@ TEST_CASE_FIXTURE(Distant, "many small messages take few requests" * needs_plain
   CHECK(got.count() == kKeys);
   watch.close();  // its requests would count below
   good(js.create_consumer("KV_B", {.name = "c", .ack = AckPolicy::none}));
-  // The first fetch learns that the consumer takes a limit of bytes.
-  await_state([&] { return pulls_of([&] { good(js.fetch("KV_B", "c", 100, kLong)); }) == 1; });
+  // The first fetch learns that the consumer takes a limit of bytes. Each round waits for the API, or a slow answer would
+  // let the fetches use up the messages.
+  await_state([&] {
+    good(js.consumer("KV_B", "c"));
+    return pulls_of([&] { good(js.fetch("KV_B", "c", 100, kLong)); }) == 1;
+  });
   CHECK(pulls_of([&] { CHECK(good(js.fetch("KV_B", "c", 500, kLong)).size() == 500); }) == 1);
 }
 
