@@ -27,11 +27,17 @@ const root = realpathSync(mkdtempSync(join(tmpdir(), "pipit-demo-"))), examples 
 for (const part of ["docs/examples", "server/package/page"])
   cpSync(here(`../../${part}`), join(root, part), { recursive: true, filter: (path) => !/\/(node_modules|streams)$/.test(path) });
 symlinkSync(here("node_modules"), join(examples, "node_modules"));
+// On a busy machine a client may need more than 2 s for its CONNECT, and a back end that is refused ends the demo.
+for (const name of ["chat", "editor", "prices", "coffee"]) {
+  const file = join(examples, name, `${name}.conf`);
+  writeFileSync(file, readFileSync(file, "utf8").replace("authorization {", "authorization { timeout: 60"));
+}
 
 function startDemo(folder, floe) {
   const child = spawn(process.execPath, [join(examples, "demo.mjs"), process.env.PIPIT_SERVER, floe, join(root, folder)]);
   child.said = "";
   child.closed = once(child, "close");
+  child.printed = once(child.stdout, "data");  // it may be ready before the browser is
   for (const output of [child.stdout, child.stderr]) output.on("data", (chunk) => { child.said += chunk; });
   return child;
 }
@@ -99,7 +105,7 @@ async function look(name, isPortrait = true) {
 const kLinks = `Object.fromEntries([...document.querySelectorAll(".cards a")].map(({ id, href }) => [id, href]))`;
 
 test("it prints one address, whose gallery has a picture and a link on loopback for each example", async () => {
-  await within(Promise.race([once(demo.stdout, "data"), demo.closed]), "start of the demo");
+  await within(Promise.race([demo.printed, demo.closed]), "start of the demo");
   equal(demo.said.match(/http:\S+/g)?.length, 1, demo.said);
   await open(gallery = /http:\S+/.exec(demo.said)[0]);
   await until(`${find("#hint")}.hidden`);
@@ -300,7 +306,10 @@ test("what a van measures without a line arrives later, once and in order", asyn
   await says("#vans section", /[1-9]\d* measurements arrived/);
   await click("#vans button");
   await says("#vans section", /No line/);
-  await sleep(3000);  // the page calls a measurement late after two seconds
+  // One program drives all vans, so the measurements of the next van show that it has run since the cut.
+  const arrived = `Number(/(\\d+) measurements/.exec(${textsOf("#vans output")}[1])[1])`;
+  await until(`${arrived} >= ${await chromium.evaluate(arrived) + 3}`);
+  await sleep(2250);  // the page calls a measurement late after two seconds
   await click("#vans button");
   await says("#vans section", /[1-9]\d* of them later, 0 missing/);
   await look("fleet");

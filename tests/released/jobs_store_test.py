@@ -51,14 +51,18 @@ def consumers_of(client):
             for stream in ("ORDERS", "JOBS") for info in ask(client, f"$JS.API.CONSUMER.LIST.{stream}")["consumers"]}
 
 
+def next_job(client, consumer):
+    """Its "PAYLOAD/ATTEMPT" and its reply subject."""
+    client.publish(f"$JS.API.CONSUMER.MSG.NEXT.{consumer}", '{"batch":1}', reply=client.new_inbox())
+    message = client.next()
+    return f"{message.data.decode()}/{message.reply.decode().split('.')[-5]}", message.reply
+
+
 def pull(client, consumer, expected):
-    """The consumer has to deliver these "PAYLOAD/ATTEMPT", in any order. Returns their reply subjects."""
-    jobs = expected.split()
-    client.publish(f"$JS.API.CONSUMER.MSG.NEXT.{consumer}", json.dumps({"batch": len(jobs)}), reply=client.new_inbox())
-    received = [client.next() for _ in jobs]
-    replies = {f"{message.data.decode()}/{message.reply.decode().split('.')[-5]}": message.reply for message in received}
-    equal((consumer, sorted(replies)), (consumer, sorted(jobs)))
-    return [replies[job] for job in jobs]
+    """The consumer has to deliver this job next. Returns its reply subject."""
+    job, reply = next_job(client, consumer)
+    equal((consumer, job), (consumer, expected))
+    return reply
 
 
 def check_idle(client, consumer):
@@ -83,8 +87,13 @@ def check_stored(server, client, expected):
 
 def work_off(client, in_work):
     def finish(consumer, expected):
-        for reply in pull(client, consumer, expected):
+        """In any order. One at a time, because an ack_wait of 1 s could end while a batch is filled."""
+        jobs = []
+        for _ in expected.split():
+            job, reply = next_job(client, consumer)
             client.request(reply, "+ACK")
+            jobs.append(job)
+        equal((consumer, sorted(jobs)), (consumer, sorted(expected.split())))
         check_idle(client, consumer)
 
     finish("ORDERS.due", "o1/2 o3/2 o4/1")
@@ -92,10 +101,10 @@ def work_off(client, in_work):
     finish("ORDERS.reset", "o3/1 o4/1")
     finish("ORDERS.busy", "o3/1 o4/1")
     client.request(in_work["o1"], "+ACK")
-    client.request(pull(client, "JOBS.retry", "r1/2")[0], "-NAK")  # now it waits for a day
+    client.request(pull(client, "JOBS.retry", "r1/2"), "-NAK")  # now it waits for a day
     finish("JOBS.keys", "b2/1")
     client.request(in_work["a1"], "+ACK")
-    [a2] = pull(client, "JOBS.keys", "a2/1")
+    a2 = pull(client, "JOBS.keys", "a2/1")
     check_idle(client, "JOBS.keys")
     client.request(a2, "+ACK")
     finish("JOBS.keys", "a3/1")
@@ -113,9 +122,11 @@ def check_rest(client):
     """What has to be left after work_off()."""
     for stream, payloads in {"DEAD": "f3 f4", "FULL": "d1 d2", "JOBS": "r1 r2", "COPY": "0 3 6", "ALL": "0 3 6 7"}.items():
         await_payloads(client, stream, payloads.split())
-    for consumer, info in consumers_of(client).items():
+    pending = {consumer: 2 if consumer == "JOBS.retry" else 0 for consumer in consumers_of(client)}
+    # A replayed job is pending until its consumer learns that the letter is deleted.
+    await_equal(lambda: {consumer: info["num_ack_pending"] for consumer, info in consumers_of(client).items()}, pending)
+    for consumer in pending:
         check_idle(client, consumer)
-        equal((consumer, info["num_ack_pending"]), (consumer, 2 if consumer == "JOBS.retry" else 0))
     letter = {"Stream": "JOBS", "Consumer": "dying", "Sequence": "8", "Deliveries": "1", "Reason": "terminated",
               "Text": "out of paper", "Msg-Id": "d2"}
     holds({f"Pipit-Dead-{name}": value for name, value in letter.items()},
@@ -162,7 +173,7 @@ def jobs_are_counted():
         client.request(expected_of("store-2-jobs")["in_work"]["f4"], "-NAK")  # for a new dead letter
         config = {"durable_name": "once", "ack_policy": "explicit", "max_deliver": 1}
         ask(client, "$JS.API.CONSUMER.CREATE.ORDERS.once", {"stream_name": "ORDERS", "config": config})
-        client.request(pull(client, "ORDERS.once", "o1/1")[0], "-NAK")  # it is given up at the next request
+        client.request(pull(client, "ORDERS.once", "o1/1"), "-NAK")  # it is given up at the next request
         pull(client, "ORDERS.once", "o2/1")
         await_equal(lambda: missing_metrics(server, "pipit_consumer_"), [])
 
