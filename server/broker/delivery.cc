@@ -28,6 +28,16 @@ bool names_group(std::string_view names, std::string_view name) {
 
 bool is_of_link(const router::SubRef& ref) { return ref.import >= router::kByLink; }
 
+// False if it is sure that all subscriptions of `match` have ended.
+bool may_have_subscriber(const router::MatchResult& match, Reactor& reactor) {
+  const auto may_exist = [&reactor](const router::SubRef& ref) {
+    if (ref.reactor != reactor.index()) return true;
+    Endpoint* const target = reactor.at(ref.connection);
+    return target != nullptr && target->subscriptions().at(ref.sub, ref.generation) != nullptr;
+  };
+  return !match.groups.empty() || std::ranges::any_of(match.plain, may_exist);
+}
+
 }  // namespace
 
 Delivery::Delivery(Reactor& reactor)
@@ -479,6 +489,9 @@ void Delivery::hold_back(const Origin& origin, Delivered why) {
 
 // All whom a request was for have gone while it was on its way.
 void Delivery::found_nobody(const Parcel& parcel) {
+  // A consumer takes its delivery back unless a subscriber has refused it. It cannot see those of other accounts.
+  if (parcel.by_import && !parcel.message.to.empty() && may_have_subscriber(*match_, reactor_))
+    return;
   if (parcel.origin.reactor == reactor_.index()) {
     if (Endpoint* publisher = reactor_.find(parcel.origin))
       answer_no_responders(*publisher, parcel.message);

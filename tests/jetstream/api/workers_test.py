@@ -12,6 +12,12 @@ from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
 CONFIG = 'listen: "127.0.0.1:-1"\nreactors: 2\njetstream { store_dir: "@DIR@/js" }\n'
+ACCOUNTS = """no_auth_user: admin, accounts {
+  SHOP { jetstream: enabled, exports: [{service: "$JS.API.>", response_type: stream}]
+    users: [{user: admin, password: pw}, {user: owner, password: pw, permissions: {subscribe: {deny: "S.secret"}}}] }
+  HELP { imports: [{service: {account: SHOP, subject: "$JS.API.>"}, to: "far.>"}]
+    users: [{user: importer, password: pw, permissions: {subscribe: {deny: "S.secret"}}}] }
+}"""
 SECOND_NS = 1_000_000_000
 HOUR_NS = 3600 * SECOND_NS
 
@@ -130,35 +136,61 @@ def a_mirror_that_is_ahead_deletes_no_new_job(server, client):
     equal([state(client, name)["messages"] for name in "SMT"], [2, 5, 1])
 
 
-def a_job_on_its_way_to_a_worker_who_leaves_is_not_used_up(server, client):
+def on_each_reactor(server, user):
+    """Two workers, and the subject of their requests. One of them is not on the stream's reactor."""
+    workers = [NatsClient(server.port(), user=user, **{"pass": "pw"}) for _ in range(2)]
+    return workers, ("$JS.API" if user == "owner" else "far") + ".CONSUMER.MSG.NEXT.S."
+
+
+def a_job_on_its_way_to_a_worker_who_leaves_is_not_used_up(server, client, user):
     jobs = 3000
     create(client, "S", storage="memory")
     consumer(client, "c", max_deliver=1, max_ack_pending=-1, ack_wait=HOUR_NS)
     client.send(client.frame("S.a", b"job") * jobs)
     wait_until(lambda: state(client, "S")["messages"] == jobs)
-    seen = []
-    # One of the workers is not on the stream's reactor. The filler varies the time between a request and its UNSUB.
-    with NatsClient(server.port()) as first, NatsClient(server.port()) as second:
+    (first, second), pull = on_each_reactor(server, user)
+    with first, second:
         for turn in range(jobs // 5):
             worker, inbox = (first, second)[turn % 2], f"jobs.{turn}"
             worker.subscribe(inbox)
-            worker.publish("$JS.API.CONSUMER.MSG.NEXT.S.c", b"4", reply=inbox)
+            worker.publish(pull + "c", b"4", reply=inbox)
+            # The filler varies the time between the request and its UNSUB.
             worker.send(worker.frame("filler", b"") * (turn % 100 * 20) + b"UNSUB 2\r\n")
             worker.flush()
-        seen += [*first.kept, *second.kept]
+    seen = [*first.kept, *second.kept]
     client.publish("$JS.API.CONSUMER.MSG.NEXT.S.c", str(jobs), reply=client.new_inbox())
     seen += [client.next() for _ in range(jobs - len(seen))]
     equal(sorted(int(job.reply.split(b".")[5]) for job in seen), list(range(1, jobs + 1)))
 
 
+def a_job_that_a_worker_may_not_see_uses_one_delivery(server, client, user):
+    create(client, "S", storage="memory")
+    publish(client, "S.secret", b"hidden")
+    workers, pull = on_each_reactor(server, user)
+    for name, worker in zip("ab", workers, strict=True):
+        with worker:
+            consumer(client, name, ack_wait=HOUR_NS, filter_subjects=["S.secret", f"S.{name}"])
+            worker.subscribe("*.*")
+            worker.publish(pull + name, b"100", reply=f"jobs.{name}")
+            # Each further job arrives after all that the hidden one has caused before.
+            for delivery in range(2, 6):
+                publish(client, f"S.{name}", b"open")
+                while not (job := worker.next()).reply.startswith(b"$JS.ACK."):
+                    pass
+                equal(int(job.reply.split(b".")[6]), delivery)
+            equal(api(client, f"CONSUMER.INFO.S.{name}")["num_ack_pending"], 5)
+
+
 def run(case, *more):
-    with ServerProcess(sys.argv[1], CONFIG) as server, NatsClient(server.ready().port()) as client:
+    config = CONFIG + (ACCOUNTS if case in OF_ACCOUNTS else "")
+    with ServerProcess(sys.argv[1], config) as server, NatsClient(server.ready().port()) as client:
         case(server, client, *more)
 
 
+OF_ACCOUNTS = (a_job_on_its_way_to_a_worker_who_leaves_is_not_used_up, a_job_that_a_worker_may_not_see_uses_one_delivery)
 CASES = [(an_update_keeps_the_filters_of_a_work_queue_apart,), (flow_control_keeps_its_heartbeat,),
          (the_last_nak_holds_nothing_up,), (the_delay_of_a_nak_replaces_the_backoff,),
          (a_schedule_needs_no_consumer_of_its_own,), (an_acknowledged_schedule_still_runs, "interest"),
-         (an_acknowledged_schedule_still_runs, "workqueue"), (a_mirror_that_is_ahead_deletes_no_new_job,),
-         (a_job_on_its_way_to_a_worker_who_leaves_is_not_used_up,)]
+         (an_acknowledged_schedule_still_runs, "workqueue"), (a_mirror_that_is_ahead_deletes_no_new_job,)]
+CASES += [(case, user) for case in OF_ACCOUNTS for user in ("owner", "importer")]
 tap([(", ".join([case.__name__, *more]), partial(run, case, *more)) for case, *more in CASES], at_once=4)
