@@ -180,10 +180,6 @@ describe("the provider for Yjs", { concurrency: 4 }, () => {
     ben.provider.destroy();
     await hub.crash(() => cpSync(hub.storeDirectory, copy, { recursive: true }));
     await ann.store("lost");
-    // An editor notices the loss by the last edit that it has read, and reading may lag behind the acknowledgements.
-    ann.provider.disconnect();
-    ann.provider.connect();
-    await eventually(() => ann.provider.synced);
     await cut(ann.line, ann.pipit);
     await hub.crash(() => { rmSync(hub.storeDirectory, { recursive: true }); cpSync(copy, hub.storeDirectory, { recursive: true }); });
     const cy = await synced(editorOf("cy"));
@@ -191,6 +187,24 @@ describe("the provider for Yjs", { concurrency: 4 }, () => {
     await eventually(() => cy.provider.saved);
     ann.line.heal();
     for (const editor of [ann, cy]) await editor.shows("ccccccccbefore lost");
+  });
+
+  for (const others of ["", "c"]) test(`a restored stream gets back an edit that was acknowledged and never read; others type "${others}"`, async (t) => {
+    const { world, synced } = await start(t), { hub } = world, copy = `${hub.storeDirectory}.copy`;
+    const dan = await synced(editorOf("dan"));
+    await dan.store("a");
+    dan.provider.destroy();
+    await hub.crash(() => cpSync(hub.storeDirectory, copy, { recursive: true }));
+    const ann = await synced(editorOf("ann"));
+    ann.type(" lost");
+    ann.provider.disconnect();  // it sends the edit, and reads no more
+    await eventually(() => ann.provider.saved);
+    await hub.crash(() => { rmSync(hub.storeDirectory, { recursive: true }); cpSync(copy, hub.storeDirectory, { recursive: true }); });
+    const cy = await synced(editorOf("cy"));
+    cy.text.insert(0, others);
+    await eventually(() => cy.provider.saved);
+    ann.provider.connect();
+    for (const editor of [ann, cy]) await editor.shows(`${others}a lost`);
   });
 
   test("an editor who types after a purge stores the whole document again, and writes snapshots again", async (t) => {

@@ -53,6 +53,7 @@ export class PipitProvider {
     const changed = () => this.#updateSoon(), report = this.#report;
     this.#writer = new Writer(pipit, subject, {
       maySend: () => this.shouldConnect && this.#isUserSignedIn(), changed, report: (error) => report("cannot be saved", error),
+      stored: (seq, frame) => this.#reader.stored(seq, frame),
     });
     this.#reader = new Reader(pipit, subject, doc, snapshotEvery, {
       origin: this, isReadOnly: readOnly, changed, report, lacks: (update) => this.#store(update),

@@ -3,6 +3,7 @@
 // It goes on from a mark: the last edit that it has read, or that of a snapshot. It reads the marked edit again. If that is
 // another one now, the stream was recreated, purged or restored, and the reader loads the document anew. After each such load
 // it passes on what only the document has, so editors bring back what the stream has lost.
+// The same holds for the page's newest edit, if the connection ended between its acknowledgement and its reading.
 // A feed does not report a purge, so while edits arrive, an editor also asks whether an earlier mark is still stored.
 /** @import { Pipit, StoredMessage } from "../types.js" */
 /** @import { Head, Mark } from "./snapshots.js" */
@@ -33,6 +34,7 @@ export class Reader {
   /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;  // of #verify()
   /** @type {Head & { id: string } | undefined} */ #head;  // of the newest snapshot, unless that is unusable
   /** @type {Head & { id: string } | undefined} */ #source;  // of the snapshot with which the last load began
+  /** @type {{ seq: number, frame: Uint8Array } | undefined} */ #ownEdit;  // the newest that was acknowledged since the last load
   #unusableId = "";
   /** @type {{ state?: Uint8Array, updates: Uint8Array[], hasMore: boolean } | undefined} */ #load;  // what it has read so far
   /** @type {Uint8Array[]} */ #unapplied = [];
@@ -71,6 +73,11 @@ export class Reader {
   comparesLater() {
     if (this.#load) this.#load.hasMore = true;
     return this.#load !== undefined || !this.#wasLoaded;
+  }
+
+  /** The stream has acknowledged a message of this page. @param {number} seq @param {Uint8Array} frame */
+  stored(seq, frame) {
+    if (seq > (this.#ownEdit?.seq ?? 0)) this.#ownEdit = { seq, frame };
   }
 
   /** Call it when the page is online. */
@@ -130,7 +137,7 @@ export class Reader {
     this.#load = { updates: [], hasMore: encodeStateVector(this.#doc).length > 1 };
     this.#assembler = new Assembler();
     this.#mark = head?.mark;
-    this.#verified = undefined;
+    this.#verified = this.#ownEdit = undefined;
     this.#source = head;
     this.#follow(signal, head && this.#applySnapshot(head, this.#load, signal));
   }
@@ -159,7 +166,7 @@ export class Reader {
 
   /** The edits arrive while the snapshot is read. @param {AbortSignal} signal @param {Promise<void>} [snapshot] */
   #follow(signal, snapshot) {
-    let expected = this.#mark;
+    let expected = this.#mark, unread = expected && this.#ownEdit && this.#ownEdit.seq > expected.seq ? this.#ownEdit : undefined;
     const afterSnapshot = async (/** @type {() => void} */ act) => {
       await snapshot;
       if (!signal.aborted) act();
@@ -171,13 +178,17 @@ export class Reader {
     const { stop } = this.#pipit.follow(`${this.#subject}.edits`, {
       after: expected ? expected.seq - 1 : 0,
       onMessage: (message) => {
+        if (unread && message.seq >= unread.seq) {
+          if (message.seq !== unread.seq || !areEqual(message.data, unread.frame)) return loadAgain();
+          unread = undefined;
+        }
         // Other parts of an incomplete edit come before the mark.
         if (!expected) return this.#source?.incomplete.includes(keyOf(message) ?? "") ? loadAgain() : this.#receive(message);
         // Browsers may round the nanoseconds of a time differently.
         if (message.seq !== expected.seq || Math.abs(message.time.getTime() - expected.time) > 1) return loadAgain();
         expected = undefined;
       },
-      onLoaded: () => expected ? loadAgain() : afterSnapshot(() => this.#finishLoad(signal)),
+      onLoaded: () => expected || unread ? loadAgain() : afterSnapshot(() => this.#finishLoad(signal)),
       onReset: () => this.#pipit.state.name === "online" && loadAgain(),  // otherwise the login has changed
       onError: (error) => this.#owner.report("cannot be read", error),
     });
@@ -262,6 +273,11 @@ export class Reader {
       this.#owner.report("has an observer that throws", error);
     }
   }
+}
+
+/** @param {Uint8Array} left @param {Uint8Array} right */
+function areEqual(left, right) {
+  return left.length === right.length && left.every((byte, index) => byte === right[index]);
 }
 
 /** @param {Doc} doc @param {Uint8Array[]} updates @param {(error: unknown) => void} failed */

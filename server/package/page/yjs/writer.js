@@ -18,7 +18,10 @@ export class Writer {
   #failures = 0;
   #isClosed = false;
 
-  /** @param {Pipit} pipit @param {string} subject @param {{ maySend(): boolean, changed(): void, report(error: unknown): void }} owner */
+  /**
+   * @param {Pipit} pipit @param {string} subject
+   * @param {{ maySend(): boolean, stored(seq: number, frame: Uint8Array): void, changed(): void, report(error: unknown): void }} owner
+   */
   constructor(pipit, subject, owner) {
     this.#pipit = pipit;
     this.#subject = `${subject}.edits`;
@@ -89,8 +92,9 @@ export class Writer {
 
   /** A refused message is kept, because later edits depend on it. @param {Uint8Array} frame */
   #store(frame) {
-    /** @type {Promise<boolean>} */ const stored = this.#pipit.send(this.#subject, frame, { ordered: false }).then(() => {
+    /** @type {Promise<boolean>} */ const stored = this.#pipit.send(this.#subject, frame, { ordered: false }).then((seq) => {
       this.#sending.delete(stored);
+      this.#owner.stored(seq, frame);
       this.#failures = 0;
       this.#send(kWindow);
       this.#owner.changed();
