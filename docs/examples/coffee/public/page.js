@@ -15,7 +15,7 @@ function make(tag, properties, ...children) {
 
 const pipit = new Pipit({ login: kLoginService, onState: showState, onError: (error) => status(error.message) });
 const orders = new Map();  // the rows, by the numbers of their orders
-let me, notifications;
+let me, notifications, lastReady;
 
 async function showState({ name, user }) {
   [$("login").hidden, $("head").hidden, $("bar").hidden] = [Boolean(user), !user, !user];
@@ -26,7 +26,7 @@ async function showState({ name, user }) {
     $("orders").replaceChildren();
     notifications?.stop();
     if (!me) return;
-    notifications = pipit.subscribe(`notify.${me}`, ({ text }) => showReady(JSON.parse(text)));
+    notifications = pipit.subscribe(`notify.${me}`, ({ text }) => showReady(lastReady = JSON.parse(text)));
     $("who").textContent = nameOf(me);
     $("tries").replaceChildren(...forbidden(me === "ann" ? "ben" : "ann").map(attempt));
   }
@@ -43,6 +43,7 @@ async function order(drink) {
     if (answer.error) return;
     orders.set(answer.order, make("li", {}, make("span", {}, `No. ${answer.order}, ${answer.drink}`), make("em", {}, "in the making")));
     $("orders").prepend(orders.get(answer.order));
+    if (lastReady?.order === answer.order) showReady(lastReady);  // both have arrived together
   } catch (error) {
     status(error.code === 504 ? "The bar has not answered. The order may have been placed." : "The order was not placed.");
   }
