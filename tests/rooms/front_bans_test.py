@@ -289,6 +289,21 @@ def entries_are_lost_on_the_way(hub):
             wait_until(lambda names=names: all(is_banned(front, name) for name in names))
 
 
+def a_purge_hides_no_entry(hub):
+    with new_site(hub) as site:
+        front = site.front()
+        entry = json.dumps({"until": time.time_ns() + HOUR_NS})
+        site.backend.request(KEYS + "other", "1")
+        wait_until(lambda: front.fronts()[""]["bans_revision"] == 1)
+        front.line.freeze()
+        wait_until(lambda: not any(each["num_waiting"] for each in site.api("CONSUMER.LIST." + BUCKET)["consumers"]))
+        site.backend.request(subject_of("ban", "ben"), entry)
+        site.api("STREAM.PURGE." + BUCKET, filter=KEYS + "other", seq=2)
+        site.backend.request(subject_of("ban", "cat"), entry)
+        front.line.heal()
+        wait_until(lambda: is_banned(front, "ben") and is_banned(front, "cat"))
+
+
 def test_a_hub_returns_with_an_older_store():
     with new_site(PIPIT) as site:
         front, hub = site.front(), site.hub
@@ -385,7 +400,8 @@ def test_a_cluster_loses_a_server():
 
 CASES = [(f"{case.__name__.replace('_', ' ')}, {hub}", partial(case, hub))
          for case in (a_frozen_line, a_lost_bucket, a_cut_line, entries_are_lost_on_the_way, changes_reach_every_front,
-                      bans_from_before_rooms, the_bucket_shrinks, unread_changes_of_a_fast_clock) for hub in (GENUINE, PIPIT)]
+                      bans_from_before_rooms, the_bucket_shrinks, unread_changes_of_a_fast_clock, a_purge_hides_no_entry)
+         for hub in (GENUINE, PIPIT)]
 CASES += [("changes reach every front, Pipit with pages", partial(changes_reach_every_front, PIPIT_WITH_PAGES)),
           ("a new front waits for the bucket", test_a_new_front_waits_for_the_bucket), ("full disks", test_full_disks),
           ("a reload ends rooms", test_a_reload_ends_rooms),

@@ -1,5 +1,6 @@
 #include "server/fronts/bans/ban_reader.h"
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <utility>
@@ -197,6 +198,12 @@ void BanReader::on_delivery(const JsApiClient::Answer* answer) {
   const js::AckPlace place = answer->place();
   if (place.consumer_seq != ++consumer_seq_)
     return end_pull([this] { fail("entries were lost on the way"); });
+  // On nats-server 2.9, purging one key makes a consumer skip the entries that it has not delivered yet.
+  if (pending_ == 0 && place.stream_seq > std::max(read_.seq, purged_seq_) + 1)
+    return end_pull([this] {
+      close_consumer();
+      inspect();
+    });
   failures_ = 0;
   read_.seq = place.stream_seq;
   pending_ = place.pending;

@@ -2,7 +2,7 @@
 //
 // It asks STREAM.INFO, pulls for two seconds from a consumer of its own, and begins again. It reads from the first entry
 // after a start or a cut, and when the bucket is another one. Pulls have no max_bytes, for which nats-server may skip a
-// message. If a delivery is lost, a new consumer begins after the last entry that has arrived.
+// message. If a delivery is lost or skipped, a new consumer begins after the last entry that has arrived.
 //
 // Use it on the front's reactor, outside of deliveries.
 #pragma once
