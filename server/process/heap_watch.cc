@@ -8,6 +8,7 @@
 #include "server/files/control_groups.h"
 #include "server/files/process_usage.h"
 #include "server/process/platform/own_process.h"
+#include "transport/platform/clock.h"
 #include "transport/platform/process.h"
 #include "transport/start_thread.h"
 
@@ -73,11 +74,13 @@ void HeapWatch::run() {
     // Free memory must not count as held. Otherwise there is no hurry, and returning it locks the heap.
     if (const auto began = Clock::now(); (is_filling && bytes > least_since_return + step) ||
                                          (bytes > least + kWorthLooking && began >= next_return)) {
+      // CPU time, because on a busy machine a short wait for a core would put off the next return by minutes.
+      const int64_t cpu_before_ns = net::thread_cpu_ns();
       return_free_memory();
+      const std::chrono::nanoseconds cost(net::thread_cpu_ns() - cpu_before_ns);
       const int64_t before = std::exchange(bytes, unreported(ledger_));
       least_since_return = bytes;
-      const auto in_vain =
-          before - bytes < kWorthReturning ? Clock::now() - began : Clock::duration();
+      const auto in_vain = before - bytes < kWorthReturning ? cost : 0ns;
       next_return = began + std::max<Clock::duration>(3s, 500 * in_vain);
     }
     ledger_.set_unreported(bytes);
