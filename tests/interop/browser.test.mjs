@@ -45,7 +45,7 @@ for (const compression of [false, true]) {
 
 test("100,000 messages each way between a TCP client and Chromium", async () => {
   await broker.close();
-  broker = await Broker.start({ reactors });
+  broker = await Broker.start({ reactors, more: 'write_deadline: "120s"' });  // a busy browser may read nothing for 10 s
   await chromium.open(page.url);
   await chromium.evaluate(`exchange(${literal("nats-core", broker.websocketUrl, kExchanged)})`);
   const connection = await transport.connect({ servers: broker.url });
