@@ -28,7 +28,7 @@ bool names_group(std::string_view names, std::string_view name) {
 
 bool is_of_link(const router::SubRef& ref) { return ref.import >= router::kByLink; }
 
-// False if it is sure that all subscriptions of `match` have ended.
+// False if all subscriptions of `match` were on `reactor`, outside of queue groups, and have ended.
 bool may_have_subscriber(const router::MatchResult& match, Reactor& reactor) {
   const auto may_exist = [&reactor](const router::SubRef& ref) {
     if (ref.reactor != reactor.index()) return true;
@@ -213,7 +213,7 @@ void Delivery::publish_run(std::string_view to, Endpoint& publisher,
     return;
   }
   busy_ = true;
-  // Of several reactors, none can tell alone that nobody has taken a message.
+  // Only a reactor that has all the subscribers can report that a message of the run was not delivered.
   const bool asks = publisher.wants().no_responders && match->slices.size() == 1;
   RequestPiece request = asks ? RequestPiece::whole() : RequestPiece();
   const Origin origin = origin_of(&publisher);
@@ -489,7 +489,7 @@ void Delivery::hold_back(const Origin& origin, Delivered why) {
 
 // All whom a request was for have gone while it was on its way.
 void Delivery::found_nobody(const Parcel& parcel) {
-  // A consumer takes its delivery back unless a subscriber has refused it. It cannot see those of other accounts.
+  // A consumer must not repeat a delivery that a subscriber has refused, and JsHost cannot check that in other accounts.
   if (parcel.by_import && !parcel.message.to.empty() && may_have_subscriber(*match_, reactor_))
     return;
   if (parcel.origin.reactor == reactor_.index()) {

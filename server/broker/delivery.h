@@ -98,7 +98,7 @@ class Delivery {
     return is_elsewhere(*cache_of(account).find(to));
   }
   // Does the same as a publish_to() for each, the oldest message last. All lie in `slab`, the list included, so
-  // that those who are elsewhere get all as one. With subscribers on several reactors, there is no 503 reply.
+  // that another reactor gets one mail item. The publisher gets no 503 reply if the subscribers are on several reactors.
   void publish_run(std::string_view to, Endpoint& publisher,
                    std::span<const proto::Message> messages, const net::SlabRef& slab);
   // The same for a message of a leaf link. The server at its other end has chosen the queue groups that get it,

@@ -419,7 +419,7 @@ void JsHost::wake() {
 void JsHost::work() {
   const uint64_t before = delivered_bytes_;
   drain();
-  // A subscriber who is still there has refused the message, and would refuse it again.
+  // If the subscription still exists, it has refused the message, and would refuse a new delivery too.
   for (const Undelivered& each : std::exchange(undelivered_, {}))
     if (!has_interest(each.to)) take_back(each.reply);
   const bool has_drained = !pauses().any();

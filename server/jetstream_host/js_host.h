@@ -61,7 +61,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
                     const net::SlabRef& slab, uint64_t origin_cid) override;
   Delivered deliver_traced(const router::SubRef& ref, const proto::Message& message,
                            const net::SlabRef& slab, uint64_t origin_cid) override;
-  // A delivery of a consumer has reached no subscriber. The next turn takes it back if none is left.
+  // Notes a consumer's delivery that reached no subscriber. work() returns it to the consumer if the subscription has ended.
   bool send_no_responders(const router::SubRef&, const proto::Message& message) override;
   void wait_for_link(const Origin& link) override;
   void link_has_room(const Origin& link) override;
