@@ -39,6 +39,9 @@ void ReactorLoop::answer_at_once() {
                    [this] {
                      if (!reactor_.asleep()) turn();
                    });
+  // From version 1.45 on, libuv runs timers after both phases. The host must then turn the loop
+  // again, although no timer is left.
+  loop_.set_timer([this] { loop_.do_not_sleep(true); });
 }
 
 ReactorLoop::~ReactorLoop() { abandon(); }
@@ -79,9 +82,20 @@ void ReactorLoop::wake() {
   if (!is_here || host_waits_.load(std::memory_order_relaxed)) loop_.wake();
 }
 
-// Asleep, the reactor has armed the loop's timer for its own deadlines.
+// The loop also has the timers of listeners and parts.
 int64_t ReactorLoop::timeout_ms() const {
-  return ended_ || !reactor_.asleep() ? 0 : loop_.timeout_ms();
+  if (ended_ || !reactor_.asleep()) return 0;
+  const int64_t own = ms_to_deadline(net::Loop::now_ns());
+  const int64_t of_loop = loop_.timeout_ms();
+  return own < 0 || of_loop < 0 ? std::max(own, of_loop) : std::min(own, of_loop);
+}
+
+int64_t ReactorLoop::ms_to_deadline(int64_t now_ns) const {
+  const int64_t deadline = reactor_.next_deadline_ns();
+  if (deadline == net::TimerHeap::kNever) return -1;
+  // No event reports a step of the system's clock, by which some deadlines move.
+  const int64_t left = std::clamp<int64_t>(deadline - now_ns, 0, ClockWatch::kLookEveryNs);
+  return (left + kNsPerMs - 1) / kNsPerMs;
 }
 
 void ReactorLoop::close_clients() {
@@ -174,17 +188,8 @@ void ReactorLoop::turn() {
   loop_.do_not_sleep(!sleep);
   const int64_t end_ns = net::Loop::now_ns();
   reactor_.end_turn(end_ns);
-  if (!sleep) return;
-  const int64_t deadline = reactor_.next_deadline_ns();
-  if (deadline == net::TimerHeap::kNever) {
-    loop_.arm_timer(-1);
-  } else {
-    // Not from the turn's begin: what is due at once would sleep for as long as the turn took, a whole
-    // millisecond at least.
-    // No event reports a step of the system's clock, by which some deadlines move.
-    const int64_t left = std::clamp<int64_t>(deadline - end_ns, 0, ClockWatch::kLookEveryNs);
-    loop_.arm_timer((left + kNsPerMs - 1) / kNsPerMs);
-  }
+  // Counted from the end of the turn, or a deadline that has passed would wait as long as the turn took.
+  if (sleep) loop_.arm_timer(ms_to_deadline(end_ns));
 }
 
 }  // namespace pipit

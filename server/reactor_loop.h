@@ -102,6 +102,8 @@ class ReactorLoop {
  private:
   void turn();
   void wake();  // [any thread]
+  // Milliseconds until the reactor's next deadline, rounded up; -1 if it has none.
+  int64_t ms_to_deadline(int64_t now_ns) const;
   // Makes backend_fd() readable if the host waits for it and there is work.
   void show_work();
   void adopt_here(Arrival&& arrival);

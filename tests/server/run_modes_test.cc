@@ -44,6 +44,34 @@ TEST_CASE_TEMPLATE("deadlines are kept without any other event", Host, ThreadsHo
   CHECK(client.sees_the_end(host));
 }
 
+// A program that drives its libuv loop from another loop, by libuv's descriptor and timeout.
+struct NestedUvHost : UvHost {
+  using UvHost::UvHost;
+  void run_a_little(Deadline deadline) {
+    uv_update_time(&loop);
+    const int timeout = uv_backend_timeout(&loop);
+    pollfd watched{uv_backend_fd(&loop), POLLIN, 0};
+    ::poll(&watched, 1, timeout < 0 ? deadline.remaining_ms() : timeout);
+    uv_run(&loop, UV_RUN_NOWAIT);
+  }
+};
+
+TEST_CASE_TEMPLATE("a request times out, whenever in a turn its deadline comes", Host, ThreadsHost,
+                   UvHost, NestedUvHost, PollHost) {
+  Host host(local_options());
+  auto client = host.server->connect();
+  REQUIRE(client.ok());
+  const auto silent = client->subscribe("work", "", [](const MessageView&) {});
+  for (int round = 0; round < 50; ++round) {
+    const auto ended = std::make_shared<std::atomic<bool>>(false);
+    const auto on_answer = [ended](const Result<MessageView>&) { *ended = true; };
+    REQUIRE(client->request("work", "", std::chrono::microseconds(1 + 60 * round), on_answer).ok());
+    const Deadline deadline(kPatience);
+    while (!*ended && !deadline.passed()) host.run_a_little(deadline);
+    REQUIRE_FALSE(deadline.passed());
+  }
+}
+
 TEST_CASE_TEMPLATE("monitoring and stop() by another thread reach a server that sleeps", Host,
                    ThreadsHost, UvHost, PollHost) {
   Options options = local_options();
