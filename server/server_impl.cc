@@ -10,6 +10,7 @@
 #include "server/config/config_memory.h"
 #include "server/config/reload_check.h"
 #include "server/threads/callback_scope.h"
+#include "transport/platform/error.h"
 #include "transport/platform/handover.h"
 #include "transport/platform/socket.h"
 #include "transport/platform/thread.h"
@@ -38,7 +39,8 @@ Result<void> Server::Impl::bind() {
     loops_.push_back(std::make_unique<ReactorLoop>(broker_, listeners_, static_cast<uint16_t>(i),
                                                    reactors, options.loop));
     if (const int status = loops_.back()->loop().status(); status != 0)
-      return Error{Errc::io, -status, "uv_loop_init", "cannot make an event loop"};
+      return Error{Errc::io, -status, "uv_loop_init",
+                   std::string("cannot make an event loop: ") + net::error_text(-status)};
     broker_.reactors.push_back(&loops_.back()->reactor());
     mailboxes.push_back(&loops_.back()->reactor().mailbox());
   }

@@ -4,7 +4,9 @@
 #include <string>
 #include <vector>
 
+#include "server/buffers/budget/limit_sizes.h"
 #include "server/files/control_groups.h"
+#include "server/threads/mailbox.h"
 #include "transport/platform/process.h"
 
 namespace pipit {
@@ -35,6 +37,14 @@ uint32_t usable_cpus() {
   const uint32_t count = net::allowed_cpus();
   const uint32_t quota = quota_cpus(kControlGroupRoot, own_control_groups());
   return quota == 0 ? count : std::min(count, quota);
+}
+
+uint32_t default_reactors(uint32_t cpus, uint64_t memory_limit, uint64_t open_files_limit) {
+  // A reactor takes 5 to 7 descriptors, by the version of libuv. Clients and streams keep more than half of all.
+  constexpr LimitSize kByOpenFiles{16};
+  const size_t most = std::clamp(cpus, 1U, Mailbox::kMaxReactors);
+  return static_cast<uint32_t>(
+      kByOpenFiles.within(open_files_limit, sizes::kReactors.within(memory_limit, most)));
 }
 
 }  // namespace pipit

@@ -395,7 +395,7 @@ Server:
         --import_nats_store=false do not copy the streams of a nats-server there at the first start
         --client_advertise H:P    address told to clients
         --ports_file_dir DIR      write the ports that are listened on to DIR
-        --reactors N              threads that serve connections (default: one per usable CPU)
+        --reactors N              threads that serve connections (default: one per usable CPU, up to 64)
         --memory_limit SIZE       the most memory to take, as 64MB (default: by the control group)
 
 Logging:

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cerrno>
 #include <charconv>
 #include <cstdio>
 #include <cstdlib>
@@ -17,7 +18,6 @@
 #include "pipit_config.h"
 #include "server/accounts/password_hash.h"
 #include "server/broker/settings.h"
-#include "server/buffers/budget/limit_sizes.h"
 #include "server/config/config_listeners.h"
 #include "server/config/config_memory.h"
 #include "server/config/config_origins.h"
@@ -301,6 +301,16 @@ void change_files(const ProcessOptions& was, const ProcessOptions& now, LogFile&
 }
 
 // Runs until a signal ends it.
+// The text of an error of the start, with the limit of the system that has caused it.
+std::string with_limit(const Error& error) {
+  if (error.sys_errno == EMFILE)
+    return error.text + "; raise the limit of open files, which is " +
+           std::to_string(net::open_files_limit()) + " (ulimit -n), or use fewer reactors";
+  if (error.sys_errno == EAGAIN)
+    return error.text + "; raise the limit of threads (ulimit -u, TasksMax), or use fewer reactors";
+  return error.text;
+}
+
 int serve(Options options, ProcessOptions process, const Flags& flags,
           const std::vector<std::string>& notices, const std::string& program,
           int64_t health_minute_ns, uint64_t inherited_limit) {
@@ -355,7 +365,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   auto created =
       Server::Impl::create(std::move(options), built_parts(), health_minute_ns, inherited_limit);
   if (!created.ok()) {
-    say(LogLevel::fatal, created.error().text);
+    say(LogLevel::fatal, with_limit(created.error()));
     return kExitFailed;
   }
   Server& server = *created.value();
@@ -367,7 +377,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
       return kExitFailed;
     }
   if (const auto started = server.start(); !started.ok()) {
-    say(LogLevel::fatal, started.error().text);
+    say(LogLevel::fatal, with_limit(started.error()));
     return kExitFailed;
   }
   start_signals.reset();
@@ -501,9 +511,10 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
     faults.errors.push_back("--test_reload can only be used together with -t");
   apply_flags(flags, options, process);
   const uint64_t inherited_limit = inherited_memory_limit();
+  raise_descriptor_limit();
   if (!process.reactors_given)
-    options.reactors = static_cast<uint32_t>(sizes::kReactors.within(
-        memory_limit_of(options, inherited_limit), std::max<size_t>(usable_cpus(), 1)));
+    options.reactors = default_reactors(usable_cpus(), memory_limit_of(options, inherited_limit),
+                                        net::open_files_limit());
   if (faults.errors.empty()) validate(options, faults);
   faults.notices.insert(faults.notices.end(), flags.notices.begin(), flags.notices.end());
   // A start tells them in its log.
@@ -533,7 +544,6 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
     return 0;
   }
 
-  raise_descriptor_limit();
   ignore_broken_pipes();
   if (imports)
     return PIPIT_JETSTREAM ? import_store(program, source, std::move(options))

@@ -74,6 +74,16 @@ TEST_CASE("what cannot be read is no quota") {
   CHECK(Groups{{"cpu.max", "100000 100000\n"}}.cpus("nonsense\n::\n") == 1);
 }
 
+TEST_CASE("the default is a reactor for each CPU, within the limits") {
+  CHECK(default_reactors(0, 0, 0) == 1);
+  CHECK(default_reactors(12, 0, 0) == 12);
+  CHECK(default_reactors(65, 0, 1024) == 64);
+  CHECK(default_reactors(128, 0, UINT64_MAX) == 64);
+  CHECK(default_reactors(128, 0, 256) == 16);
+  CHECK(default_reactors(128, 0, 10) == 1);
+  CHECK(default_reactors(128, 64 << 20, 256) == 4);
+}
+
 TEST_CASE("there is always a CPU to run on") { CHECK(usable_cpus() >= 1); }
 
 }  // namespace cpu_count_test

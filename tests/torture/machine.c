@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -24,6 +25,7 @@ struct machine {
   int64_t directory_locks_are_local; /* to each process, as NFS keeps them to a host */
   int64_t writes_until_kill;         /* of files; 0: it is not killed */
   int64_t no_more_threads;           /* a new one fails with EAGAIN */
+  int64_t cpus;                      /* on which the process may run; 0: the real ones */
 };
 
 static volatile struct machine* machine(void) {
@@ -81,6 +83,18 @@ int flock(int descriptor, int how) {
 int pthread_create(pthread_t* thread, const pthread_attr_t* how, void* (*start)(void*), void* with) {
   REAL("pthread_create", pthread_t*, const pthread_attr_t*, void* (*)(void*), void*);
   return machine()->no_more_threads ? EAGAIN : real(thread, how, start, with);
+}
+
+int sched_getaffinity(pid_t pid, size_t size, cpu_set_t* set) {
+  REAL("sched_getaffinity", pid_t, size_t, cpu_set_t*);
+  if (!machine()->cpus) return real(pid, size, set);
+  if ((size_t)machine()->cpus > 8 * size) {
+    errno = EINVAL;
+    return -1;
+  }
+  CPU_ZERO_S(size, set);
+  for (int64_t cpu = 0; cpu < machine()->cpus; ++cpu) CPU_SET_S(cpu, size, set);
+  return 0;
 }
 
 /* The one that is the last is done: what the process wrote is there after a kill. */

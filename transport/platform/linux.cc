@@ -67,7 +67,9 @@ void lower_thread_priority(int niceness) { setpriority(PRIO_PROCESS, 0, niceness
 uint32_t allowed_cpus() {
   cpu_set_t set;
   CPU_ZERO(&set);
-  sched_getaffinity(0, sizeof set, &set);
+  // It fails where the machine has more CPUs than the set can hold.
+  if (sched_getaffinity(0, sizeof set, &set) != 0)
+    return static_cast<uint32_t>(std::max(sysconf(_SC_NPROCESSORS_ONLN), 1L));
   return static_cast<uint32_t>(std::max(CPU_COUNT(&set), 1));
 }
 
