@@ -32,7 +32,9 @@ tls_libraries = {}
 if static_broker
   openssl_needs = [openssl, declare_dependency(compile_args: '-DPIPIT_OPENSSL_LINKED')]
 elif openssl.found()
-  openssl_needs = openssl.partial_dependency(compile_args: true, includes: true)
+  folder = meson.is_cross_build() ? '' : openssl.get_variable(pkgconfig: 'libdir', default_value: '')
+  openssl_needs = declare_dependency(
+    compile_args: folder == '' or folder.startswith('/usr/lib') ? [] : '-DPIPIT_OPENSSL_FOLDER="@0@"'.format(folder))
 endif
 foreach name, needs : {
     'mbedtls': mbedtls_found ? [mbedtls,

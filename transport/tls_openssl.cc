@@ -32,7 +32,11 @@ constexpr const char* kLibrary = "libssl.so." PIPIT_TEXT_OF(OPENSSL_SHLIB_VERSIO
 // It stays for good: other parts of the program may use it as well.
 std::string find_functions() {
   static uv_lib_t library;
-  int status = uv_dlopen(kLibrary, &library);
+  int status = -1;
+#ifdef PIPIT_OPENSSL_FOLDER  // of an OpenSSL in a prefix of its own, where the loader does not look
+  status = uv_dlopen((std::string(PIPIT_OPENSSL_FOLDER "/") + kLibrary).c_str(), &library);
+#endif
+  if (status != 0) status = uv_dlopen(kLibrary, &library);
 #ifdef __APPLE__
   // The loader does not look in the folders of Homebrew.
   for (const std::string prefix : {"/opt/homebrew", "/usr/local"})

@@ -127,7 +127,6 @@
   X(SSL_new) \
   X(SSL_read) \
   X(SSL_session_reused) \
-  X(SSL_set1_host) \
   X(SSL_set_accept_state) \
   X(SSL_set_bio) \
   X(SSL_set_connect_state) \
@@ -148,6 +147,7 @@
   X(X509_STORE_CTX_get_ex_data) \
   X(X509_STORE_CTX_set_error) \
   X(X509_STORE_add_cert) \
+  X(X509_VERIFY_PARAM_set1_host) \
   X(X509_VERIFY_PARAM_set1_ip_asc) \
   X(X509_VERIFY_PARAM_set_auth_level) \
   X(X509_VERIFY_PARAM_set_flags) \

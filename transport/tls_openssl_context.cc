@@ -325,6 +325,9 @@ Result<void> set_curves(const TlsOptions& options, bool verify, SSL_CTX* context
     if (has_curve(context, curve_of(name)))
       list.append(list.empty() ? "" : ":").append(curve_of(name));
   }
+  // As in Go, the hybrid wins even if it takes another round trip ("/"), and a client sends a key for it and
+  // for X25519 ("*"). OpenSSL before 3.5 refuses this list.
+  if (!chosen && has_curve(context, "*X25519MLKEM768/*" + list)) return {};
   if (list.empty() || !has_curve(context, list)) return wrong(tls_curve_lacking(names.front()));
   return {};
 }

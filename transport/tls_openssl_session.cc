@@ -127,7 +127,7 @@ std::unique_ptr<TlsSession> TlsSession::make_client(std::shared_ptr<const TlsCon
   if (lib.X509_VERIFY_PARAM_set1_ip_asc(lib.SSL_get0_param(ssl), host.c_str()) == 1) return session;
   lib.ERR_clear_error();
   std::string name = host;
-  if (lib.SSL_set1_host(ssl, host.c_str()) != 1 ||
+  if (lib.X509_VERIFY_PARAM_set1_host(lib.SSL_get0_param(ssl), host.data(), host.size()) != 1 ||
       lib.SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name.data()) != 1)
     return nullptr;
   return session;

@@ -7,6 +7,7 @@
 #include "server/ingress/listener.h"
 #include "server/parts/built_parts.h"
 #include "server/process/flags.h"
+#include "transport/tls_context.h"
 
 namespace config_tls_test {
 
@@ -152,7 +153,11 @@ TEST_CASE("a curve that the library lacks is told of and skipped while another r
       "tls { cert_file: a, key_file: b\n"
       "curve_preferences: [ X25519MLKEM768, SecP384r1MLKEM1024, CurveP256 ] }");
   CHECK(r.faults.errors.empty());
-  CHECK(r.faults.warnings.empty());  // they would fail -t
+  CHECK(r.faults.warnings.empty());                        // they would fail -t
+  if (net::tls_curve_lacking("X25519MLKEM768").empty()) {  // OpenSSL from 3.5 on lacks none
+    CHECK(r.faults.notices.empty());
+    return;
+  }
   REQUIRE(r.faults.notices.size() == 2);
   CHECK(r.faults.notices[0].starts_with("f:2:1: tls: curve X25519MLKEM768 is unknown to "));
   CHECK(r.faults.notices[0].ends_with(" and skipped"));

@@ -122,7 +122,8 @@ TlsClient::TlsClient(const Settings& settings) : context_(SSL_CTX_new(TLS_client
   if (settings.authority != nullptr) {
     X509_STORE_add_cert(SSL_CTX_get_cert_store(context_), settings.authority->certificate.get());
     SSL_set_verify(ssl_, SSL_VERIFY_PEER, nullptr);
-    if (!settings.server_name.empty()) SSL_set1_host(ssl_, settings.server_name.c_str());
+    if (!settings.server_name.empty())
+      X509_VERIFY_PARAM_set1_host(SSL_get0_param(ssl_), settings.server_name.c_str(), 0);
   }
   if (!settings.server_name.empty()) SSL_set_tlsext_host_name(ssl_, settings.server_name.c_str());
   if (settings.session != nullptr) SSL_set_session(ssl_, settings.session);
@@ -199,7 +200,7 @@ std::string TlsClient::group() const {
   char name[80] = "";
   size_t size = 0;
   if (EVP_PKEY_get_group_name(key, name, sizeof name, &size) != 1)
-    std::snprintf(name, sizeof name, "%s", OBJ_nid2sn(EVP_PKEY_get_id(key)));
+    std::snprintf(name, sizeof name, "%s", EVP_PKEY_get0_type_name(key));
   EVP_PKEY_free(key);
   return name;
 }

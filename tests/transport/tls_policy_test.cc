@@ -296,6 +296,27 @@ TEST_CASE("versions before TLS 1.2 are refused") {
   CHECK(succeeds(loop, context, {.max_version = TLS1_2_VERSION, .min_version = TLS1_2_VERSION}));
 }
 
+static bool has_hybrid_curves() {
+  return tls_library().starts_with("OpenSSL") && OpenSSL_version_num() >= 0x30500000;
+}
+
+TEST_CASE("the hybrid curve is preferred where the library has it") {
+  TlsLoop loop;
+  TlsFiles files;
+  const auto context = load(files.options());
+  TlsPair usual(loop, context, {});
+  CHECK(succeeds(usual));
+  CHECK(usual.client.group() == (has_hybrid_curves() ? "X25519MLKEM768" : "X25519"));
+  if (!has_hybrid_curves()) return;
+  // The client sends a key only for the first curve of its list.
+  for (const auto& [offered, chosen] : {std::pair{"X25519:X25519MLKEM768", "X25519MLKEM768"},
+                                        std::pair{"X25519:P-256", "X25519"}}) {
+    TlsPair pair(loop, context, {.groups = offered});
+    CHECK(succeeds(pair));
+    CHECK(pair.client.group() == chosen);
+  }
+}
+
 TEST_CASE("P-521 is not chosen while the client knows another curve") {
   TlsLoop loop;
   TlsFiles files;
@@ -474,9 +495,10 @@ TEST_CASE("names of suites, curves and versions that cannot be had") {
   CHECK(contains(tls_suite_fault("TLS_RSA_WITH_AES_128_CBC_SHA"), "insecure"));
   CHECK(tls_curve_fault("X25519").empty());
   CHECK(tls_curve_lacking("X25519").empty());
+  const bool has_hybrids = has_hybrid_curves();
   for (const char* name : {"X25519MLKEM768", "SecP256r1MLKEM768", "SecP384r1MLKEM1024"}) {
     CHECK(tls_curve_fault(name).empty());
-    CHECK(contains(tls_curve_lacking(name), "unknown to"));
+    CHECK(contains(tls_curve_lacking(name), "unknown to") != has_hybrids);
   }
   CHECK(contains(tls_curve_fault("CurveP1"), "unrecognized"));
   CHECK(tls_version_fault("1.2").empty());
@@ -485,7 +507,7 @@ TEST_CASE("names of suites, curves and versions that cannot be had") {
   CHECK(TlsContext::load(options).error().code == Errc::invalid_config);
   options.cipher_suites.clear();
   options.curve_preferences = {"X25519MLKEM768"};
-  CHECK_FALSE(TlsContext::load(options).ok());
+  CHECK(TlsContext::load(options).ok() == has_hybrids);
   options.curve_preferences.push_back("CurveP256");
   TlsLoop loop;
   TlsPair pair(loop, load(options), {.max_version = TLS1_2_VERSION});
