@@ -8,7 +8,35 @@
 # Meson builds it, with this project's compiler, flags and build type. If PIPIT_PARTS is set, only these parts are
 # compiled, for example "jetstream;leaf"; "" is the core alone. PIPIT_OPTIONS is a list of further meson options, for
 # example "-Dtls=disabled;-Dbcrypt=disabled". The library is static unless BUILD_SHARED_LIBS is on.
+# CMAKE_BUILD_PARALLEL_LEVEL limits the compilers; without it, the CPUs and the memory do.
 cmake_minimum_required(VERSION 3.16)
+
+# The build runs this file as a script, because only then the level is known.
+if(CMAKE_SCRIPT_MODE_FILE)
+  set(jobs "$ENV{CMAKE_BUILD_PARALLEL_LEVEL}")
+  if(NOT jobs)
+    cmake_host_system_information(RESULT jobs QUERY NUMBER_OF_LOGICAL_CORES)
+    cmake_host_system_information(RESULT mebibytes QUERY TOTAL_PHYSICAL_MEMORY)
+    if(EXISTS /sys/fs/cgroup/memory.max)  # of a container
+      file(STRINGS /sys/fs/cgroup/memory.max limit REGEX "^[0-9]+$")
+      if(limit)
+        math(EXPR mebibytes "${limit} / 1048576")
+      endif()
+    endif()
+    math(EXPR by_memory "${mebibytes} / 1144")  # a compiler takes up to 1.2 GB
+    if(by_memory LESS 1)
+      set(jobs 1)
+    elseif(by_memory LESS jobs)
+      set(jobs ${by_memory})
+    endif()
+  endif()
+  execute_process(COMMAND "${ninja}" -C "${folder}" -j ${jobs} "${target}" RESULT_VARIABLE failed)
+  if(failed)
+    message(FATAL_ERROR "pipit: the build failed")
+  endif()
+  return()
+endif()
+
 project(pipit LANGUAGES CXX)
 
 find_program(PIPIT_MESON meson)
@@ -42,25 +70,40 @@ if(DEFINED PIPIT_PARTS)
 endif()
 
 set(folder "${PIPIT_BUILD_FOLDER}")
-set(again "")
-if(EXISTS "${folder}/build.ninja")
-  set(again --reconfigure)
+string(REPLACE ";" "," prefixes "${CMAKE_PREFIX_PATH}")
+if(prefixes)
+  string(REPLACE "," "/lib/pkgconfig," descriptions "${prefixes}")
+  set(prefixes "-Dcmake_prefix_path=${prefixes}" "-Dpkg_config_path=${descriptions}/lib/pkgconfig")
+  if(DEFINED ENV{PKG_CONFIG_PATH})
+    string(REPLACE ":" "," descriptions "$ENV{PKG_CONFIG_PATH}")
+    string(APPEND prefixes ",${descriptions}")
+  endif()
 endif()
-execute_process(
-  COMMAND "${CMAKE_COMMAND}" -E env
-    "CXX=${CMAKE_CXX_COMPILER_LAUNCHER} ${CMAKE_CXX_COMPILER}" "CXXFLAGS=${CMAKE_CXX_FLAGS}"
-    "${PIPIT_MESON}" setup ${again} "${folder}" "${PROJECT_SOURCE_DIR}" --buildtype=${build_type}
-    -Ddefault_library=${meson_kind} -Dtests=false -Dbenchmarks=false -Db_pch=false
-    -Dunity=on -Dunity_size=30 ${parts} ${PIPIT_OPTIONS}
-  OUTPUT_VARIABLE said ERROR_VARIABLE said RESULT_VARIABLE failed)
-if(failed)
-  message(FATAL_ERROR "pipit: meson setup failed:\n${said}")
+set(command
+  "${CMAKE_COMMAND}" -E env "CXX=${CMAKE_CXX_COMPILER_LAUNCHER} ${CMAKE_CXX_COMPILER}" "CXXFLAGS=${CMAKE_CXX_FLAGS}"
+  "${PIPIT_MESON}" setup "${folder}" "${PROJECT_SOURCE_DIR}" --buildtype=${build_type}
+  -Ddefault_library=${meson_kind} -Dtests=false -Dbenchmarks=false -Db_pch=false
+  -Dunity=on -Dunity_size=30 ${prefixes} ${parts} ${PIPIT_OPTIONS})
+# Meson reads the environment only once, and remembers options that are no longer given. So it begins anew after a change.
+if(NOT EXISTS "${folder}/build.ninja" OR NOT "${command}" STREQUAL "${PIPIT_LAST_SETUP}")
+  unset(PIPIT_LAST_SETUP CACHE)
+  file(REMOVE_RECURSE "${folder}/meson-private")
+  execute_process(COMMAND ${command} OUTPUT_VARIABLE said ERROR_VARIABLE said RESULT_VARIABLE failed)
+  if(failed)
+    message(FATAL_ERROR "pipit: meson setup failed:\n${said}")
+  endif()
+  set(PIPIT_LAST_SETUP "${command}" CACHE INTERNAL "")
+  string(REGEX MATCHALL "[^\n]*(passed over|TLS is left out)[^\n]*" notices "${said}")
+  foreach(notice IN LISTS notices)
+    message(STATUS "pipit: ${notice}")
+  endforeach()
 endif()
 
 set(library "${folder}/server/include/${file}")
 add_custom_target(pipit_build
-  COMMAND "${PIPIT_NINJA}" -C "${folder}" "server/include/${file}"
-  BYPRODUCTS "${library}" USES_TERMINAL COMMENT "Building libpipit")
+  COMMAND "${CMAKE_COMMAND}" "-Dninja=${PIPIT_NINJA}" "-Dfolder=${folder}" "-Dtarget=server/include/${file}"
+    -P "${CMAKE_CURRENT_LIST_FILE}"
+  BYPRODUCTS "${library}" VERBATIM USES_TERMINAL COMMENT "Building libpipit")
 
 # What the static library needs stands in the .pc file that meson has written.
 set(needs "")

@@ -1,5 +1,5 @@
 project('pipit', 'cpp',
-  version: '0.2.0',
+  version: '0.3.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: ['cpp_std=c++20', 'warning_level=3', 'buildtype=debugoptimized', 'b_ndebug=if-release',
@@ -102,29 +102,38 @@ if needs_libatomic
   threads = declare_dependency(dependencies: [threads, cxx.find_library('atomic')])
 endif
 libuv = dependency(static_broker ? ['libuv-static', 'libuv'] : 'libuv', version: '>=1.43', kwargs: linked)
-simdjson = dependency('simdjson', version: '>=3.0', required: false, kwargs: linked)
-if not simdjson.found()
+unused = dependency('', required: false)
+simdjson = has_part['jetstream'] ? dependency('simdjson', version: '>=3.0', required: false, kwargs: linked) : unused
+if has_part['jetstream'] and not simdjson.found()
   error('Pipit needs simdjson 3.0 or newer. Where the system has none or an older one, as Ubuntu 22.04 has, build it ' +
         'from https://github.com/simdjson/simdjson, and name the folder of its simdjson.pc in PKG_CONFIG_PATH.')
 endif
 xxhash = dependency('libxxhash', kwargs: linked)
 libmd = dependency('libmd', kwargs: linked)
-unused = dependency('', required: false)
 lz4 = has_part['jetstream'] ? dependency('liblz4', kwargs: linked) : unused
-snappy = has_part['jetstream'] ? dependency('snappy', kwargs: linked) : unused
+zlib = get_option('websocket') ? dependency('zlib', required: get_option('deflate'), kwargs: linked) : unused
+# Some systems ship these two without a file for pkg-config. They are then looked for in the prefixes, and by the compiler.
+prefixes = get_option('cmake_prefix_path') + (host_machine.system() == 'darwin' ? ['/opt/homebrew'] : [])
+library_folders = []
+snappy = unused
 wslay = unused
-zlib = unused
-if get_option('websocket')
-  wslay = dependency('libwslay', 'wslay', required: false, kwargs: linked)
-  if not wslay.found()
-    wslay = cxx.find_library('wslay', has_headers: ['wslay/wslay.h'], kwargs: linked)
-  endif
-  zlib = dependency('zlib', required: get_option('deflate'), kwargs: linked)
-endif
+foreach name, header : (has_part['jetstream'] ? {'snappy': 'snappy-c.h'} : {}) + (
+                        get_option('websocket') ? {'wslay': 'wslay/wslay.h'} : {})
+  found = dependency(name == 'wslay' ? ['libwslay', name] : name, required: false, kwargs: linked)
+  foreach prefix : prefixes
+    if not found.found() and import('fs').is_file(prefix / 'include' / header)
+      found = declare_dependency(compile_args: ['-isystem' + prefix / 'include'],
+        dependencies: cxx.find_library(name, dirs: prefix / 'lib', kwargs: linked))
+      library_folders += prefix / 'lib'
+    endif
+  endforeach
+  set_variable(name, found.found() ? found : cxx.find_library(name, has_headers: [header], kwargs: linked))
+endforeach
 # The library takes mbed TLS and the broker OpenSSL; each the other one where that is all there is.
 tls_wish = get_option('tls')
 if tls_wish == 'auto' and get_option('auto_features').disabled()
   tls_wish = 'disabled'
+  warning('TLS is left out, because tls is auto and auto_features is disabled')
 endif
 if windows and tls_wish != 'disabled'
   assert(tls_wish != 'openssl', 'on Windows, TLS is by mbed TLS')
@@ -145,31 +154,37 @@ if mbedtls_found
     mbedtls_found = mbedtls_found and part.found()
   endforeach
 endif
-if mbedtls_found and not cxx.compiles('''#include <mbedtls/version.h>
-    static_assert(MBEDTLS_VERSION_MAJOR == 2 ? MBEDTLS_VERSION_NUMBER >= 0x021C0000
-                  : MBEDTLS_VERSION_MAJOR == 3 && MBEDTLS_VERSION_NUMBER >= 0x03060000);''',
-    dependencies: mbedtls, name: 'mbed TLS is 2.28 or 3.6')
-  error('tls needs mbed TLS 2.28 or 3.6; -Dtls=openssl does without, -Dtls=disabled leaves TLS out')
-endif
 # Reactors and handshakes share keys: without its locks they would be used by two threads at once.
-if mbedtls_found and not cxx.compiles('''#include <mbedtls/version.h>
-    #ifndef MBEDTLS_THREADING_C
-    #error
-    #endif''', dependencies: mbedtls, name: 'mbed TLS has threading')
-  error('tls needs an mbed TLS built with MBEDTLS_THREADING_C; -Dtls=openssl does without, ' +
-        '-Dtls=disabled leaves TLS out')
-endif
+foreach need, condition : {
+    'version 2.28 or 3.6': '(MBEDTLS_VERSION_MAJOR == 2 ? MBEDTLS_VERSION_NUMBER >= 0x021C0000 : ' +
+                           'MBEDTLS_VERSION_MAJOR == 3 && MBEDTLS_VERSION_NUMBER >= 0x03060000)',
+    'a build with MBEDTLS_THREADING_C': 'defined(MBEDTLS_THREADING_C)'}
+  if mbedtls_found and not cxx.compiles('#include <mbedtls/version.h>\n#if !' + condition + '\n#error\n#endif',
+      dependencies: mbedtls, name: 'mbed TLS is ' + need)
+    assert(tls_wish != 'mbedtls', 'Pipit needs ' + need + ' of mbed TLS; -Dtls=openssl does without it')
+    message('This mbed TLS is passed over for OpenSSL, because Pipit needs', need)
+    mbedtls_found = false
+  endif
+endforeach
+mbedtls = mbedtls_found ? mbedtls : []
 # Only the static broker links it. Other builds load the library when TLS is used.
 openssl = unused
 if tls_wish not in ['disabled', 'mbedtls']
   openssl = dependency('openssl', version: '>=3.0', required: tls_wish == 'openssl', kwargs: linked)
 endif
 tls_found = mbedtls_found or openssl.found()
-if tls_wish == 'enabled' and not tls_found
-  error('tls needs mbed TLS 2.28 or 3.6, or OpenSSL 3; -Dtls=disabled leaves TLS out')
+if not tls_found and tls_wish != 'disabled'
+  assert(tls_wish == 'auto', 'tls needs mbed TLS 2.28 or 3.6, or OpenSSL 3; -Dtls=disabled leaves TLS out')
+  warning('TLS is left out, because there is no mbed TLS 2.28 or 3.6, and no OpenSSL 3')
 endif
 libcrypt = dependency('libcrypt', required: get_option('bcrypt'), kwargs: linked)
 sodium = dependency('libsodium', required: get_option('nkeys').disable_auto_if(not has_part['tokens']), kwargs: linked)
+# Pipit's headers include those of libraries, so every file gets the folders of all of them. Their warnings are not ours.
+foreach library : [libuv, simdjson, xxhash, libmd, lz4, snappy, wslay, zlib, openssl, libcrypt, sodium] + mbedtls
+  if library.found() and library.type_name() != 'library'
+    add_project_dependencies(library.partial_dependency(compile_args: true, includes: true).as_system(), language: 'cpp')
+  endif
+endforeach
 
 config = configuration_data()
 config.set_quoted('PIPIT_VERSION', meson.project_version())

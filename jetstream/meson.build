@@ -21,7 +21,7 @@ foreach name, unit : {'writing': [js_writing, for_speed], 'reading': [js_reading
                       'requests': [js_requests, for_size], 'cold': [js_cold, for_size],
                       'storage': [files('storage.cc'), for_size_with_exceptions]}
   jetstream_libs += static_library('pipit_jetstream_' + name, unit[0], cpp_args: '-Wconversion', kwargs: unit[1],
-    dependencies: jetstream_needs)
+    dependencies: [jetstream_needs, simdjson])
 endforeach
 jetstream = declare_dependency(link_with: jetstream_libs, include_directories: [build_root, public_headers],
   dependencies: jetstream_needs)

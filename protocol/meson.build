@@ -10,8 +10,8 @@ protocol_sources = files('api_subjects.cc', 'base64.cc', 'errors.cc', 'header_ed
 protocol_cold = files('connect_info.cc', 'figure_text.cc', 'go_duration.cc', 'jetstream/api_errors.cc', 'jetstream/api_requests.cc',
   'leaf/leaf_hello.cc', 'message_ids.cc', 'permit.cc', 'quote.cc', 'time_zone.cc')
 protocol_lib = static_library('pipit_protocol', protocol_sources, kwargs: for_speed,
-  cpp_args: cxx.get_supported_arguments('-Wconversion'), dependencies: [simdjson, libmd])
+  cpp_args: cxx.get_supported_arguments('-Wconversion'), dependencies: libmd)
 protocol_cold_lib = static_library('pipit_protocol_cold', protocol_cold, kwargs: for_size,
-  cpp_args: cxx.get_supported_arguments('-Wconversion'), dependencies: [simdjson, libmd])
+  cpp_args: cxx.get_supported_arguments('-Wconversion'), dependencies: libmd)
 protocol = declare_dependency(link_with: [protocol_lib, protocol_cold_lib],
   include_directories: [build_root, public_headers])

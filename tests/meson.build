@@ -1,8 +1,10 @@
+doctest = dependency('doctest', required: false, include_type: 'system')
+assert(cxx.has_header('doctest/doctest.h', dependencies: doctest), 'the tests need doctest; -Dtests=false leaves them out')
 # mingw-w64 frees the variables of a thread before it runs their destructors, and doctest has such variables.
-doctest_main = static_library('doctest_main', 'main.cc', override_options: ['optimization=0'],
+doctest_main = static_library('doctest_main', 'main.cc', dependencies: doctest, override_options: ['optimization=0'],
   cpp_args: windows ? ['-DDOCTEST_THREAD_LOCAL='] : [])
 # What a test throws in a CHECK ends it, instead of being told as that CHECK's: a quarter less to compile.
-test_main = declare_dependency(link_with: doctest_main,
+test_main = declare_dependency(link_with: doctest_main, dependencies: doctest,
   compile_args: '-DDOCTEST_CONFIG_SUPER_FAST_ASSERTS')
 
 # For tests that leave the work to the library: what doctest makes of a file compiles three times as

@@ -2,6 +2,10 @@
 # meson that has Pipit as a subproject find them. `default_library` says which of the two libraries.
 pkgconfig = import('pkgconfig')
 
+# Before 1.0 a minor version may change the layout of public types, so programs keep the library of their own.
+numbers = meson.project_version().split('.')
+soversion = numbers[0] == '0' ? '0.' + numbers[1] : numbers[0]
+
 library_parts = [protocol_lib, protocol_cold_lib, platform_libs, transport_lib, transport_cold_lib, ws_lane_lib,
                  router_lib, server_libs, tls_of_library_lib]
 library_needs = [libuv, simdjson, libmd, lz4, snappy, wslay, zlib, libcrypt, sodium, threads] + mbedtls
@@ -19,12 +23,12 @@ if get_option('default_library') != 'static'
   endif
   pipit_shared = shared_library('pipit', link_whole: library_parts, dependencies: library_needs,
     link_args: fold_code + pack_relocations + exports, link_depends: 'exports.map',
-    version: meson.project_version(), soversion: '0', install: true)
+    version: meson.project_version(), soversion: soversion, install: true)
   pipit_library = pipit_shared
   if windows
     # From this, the tools of other compilers make an import library for the C interface.
     c_exports = custom_target(output: 'pipit.def', capture: true, build_always_stale: true, install: true,
-      command: [find_program('python3', 'python'), files('c_exports.py'), 'libpipit-0.dll',
+      command: [find_program('python3', 'python'), files('c_exports.py'), f'libpipit-@soversion@.dll',
                 meson.current_source_dir() / 'pipit'],
       install_dir: get_option('libdir'))
     # The import libraries of GNU's dlltool fail with MSVC's /OPT:REF.
@@ -56,15 +60,17 @@ private_libraries = [drop_unused, '-pthread']
 standard_library = cxx.get_define('_LIBCPP_VERSION', prefix: '#include <version>') == '' ? 'stdc++' : 'c++'
 foreach dependency : mbedtls + [wslay, zlib, lz4, snappy, simdjson, libmd, libuv, libcrypt, sodium]
   if dependency.found() and dependency.type_name() == 'pkgconfig'
-    folder = dependency.get_variable(pkgconfig: 'libdir', default_value: '')
-    if folder != '' and not folder.startswith('/usr/lib') and '-L' + folder not in private_libraries
-      private_libraries += '-L' + folder
-    endif
+    library_folders += dependency.get_variable(pkgconfig: 'libdir', default_value: '')
+  endif
+endforeach
+foreach folder : library_folders
+  if folder != '' and not folder.startswith('/usr/lib') and '-L' + folder not in private_libraries
+    private_libraries += '-L' + folder
   endif
 endforeach
 foreach name, found : {'mbedtls': mbedtls_found, 'mbedx509': mbedtls_found, 'mbedcrypto': mbedtls_found,
                        'wslay': wslay.found(), 'z': zlib.found(), 'lz4': lz4.found(), 'snappy': snappy.found(),
-                       'simdjson': true, 'md': true, 'uv': true, 'crypt': libcrypt.found(),
+                       'simdjson': simdjson.found(), 'md': true, 'uv': true, 'crypt': libcrypt.found(),
                        'sodium': sodium.found(), 'atomic': needs_libatomic, standard_library: true, 'm': true}
   if found
     private_libraries += '-l' + name
@@ -80,6 +86,7 @@ pkgconfig.generate(filebase: 'pipit', name: 'pipit',
 cmake_folder = get_option('libdir') / 'cmake' / 'pipit'
 cmake_values = configuration_data()
 cmake_values.set('VERSION', meson.project_version())
+cmake_values.set('SOVERSION', soversion)
 cmake_values.set('PRIVATE_LIBRARIES', ';'.join(private_libraries))
 configure_file(input: 'pipitConfig.cmake.in', output: 'pipitConfig.cmake',
   configuration: cmake_values, install_dir: cmake_folder)

@@ -21,7 +21,7 @@ def build() -> Toolchain:
     """Both libraries and all tests, unoptimised."""
     tools = dataclasses.replace(windows.toolchain(), build_name="library")
     tools.set_up("-Doptimization=0", "-Ddebug=false", "--prefix=/", "--libdir=lib", *windows.OPTIONS)
-    tools.compile("server/include/libpipit-0.dll", "server/include/libpipit.a", "server/include/pipit.lib", "pipit.exe",
+    tools.compile("server/include/libpipit-0.3.dll", "server/include/libpipit.a", "server/include/pipit.lib", "pipit.exe",
                   *(f"tests/{path}.exe" for path in UNIT_TESTS), *(f"docs/examples/{name}.exe" for name in EXAMPLES))
     return tools
 

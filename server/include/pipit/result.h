@@ -25,8 +25,12 @@
 #include <variant>
 
 // Checks the conditions that a header states after "Requires". A violation ends the process. With
-// NDEBUG nothing is checked.
+// NDEBUG nothing is checked. With PIPIT_ASSERT_TRAPS a violation prints nothing, so the checks add little code.
+#if defined(PIPIT_ASSERT_TRAPS) && !defined(NDEBUG)
+#define PIPIT_ASSERT(condition) ((condition) ? void() : __builtin_trap())
+#else
 #define PIPIT_ASSERT(condition) assert(condition)
+#endif
 
 namespace pipit {
 
