@@ -55,9 +55,9 @@ alias_target('benches', benches_built)
 
 if get_option('tests')
   test('routing of own lists', python, args: [files('../tests/bench/routing_test.py'), bench_routing],
-    env: python_env, suite: 'fast', protocol: 'tap', timeout: 60)
+    env: python_env, suite: ['fast', 'deep'], protocol: 'tap', timeout: 60)
   if is_variable('pipit_load') and not sanitized
     test('comparison of servers', python, args: [files('../tests/bench/compare_test.py'), pipit, pipit_load],
-      env: python_env, suite: 'genuine', protocol: 'tap', timeout: 120)
+      env: python_env, suite: ['genuine', 'deep'], protocol: 'tap', timeout: 120)
   endif
 endif

@@ -13,6 +13,7 @@ from tests.admission.exceptions import EXEMPTIONS, exemption
 from tests.admission.logins import LOGINS
 from tests.admission.rules import RULES
 from tests.admission.ways import ROUTES, WAYS
+from tests.support.project_files import project_files
 from tests.support.server_process import check, equal, tap
 
 SERVER = Path(__file__).resolve().parents[2] / "server"
@@ -47,7 +48,7 @@ def every_way_has_cells():
 
 
 def every_authenticator_has_cells():
-    sources = "".join(path.read_text() for path in (SERVER / "auth").rglob("*.h"))
+    sources = "".join((SERVER.parent / name).read_text() for name in project_files(SERVER.parent, "server/auth/", ".h"))
     equal({login.authenticator for login in LOGINS}, set(re.findall(r"class (\w+)[^;{]*public Authenticator", sources)))
 
 

@@ -6,14 +6,14 @@ if get_option('websocket') and get_option('mqtt').allowed() and tls_found and so
     test('admission, ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), program], env: python_env,
       suite: 'admission', protocol: 'tap', timeout: 200)
   endforeach
-  # The whole table starts almost 600 servers. Under a sanitizer, each rule and each login run with a few of the others.
-  admission_tables = sanitized ? {
+  # The whole table starts almost 600 servers. In the short ones, each rule and each login run with a few of the others.
+  admission_tables = {
       'table, all rules': ['password', 'bearer_jwt'],
       'table, all logins': ['right_login', 'wrong_login', 'expiry', 'change_revokes_user'],
-    } : {'table': []}
+    } + (sanitized ? {} : {'table': []})
   foreach name, words : admission_tables
     test('admission, ' + name, python, args: [files('table_test.py'), admission_host, words], env: python_env,
-      suite: 'admission', protocol: 'tap', timeout: 200)
+      suite: words == [] ? ['admission', 'deep'] : 'admission', protocol: 'tap', timeout: 200)
   endforeach
   test('admission, coverage', python, args: files('coverage_test.py'), env: python_env, suite: 'admission',
     protocol: 'tap', timeout: 60)

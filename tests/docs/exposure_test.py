@@ -15,9 +15,10 @@ from functools import partial
 from pathlib import Path
 
 from tests.docs.markdown import CODE_SPAN
-from tests.docs.operating_test import EXAMPLES, PAGES, make_certificates
+from tests.docs.operating_test import PAGES, make_certificates
 from tests.docs.sandbox import ROOT, run_inside
 from tests.mqtt.device import Device
+from tests.support.project_files import project_files
 from tests.support.server_process import Client, ServerProcess, WebSocket, check, connected, equal, tap
 
 # It replaces the `nats` images, which are open, too. A container's ports are closed until its user publishes them.
@@ -36,14 +37,16 @@ def man_page_examples():
     return re.findall(r"(?ms)^\.nf\n(.*?)^\.fi$", text)
 
 
+def shipped(ending):
+    return [*project_files(ROOT, "docs/examples/", ending), *project_files(ROOT, "server/package/", ending)]
+
+
 def configurations():
     """Pairs of place and text. A block that names no file and no port is a part of a configuration, and is left out."""
     found = [(str(block), block.text) for page in PAGES.values() for block in page.blocks
              if block.language == "conf" and (block.path or PORT.search(block.text))]
     found += [("docs/pipit.1", text) for text in man_page_examples() if not text.startswith("pipit")]
-    files = [*EXAMPLES.rglob("*.conf"), *(ROOT / "server/package").rglob("*.conf")]
-    found += [(str(file.relative_to(ROOT)), file.read_text()) for file in sorted(files)
-              if file.name != "nginx.conf" and "node_modules" not in file.parts]
+    found += [(name, (ROOT / name).read_text()) for name in shipped(".conf") if not name.endswith("/nginx.conf")]
     return [(place, text) for place, text in found if place != OF_THE_IMAGE]
 
 
@@ -107,8 +110,7 @@ def open_ports_are_found():
 def programs_stay_on_this_machine():
     """Each kind of port has a host of its own, and all addresses are the default."""
     programs = {str(block): block.text for page in PAGES.values() for block in page.blocks if block.language == "cpp"}
-    programs |= {file.name: file.read_text() for file in [*EXAMPLES.glob("*.cc"), *EXAMPLES.glob("*/*.cc"),
-                                                           *(ROOT / "server/package").rglob("*.cc")]}
+    programs |= {Path(name).name: (ROOT / name).read_text() for name in shipped(".cc")}
     for place, text in programs.items():
         code = re.sub(r"//.*", "", text)
         blocks = re.findall(r"options\.(\w+\.)port =", code)

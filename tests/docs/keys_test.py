@@ -15,12 +15,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from tests.docs.markdown import pages
+from tests.support.project_files import project_files
 from tests.support.server_process import check, equal, tap
 
 ROOT = Path(__file__).resolve().parents[2]
 KEYS_OF_NATS_SERVER = set((ROOT / "tests/docs/nats_server_keys.txt").read_text().split())
-WORDS = sorted({word for file in (ROOT / "server/config").glob("config*")
-                for word in re.findall(r'"([a-z][a-z0-9_]*)"', file.read_text())} - {"include"})
+WORDS = sorted({word for name in project_files(ROOT, "server/config/config")
+                for word in re.findall(r'"([a-z][a-z0-9_]*)"', (ROOT / name).read_text())} - {"include"})
 SAMPLES = {"text": '"x"', "texts": '["x"]', "list": '["x"]', "boolean": "true", "integer": "1", "size": "1KB",
            "duration": '"40s"', "seconds": "0.5", "address": '"127.0.0.1:1"', "block": "{}", "blocks": "[]"}
 OWN = "★"
@@ -36,8 +37,8 @@ STRUCTS = {"Top level": ("Options", "ProcessOptions"), "tls": ("TlsOptions",), "
            "authorization of leafnodes": ("LeafUser",), "remotes": ("LeafRemote",), "tls of a remote": ("LeafTls",),
            "proxy of a remote": ("LeafProxy",), "outbox": ("LeafOutbox",), "compression": ("LeafCompression",),
            "resolver": ("ResolverOptions",), "resolver_tls": ("ResolverOptions",)}
-HEADERS = "".join(path.read_text() for path in [ROOT / "server/config/config.h",
-                                                *(ROOT / "server/include/pipit").glob("*.h")])
+HEADERS = "".join((ROOT / name).read_text()
+                  for name in ["server/config/config.h", *project_files(ROOT, "server/include/pipit/", ".h")])
 FIELDS = " ".join((ROOT / "server/config/option_fields.h").read_text().split())
 UNITS = {"": 1, "MB": 1 << 20, "ms": 10 ** 6, "s": 10 ** 9, "m": 60 * 10 ** 9, "kNsPerSecond": 10 ** 9, "kNsPerMs": 10 ** 6}
 

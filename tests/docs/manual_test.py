@@ -12,6 +12,7 @@ from pathlib import Path
 
 from tests.docs.markdown import CODE_SPAN, METRIC, pages
 from tests.docs.tables import metrics
+from tests.support.project_files import project_files
 from tests.support.server_process import check, equal, tap
 
 # Names of other programs and of nats-server, and examples of names.
@@ -122,7 +123,7 @@ def flags_exist():
 
 def programs_are_the_examples():
     """Which tests/examples compiles and runs."""
-    examples = {path.read_text() for path in (ROOT / "docs/examples").glob("*.cc")}
+    examples = {(ROOT / name).read_text() for name in project_files(ROOT, "docs/examples/", ".cc")}
     shown = [block for page in PAGES.values() for block in page.blocks if "int main(" in block.text]
     check(len(shown) > 1)
     equal([str(block) for block in shown if block.text not in examples], [])
@@ -135,11 +136,9 @@ SOURCES = ("server", "jetstream", "protocol", "transport", "bench", "tests", "de
 
 def names_exist():
     """Those in code font, somewhere in the sources or in what nats-server knows."""
-    files = subprocess.run(["git", "-C", ROOT, "ls-files", "--cached", "--others", "--exclude-standard", *SOURCES],
-                           capture_output=True, text=True, check=True).stdout.split()
     known = KEYS_OF_NATS_SERVER | OTHER_NAMES | {row[0].strip("`") for row in metrics()}
-    for file in files:
-        if "/corpus/" not in file and file != "tests/differences.md" and (ROOT / file).is_file():
+    for file in project_files(ROOT):
+        if file.startswith(SOURCES) and "/corpus/" not in file and file != "tests/differences.md":
             known |= set(NAME.findall((ROOT / file).read_text(errors="replace")))
     lost = []
     for page in PAGES.values():

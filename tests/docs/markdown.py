@@ -4,6 +4,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
+from tests.support.project_files import project_files
+
 FENCE = re.compile(r"^ *```(\w*)$")
 LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
 CODE_SPAN = re.compile(r"`[^`]+`")
@@ -108,5 +110,4 @@ class Page:
 
 def pages(root: Path) -> dict[str, Page]:
     """All pages of the manual, by name."""
-    names = [path.relative_to(root).as_posix() for path in root.glob("docs/**/*.md")]
-    return {name: Page(root, name) for name in ["README.md", *sorted(names)]}
+    return {name: Page(root, name) for name in ["README.md", *project_files(root, "docs/", ".md")]}

@@ -8,6 +8,8 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from tests.support.project_files import project_files
+
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = (ROOT / "docs/METRICS.md", ROOT / "docs/ERRORS.md")
 BLOCK = re.compile(r"(<!--table:(\w+)-->\n).*?(<!--end-->)", re.DOTALL)
@@ -24,7 +26,7 @@ def joined(literals: str) -> str:
 
 def metrics() -> Iterator[list[str]]:
     """Those that have a help text of their own."""
-    for path in sorted((ROOT / "server/monitor").rglob("*.cc")):
+    for path in (ROOT / name for name in project_files(ROOT, "server/monitor/", ".cc")):
         source, prefix = path.read_text(), ""
         if "MetricWriter& out" not in source:
             continue

@@ -16,9 +16,9 @@ if is_variable('pipit_shared') and not sanitized
 endif
 # A program of its own, because Asio takes long to compile.
 if cxx.has_header('asio.hpp')
-  test('Asio', executable('asio_test', 'asio_test.cc', get_option('jetstream') ? ['asio_cancel_test.cc'] : [],
-    dependencies: [server, test_main, test_support, threads],
-    cpp_args: coroutine_args, override_options: light), suite: ['fast', 'threads'], timeout: 60)
+  asio_test = executable('asio_test', 'asio_test.cc', get_option('jetstream') ? ['asio_cancel_test.cc'] : [],
+    dependencies: [server, test_main, test_support, threads], cpp_args: coroutine_args, override_options: light)
+  test('Asio', asio_test, suite: ['fast', 'threads'], timeout: 60)
 endif
 # Only what depends on the version of Asio, and not under sanitizers.
 if not sanitized and cxx.has_header('boost/asio/any_completion_handler.hpp')

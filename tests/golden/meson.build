@@ -57,8 +57,18 @@ foreach run_suite, runs : golden_runs
       if run_suite == 'golden' and how.contains('4 reactors')
         suites += 'threads'
       endif
+      # The runs on nats-server test only the transcripts.
+      if run_suite == 'genuine' or how.contains('wslay')
+        suites += 'deep'
+      endif
       test('@0@ transcripts @1@'.format(run_suite, how), golden, args: folder + arguments,
         suite: suites, protocol: 'tap', timeout: 120)
     endif
   endforeach
 endforeach
+if optimised and not sanitized and tls_found
+  foreach transport : ['tcp', 'wss']
+    test('transcripts on the broker of ./dev build, ' + transport, golden, suite: ['release', 'deep'], protocol: 'tap', timeout: 120,
+      args: folder + ['--server', meson.project_source_root() / 'build/release/pipit', '--reactors', '2', '--transport', transport])
+  endforeach
+endif

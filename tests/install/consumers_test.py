@@ -4,7 +4,7 @@ project and compilers of C++ and of C called by hand with what pkg-config says, 
 and the static library; and a meson project that has Pipit, made small, as a subproject. What is
 installed is what was promised, and the shared library exports and keeps no more than it should.
 
-    consumers_test.py SOURCE_ROOT BUILD_ROOT
+    consumers_test.py SOURCE_ROOT BUILD_ROOT [source]       "source": only the projects that compile Pipit themselves
 """
 import json
 import os
@@ -44,8 +44,15 @@ class Installed:
         for name in ("bin/pipit", "share/man/man1/pipit.1", "include/pipit/server.h"):
             found = list(self.prefix.glob(name + "*"))
             assert found, f"{name} is not installed"
-        for name in ("libpipit.so.0", "libpipit.a", "pkgconfig/pipit.pc", "cmake/pipit/pipitConfig.cmake"):
+        # Before 1.0 each minor version has a soname and a package of its own, and leaves the files of others alone.
+        minor = run("pkg-config", "--modversion", "pipit", env=self.environment).rpartition(".")[0]
+        for name in (f"libpipit.so.{minor}", "libpipit.a", "pkgconfig/pipit.pc", "cmake/pipit/pipitConfig.cmake"):
             assert (self.lib / name).exists(), f"{name} is not installed"
+        assert f"soname: [libpipit.so.{minor}]" in run("readelf", "-d", self.library), "the soname lacks the minor version"
+        assert not (self.lib / "libpipit.so.0").exists(), "it replaces the library of programs built against 0.2"
+        debian = HERE.parents[1] / "server/package/debian"
+        assert re.findall(r"libpipit\d[\d.]*", (debian / "control").read_text()) == [f"libpipit{minor}"] * 2
+        assert (debian / f"libpipit{minor}.install").exists()
         in_tree = {path.name for path in (HERE.parents[1] / "server/include/pipit").iterdir()}
         installed = {path.name for path in (self.prefix / "include/pipit").iterdir()}
         assert in_tree == installed, f"public headers: {sorted(in_tree ^ installed)}"
@@ -163,7 +170,8 @@ def by_fetch_content(source_root, build_root, folder):
         run("cmake", "-G", "Ninja", "-S", source, "-B", source / "build", "-DCMAKE_BUILD_TYPE=Release",
             f"-DFETCHCONTENT_SOURCE_DIR_PIPIT={source_root}", f"-DPIPIT_BUILD_FOLDER={same}",
             f"-DCMAKE_CXX_COMPILER_LAUNCHER={shutil.which('ccache') or ''}",
-            f"-DPIPIT_OPTIONS=-Dunity_size={options['unity_size']};-Dwerror={options['werror']}"
+            f"-DCMAKE_CXX_FLAGS={' '.join(options['cpp_args'])}",
+            f"-DPIPIT_OPTIONS=-Dunity_size={options['unity_size']};-Dwerror={options['werror']};-Db_ndebug={options['b_ndebug']}"
             f";-Doptimization={options['optimization']}")
         run("cmake", "--build", source / "build")
         run(source / "build/consumer")
@@ -202,9 +210,9 @@ def with_asio(installed, source_root, folder):
 
 def main():
     os.environ.pop("LD_LIBRARY_PATH", None)  # meson's, which leads to the build folder's library
-    source_root, build_root = (Path(argument).resolve() for argument in sys.argv[1:])
+    source_root, build_root = (Path(argument).resolve() for argument in sys.argv[1:3])
     # With the same name each time, so that a compiler cache knows what is built here again.
-    folder = build_root / "installed"
+    folder = build_root / "-".join(["installed", *sys.argv[3:]])
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
     try:
@@ -227,10 +235,11 @@ def main():
             steps.append(("the example on Asio is built", lambda: with_asio(installed, source_root, folder / "asio")))
         steps.append(("parts that a library fills are all found",
                       lambda: in_parts_of_any_size(source_root, folder / "parts")))
-        steps.append(("a CMake project takes the source by FetchContent",
-                      lambda: by_fetch_content(source_root, build_root, folder / "fetched")))
-        steps.append(("a program has a small Pipit as its subproject",
-                      lambda: as_subproject(source_root, folder / "subproject")))
+        if sys.argv[3:]:
+            steps = [("a CMake project takes the source by FetchContent",
+                      lambda: by_fetch_content(source_root, build_root, folder / "fetched")),
+                     ("a program has a small Pipit as its subproject",
+                      lambda: as_subproject(source_root, folder / "subproject"))]
         print(f"1..{len(steps)}")
         for number, (title, step) in enumerate(steps, 1):
             try:

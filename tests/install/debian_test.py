@@ -207,7 +207,7 @@ def make_system(fresh, root):
     """Adds what a user has before the first command: systemd and a clone. And programs with which the cases look at it."""
     run("cp", "-a", fresh, root)
     run("unshare", "--mount", "--pid", "--fork", f"--root={root}", "--mount-proc", "env", "-i", *ENVIRONMENT, "sh", "-ec",
-        "apt-get update && apt-get install -qy --no-install-recommends systemd dbus git iproute2 procps ccache")
+        "apt-get update && apt-get install -qy --no-install-recommends systemd dbus sudo git iproute2 procps ccache")
     for program in "nats", genuine_server():
         shutil.copy(shutil.which(program), root / "usr/local/bin")
     clone = root / CLONE[1:]

@@ -11,7 +11,9 @@ if get_option('b_sanitize') == 'none'  # a sanitizer may not do under the servic
   endif
 endif
 if get_option('default_library') == 'both'
-  test('consumers', python, suite: 'install', protocol: 'tap', timeout: 600, priority: 1, env: {'PYTHONDONTWRITEBYTECODE': '1'},
-    args: [files('consumers_test.py'), meson.project_source_root(), meson.project_build_root()],
-    depends: [pipit, pipit_shared, pipit_static])
+  foreach name, more : {'consumers': [], 'consumers of the source': ['source']}
+    test(name, python, suite: more == [] ? 'install' : ['install', 'deep'], protocol: 'tap', timeout: 600, priority: 1,
+      env: {'PYTHONDONTWRITEBYTECODE': '1'}, depends: [pipit, pipit_shared, pipit_static],
+      args: [files('consumers_test.py'), meson.project_source_root(), meson.project_build_root(), more])
+  endforeach
 endif

@@ -28,13 +28,13 @@ if node.found()
       test('interop @0@, reactors @1@'.format(name, reactors), node,
         args: ['--test-reporter=tap', file, reactors], env: interop_env,
         depends: [pipit] + (libnats.found() ? [libnats_client] : []),
-        suite: 'interop', protocol: 'tap', timeout: 400)
+        suite: reactors == '1' ? ['interop', 'deep'] : 'interop', protocol: 'tap', timeout: 400)
     endforeach
   endforeach
   if not sanitized
     test('interop websocket by wslay', node, args: ['--test-reporter=tap', files('websocket.test.mjs'), '4'],
       env: {'PIPIT_SERVER': websocket_servers[' by wslay'].full_path()},
-      depends: websocket_servers[' by wslay'], suite: 'interop', protocol: 'tap', timeout: 400)
+      depends: websocket_servers[' by wslay'], suite: ['interop', 'deep'], protocol: 'tap', timeout: 400)
   endif
   if libnats.found()
     test('interop jetstream', node, args: ['--test-reporter=tap', files('jetstream.test.mjs'), '4'],

@@ -8,7 +8,7 @@ store_sim = executable('store_sim', meson.project_source_root() / 'tests/sim/sto
   meson.project_source_root() / 'tests/sim/recovery_check.cc',
   include_directories: build_root, dependencies: [store, sim_disk], override_options: brisk)
 test('store_sim', store_sim, args: ['1', sanitized ? '1000' : '3000'], suite: ['fast', 'sim'], timeout: 300)
-test('store_sim, longer', store_sim, args: ['1000', '10000'], suite: ['sim', 'torture'], timeout: 300)
+test('store_sim, longer', store_sim, args: ['1000', '10000'], suite: ['sim', 'torture', 'deep'], timeout: 300)
 # A disk that forgets what it said it had synced, and one that syncs after it said so.
 test('store_sim notices no sync', store_sim, args: ['1', '10000', 'no_sync'], suite: ['fast', 'sim'])
 test('store_sim notices a late sync', store_sim, args: ['1', '30000', 'late_sync'], suite: ['sim', 'torture'])
@@ -16,7 +16,7 @@ consumer_sim = executable('consumer_sim', meson.project_source_root() / 'tests/s
   include_directories: build_root, dependencies: [jetstream, sim_disk], override_options: brisk)
 test('consumer_sim', consumer_sim, args: ['1', sanitized ? '3000' : '10000'], suite: ['fast', 'sim'], timeout: 300)
 test('consumer_sim notices no sync', consumer_sim, args: ['1', '100000', 'no_sync'], suite: ['sim', 'torture'])
-test('consumer_sim, longer', consumer_sim, args: ['1000', '100000'], suite: ['sim', 'torture'], timeout: 300)
+test('consumer_sim, longer', consumer_sim, args: ['1000', '100000'], suite: ['sim', 'torture', 'deep'], timeout: 300)
 bit_flips = executable('bit_flips', meson.project_source_root() / 'tests/sim/bit_flips.cc',
   include_directories: build_root, dependencies: [store, sim_disk], override_options: brisk)
 # All of them: ./dev torture.

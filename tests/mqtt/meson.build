@@ -10,12 +10,12 @@ if get_option('mqtt').allowed()
   endforeach
   foreach name : ['between', 'corners', 'crowd', 'home', 'kept', 'limits', 'odd', 'order', 'rights']
     test('mqtt, ' + mqtt_tests[name] + ', by paho', python, args: [files('paho_test.py'), pipit, name], env: python_env,
-      suite: 'interop', protocol: 'tap', timeout: 200)
+      suite: ['interop', 'deep'], protocol: 'tap', timeout: 200)
   endforeach
   test('mqtt, paho step by step', python, args: [files('paho_test.py'), pipit, 'stepwise'], env: python_env,
     suite: 'interop', protocol: 'tap', timeout: 200)
   test('mqtt, sessions of a nats-server, by paho', python, args: [files('paho_test.py'), pipit, 'inherited'], env: python_env,
-    suite: 'genuine', protocol: 'tap', timeout: 200)
+    suite: ['genuine', 'deep'], protocol: 'tap', timeout: 200)
   test('mqtt, sessions of a nats-server', python, args: [files('inherited_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 200)
   foreach name, what : {'export': 'sessions for a nats-server', 'genuine': 'beside a nats-server', 'links': 'across leaf links',
@@ -31,7 +31,7 @@ if get_option('mqtt').allowed()
     test('mqtt, memory of idle clients', python, args: [files('memory_test.py'), pipit], env: python_env, suite: 'torture',
       protocol: 'tap', timeout: 200)
     test('mqtt, memory of idle clients, by paho', python, args: [files('paho_test.py'), pipit, 'memory'], env: python_env,
-      suite: 'torture', protocol: 'tap', timeout: 200)
+      suite: ['torture', 'deep'], protocol: 'tap', timeout: 200)
     test('mqtt, sessions over power cuts', python, args: [files('kill_test.py'), pipit, '--power'], env: python_env,
       depends: [disk_journal, power_cut], suite: 'torture', protocol: 'tap', timeout: 200)
     add_languages('c', native: false)

@@ -12,6 +12,7 @@ import sys
 from pathlib import Path
 
 from tests.install.commands import run
+from tests.support.project_files import copy_project
 from tests.support.server_process import Client, ServerProcess, Skipped, WebSocket, check, equal, genuine_server, tap
 
 HERE = Path(__file__).parent
@@ -26,7 +27,7 @@ BROKER = MESON / "pipit"
 def build():
     """The repository has the files of the work tree, so that changes are tested before they are committed."""
     repository = FOLDER / "pipit"
-    shutil.copytree(ROOT, repository, ignore=shutil.ignore_patterns(".*", "build", "node_modules", "corpus", "*.gz"))
+    copy_project(ROOT, repository)
     for command in (("init", "--initial-branch=main"), ("add", "--all"),
                     ("-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "--message=test")):
         run("git", "-C", repository, *command)

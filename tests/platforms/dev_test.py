@@ -1,18 +1,19 @@
 #!/usr/bin/env python3
-"""`./dev run` and `./dev build` on a system that is not Debian. The PATH has no dpkg, nproc, sudo or clang, and scripts
-stand in for the package manager and the build tools.
+"""`./dev` on other systems and for other users. The PATH has no dpkg, nproc, sudo or clang, unless a case gives it one,
+and scripts stand in for the package manager and the build tools.
 """
 import shutil
 import subprocess
 import tempfile
 from functools import partial
+from itertools import product
 from pathlib import Path
 
 from tests.support.server_process import check, equal, tap
 
 ROOT = Path(__file__).resolve().parents[2]
 MESON = 'echo "meson $* by $CXX"; mkdir -p "$2"; : >"$2/build.ninja"'
-NINJA = r'''printf '#!/bin/sh\necho "broker $*"' >"$2/pipit"; chmod +x "$2/pipit"'''
+NINJA = r'''echo "ninja $*"; printf '#!/bin/sh\necho "broker $*"' >"$2/pipit"; chmod +x "$2/pipit"'''
 
 
 def dev(command, programs):
@@ -21,7 +22,7 @@ def dev(command, programs):
         folder = Path(name)
         shutil.copy(ROOT / "dev", folder)
         (folder / "bin").mkdir()
-        for program in "cat", "chmod", "dirname", "mkdir":
+        for program in "cat", "chmod", "dirname", "env", "mkdir", "rm":
             (folder / "bin" / program).symlink_to(shutil.which(program))
         for program, script in programs.items():
             (folder / "bin" / program).write_text(f"#!/bin/sh\n{script}\n")
@@ -33,8 +34,8 @@ def dev(command, programs):
 
 def names_the_packages(manager, package):
     """If meson is missing, and if it misses a library."""
-    for tools in {}, {"meson": "exit 1"}:
-        status, said = dev("run", {manager: "echo was called", **tools})
+    for command, tools in product(("run", "test"), ({}, {"meson": "exit 1"})):
+        status, said = dev(command, {manager: "echo was called", "python3": "exit 1", **tools})
         equal(status, 1)
         check(any(manager in line and package in line.split() for line in said.splitlines()), said)
         check("was called" not in said, said)
@@ -48,6 +49,31 @@ def goes_on_if_they_are_there():
     check("werror=true" not in said and "brew" not in said and "was called" not in said, said)
     equal(said.count("http://"), 1)
     equal(dev("build", programs)[0], 0)
+
+
+def tests_need_only_gcc():
+    status, said = dev("test", {"meson": MESON, "ninja": "", "python3": 'echo "python3 $*"'})
+    check(status == 0 and " by c++\n" in said and "python3 -m tests.tidy.run_step quick" in said, said)
+    check("not found" not in said and "sanitize" not in said and "werror" not in said, said)
+
+
+def installs_where_it_may():
+    """On a system with apt and none of the packages, whatever its name."""
+    system = {"dpkg-query": "exit 1", "apt-get": 'echo "apt-get ran: $*"', "meson": MESON, "ninja": NINJA}
+    for user, sudo, installs in ("0", None, True), ("1000", '"$@"', True), ("1000", None, False), ("1000", "exit 1", False):
+        programs = system | {"id": f"echo {user}"} | ({"sudo": sudo} if sudo else {})
+        status, said = dev("run", programs)
+        check(status == 0 and "broker -c" in said and "not found" not in said, said)
+        equal("apt-get ran: install" in said, installs)
+        status, said = dev("run", programs | {"meson": "exit 1"})
+        check(status == 1 and "\n  apt-get install clang" in said, said)
+
+
+def the_memory_limits_the_compilers():
+    for gigabytes, jobs in (0.5, 1), (2.5, 2):
+        getconf = f'case $1 in _PHYS_PAGES) echo {int(gigabytes * 1e6)};; PAGESIZE) echo 1000;; *) echo 64;; esac'
+        said = dev("build", {"getconf": getconf, "meson": MESON, "ninja": NINJA})[1]
+        check(f"ninja -C build/release -j {jobs} all" in said, said)
 
 
 def only_the_demo_needs_npm():
@@ -64,7 +90,10 @@ def an_error_of_the_compiler_is_not_blamed_on_packages():
 
 
 tap([*((f"names the packages for {manager}", partial(names_the_packages, manager, package)) for manager, package in
-       [("apt-get", "libuv1-dev"), ("dnf", "libuv-devel"), ("apk", "libuv-dev"), ("brew", "libuv")]),
+       [("apt-get", "libuv1-dev"), ("dnf", "libuv-devel"), ("pacman", "libwslay"), ("apk", "libuv-dev"), ("brew", "libuv")]),
      ("goes on if they are there", goes_on_if_they_are_there),
+     ("the tests need only g++", tests_need_only_gcc),
+     ("installs where it may, and else goes on", installs_where_it_may),
+     ("the memory limits the compilers", the_memory_limits_the_compilers),
      ("only the demo needs npm", only_the_demo_needs_npm),
      ("an error of the compiler is not blamed on packages", an_error_of_the_compiler_is_not_blamed_on_packages)])

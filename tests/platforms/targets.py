@@ -13,7 +13,7 @@ from pathlib import Path
 from server.package.dist import archives, static_broker, windows
 from server.package.dist.commands import ROOT
 from server.package.dist.toolchain import Toolchain
-from tests.platforms import debian_13, oldest, windows_broker, windows_library, wine, zig
+from tests.platforms import debian_13, newest, oldest, windows_broker, windows_library, wine, zig
 from tests.platforms.broker_script import as_program
 from tests.platforms.report import Report
 
@@ -63,9 +63,12 @@ def test_static(report: Report, cpu: str, broker: Command) -> None:
 
 
 def test_debian_13(report: Report, name: str, _: Command) -> None:
-    report.step(f"{name}, ./dev run", debian_13.dev_run_starts_a_broker)
     for compiler in debian_13.COMPILERS:
         report.step(f"{name}, {compiler}", partial(debian_13.compiles_without_warnings, compiler))
+
+
+def test_readme(report: Report, name: str, _: Command) -> None:
+    report.step(f"{name}, its commands", debian_13.follow_the_readme)
 
 
 def for_windows() -> Command:
@@ -97,6 +100,8 @@ TARGETS = {
     "freebsd": Target(partial(by_zig, "freebsd", "x86_64-freebsd", "freebsd", "-Db_lundef=false"), runs_here=False),
     "oldest": Target(oldest.build),
     "debian-13": Target(debian_13.build, own_tests=test_debian_13),
+    "readme": Target(debian_13.build, runs_here=False, own_tests=test_readme),
+    "newest": Target(newest.build, runs_here=False),
     "windows": Target(for_windows, runs_here=False, own_tests=test_windows),
 }
 

@@ -10,7 +10,7 @@ portable_broker = executable('pipit', objects: pipit.extract_all_objects(recursi
   dependencies: [server_without_tls, tls_of_broker], link_language: 'cpp')
 test('transport, portable variant', executable('transport_tests', objects: transport_tests.extract_all_objects(recursive: false),
     link_whole: portable_lib, dependencies: [test_main, test_support, transport, threads], link_language: 'cpp'),
-  args: '--source-file=*platform_test.cc,*loop_test.cc,*tcp_*_test.cc', suite: ['fast', 'unit', 'portable'])
+  args: '--source-file=*platform_test.cc,*loop_test.cc,*tcp_*_test.cc', suite: ['fast', 'unit', 'portable', 'deep'])
 foreach name, command : {
     'process': files('../server/process_test.py'),
     'operators': files('../server/operator_test.py'),
@@ -18,5 +18,5 @@ foreach name, command : {
     'kills': files('../torture/kill_test.py'),
   }
   test(name + ', portable variant', python, args: [command, portable_broker, name == 'kills' ? ['--cycles', '10'] : []],
-    env: python_env, suite: ['process', 'portable'], protocol: 'tap', timeout: 120)
+    env: python_env, suite: ['process', 'portable', 'deep'], protocol: 'tap', timeout: 120)
 endforeach

@@ -2,7 +2,7 @@
 """Who may include whom, and how the house is kept: reads every file of the tree and prints what is
 wrong with it, a line a fault. Exit status 1 if there is any.
 
-    floors.py [ROOT]
+    python3 -m tests.tidy.floors [ROOT]
 
 The floors are drawn in docs/ARCHITECTURE.md. Each is one Floor below: the folders of the tree that
 it may include, the third-party headers, and whether it may call the operating system. ROWS orders the folders
@@ -13,13 +13,10 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests.support.project_files import TOP_LEVEL, project_files
+
 ASK_LINES = 600  # past this a file is listed: did two ideas move in together?
 MAX_LINES = 800
-TOP_LEVEL = {
-    "server", "protocol", "transport", "jetstream", "bench", "tests", "docs",
-    "README.md", "LICENSE", "dev", "meson.build", "meson_options.txt", "CMakeLists.txt",
-}
-NOT_OURS = {".git", ".cache", "build", "node_modules", "compile_commands.json", "__pycache__"}
 CODE = {".h", ".cc", ".c", ".py", ".mjs", ".html"}
 NO_NOUN = {"utils", "util", "common", "helpers", "helper", "misc"}
 
@@ -245,28 +242,17 @@ def faults_of_file(root, rows, path):
         yield 'says "Requires" more often than it, or the .cc of its name, asserts something'
 
 
-def files(root, folder=""):
-    for entry in sorted((root / folder).iterdir()):
-        path = folder + entry.name
-        if entry.name in NOT_OURS:
-            continue
-        if entry.is_dir():
-            yield from files(root, path + "/")
-        elif entry.is_file():
-            yield path
-
-
 def faults(root, rows):
-    for entry in sorted(root.iterdir()):
-        if entry.name[0] != "." and entry.name not in TOP_LEVEL | NOT_OURS:
-            yield f"{entry.name}: does not belong at the top"
-    for path in files(root):
+    for name in sorted({path.partition("/")[0] for path in project_files(root)} - TOP_LEVEL):
+        if name[0] != ".":
+            yield f"{name}: does not belong at the top"
+    for path in project_files(root):
         for fault in faults_of_file(root, rows, path):
             yield f"{path}: {fault}"
 
 
 def long_files(root):
-    for path in files(root):
+    for path in project_files(root):
         if Path(path).suffix in CODE:
             lines = (root / path).read_text(encoding="utf-8").count("\n")
             if lines > ASK_LINES:

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Proves that floors.py finds what it is there to find: in a small house each fault is planted alone
 and must be named, and the house without it must be clean."""
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -42,6 +43,7 @@ def house(planted, rows=None):
             file = Path(folder, path)
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_text(text)
+        subprocess.run("git init --quiet && git add --all -- . :!build", shell=True, cwd=folder, check=True)
         return list(faults(Path(folder), rows or {}))
 
 

@@ -18,6 +18,8 @@ from pathlib import Path
 
 from own_names import WORD, OwnNames
 
+from tests.support.project_files import project_files
+
 FLOORS = ("protocol", "transport", "jetstream", "server")
 COMMON = 0.15  # of the files reach a header that is precompiled
 AT_ONCE = 8  # rows a process
@@ -161,13 +163,13 @@ def is_for_posix(path):
 def main():
     root, build = map(Path, sys.argv[1:3])
     compiler, folders = sys.argv[3], sys.argv[4:]
-    paths = sorted(str(path.relative_to(root)) for folder in folders
-                   for path in (root / folder).rglob("*") if path.suffix in (".h", ".cc") and is_for_posix(path))
+    paths = sorted(path for folder in folders for path in project_files(root, folder + "/", (".h", ".cc"))
+                   if is_for_posix(Path(path)))
     assert paths, f"{root}: no files in {folders}"
     faults = [fault for path in paths for fault in missing(root, path)]
     sources = [path for path in paths if path.endswith(".cc")]
-    own = OwnNames(root, [str(path.relative_to(root)) for floor in FLOORS for path in (root / floor).rglob("*.h")
-                          if is_for_posix(path)])
+    own = OwnNames(root, [path for floor in FLOORS for path in project_files(root, floor + "/", ".h")
+                          if is_for_posix(Path(path))])
     faults += [fault for path in paths for fault in own.missing(path)]
     common = [header for header in own.reached_by(sources, COMMON) if is_for_posix(Path(header))]
     command = compiler_command(root, build, compiler)

@@ -4,15 +4,22 @@ Python that is no test by mypy. Older files are left alone.
 
     lint.py SOURCE_ROOT BUILD_ROOT TOOLS
 
-TOOLS: the folder where clang-tidy, ruff and mypy are.
+TOOLS: the folder where clang-tidy, ruff and mypy are. A check that has passed leaves the hash of all that it read in the
+user's cache folder, and is not repeated for that hash.
 """
+import hashlib
+import os
 import re
 import subprocess
 import sys
 import tempfile
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
+
+from tests.support.project_files import project_files
 
 FIRST_COMMIT = "655c892"  # gave each part of server/ and jetstream/ a folder
 # Programs of an earlier release stay as they were.
@@ -22,6 +29,8 @@ FIXTURES = ("tests/leaf/joined.py", "tests/mqtt/device.py", "bench/leaf.py")
 # These are made of files that are checked.
 MADE_OF_OTHERS = ("tests/fuzz/replay_all.cc", "tests/fuzz/replay_tls.cc")
 LINE_LENGTH = "120"
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "pipit/lint")
+SETTINGS = (".clang-tidy", "tests/tidy/linters.txt", "tests/tidy/lint.py")
 
 # Both define what lies behind the same seam.
 ONE_OF_TWO = re.compile(r"transport/tls_(mbedtls|openssl)|.*/platform/portable")
@@ -29,8 +38,22 @@ ONE_OF_TWO = re.compile(r"transport/tls_(mbedtls|openssl)|.*/platform/portable")
 
 def run(*command: str | Path, folder: Path) -> tuple[int, str]:
     done = subprocess.run([str(word) for word in command], cwd=folder, text=True, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, check=False)
+                          stderr=subprocess.STDOUT, errors="replace", check=False)
     return done.returncode, done.stdout
+
+
+def findings(root: Path, read: str, *command: str | Path) -> str:
+    """What a linter finds. `read` is the text of its input."""
+    read += "".join((root / name).read_text(encoding="utf-8") for name in SETTINGS)
+    passed = CACHE / hashlib.sha256(read.replace(str(root), "").encode()).hexdigest()
+    if passed.exists():
+        return ""
+    status, said = run(*command, folder=root)
+    if status:
+        return said or f"exit status {status}"
+    CACHE.mkdir(parents=True, exist_ok=True)
+    passed.touch()
+    return ""
 
 
 def new_files(root: Path) -> list[str] | None:
@@ -51,18 +74,20 @@ def tidy(root: Path, build: Path, tools: Path, paths: list[str]) -> str:
                                  for number, path in enumerate(paths)),
                          encoding="utf-8")
         ours = "|".join(re.escape(path) for path in paths)
-        status, said = run(
+        flags = ["-std=c++20", "-w", "-DXXH_INLINE_ALL", "-DDOCTEST_CONFIG_SUPER_FAST_ASSERTS", f"-I{build}", f"-I{root}",
+                 f"-I{root}/server/include"]
+        # With comments and macros, and with the headers of the system.
+        status, read = run("clang++", "-E", "-P", "-C", "-dD", *flags, whole, folder=root)
+        return read[-2000:] if status else findings(
+            root, ours + read,
             tools / "clang-tidy", "--quiet", f"--config-file={root / '.clang-tidy'}", f"--header-filter=/({ours})$",
             # Tests do not have to be fast, and `whole` includes source files.
             "--checks=-bugprone-suspicious-include" + (",-performance-*" if paths[0].startswith("tests/") else ""),
-            whole, "--", "-std=c++20", "-w",
-            "-DXXH_INLINE_ALL", "-DDOCTEST_CONFIG_SUPER_FAST_ASSERTS", f"-I{build}", f"-I{root}",
-            f"-I{root}/server/include", folder=root)
-        return said if status else ""
+            whole, "--", *flags)
 
 
-def checks(root: Path, build: Path, tools: Path, files: list[str]) -> Iterator[tuple[str, str]]:
-    """The name of each check and what it found."""
+def checks(root: Path, build: Path, tools: Path, files: list[str]) -> Iterator[tuple[str, Callable[[], str]]]:
+    """The name of each check, and a function that returns what it finds. The largest come first."""
     # As the library is compiled: files of one folder of the top go together.
     groups: dict[str, list[str]] = defaultdict(list)
     for path in files:
@@ -70,19 +95,18 @@ def checks(root: Path, build: Path, tools: Path, files: list[str]) -> Iterator[t
             depth = 2 if path.startswith("tests/") else 1
             library = ONE_OF_TWO.match(path)
             groups[library[0] if library else "/".join(path.split("/")[:depth])].append(path)
-    for folder, paths in sorted(groups.items()):
-        yield f"clang-tidy, {folder}", tidy(root, build, tools, sorted(paths))
+    for folder, paths in sorted(groups.items(), key=lambda group: -len(group[1])):
+        yield f"clang-tidy, {folder}", partial(tidy, root, build, tools, sorted(paths))
     python = [path for path in files if path.endswith(".py")]
+    read = "".join([*python, *((root / path).read_text(encoding="utf-8") for path in project_files(root, ending=".py"))])
     if python:
-        status, said = run(tools / "ruff", "check", "--no-cache", "--line-length", LINE_LENGTH, *python,
-                           folder=root)
-        yield "ruff", said if status else ""
+        yield "ruff", partial(findings, root, "ruff" + read, tools / "ruff", "check", "--no-cache", "--line-length",
+                              LINE_LENGTH, *python)
     sources = [path for path in python if not path.endswith("_test.py") and path not in FIXTURES]
     if sources:
         # Benches start servers by the helpers of tests, which need no type annotations.
-        status, said = run(tools / "mypy", "--strict", "--explicit-package-bases", "--cache-dir=/dev/null",
-                           "--follow-imports=silent", "--untyped-calls-exclude=tests", *sources, folder=root)
-        yield "mypy", said if status else ""
+        yield "mypy", partial(findings, root, "mypy" + read, tools / "mypy", "--strict", "--explicit-package-bases",
+                              "--cache-dir=/dev/null", "--follow-imports=silent", "--untyped-calls-exclude=tests", *sources)
 
 
 def main() -> int:
@@ -91,14 +115,14 @@ def main() -> int:
     if files is None or not all((tools / name).exists() for name in ("clang-tidy", "ruff", "mypy")):
         print("1..0 # skip needs the history, clang-tidy, ruff and mypy")
         return 0
-    number = 0
-    for name, found in checks(root, build, tools, files):
-        number += 1
-        print("ok" if not found else "not ok", number, "-", name)
-        for line in found.splitlines():
-            print("#", line)
-        sys.stdout.flush()
-    print(f"1..{number}")
+    names, functions = zip(*checks(root, build, tools, files), strict=True)
+    print(f"1..{len(names)}")
+    with ThreadPoolExecutor(int(os.environ.get("PIPIT_JOBS", "1"))) as threads:
+        for number, found in enumerate(threads.map(lambda function: function(), functions)):
+            print("ok" if not found else "not ok", number + 1, "-", names[number])
+            for line in found.splitlines():
+                print("#", line)
+            sys.stdout.flush()
     return 0
 
 

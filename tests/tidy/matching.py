@@ -1,22 +1,22 @@
 #!/usr/bin/env python3
-"""Prints the arguments, one in each line, by which `meson test` runs the tests whose name or file matches a pattern.
+"""Finds the tests whose name or file matches a pattern.
 
-    matching.py BUILD_FOLDER PATTERN [SUITE...]
+    python3 -m tests.tidy.matching BUILD_FOLDER PATTERN
+
+prints what they need beyond the build of `./dev test`: "nothing", "programs" such as browsers and other servers, or
+"release", an optimised build. It prints "unknown" if no test of this folder matches.
 
 The pattern is any part of a name or path, in upper or lower case, and may have the wildcards * and ?. The files of a
-test are those below tests/ in its command, and the sources of its executable. With suites it fails if a matching test
-is in none of them.
+test are those below tests/ in its command, and the sources of its executable.
 """
-import json
 import os
 import re
 import sys
 from collections.abc import Iterator
 from fnmatch import fnmatchcase
 from pathlib import Path
-from typing import Any
 
-Entry = dict[str, Any]  # of meson's introspection
+from tests.tidy.tiers import COMPILING, LANDING, WEIGHING, Entry, introspect, suites_of
 
 
 def sources(target: Entry) -> Iterator[str]:
@@ -40,24 +40,19 @@ def matching(tests: list[Entry], targets: list[Entry], root: Path, pattern: str)
     return sorted(set(names))
 
 
-def main() -> int:
-    build, pattern, *suites = sys.argv[1:]
-    tests, targets = (json.loads(Path(build, f"meson-info/intro-{name}.json").read_text())
-                      for name in ("tests", "targets"))
-    names = matching(tests, targets, Path(__file__).resolve().parents[2], pattern)
-    if not names:
-        print(f"No test has {pattern!r} in its name or in the path of its files. "
-              f"`meson test -C {build} --list` prints all names.", file=sys.stderr)
-        return 1
-    if suites and any(test["name"] in names and {each.partition(":")[2] for each in test["suite"]}.isdisjoint(suites)
-                      for test in tests):
-        return 1
-    # If the tests need no target, meson would build all of them.
-    if not any(test["depends"] for test in tests if test["name"] in names):
-        print("--no-rebuild")
-    print("\n".join(names))
-    return 0
+def tests_matching(build: Path, patterns: list[str]) -> list[Entry]:
+    tests, targets = introspect(build, "tests"), introspect(build, "targets")
+    names = {name for pattern in patterns for name in matching(tests, targets, Path(__file__).resolve().parents[2], pattern)}
+    return [test for test in tests if test["name"] in names]
+
+
+def needs(tests: list[Entry]) -> str:
+    if not tests:
+        return "unknown"
+    if all(LANDING["quick"].wants(suites_of(test)) for test in tests):
+        return "nothing"
+    return "release" if any(suites_of(test) & (WEIGHING | COMPILING) for test in tests) else "programs"
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    print(needs(tests_matching(Path(sys.argv[1]), sys.argv[2:])))

@@ -4,7 +4,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from matching import matching
+from tests.tidy.matching import matching, needs
 
 ROOT = Path("/src/pipit")
 
@@ -38,6 +38,11 @@ class Matching(unittest.TestCase):
     def test_programs_folders_and_benches_do_not_match(self):
         for pattern in ("python", "pipit", "plain", "under load"):
             self.assertEqual(self.found(pattern), [], pattern)
+
+    def test_only_tests_that_weigh_or_compile_need_a_release(self):
+        for suites, needed in {"": "unknown", "unit quick": "nothing", "unit mqtt": "programs", "mqtt torture": "release",
+                               "install": "release"}.items():
+            self.assertEqual(needs([entry(suite, suite=f"pipit:{suite}") for suite in suites.split()]), needed)
 
 
 if __name__ == "__main__":

@@ -1,15 +1,14 @@
 # The tree keeps to its floors, and the test that says so finds what is planted.
-test('floors', python, args: [files('floors.py'), meson.project_source_root()], suite: ['fast', 'quick'])
-test('floors finds faults', python, args: files('floors_test.py'),
-  env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'fast')
-test('progress follows a run', python, args: files('progress_test.py'),
-  env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'fast')
-test('tally counts', python, args: files('tally_test.py'),
-  env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'fast')
-test('matching finds tests', python, args: files('matching_test.py'),
-  env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'fast')
+test('floors', python, args: [files('floors.py'), meson.project_source_root()], env: python_env, suite: ['fast', 'quick'])
+foreach name, file : {'floors finds faults': 'floors', 'progress follows a run': 'progress', 'tally counts': 'tally',
+                      'matching finds tests': 'matching', 'the runner judges tests': 'run_tests',
+                      'checks read no leftovers': 'project_files'}
+  test(name, python, args: files(file + '_test.py'), env: python_env, suite: 'fast')
+endforeach
 if not sanitized
-  test('lint', python, suite: 'tidy', protocol: 'tap', timeout: 600, priority: 1,
+  test('tiers', python, args: [files('tiers_test.py'), meson.project_build_root()], env: python_env, suite: 'fast',
+    protocol: 'tap')
+  test('lint', python, suite: 'tidy', protocol: 'tap', timeout: 600, priority: 1, env: python_env,
     args: [files('lint.py'), meson.project_source_root(), meson.project_build_root(),
            meson.project_source_root() / 'build/linters/bin'])
 endif
@@ -25,9 +24,9 @@ endif
 clang = find_program('clang++', required: false)
 if clang.found() and not sanitized and tls_found and wslay.found()
   test('includes finds faults', python, args: [files('includes_test.py'), clang.full_path()],
-    env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'tidy')
+    env: python_env, suite: ['tidy', 'deep'])
   foreach folders : [['jetstream'], ['protocol', 'transport', 'server']]
-    test('includes of ' + ', '.join(folders), python, suite: 'tidy', timeout: 600, priority: 1,
+    test('includes of ' + ', '.join(folders), python, suite: ['tidy', 'deep'], timeout: 600, priority: 1, env: python_env,
       args: [files('includes.py'), meson.project_source_root(), meson.project_build_root(),
              clang.full_path(), folders])
   endforeach

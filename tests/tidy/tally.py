@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Adds up what meson's test logs say, repeats what failures said and ends with "N passed, N failed".
+"""Adds up the logs of run_step.py: prints where the time went, repeats what failures said, and ends with
+"N passed, N failed".
 
     tally.py [BROKEN_STEP...] -- TESTLOG...
 
@@ -10,6 +11,7 @@ without saying where count as a failure each: nothing that did not run can pass.
 import json
 import re
 import sys
+from collections import Counter
 from pathlib import Path
 
 DOCTEST = re.compile(r"test cases:\s*(\d+)\s*\|\s*(\d+) passed\s*\|\s*(\d+) failed")
@@ -19,6 +21,7 @@ TAP_PLAN = re.compile(r"^1\.\.\d+", re.MULTILINE)
 TAP_FAILURE = re.compile(r"^not ok\b.*(?:\n(?:#|[ \t]).*)*", re.IGNORECASE | re.MULTILINE)
 TAP_PLAN_OR_PASS = re.compile(r"^(?:1\.\.\d|ok\b).*", re.IGNORECASE | re.MULTILINE)
 TAIL_LINES = 40
+DEAREST = 20
 
 
 def count(test):
@@ -80,15 +83,36 @@ def tally(broken, logs):
             counts = count(test)
             passed, failed, skipped = (a + b for a, b in zip((passed, failed, skipped), counts))
             if counts[1]:
-                what.append(f"{log.parts[-3]}: {test['name']}: {counts[1]} failed")
+                what.append(f"{log.stem}: {test['name']}: {counts[1]} failed")
                 what += ["    " + line for line in last_words(test)]
     return passed, failed, skipped, what
 
 
+def time_table(logs):
+    """Lines with the seconds of the tests that took most CPU time, and of each step."""
+    logs = [log for log in logs if log.is_file() and log.with_suffix(".times").is_file()]
+    tests = [json.loads(line) for log in logs for line in log.read_text().splitlines()]
+    if len(tests) > DEAREST:
+        yield "  wall    CPU  the dearest tests, in seconds"
+        for test in sorted(tests, key=lambda test: -test["cpu"])[:DEAREST]:
+            yield f"{test['duration']:6.0f} {test['cpu']:6.0f}  {test['name']}"
+        yield ""
+    columns = ["build wall", "build cpu", "hits", "misses", "tests wall", "tests cpu", "idle"]
+    rows = {log.stem: Counter(json.loads(log.with_suffix(".times").read_text())) for log in logs}
+    for row in rows.values():
+        row["idle"] = max(row["cores"] * (row["build wall"] + row["tests wall"]) - row["build cpu"] - row["tests cpu"], 0)
+    if len(rows) > 1:
+        rows["sum"] = sum(rows.values(), Counter())
+    yield f"{'step':14}" + "".join(f"{name:>11}" for name in columns) + "   (seconds; hits and misses of ccache)"
+    for step, row in rows.items():
+        yield f"{step:14}" + "".join(f"{row[name]:11.0f}" for name in columns)
+
+
 def main(arguments):
     split = arguments.index("--")
-    passed, failed, skipped, what = tally(arguments[:split], [Path(log) for log in arguments[split + 1:]])
-    print()
+    logs = [Path(log) for log in arguments[split + 1:]]
+    passed, failed, skipped, what = tally(arguments[:split], logs)
+    print("", *time_table(logs), "", sep="\n")
     for line in what:
         print(line)
     if skipped:

@@ -1,7 +1,9 @@
 # What an ack promises, with the binary as a process. `./dev torture` does more of it.
 torture_env = {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECODE': '1'}
-test('torture, 200 kills', python, args: [files('kill_test.py'), pipit, '--cycles', '200'],
-  env: torture_env, suite: 'torture', protocol: 'tap', timeout: 400)
+foreach kills, tier : {'40': [], '200': ['deep']}
+  test(f'torture, @kills@ kills', python, args: [files('kill_test.py'), pipit, '--cycles', kills],
+    env: torture_env, suite: ['torture'] + tier, protocol: 'tap', timeout: 400)
+endforeach
 test('torture, start after a kill', python, args: [files('startup_test.py'), pipit],
   env: torture_env, suite: 'torture', protocol: 'tap', timeout: 200)
 
@@ -34,6 +36,9 @@ if not sanitized
   test('torture, an odd machine', python,
     args: [files('odd_machine_test.py'), pipit, machine], env: torture_env,
     suite: 'torture', protocol: 'tap', timeout: 120)
+  test('torture, a start within limits', python,
+    args: [files('start_limits_test.py'), pipit, machine], env: torture_env,
+    suite: 'torture', protocol: 'tap', timeout: 120)
   test('torture, a clock that is set', python,
     args: [files('clock_step_test.py'), pipit, machine], env: torture_env,
     suite: 'torture', protocol: 'tap', timeout: 120)
@@ -49,11 +54,11 @@ if not sanitized
   shared_module('late_threads', 'late_threads.c', name_prefix: '',
     dependencies: [dependency('dl'), threads], override_options: ['c_std=gnu11'])
 endif
-if get_option('jetstream')
-  test('torture, a bad line to the hub', python, args: [files('bad_line_test.py'), pipit, '60'], env: torture_env,
-    suite: ['torture', 'genuine'], protocol: 'tap', timeout: 500)
-endif
-if get_option('jetstream') and get_option('mqtt').allowed()
-  test('torture, a bad line to a cluster', python, args: [files('bad_cluster_test.py'), pipit, '60'], env: torture_env,
-    suite: ['torture', 'genuine'], protocol: 'tap', timeout: 600)
-endif
+foreach seconds, tier : get_option('jetstream') ? {'15': [], '60': ['deep']} : {}
+  test(f'torture, a bad line to the hub for @seconds@ s', python, args: [files('bad_line_test.py'), pipit, seconds],
+    env: torture_env, suite: ['torture', 'genuine'] + tier, protocol: 'tap', timeout: 500)
+  if get_option('mqtt').allowed()
+    test(f'torture, a bad line to a cluster for @seconds@ s', python, args: [files('bad_cluster_test.py'), pipit, seconds],
+      env: torture_env, suite: ['torture', 'genuine'] + tier, protocol: 'tap', timeout: 600)
+  endif
+endforeach

@@ -6,14 +6,14 @@ conformance = [files('conformance.py'), '--fast']
 if zlib.found()
   foreach lane : sanitized ? [[]] : [[], ['--wslay']]
     test(' '.join(['websocket conformance'] + lane), find_program('python3'), args: [conformance, ws_echo, lane],
-      env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'websocket', protocol: 'tap', timeout: 120)
+      env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: lane == [] ? 'websocket' : ['websocket', 'deep'], protocol: 'tap', timeout: 120)
   endforeach
   if find_program('node', required: false).found()
     # Is the driver itself right? A server known to be has to pass.
     test('websocket conformance of npm ws', find_program('python3'),
       args: [conformance, '--late-utf8', 'node', files('ws_echo.mjs')],
       # Without the pauses of `./dev races`, with which Node compresses for ten minutes.
-      env: {'PYTHONDONTWRITEBYTECODE': '1', 'LD_PRELOAD': ''}, suite: 'interop', protocol: 'tap', timeout: 120)
+      env: {'PYTHONDONTWRITEBYTECODE': '1', 'LD_PRELOAD': ''}, suite: ['interop', 'deep'], protocol: 'tap', timeout: 120)
   endif
 endif
 
@@ -31,7 +31,7 @@ if zlib.found() and not sanitized
       args: [files('before_login_test.py'), server_binary],
       env: {'PYTHONPATH': meson.project_source_root() + ':' + meson.current_source_dir(),
             'PYTHONDONTWRITEBYTECODE': '1'},
-      suite: ['process', 'websocket'], protocol: 'tap', timeout: 180)
+      suite: ['process', 'websocket'] + (how == '' ? [] : ['deep']), protocol: 'tap', timeout: 180)
   endforeach
 endif
 

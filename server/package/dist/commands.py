@@ -1,10 +1,13 @@
 """Runs the programs of a build, and prints each command as `./dev` does."""
+import os
 import shlex
 import subprocess
 import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
+# For ninja: as many compilers as `./dev` has found memory for.
+JOBS = ["-j", os.environ["PIPIT_JOBS"]] if "PIPIT_JOBS" in os.environ else []
 
 
 def _announce(command: tuple[str | Path, ...]) -> list[str]:

@@ -29,15 +29,16 @@ def mirrors() -> dict[str, str]:
 
 
 @cache
-def _apt_get(architecture: str) -> list[str]:
+def _apt_get(architecture: str, suite: str = "") -> list[str]:
     """An apt-get with current lists that believes that nothing is installed. "source" is an architecture, too."""
-    state = FOLDER / architecture
+    state = FOLDER / suite / architecture
+    suites = {suite: next(iter(mirrors().values()))} if suite else mirrors()
     for name in "lists/partial", "cache/archives/partial", "empty":
         (state / name).mkdir(parents=True, exist_ok=True)
     (state / "status").touch()
     kind = "deb-src" if architecture == "source" else "deb"
-    (state / "sources.list").write_text("".join(f"{kind} [signed-by={KEYRING}] {address} {suite} main\n"
-                                                for suite, address in mirrors().items()))
+    (state / "sources.list").write_text("".join(f"{kind} [signed-by={KEYRING}] {address} {name} main\n"
+                                                for name, address in suites.items()))
     settings = {"Dir::State::lists": state / "lists", "Dir::State::status": state / "status",
                 "Dir::Cache": state / "cache", "Dir::Cache::pkgcache": "pkgcache.bin",
                 "Dir::Etc::sourcelist": state / "sources.list", "Dir::Etc::sourceparts": state / "empty",
@@ -70,14 +71,14 @@ def unpack(architecture: str, packages: Iterable[str], root: Path) -> None:
             link.symlink_to(root / target.relative_to("/"))
 
 
-def source(package: str) -> Path:
-    """A folder with the source of a package as its authors released it. It is fetched once."""
-    folder = FOLDER / "unpacked" / package
+def source(package: str, suite: str = "") -> Path:
+    """A folder with the source of a package as its authors released it. It is fetched once. `suite`: of another release."""
+    folder = FOLDER / suite / "unpacked" / package
     if not folder.exists():
         downloads = folder.with_name(package + ".downloads")
         shutil.rmtree(downloads, ignore_errors=True)
         (downloads / "source").mkdir(parents=True)
-        run(*_apt_get("source"), "source", "--only-source", "--tar-only", "--download-only", package, cwd=downloads)
+        run(*_apt_get("source", suite), "source", "--only-source", "--tar-only", "--download-only", package, cwd=downloads)
         [archive] = (path for path in downloads.glob("*.orig.tar.*") if path.suffix != ".asc")
         run("tar", "--extract", "--no-same-owner", "--strip-components=1", "--file", archive, cwd=downloads / "source")
         (downloads / "source").rename(folder)

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-from server.package.dist.commands import ROOT, run
+from server.package.dist.commands import JOBS, ROOT, run
 
 UNITY = ("-Dunity=on", "-Dunity_size=100", "-Db_pch=false", "-Dbenchmarks=false")
 
@@ -82,4 +82,4 @@ endian = 'little'
         run(self.meson, "setup", self.build, ROOT, "--cross-file", cross_file, *UNITY, *options, cwd=self.folder)
 
     def compile(self, *targets: str) -> None:
-        run("ninja", "-C", self.build, "-k", "0", *targets)
+        run("ninja", "-C", self.build, *JOBS, "-k", "0", *targets)

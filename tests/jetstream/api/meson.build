@@ -2,11 +2,11 @@
 api_test_env = {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECODE': '1'}
 edge_cases = files('edge_cases_test.py')
 test('JetStream edge cases, genuine', python, args: [edge_cases, 'genuine'], env: api_test_env,
-  suite: 'genuine', protocol: 'tap', timeout: 180)
+  suite: ['genuine', 'deep'], protocol: 'tap', timeout: 180)
 foreach reactors : ['1', '4']
   test('JetStream edge cases, reactors @0@'.format(reactors), python,
     args: [edge_cases, pipit, '--reactors', reactors], env: api_test_env,
-    suite: reactors == '1' ? 'jetstream' : ['jetstream', 'threads'], protocol: 'tap', timeout: 180)
+    suite: ['jetstream', reactors == '1' ? 'deep' : 'threads'], protocol: 'tap', timeout: 180)
 endforeach
 if not sanitized
   test('JetStream edge cases, through imports', python, args: [edge_cases, pipit, '--reactors', '2', '--imported'],

@@ -1,0 +1,96 @@
+"""Runs tests that meson has defined, several at once, and measures the CPU time of each. `meson test` can neither
+measure that, nor give a busy test more room than one that waits.
+"""
+import os
+import re
+import signal
+import subprocess
+import tempfile
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from contextlib import suppress
+from pathlib import Path
+
+from tests.tidy.tally import TAP_POINT
+from tests.tidy.tiers import COMPILING, WEIGHING, Entry, suites_of
+
+SLOTS_PER_CORE = 3  # most tests wait for much of their time
+BUSY = {"unit", "quick", "sim", "interop", *WEIGHING}
+TIMEOUT_FACTOR = 8  # limits only end what hangs: a sanitizer or a busy machine may take its time
+EXIT_SKIPPED = 77
+
+
+def slots_of(test: Entry) -> int:
+    suites = suites_of(test)
+    return SLOTS_PER_CORE if suites & COMPILING else 2 if suites & BUSY else 1
+
+
+def result_of(status: int, protocol: str, output: str) -> str:
+    if status != 0:
+        return "SKIP" if status == EXIT_SKIPPED else "FAIL"
+    if protocol != "tap":
+        return "OK"
+    points = TAP_POINT.findall(output)
+    plan = re.search(r"^1\.\.(\d+)", output, re.MULTILINE)
+    is_whole = int(plan[1]) == len(points) if plan else bool(points)
+    if not is_whole or re.search(r"^Bail out!", output, re.MULTILINE) or any(bad for bad, _ in points):
+        return "FAIL"
+    return "SKIP" if all(directive for _, directive in points) else "OK"
+
+
+def end_group(pid: int) -> None:
+    with suppress(ProcessLookupError, PermissionError):
+        os.killpg(pid, signal.SIGKILL)
+
+
+class Runner:
+    """Each test runs in a process group of its own, which ends with it."""
+
+    def __init__(self, build: Path, cores: int) -> None:
+        self.build = build
+        self.slots = SLOTS_PER_CORE * cores
+        self._groups: set[int] = set()
+
+    def _run_one(self, test: Entry) -> Entry:
+        # glibc then fills allocated and freed memory with a pattern.
+        environment = {"MALLOC_PERTURB_": "165", **os.environ, **test["env"]}
+        began, limit = time.monotonic(), test["timeout"] * TIMEOUT_FACTOR
+        with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as err:
+            process = subprocess.Popen(test["cmd"], cwd=test["workdir"] or self.build, env=environment,
+                                       stdin=subprocess.DEVNULL, stdout=out, stderr=err, start_new_session=True)
+            self._groups.add(process.pid)
+            alarm = threading.Timer(limit, end_group, [process.pid])
+            alarm.start()
+            _, status, usage = os.wait4(process.pid, 0)
+            process.returncode = os.waitstatus_to_exitcode(status)
+            alarm.cancel()
+            end_group(process.pid)
+            self._groups.discard(process.pid)
+            out.seek(0)
+            err.seek(0)
+            stdout, stderr = (file.read().decode(errors="replace") for file in (out, err))
+        duration = time.monotonic() - began
+        if process.returncode not in (0, EXIT_SKIPPED):
+            stderr += f"\nexit status {process.returncode}\n"
+        result = "TIMEOUT" if duration >= limit else result_of(process.returncode, test["protocol"], stdout)
+        return {"name": test["name"], "result": result, "duration": duration, "cpu": usage.ru_utime + usage.ru_stime,
+                "stdout": stdout, "stderr": stderr}
+
+    def run(self, tests: list[Entry]) -> Iterator[Entry]:
+        """Starts the tests in their order, and yields their results as they end."""
+        ahead = tests[::-1]
+        running: dict[Future[Entry], int] = {}
+        with ThreadPoolExecutor(self.slots) as threads:
+            try:
+                while ahead or running:
+                    while ahead and sum(running.values()) + slots_of(ahead[-1]) <= self.slots:
+                        test = ahead.pop()
+                        running[threads.submit(self._run_one, test)] = slots_of(test)
+                    for ended in wait(running, return_when=FIRST_COMPLETED).done:
+                        del running[ended]
+                        yield ended.result()
+            finally:
+                for pid in list(self._groups):
+                    end_group(pid)
