@@ -300,7 +300,6 @@ void change_files(const ProcessOptions& was, const ProcessOptions& now, LogFile&
       log.write(LogLevel::error, written.error().text);
 }
 
-// Runs until a signal ends it.
 // The text of an error of the start, with the limit of the system that has caused it.
 std::string with_limit(const Error& error) {
   if (error.sys_errno == EMFILE)
@@ -311,6 +310,7 @@ std::string with_limit(const Error& error) {
   return error.text;
 }
 
+// Runs until a signal ends it.
 int serve(Options options, ProcessOptions process, const Flags& flags,
           const std::vector<std::string>& notices, const std::string& program,
           int64_t health_minute_ns, uint64_t inherited_limit) {

@@ -52,6 +52,7 @@ if not only_threads
     'jobs_outage_test.cc',
     'js_clock_test.cc',
     'message_ttl_test.cc',
+    'origin_test.cc',
     'pace_test.cc',
     'filter_index_test.cc',
     'pattern_search_test.cc',

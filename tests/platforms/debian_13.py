@@ -54,7 +54,7 @@ def make_system() -> None:
 def add_reader() -> None:
     shutil.copy("/etc/hosts", SYSTEM / "etc")
     shutil.copy("/etc/ssl/certs/ca-certificates.crt", SYSTEM / AUTHORITIES[1:])
-    (SYSTEM / "etc/sudoers.d/reader").write_text("reader ALL=(ALL) NOPASSWD: ALL\n")
+    (SYSTEM / "etc/sudoers.d/reader").write_text("Defaults !use_pty\nreader ALL=(ALL) NOPASSWD: ALL\n")
     run("chroot", SYSTEM, "useradd", "--create-home", "reader")
 
 
@@ -97,7 +97,7 @@ def follow_the_readme() -> None:
     blocks = pages(ROOT)["README.md"].blocks
     start, demo, test = (line.partition("#")[0] for line in blocks[0].text.splitlines())
     (TREE_HERE / "hello.cc").write_text(blocks[1].text)
-    hello = blocks[2].text + '\ntest "$(./hello)" = "hello.world: from inside"'
+    hello = " && ".join([*blocks[2].text.splitlines()[:-1], 'test "$(./hello)" = "hello.world: from inside"'])
     with serving(start, "Server is ready", OWN_NETWORK):
         pass
     with serving(demo, "Ctrl-C ends all examples"):

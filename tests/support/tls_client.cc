@@ -196,11 +196,15 @@ std::string TlsClient::suite() const { return SSL_get_cipher_name(ssl_); }
 std::string TlsClient::version() const { return SSL_get_version(ssl_); }
 std::string TlsClient::group() const {
   EVP_PKEY* key = nullptr;
-  if (SSL_get_peer_tmp_key(ssl_, &key) != 1) return "";
+  if (SSL_get_peer_tmp_key(ssl_, &key) != 1) {  // the server of a hybrid group sends no key
+    const char* const name =
+        SSL_group_to_name(ssl_, static_cast<int>(SSL_get_negotiated_group(ssl_)));
+    return name != nullptr ? name : "";
+  }
   char name[80] = "";
   size_t size = 0;
   if (EVP_PKEY_get_group_name(key, name, sizeof name, &size) != 1)
-    std::snprintf(name, sizeof name, "%s", EVP_PKEY_get0_type_name(key));
+    std::snprintf(name, sizeof name, "%s", OBJ_nid2sn(EVP_PKEY_get_id(key)));
   EVP_PKEY_free(key);
   return name;
 }

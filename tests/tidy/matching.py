@@ -43,7 +43,7 @@ def matching(tests: list[Entry], targets: list[Entry], root: Path, pattern: str)
 def tests_matching(build: Path, patterns: list[str]) -> list[Entry]:
     tests, targets = introspect(build, "tests"), introspect(build, "targets")
     names = {name for pattern in patterns for name in matching(tests, targets, Path(__file__).resolve().parents[2], pattern)}
-    return [test for test in tests if test["name"] in names]
+    return [test for test in tests if test["name"] in names and "release" not in suites_of(test)]
 
 
 def needs(tests: list[Entry]) -> str:

@@ -17,7 +17,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PLAIN = Path(sys.argv[1]).resolve()
 ASAN = PLAIN.with_name("asan")
 FOLDERS = {"quick": ASAN, "asan": ASAN}
-# These start tests by the names of their files: for other systems, or as root.
+# These start tests by the names of their files: for other systems, as root, or at sizes that take hours.
 STARTERS = ("dev", "tests/platforms/targets.py", "tests/platforms/windows_broker.py", "tests/windows/meson.build",
             "tests/jetstream/store/meson.build")
 
@@ -41,6 +41,7 @@ def each_file_of_tests_is_run():
     paths = [word for test in run_by(LANDING | DEEP) for word in test["cmd"]]
     paths += [path for target in introspect(PLAIN, "targets") for path in sources(target)]
     used = {os.path.relpath(path, ROOT) for path in paths if os.path.isabs(path)}
+    used.add("tests/mqtt/stepwise_test.py")  # by paho_test.py
     named = "".join((ROOT / name).read_text() for name in STARTERS)
     files = project_files(ROOT, "tests/", ("_test.py", ".test.mjs", "_test.cc", "_test.c"))
     equal([name for name in files if name not in used and Path(name).name not in named
