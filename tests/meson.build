@@ -24,6 +24,10 @@ if windows
   subdir('windows')
   subdir_done()
 endif
+subdir('broker')
+# In the following folders, `pipit` is the broker for tests.
+shipped_pipit = pipit
+pipit = test_broker
 subdir('transport')
 subdir('server')
 subdir('portable')
@@ -40,13 +44,15 @@ subdir('admission')
 subdir('rooms')
 subdir('golden')
 subdir('torture')
-subdir('memory')
 subdir('abuse')
 subdir('tidy')
 subdir('platforms')
 subdir('examples')
 subdir('released')
 subdir('interop')
-subdir('parts')
 subdir('docs')
 subdir('fuzz')
+pipit = shipped_pipit
+# These weigh the shipped broker. What stalled clients hold depends on the usual write_deadline.
+subdir('memory')
+subdir('parts')

@@ -13,6 +13,7 @@
 #include "server/config/config_cluster.h"
 #include "server/config/config_origins.h"
 #include "server/config/own_routes.h"
+#include "server/process/adjust_options.h"
 #include "server/threads/mailbox.h"
 
 namespace pipit {
@@ -437,6 +438,7 @@ The flags of nats-server for clusters and profiles only cause a warning. Routes 
 
 void apply_flags(const Flags& flags, Options& options, ProcessOptions& process) {
   for (const auto& apply : flags.overrides) apply(options, process);
+  adjust_options(options);
   if (options.origins == nullptr) return;
   // No other thread has them yet.
   std::const_pointer_cast<ConfigOrigins>(options.origins)

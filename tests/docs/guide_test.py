@@ -18,7 +18,7 @@ from pathlib import Path
 from tests.docs.markdown import pages
 from tests.docs.operating_test import INTEROP, listens, run
 from tests.docs.sandbox import ROOT, run_inside
-from tests.support.server_process import PATIENCE_S, check, equal, tap, wait_until, with_long_limits
+from tests.support.server_process import PATIENCE_S, check, equal, tap, wait_until
 
 GUIDE = pages(ROOT)["docs/GUIDE.md"]
 SITE = "https://localhost:8443"
@@ -67,7 +67,7 @@ def follow(heading):
     def case():
         for block in (block for block in GUIDE.blocks if block.heading == heading):
             if block.path:
-                Path(block.path).write_text(with_long_limits(block.text) if block.language == "conf" else block.text)
+                Path(block.path).write_text(block.text)
             elif block.language == "console":
                 for command, output in re.findall(r"^\$ (.*)\n((?:(?!\$ ).*\n)*)", block.text, re.MULTILINE):
                     equal((command, type_in(command)), (command, output))

@@ -1,6 +1,6 @@
 # A broker with short minutes: what has to last for five of them takes two seconds.
 if not sanitized
-  short_minutes = executable('pipit_short_minutes', 'short_minute.cc',
+  short_minutes = executable('pipit_short_minutes', 'short_minute.cc', long_limits,
     include_directories: build_root, dependencies: server, override_options: light)
   test('reasons of health', python, args: [files('health_test.py'), short_minutes], env: python_env,
     suite: 'process', protocol: 'tap', timeout: 120)

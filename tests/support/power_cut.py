@@ -12,10 +12,9 @@ import random
 import struct
 import subprocess
 from collections.abc import Iterator
-from pathlib import Path
 from typing import IO
 
-from tests.support.server_process import ServerProcess, check
+from tests.support.server_process import ServerProcess, build_folder, check
 
 LONGEST_LINGER_US = 5000
 
@@ -28,7 +27,7 @@ class PowerCutServer(ServerProcess):
     """
 
     def __init__(self, binary: str, config: str, seed: int, free_bytes: int = 16 << 20) -> None:
-        self._tools = Path(binary).resolve().parent / "tests/sim"
+        self._tools = build_folder(binary) / "tests/sim"
         self._store = "js/jetstream/pipit"
         self._dice = random.Random(seed)
         library = self._tools / "disk_journal.so"

@@ -4,8 +4,10 @@ for, until a deadline that is an error.
 """
 import base64
 import fcntl
+import functools
 import http.client
 import json
+import mmap
 import os
 import re
 import selectors
@@ -25,7 +27,8 @@ PATIENCE_S = int(os.environ.get("PATIENCE_S", "60"))
 MEMORY_LIMIT = os.environ.get("TEST_MEMORY_LIMIT")
 # Seconds for a login and a TLS handshake. The servers' own 2 s are too short on a busy machine; their PINGs take minutes.
 LOGIN_LIMIT_S = 20
-_keeps_usual_limits = False
+# In the environment, it switches off the longer defaults of the broker for tests: tests/broker/long_limits.cc.
+USUAL_LIMITS = "PIPIT_USUAL_LIMITS"
 
 
 class Missing(AssertionError):
@@ -45,6 +48,11 @@ def genuine_version():
     """As in 2.9.10."""
     told = subprocess.run([genuine_server(), "-v"], capture_output=True, text=True, check=True).stdout
     return told.strip().rpartition("v")[2]
+
+
+def build_folder(binary):
+    """The build folder of a program, which may lie deeper in it."""
+    return next(folder for folder in Path(binary).resolve().parents if (folder / "build.ninja").exists())
 
 
 def beside_genuine(pipit, minor):
@@ -125,13 +133,24 @@ def wait_until(probe):
 
 def keep_usual_limits():
     """For a file that tests the default timeouts, or compares the texts of configurations."""
-    global _keeps_usual_limits
-    _keeps_usual_limits = True
+    os.environ[USUAL_LIMITS] = "yes"
+
+
+@functools.cache
+def has_long_limits(binary):
+    """True for a broker for tests. Only such a program contains the name of the variable."""
+    path = shutil.which(binary)
+    if not path:
+        return False
+    with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
+        return content.find(USUAL_LIMITS.encode()) >= 0
 
 
 def with_long_limits(config):
-    """Gives the top-level blocks `authorization` and `tls` a long timeout, unless the configuration names any timeout."""
-    if _keeps_usual_limits or re.search(r"timeout|include|^\s*\{", config):
+    """For nats-server and the shipped Pipit: gives the top-level blocks `authorization` and `tls` a long timeout, unless
+    the configuration names any timeout.
+    """
+    if USUAL_LIMITS in os.environ or re.search(r"timeout|include|^\s*\{", config):
         return config
 
     def lengthened(block):
@@ -160,7 +179,8 @@ class ServerProcess:
             command = [program, *map(str, args)]
             if config is not None:
                 self.config = self.folder / "server.conf"
-                self.config.write_text(with_long_limits(config).replace("@DIR@", str(self.folder)))
+                written = config if has_long_limits(self.binary) else with_long_limits(config)
+                self.config.write_text(written.replace("@DIR@", str(self.folder)))
                 command += ["-c", str(self.config)]
                 is_pipit = Path(binary).name.startswith("pipit") and command[1].startswith("-")
                 if MEMORY_LIMIT and is_pipit and not any("memory_limit" in text for text in (config, *command[1:-1])):

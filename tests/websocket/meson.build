@@ -20,7 +20,7 @@ endif
 # Plain frames take wslay's lane, too.
 websocket_servers = {'': pipit}
 if not sanitized
-  websocket_servers += {' by wslay': executable('pipit_wslay', '../../server/process/pipit_main.cc', 'wslay_lane.cc',
+  websocket_servers += {' by wslay': executable('pipit_wslay', '../../server/process/pipit_main.cc', 'wslay_lane.cc', long_limits,
     include_directories: build_root, dependencies: server, override_options: light)}
 endif
 
