@@ -73,7 +73,7 @@ class Bucket:
     def watch(self, filters: int) -> float:
         """From the request for a watch to its last value."""
         def work(number: int) -> None:
-            self.client.subscribe(f"watch.{filters}.{number}", 9)
+            self.client.subscribe(f"watch.{filters}.{number}", 9, wait=False)
             self.create(filters, deliver_subject=f"watch.{filters}.{number}", deliver_policy="last_per_subject")
             for _ in range(filters):
                 self.client.next()

@@ -20,9 +20,10 @@ from pathlib import Path
 
 from server.package.image import build
 from tests.docs.markdown import pages
-from tests.jetstream.api.backup_test import api, fetch, fill, seen
+from tests.jetstream.api.backup_test import fetch, fill, seen
 from tests.jetstream.api.import_test import digest, names, progress, saved_progress
 from tests.jetstream.api.usual_streams import make_streams
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import (
     PATIENCE_S,

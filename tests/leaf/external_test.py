@@ -25,6 +25,7 @@ from tests.leaf.joined import (
     meet,
     spoke_config,
 )
+from tests.support.jetstream_client import api
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, Skipped, attempts, equal, genuine_server, tap, wait_until
@@ -33,12 +34,6 @@ JETSTREAM = 'jetstream { store_dir: "@DIR@/js", domain: DOMAIN, max_mem: 16M, ma
 JETSTREAM_HUB = HUB.replace("APP {", "APP { jetstream: enabled,") + JETSTREAM.replace("DOMAIN", "hub")
 COUNT = 200
 AT_ONCE = 200  # questions
-
-
-def api(client, request, body=None, prefix="$JS.API"):
-    told = json.loads(client.request(f"{prefix}.{request}", json.dumps(body).encode() if body else b"").data)
-    equal(told.get("error"), None)
-    return told
 
 
 def add_stream(client, name, **config):

@@ -8,8 +8,9 @@ are Pipit, and the line is frozen until the link is full.
 import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.leaf.external_test import JETSTREAM, add_stream, api
+from tests.leaf.external_test import JETSTREAM, add_stream
 from tests.leaf.joined import BY_THE_LINE, PIPIT, await_links, cases, leaf_port, meet, spoke_config
+from tests.support.jetstream_client import api, await_stream
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
@@ -116,7 +117,7 @@ def test_only_the_consumers_behind_the_link_pause():
             add_stream(office, "S", subjects=["pulled", "pushed"])
             for subject in ("pulled", "pushed"):
                 upload(hub, subject)
-            wait_until(lambda office=office: api(office, "STREAM.INFO.S")["state"]["messages"] == 2 * COUNT)
+            await_stream(office, "S", messages=2 * COUNT)
             for name, more in (("pulled", {}), ("pushed", {"deliver_subject": "push"})):
                 config = {"durable_name": name, "filter_subject": name, "ack_policy": "none", **more}
                 api(office, f"CONSUMER.DURABLE.CREATE.S.{name}", {"stream_name": "S", "config": config})

@@ -9,10 +9,11 @@ import contextlib
 import re
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.leaf.external_test import JETSTREAM, add_stream, api
+from tests.leaf.external_test import JETSTREAM, add_stream
 from tests.leaf.full_link_test import link_of
 from tests.leaf.joined import BY_THE_LINE, PIPIT, await_links, cases, leaf_port, meet, spoke_config
 from tests.mqtt.device import Device
+from tests.support.jetstream_client import api, await_stream
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
@@ -135,13 +136,13 @@ def test_an_outbox_adds_little_to_a_link_that_is_half_full():
     with frozen_line(at_hub, at_edge + SMALL, remote=outbox) as (hub, edge, line, office, shop), ThreadPoolExecutor() as pool:
 
         def await_stored(count):
-            wait_until(lambda: api(office, "STREAM.INFO.T")["state"]["messages"] == count)
+            await_stream(office, "T", messages=count)
 
         add_stream(NatsClient(hub.ready().port()), "T", subjects=["telemetry"])
         line.heal()
         edge.wait_log("Outbox 'OUTBOX': ready")
         shop.request("telemetry", b"0")
-        wait_until(lambda: api(shop, "STREAM.INFO.OUTBOX")["state"]["messages"] == 0)
+        await_stream(shop, "OUTBOX", messages=0)
         line.freeze()
         pool.submit(upload, edge, "up.video")
         wait_until(lambda: link_of(edge)["pending_bytes"] > MAX_PENDING // 4 * 3)

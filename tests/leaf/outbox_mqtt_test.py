@@ -6,10 +6,11 @@
 
 import contextlib
 
-from tests.leaf.external_test import JETSTREAM, JETSTREAM_HUB, add_stream, api, numbers
+from tests.leaf.external_test import JETSTREAM, JETSTREAM_HUB, add_stream, numbers
 from tests.leaf.joined import PIPIT, cases, leaf_port, spoke_config
 from tests.leaf.outbox_test import OUTBOX, READY, wait_empty
 from tests.mqtt.device import Device
+from tests.support.jetstream_client import api
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until

@@ -13,7 +13,7 @@ import shutil
 import signal
 import time
 
-from tests.leaf.external_test import JETSTREAM_HUB, api, numbers
+from tests.leaf.external_test import JETSTREAM_HUB, numbers
 from tests.leaf.joined import PIPIT, cases
 from tests.leaf.outbox_test import (
     OUTBOX,
@@ -31,13 +31,15 @@ from tests.leaf.outbox_test import (
     wait_empty,
     watch,
 )
+from tests.support.jetstream_client import api
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient, header_block
+from tests.support.seeds import choose_seed
 from tests.support.server_process import attempts, check, equal, tap, wait_until
 
 FORGETS_S = 0.1
 SUBJECTS = ("telemetry.a", "telemetry.b", "telemetry.c")
-SEED = int(os.environ.get("SEED", random.randrange(10**6)))
+SEED = choose_seed(os.environ.get("SEED"))
 
 
 def forgetful_edge(**stream):

@@ -14,10 +14,11 @@ import json
 import os
 import random
 
-from tests.leaf.external_test import JETSTREAM_HUB, add_stream, api, numbers
+from tests.leaf.external_test import JETSTREAM_HUB, add_stream, numbers
 from tests.leaf.joined import PIPIT, alone, cases
 from tests.leaf.outbox_once_test import FORGETS_S, SEED, SUBJECTS, at_hub, let_the_hub_forget
 from tests.leaf.outbox_test import READY, edge_config, start, state, wait_empty
+from tests.support.jetstream_client import api, await_stream
 from tests.support.nats_client import NatsClient
 from tests.support.power_cut import PowerCutServer
 from tests.support.server_process import Missing, check, equal, tap, wait_until
@@ -82,7 +83,7 @@ def live_until_the_cut(near, line, sensor, dice):
             near.fail_at(dice.randint(1, 40))
         for _ in range(0 if moment == "backlog" else 20):
             sensor.publish(here, dice.randint(1, 10))
-        wait_until(lambda: api(here, "STREAM.INFO.OUTBOX")["state"]["messages"] == 0)
+        await_stream(here, "OUTBOX", messages=0)
 
 
 def test_power_cuts_in_front_of_any_write_or_sync():

@@ -11,7 +11,7 @@ import json
 import signal
 import socket
 
-from tests.leaf.external_test import JETSTREAM, JETSTREAM_HUB, add_stream, api, numbers, stored, wait_messages
+from tests.leaf.external_test import JETSTREAM, JETSTREAM_HUB, add_stream, numbers, stored, wait_messages
 from tests.leaf.joined import (
     BY_THE_LINE,
     JOINED,
@@ -24,6 +24,7 @@ from tests.leaf.joined import (
     meet,
     spoke_config,
 )
+from tests.support.jetstream_client import api, await_stream
 from tests.support.nats_client import NatsClient, header_block
 from tests.support.nkeys import ACCOUNT_LIMITS, Key, account_jwt, jwt, user_jwt
 from tests.support.server_process import ServerProcess, Skipped, attempts, check, equal, tap, wait_until
@@ -120,11 +121,7 @@ def reload(server, config):
 
 
 def wait_empty(client, but=0):
-    for _ in attempts():
-        left = api(client, "STREAM.INFO.OUTBOX")["state"]["messages"]
-        if left == but:
-            return
-    equal(left, but)
+    await_stream(client, "OUTBOX", messages=but)
 
 
 def test_an_outage_of_the_hub():

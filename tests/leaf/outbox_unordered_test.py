@@ -7,7 +7,7 @@ doubles none.
 
 import base64
 
-from tests.leaf.external_test import JETSTREAM_HUB, add_stream, api, numbers, stored, wait_messages
+from tests.leaf.external_test import JETSTREAM_HUB, add_stream, numbers, stored, wait_messages
 from tests.leaf.joined import PIPIT, cases
 from tests.leaf.outbox_once_test import (
     FORGETS_S,
@@ -18,6 +18,7 @@ from tests.leaf.outbox_once_test import (
     lose_power,
 )
 from tests.leaf.outbox_test import OUTBOX, backlog, cut, edge, state, wait_empty
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import check, equal, tap, wait_until
 

@@ -7,9 +7,10 @@ devices_outbox_test.py PIPIT [--full]
 import json
 import sys
 
-from tests.leaf.external_test import JETSTREAM_HUB, add_stream, api
+from tests.leaf.external_test import JETSTREAM_HUB, add_stream
 from tests.leaf.joined import PIPIT, leaf_port, spoke_config
 from tests.memory.weighing import MB, Peak
+from tests.support.jetstream_client import api
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until

@@ -181,7 +181,7 @@ def ask_for_backlog(client, reader, name, push):
     """Returns when the consumer has begun. `reader` has read nothing."""
     create_consumer(client, "B", name, **({"deliver_subject": "push." + name} if push else {}))
     if push:
-        reader.subscribe("push." + name)
+        reader.subscribe("push." + name, wait=False)
     else:
         reader.publish(f"$JS.API.CONSUMER.MSG.NEXT.B.{name}", str(BACKLOG), reply=reader.new_inbox())
     wait_until(lambda: delivered_by(client, name) > 0)
@@ -322,7 +322,7 @@ def read_ahead_is_a_cache():
         equal(publish_many(client, lambda _: "B.x", 10, LARGE), None)
         before = held(server, "store_caches")
         for number in range(6):
-            reader.subscribe(f"to.{number}", 2 + number)
+            reader.subscribe(f"to.{number}", 2 + number, wait=False)
             create_consumer(client, "B", f"c{number}", deliver_subject=f"to.{number}", max_ack_pending=1,
                             ack_wait=3600 * 10**9)
         equal(read_sequences(reader, 6), [1] * 6)
@@ -368,7 +368,7 @@ def many_consumers_share_one_client():
     with server_with(32) as server, NatsClient(server.port()) as client, NatsClient(server.port()) as reader:
         store_backlog(client)
         for number in range(100):
-            reader.subscribe(f"to.{number}", 2 + number)
+            reader.subscribe(f"to.{number}", 2 + number, wait=False)
             create_consumer(client, "B", f"c{number}", deliver_subject=f"to.{number}", max_ack_pending=3)
         equal(sorted(read_sequences(reader, 300)), sorted([1, 2, 3] * 100))
 

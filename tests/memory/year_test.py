@@ -164,7 +164,7 @@ def links(server, home, day):
     )
     with ServerProcess(ARGS.pipit, settings) as edge, NatsClient(edge.port()) as client:
         for n in range(ARGS.crowd):
-            client.subscribe(f"edge.{day}.{n}.*", n + 2)
+            client.subscribe(f"edge.{day}.{n}.*", n + 2, wait=False)
         subject = f"edge.{day}.{ARGS.crowd - 1}.x"
         wait_until(lambda: subject[:-1] in server.get("/leafz?subs=1")[2])
         home.publish(subject, b"down")

@@ -10,6 +10,7 @@ import signal
 import sys
 
 from tests.mqtt.device import Device
+from tests.support.jetstream_client import await_consumer
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
@@ -81,7 +82,7 @@ def the_consumer_of_an_outbox_stays_while_it_is_configured():
     with start(HUB) as hub, Line(hub.port("leafnode connections")) as line:
         line.cut()
         with start(EDGE + REMOTE % line.port) as edge, NatsClient(edge.port()) as client:
-            wait_until(lambda: "error" not in ask(client, "CONSUMER.INFO.OUTBOX.hub"))
+            await_consumer(client, "OUTBOX", "hub")
             client.request("t.1", b"x")
             error = ask(client, "CONSUMER.DELETE.OUTBOX.hub")["error"]
             check(error["code"] == 400 and 'belongs to the outbox "OUTBOX"' in error["description"], error)
@@ -138,7 +139,7 @@ def a_link_behind_many_clients():
 def subscriptions_of_a_client():
     with start(PORTS) as server, NatsClient(server.port(), name="many") as client:
         for number in range(300):
-            client.subscribe(f"s.{number}", number + 2)
+            client.subscribe(f"s.{number}", number + 2, wait=False)
         client.publish("s.299")
         client.flush()
         [seen] = listed(server, "clients")["clients"]

@@ -8,7 +8,7 @@ PIPIT is a build whose minutes of health are short: tests/monitor/short_minute.c
 import sys
 from functools import partial
 
-from tests.jetstream.api.backup_test import api
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, tap, wait_until
 

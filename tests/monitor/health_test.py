@@ -23,10 +23,10 @@ import time
 from functools import partial
 from pathlib import Path
 
-from tests.jetstream.api.backup_test import api
 from tests.jetstream.api.damage_test import flip
 from tests.monitor.spoil_stream import spoil_streams
 from tests.mqtt.device import Device
+from tests.support.jetstream_client import api
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import PATIENCE_S, ServerProcess, Skipped, check, equal, tap, wait_until

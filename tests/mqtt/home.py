@@ -1,14 +1,14 @@
 """A server with MQTT for one case, and its clients."""
 
-import json
 import signal
 import sys
 from collections.abc import Iterable
 from typing import Any
 
 from tests.mqtt.device import Device, Message
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, check, tap
+from tests.support.server_process import ServerProcess, tap
 
 STORE = 'jetstream { store_dir: "@DIR@/js", max_mem: 16M, max_file: 1G }'
 MEMORY = ""
@@ -34,9 +34,7 @@ class Home(ServerProcess):
 
     def api(self, what: str, body: object = None) -> Any:
         with self.program() as program:
-            answer = json.loads(program.request("$JS.API." + what, json.dumps(body) if body else "").data)
-        check("error" not in answer, answer)
-        return answer
+            return api(program, what, body)
 
     def queues(self) -> list[str]:
         return self.api("CONSUMER.NAMES.$MQTT_msgs")["consumers"] or []

@@ -8,6 +8,7 @@ import re
 import signal
 import sys
 
+from tests.support.jetstream_client import ask_api, await_stream
 from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
@@ -36,10 +37,6 @@ def reload(server, text):
     return server.wait_log(r"(Reloaded|Failed to reload) server configuration.*\n", server.reloads)[0]
 
 
-def api(client, subject, body=""):
-    return json.loads(client.request(f"$JS.API.{subject}", body and json.dumps(body)).data)
-
-
 def test_start():
     text = config('{ name: COPY, mirror { name: CHAT } }',
                   '{ name: CHAT, subjects: "chat.>", max_age: 24h, max_bytes: 2MB, max_msg_size: "4K", allow_direct: true,',
@@ -48,7 +45,7 @@ def test_start():
     with ServerProcess(PIPIT, config=text) as server:
         with NatsClient(server.ready().port()) as client:
             equal(json.loads(client.request("chat.lobby", "hello").data), {"stream": "CHAT", "seq": 1})
-            chat = api(client, "STREAM.INFO.CHAT")["config"]
+            chat = ask_api(client, "STREAM.INFO.CHAT")["config"]
             equal((chat["max_age"], chat["max_bytes"], chat["max_msg_size"], chat["metadata"]["ttl"]),
                   (86400 * SECOND, 2 << 20, 4096, "long"))
             equal(chat["consumer_limits"], {"inactive_threshold": 300 * SECOND})
@@ -56,12 +53,12 @@ def test_start():
             same = {"name": "KV_settings", "subjects": ["$KV.settings.>"], "max_msgs_per_subject": 5, "max_age": 60 * SECOND,
                     "duplicate_window": 60 * SECOND, "max_bytes": 1 << 20, "storage": "memory", "discard": "new",
                     "allow_rollup_hdrs": True, "deny_delete": True, "allow_direct": True}
-            equal(api(client, "STREAM.CREATE.KV_settings", same).get("error"), None)
-            wait_until(lambda: api(client, "STREAM.INFO.COPY")["state"]["messages"] == 1)
+            equal(ask_api(client, "STREAM.CREATE.KV_settings", same).get("error"), None)
+            await_stream(client, "COPY", messages=1)
         server.stop()
         server.launch()
         with NatsClient(server.ready().port()) as client:
-            equal(api(client, "STREAM.INFO.CHAT")["state"]["messages"], 1)
+            equal(ask_api(client, "STREAM.INFO.CHAT")["state"]["messages"], 1)
         equal(re.findall(r'Stream "(\w+)" of account "\$G" was (\w+)', server.stop()[1]), [("KV_settings", "created")])
 
 
@@ -70,9 +67,9 @@ def test_reload():
     with ServerProcess(PIPIT, config=config(first, "{ name: OLD }")) as server, NatsClient(server.ready().port()) as client:
         for _ in range(10):
             client.request("a")
-        api(client, "CONSUMER.DURABLE.CREATE.A.reader",
+        ask_api(client, "CONSUMER.DURABLE.CREATE.A.reader",
             {"stream_name": "A", "config": {"durable_name": "reader", "ack_policy": "explicit", "max_ack_pending": 50}})
-        api(client, "STREAM.CREATE.OWN", {"name": "OWN", "subjects": ["own"]})
+        ask_api(client, "STREAM.CREATE.OWN", {"name": "OWN", "subjects": ["own"]})
         for second, cause in {
             "{ name: A, subjects: [a, b], storage: memory }": "can not change storage type",
             "{ name: A, subjects: [a, b], consumer_limits { max_ack_pending: 5 } }": "violates consumers: reader",
@@ -80,13 +77,13 @@ def test_reload():
         }.items():
             outcome = reload(server, config("{ name: NEW }", second) + "\nmax_payload: 1000")
             check(re.search(rf"server.conf:4:\d+: stream .*{cause}.*Nothing was changed", outcome), outcome)
-            equal(api(client, "STREAM.NAMES")["streams"], ["A", "OLD", "OWN"])
+            equal(ask_api(client, "STREAM.NAMES")["streams"], ["A", "OLD", "OWN"])
             client.publish("large", "x" * 2000)
             client.flush()
         # B takes a subject that A gives up further down.
         outcome = reload(server, config("{ name: B, subjects: [b] }", "{ name: A, subjects: [a], max_msgs: 3 }"))
         check(outcome.startswith("Reloaded"), outcome)
-        equal(api(client, "STREAM.NAMES")["streams"], ["A", "B", "OLD", "OWN"])
+        equal(ask_api(client, "STREAM.NAMES")["streams"], ["A", "B", "OLD", "OWN"])
         server.wait_log('Stream "A" .* delete 7 messages')
         for _ in range(2):
             client.request("b")
@@ -115,7 +112,7 @@ def test_conflicts_at_the_start():
     monitor = '\nhttp: "127.0.0.1:-1"'
     with ServerProcess(PIPIT, config=config("{ name: A }") + monitor) as server:
         with NatsClient(server.ready().port()) as client:
-            api(client, "STREAM.CREATE.OWN", {"name": "OWN", "subjects": ["own"], "max_bytes": 600 << 20})
+            ask_api(client, "STREAM.CREATE.OWN", {"name": "OWN", "subjects": ["own"], "max_bytes": 600 << 20})
             client.request("A")
         changed = '{ name: A, retention: workqueue, duplicate_window: "2m" }'
         others = ("{ name: B, subjects: [own] }", "{ name: C, max_bytes: 600MB }")
@@ -123,8 +120,8 @@ def test_conflicts_at_the_start():
         with NatsClient(server.ready().port()) as client:
             for line, cause in enumerate(('"A": .*workqueue', '"B": .*overlap', '"C": .*insufficient storage'), 3):
                 server.wait_log(rf"\[ERR\] .*server.conf:{line}:\d+: stream {cause}.* not applied")
-            equal(api(client, "STREAM.NAMES")["streams"], ["A", "NEW", "OWN"])
-            kept = api(client, "STREAM.INFO.A")
+            equal(ask_api(client, "STREAM.NAMES")["streams"], ["A", "NEW", "OWN"])
+            kept = ask_api(client, "STREAM.INFO.A")
             equal((kept["config"]["retention"], kept["state"]["messages"]), ("limits", 1))
             wait_until(lambda: unapplied() == ["A", "B", "C"])
             equal(server.get("/healthz")[0], 200)
@@ -135,11 +132,11 @@ def test_conflicts_at_the_start():
                          config(*known).replace("workqueue", "workqueue, max_msgs: 5"),
                          config(*known).replace("1GB", '1GB, limits { duplicate_window: "1m" }')):
                 check("Nothing was changed" in reload(server, text + monitor), text)
-            equal(api(client, "STREAM.NAMES")["streams"], ["A", "NEW", "OWN"])
+            equal(ask_api(client, "STREAM.NAMES")["streams"], ["A", "NEW", "OWN"])
             check(reload(server, config(*known) + monitor).startswith("Reloaded"))
-            equal(api(client, "STREAM.NAMES")["streams"], ["A", "LATER", "NEW", "OWN"])
+            equal(ask_api(client, "STREAM.NAMES")["streams"], ["A", "LATER", "NEW", "OWN"])
             wait_until(lambda: unapplied() == ["A", "B", "C"])
-            api(client, "STREAM.DELETE.OWN")
+            ask_api(client, "STREAM.DELETE.OWN")
             check(reload(server, config(*known) + monitor).startswith("Reloaded"))
             wait_until(lambda: unapplied() == ["A"])
             check(reload(server, config(*others) + monitor).startswith("Reloaded"))
@@ -161,9 +158,9 @@ def test_accounts():
         port = server.ready().port()
         reload(server, accounts(of_a, "{ streams: 3, buckets: [{ bucket: carts }] }"))
         with NatsClient(port, user="a", **{"pass": "a"}) as a, NatsClient(port, user="b", **{"pass": "b"}) as b:
-            equal(api(a, "STREAM.NAMES")["streams"], ["ORDERS"])
-            equal(api(b, "STREAM.NAMES")["streams"], ["KV_carts"])
-            equal(api(b, "INFO")["limits"]["max_streams"], 3)
+            equal(ask_api(a, "STREAM.NAMES")["streams"], ["ORDERS"])
+            equal(ask_api(b, "STREAM.NAMES")["streams"], ["KV_carts"])
+            equal(ask_api(b, "INFO")["limits"]["max_streams"], 3)
         # The streams of an account without JetStream stay on the disk, and count when it gets JetStream again.
         reload(server, accounts(of_a, "false"))
         outcome = reload(server, accounts(of_a, "{ buckets: [{ bucket: carts, storage: memory }] }"))

@@ -13,7 +13,7 @@ from tests.rooms.history_test import Stored, headers_of, store, take
 from tests.rooms.shared_secret import hs256_token
 from tests.rooms.site import CLUSTER, GENUINE, HUB, LISTENERS, PIPIT, PIPIT_WITH_PAGES, Site, identity
 from tests.support.nats_client import NatsClient, header_block
-from tests.support.server_process import Client, ServerProcess, check, equal, tap, wait_until
+from tests.support.server_process import Client, ServerProcess, await_link_interest, check, equal, tap, wait_until
 from tests.websocket.http_clients import Events
 
 BINARY = sys.argv[1]
@@ -66,7 +66,7 @@ def the_first_copy(site):
     front = site.front(is_cut=True)
     front.skip_first_bans()
     with front.backend() as client:
-        client.subscribe("$PIPIT.LAST.50.chat.a")
+        client.subscribe("$PIPIT.LAST.50.chat.a", wait=False)
         equal(older(client, 151)["error"]["code"], 503)
         wait_until(lambda: front.get("/healthz")[0] == 503)
         front.line.heal()
@@ -77,6 +77,8 @@ def the_first_copy(site):
 
 def pages_move(site, first, second):
     ann = second.page("ann")
+    if site.kind != PIPIT_WITH_PAGES:  # else `second` is the hub
+        await_link_interest(second, "chat.*")
     equal(json.loads(ann.request("chat.a", "201", header_block([(b"Nats-Msg-Id", b"7")])).data)["seq"], 201)
     here, there = (headers_of(following(front, "AFTER.200").next()) for front in (first, second))
     equal(here, there)

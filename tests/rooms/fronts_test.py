@@ -11,8 +11,9 @@ import sys
 
 from tests.leaf.joined import cases, meet
 from tests.rooms.site import BACKEND, GENUINE, HUB, LISTENERS, PIPIT, PIPIT_WITH_PAGES, Site, identity
+from tests.support.jetstream_client import await_stream
 from tests.support.nats_client import NatsClient, header_block
-from tests.support.server_process import Client, ServerProcess, check, equal, tap, wait_until
+from tests.support.server_process import Client, ServerProcess, await_link_interest, check, equal, tap, wait_until
 
 BINARY = sys.argv[1]
 JETSTREAM = 'jetstream { store_dir: "@DIR@/store" }\n'
@@ -88,6 +89,8 @@ def test_a_hub_without_a_domain():
 def ids_count_for_their_senders(hub):
     with Site(BINARY, hub) as site:
         first, second = site.front(), site.front()
+        for front in (first, second):
+            await_link_interest(front, "chat.*")
         near = site.hub if hub == PIPIT_WITH_PAGES else first
         ann, ann_elsewhere, ben, backend = near.page("ann"), second.page("ann"), second.page("ben"), first.backend()
         watcher = first.page("eve")
@@ -142,7 +145,7 @@ def an_outbox_keeps_equal_ids_apart(hub, has_rooms):
             page = front.page(name)
             send(page, "7", subject="up")
             page.request("up", "without an id")
-        wait_until(lambda: site.api("STREAM.INFO.UP")["state"]["messages"] == 7)
+        await_stream(site.backend, "UP", messages=7)
 
 
 def test_an_outbox_of_a_front_keeps_equal_ids_apart():
@@ -167,7 +170,7 @@ jetstream {{ store_dir: "@DIR@/store", streams: [ {{ name: CHAT, subjects: ["cha
         backend.subscribe("chat.a")
         equal([send(client, "7")["seq"] for client in (backend, ben, ann)], [1, 2, 3])
         check(all(b"\nNats-Msg-Id: 7\r" in backend.next().headers for _ in range(3)))
-        wait_until(lambda: json.loads(backend.request("$JS.API.STREAM.INFO.ALL").data)["state"]["messages"] == 3)
+        await_stream(backend, "ALL", messages=3)
         server.stop()
         server.launch()
         ann, ben, backend = connect()

@@ -11,7 +11,9 @@ import threading
 from typing import NamedTuple
 
 from tests.jetstream.api.backup_test import restore_backup, take_backup
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
+from tests.support.seeds import choose_seed
 from tests.support.server_process import PATIENCE_S, ServerProcess, check, equal
 from tests.websocket.http_clients import (
     PIPIT,
@@ -44,11 +46,6 @@ class Stored(NamedTuple):
 
 def log_in(server, user=None, line=None):
     return NatsClient(server.port(), line, **({"user": user, "pass": "x"} if user else {}))
-
-
-def api(client, subject, body=None):
-    answer = json.loads(client.request(f"$JS.API.{subject}", json.dumps(body) if body else "").data)
-    check("error" not in answer, answer)
 
 
 def create(client, name="CHAT", **more):
@@ -363,7 +360,8 @@ def readers_join_while_messages_come():
 
         (publisher := threading.Thread(target=publish)).start()
         subjects = ("AFTER.0.chat.0", "LAST.5.chat.0", "LAST.1.chat.*", "LAST.0.chat.0")
-        readers = [follow(server, random.choice(subjects)) for _ in range(40)]
+        dice = random.Random(choose_seed())
+        readers = [follow(server, dice.choice(subjects)) for _ in range(40)]
         publisher.join()
         store(boss, "chat.0", "end")
         for reader in readers:

@@ -278,8 +278,8 @@ def link_traffic_does_not_depend_on_watchers(hub):
         _ann = enter(busy, "ann", "garden")
         unwatched.until(garden={"ann"})
         for_one, for_many, for_none = (from_hub(front) - old for front, old in zip((one, many, none), before, strict=True))
-        # Each entry has the name twice. Heartbeats take the rest.
-        check(20_000 < for_one < 35_000 and for_many < 35_000 and for_none < 10_000, for_one, for_many, for_none)
+        # Each entry has the name twice. All three also get the heartbeats, whose number depends on the time.
+        check(20_000 < for_one - for_none < 33_000 and for_many - for_none < 33_000, for_one, for_many, for_none)
 
 
 class Stranger:
@@ -373,6 +373,9 @@ def other_fronts_cannot_exceed_the_memory_limit():
         stranger.stop_answering()
         for number in range(1, 120):
             stranger.change(number, number + 1, [f"{number}.{each}{'n' * 20_000}" for each in range(10)])
+            # Else the heartbeats wait behind the changes, and a slow front takes the stranger for silent.
+            while number % 5 == 0 and not count.is_partial and count.rooms["lobby"] <= 10 * number:
+                count.next()
         front.wait_log("presence of other fronts")
         while not count.is_partial:
             count.next()

@@ -389,7 +389,7 @@ def a_counted_crowd_gets_few_bytes():
     with ServerProcess(PIPIT, without_logins()) as server:
         counts = [view(server, None, "$PIPIT.COUNT.chat.lobby") for _ in range(150)]
         for count in counts:
-            count.client.subscribe("chat.lobby", 3)
+            count.client.subscribe("chat.lobby", 3, wait=False)
         for count in counts:
             check(len(count.until(lobby=150).sizes) < 50 and max(count.sizes) == len('{"count":150}'), count.sizes)
 

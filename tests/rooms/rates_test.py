@@ -13,6 +13,7 @@ import time
 from tests.admission.cases import PROGRAM, case, run_cases
 from tests.mqtt.device import Device, Message
 from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
+from tests.support.jetstream_client import await_consumer
 from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import Client, ServerProcess, check, equal, wait_until
 from tests.websocket.http_clients import Events, Web
@@ -229,7 +230,7 @@ def workers_that_share_a_backlog_read_nothing_again():
         add_consumer(backend, "jobs", durable_name="jobs", ack_policy="explicit", pause_until="2200-01-01T00:00:00Z")
         for client in (worker, backend):
             client.publish("$JS.API.CONSUMER.MSG.NEXT.CHAT.jobs", "310", reply=client.new_inbox())
-        wait_until(lambda: json.loads(backend.request("$JS.API.CONSUMER.INFO.CHAT.jobs").data)["num_waiting"] == 2)
+        await_consumer(backend, "CHAT", "jobs", num_waiting=2)
         backend.request("$JS.API.CONSUMER.PAUSE.CHAT.jobs")
         equal(sum(len(client.next().data) for client in (worker, backend) for _ in range(310)), sum(sizes))
 
@@ -287,7 +288,7 @@ def new_consumers_get_history_again_only_within_the_allowance(kind):
 @case("reply", "plain", "guest")
 def batches_of_direct_gets_are_repeated_only_within_the_allowance(kind):
     def status_of(client, subject):
-        client.subscribe("_INBOX.get", 3)
+        client.subscribe("_INBOX.get", 3, wait=False)
         client.publish("$JS.API.DIRECT.GET.CHAT", json.dumps({"seq": 1, "next_by_subj": subject, "batch": 9}),
                        reply="_INBOX.get")
         while not (status := client.next().status):
@@ -344,7 +345,7 @@ def a_page_with_30_rooms_does_not_notice_and_a_loop_does():
     def open_page():
         page = visitor(server)
         for room in range(30):
-            page.subscribe(f"$PIPIT.LAST.50.chat.{room}", 2 + room)
+            page.subscribe(f"$PIPIT.LAST.50.chat.{room}", 2 + room, wait=False)
         for _ in range(30 * 50):
             page.next()
         return page
@@ -360,10 +361,10 @@ def a_page_with_30_rooms_does_not_notice_and_a_loop_does():
         server.wait_log("reads the same history again")
         # Beyond the allowance, the rooms follow one another.
         for room in range(2, 5):
-            page.subscribe(f"$PIPIT.LAST.50.chat.{room}", 50 + room)
+            page.subscribe(f"$PIPIT.LAST.50.chat.{room}", 50 + room, wait=False)
         equal(len({page.next().subject for _ in range(3 * 50)}), 3)
         equal(times_met(server), 0)
-        page.subscribe("$PIPIT.LAST.50.chat.other", 41)
+        page.subscribe("$PIPIT.LAST.50.chat.other", 41, wait=False)
         equal(page.next().subject, b"chat.other")
         backend.request("chat.1", "live")
         equal(page.next().data, b"live")

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from tests.rooms.shared_secret import ISSUER, SECRET, hs256_token
+from tests.support.jetstream_client import api
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, Skipped, WebSocket, check, genuine_server, wait_until
@@ -140,9 +141,7 @@ leafnodes { listen: "127.0.0.1:-1", no_advertise: true, rooms: true, authorizati
 
     def api(self, endpoint: str, **body: object) -> Any:
         """A request to the hub's JetStream, which has to succeed."""
-        answer = json.loads(self.backend.request("$JS.API." + endpoint, json.dumps(body) if body else "").data)
-        check("error" not in answer, endpoint, answer)
-        return answer
+        return api(self.backend, endpoint, body)
 
     def create_stream(self, name: str, **config: object) -> Any:
         return self.api("STREAM.CREATE." + name, name=name, num_replicas=3 if self.kind == CLUSTER else 1, **config)

@@ -14,9 +14,9 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
-from tests.jetstream.api.backup_test import api
 from tests.leaf.joined import leaf_port
 from tests.mqtt.device import Device
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 

@@ -1,6 +1,7 @@
 """A NATS client in bytes, for tests of JetStream: one socket, no thread, nothing interpreted. A test
 publishes with a reply subject of its own choice and reads what arrives; order is the server's.
 """
+import contextlib
 import json
 import socket
 from collections import deque
@@ -84,8 +85,14 @@ class NatsClient:
     def publish(self, subject, data=b"", headers=b"", reply=b""):
         self.send(self.frame(subject, data, headers, reply))
 
-    def subscribe(self, subject, sid=2):
-        self.send(b"SUB %s %d\r\n" % (as_bytes(subject), sid))
+    def subscribe(self, subject, sid=2, wait=True):
+        """Returns once the server has read it. Whatever else arrives meanwhile, also an -ERR or the end of the
+        connection, is left for the next read. With `wait=False` it sends no PING and reads nothing.
+        """
+        self.send(b"SUB %s %d\r\n%s" % (as_bytes(subject), sid, b"PING\r\n" if wait else b""))
+        if wait:
+            with contextlib.suppress(ConnectionError):
+                self._cut_out_pong()
 
     def request(self, subject, data=b"", headers=b""):
         """The first message that answers."""
@@ -142,6 +149,19 @@ class NatsClient:
         elif line == b"PONG" and pong:
             return line
         return None
+
+    def _cut_out_pong(self):
+        start = 0
+        while True:
+            while (end := self._bytes.find(b"\r\n", start)) < 0:
+                self._fill()
+            line = self._bytes[start:end]
+            if line == b"PONG":
+                del self._bytes[start:end + 2]
+                return
+            start = end + 2
+            if line.startswith((b"MSG ", b"HMSG ")):
+                start += int(line.rpartition(b" ")[2]) + 2
 
     def _fill(self):
         piece = self.socket.recv(1 << 18)

@@ -18,10 +18,11 @@ import time
 from datetime import datetime
 
 from tests.leaf.cluster_test import Cluster
-from tests.leaf.external_test import JETSTREAM, api, numbers, stored
+from tests.leaf.external_test import JETSTREAM, numbers, stored
 from tests.leaf.joined import JOINED, PIPIT, is_older
 from tests.leaf.outbox_test import OUTBOX
 from tests.mqtt.device import Device
+from tests.support.jetstream_client import api, await_stream
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import (
     PATIENCE_S,
@@ -31,7 +32,6 @@ from tests.support.server_process import (
     equal,
     genuine_server,
     tap,
-    wait_until,
 )
 from tests.torture.bad_line_test import BACKLOG, BATCH, FORGETS_NS, OF_THE_EDGE, SECONDS, SEED, Trial, equal_numbers
 
@@ -146,13 +146,16 @@ class TrialWithDevice(Trial):
     def check(self):
         super().check()
         with NatsClient(self.near.port(), **OTHER) as here:
-            wait_until(lambda: api(here, "STREAM.INFO.READINGS")["state"]["messages"] == 0)
+            await_stream(here, "READINGS", messages=0)
         with self.hub.client("readings") as there:
             readings = [(int(base64.b64decode(each["data"])), self.is_in_outage(each)) for each in stored(there, "readings")]
             equal_numbers("readings", sorted(number for number, _ in readings), list(range(self.written["readings"])))
-            copies = collections.Counter(numbers(there, "copies"))
-        # A hub republishes without an acknowledgement, so it loses copies itself while one of its servers is down.
-        certain = sorted(number for number, in_outage in readings if not in_outage)
+            # A hub republishes without an acknowledgement, so it loses copies itself while one of its servers is down.
+            certain = sorted(number for number, in_outage in readings if not in_outage)
+            for _ in attempts():  # the last copies may still be on their way
+                copies = collections.Counter(numbers(there, "copies"))
+                if copies.keys() >= set(certain):
+                    break
         equal_numbers("copies", [number for number in certain for _ in range(copies[number])], certain)
         print("#", json.dumps({"copies checked": len(certain), **self.near.json("/leafz")["outboxes"][1]}))
 

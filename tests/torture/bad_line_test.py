@@ -11,14 +11,16 @@ import random
 import sys
 import time
 
-from tests.leaf.external_test import add_stream, api, numbers
+from tests.leaf.external_test import add_stream, numbers
 from tests.leaf.joined import leaf_port
 from tests.leaf.outbox_test import backlog, edge, kill, start, state, wait_empty
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
+from tests.support.seeds import choose_seed
 from tests.support.server_process import attempts, equal, tap
 
 SECONDS = float(sys.argv[2]) if len(sys.argv) > 2 else 60
-SEED = int(sys.argv[3]) if len(sys.argv) > 3 else random.randrange(10**6)
+SEED = choose_seed(sys.argv[3] if len(sys.argv) > 3 else None)
 FORGETS_NS = 2 * 10**9
 LONGEST_S = 5  # of a trouble
 BATCH, PAUSE_S = 10, 0.2
@@ -85,9 +87,11 @@ class Trial:
         self.here = start(self.near)
 
     def run(self, troubles):
-        end = time.monotonic() + SECONDS
-        while time.monotonic() < end:
-            kind, seconds = self.dice.choice([*troubles, "edge"]), LONGEST_S * self.dice.random()
+        """Each kind of trouble comes at least once, however short the time is."""
+        end, kinds = time.monotonic() + SECONDS, [*troubles, "edge"]
+        due = self.dice.sample(kinds, len(kinds))
+        while due or time.monotonic() < end:
+            kind, seconds = due.pop() if due else self.dice.choice(kinds), LONGEST_S * self.dice.random()
             if self.dice.random() < 1 / 3:
                 self.begin_to_drain()
             if kind == "edge":

@@ -14,6 +14,7 @@ import time
 from pathlib import Path
 
 from tests.mqtt.device import Device, Message
+from tests.support.jetstream_client import await_consumer
 from tests.support.nats_client import header_block
 from tests.support.nkeys import Key, account_jwt, jwt, user_jwt
 from tests.support.server_process import Client, check, equal, tap, wait_until
@@ -61,7 +62,7 @@ def waits_go_on(folder):
         equal(pull(client, "busy").data, b"job")
         client.request(pull(client, "busy").reply, b'-NAK {"delay":%d}' % (HOUR_S * SECOND))
         worker.publish(NEXT + b"idle", b'{"batch":1,"expires":%d}' % (600 * SECOND), reply=worker.new_inbox())
-        wait_until(lambda: ask(client, "CONSUMER.INFO.S.idle")["num_waiting"] == 1)
+        await_consumer(client, "S", "idle", num_waiting=1)
         server.change()
         server.wait_log("The system's clock was set forward by 2h0m0s")
         equal(pull(client, "busy", no_wait=True).status, b"404 No Messages")

@@ -11,6 +11,7 @@ import sys
 from contextlib import contextmanager
 from pathlib import Path
 
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
@@ -18,12 +19,6 @@ PIPIT, SHIM = (str(Path(argument).resolve()) for argument in sys.argv[1:3])
 CONFIG = 'listen: "127.0.0.1:-1", reactors: 2, jetstream { store_dir: "@DIR@/store" }'
 COUNT = 3000  # their index has some dozen blocks
 SOME = range(7, COUNT, 97)
-
-
-def api(client, call, **body):
-    answer = json.loads(client.request(f"$JS.API.{call}", json.dumps(body) if body else "").data)
-    check("error" not in answer, answer)
-    return answer
 
 
 def state(client):

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from tests.jetstream.api.conversation import config
 from tests.support.nats_client import NatsClient
+from tests.support.seeds import choose_seed
 from tests.support.server_process import ServerProcess, tap
 
 AT_ONCE = 200  # messages in one write
@@ -93,11 +94,11 @@ def main():
     arguments = argparse.ArgumentParser(description=__doc__)
     arguments.add_argument("pipit")
     arguments.add_argument("--kills", type=int, default=20)
-    arguments.add_argument("--seed", type=int, default=random.randrange(1 << 30))
+    arguments.add_argument("--seed", type=int)
     options = arguments.parse_args()
     binary = str(Path(options.pipit).resolve())
     tap([(f"what {options.kills} kills leave of fast batches is what was answered, and in order",
-          lambda: over_kills(binary, options.kills, options.seed))])
+          lambda: over_kills(binary, options.kills, choose_seed(options.seed)))])
 
 
 if __name__ == "__main__":

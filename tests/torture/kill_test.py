@@ -27,6 +27,7 @@ from functools import partial
 from pathlib import Path
 
 from tests.support.nats_client import NatsClient, header_block
+from tests.support.seeds import choose_seed
 from tests.support.server_process import ServerProcess, Skipped, tap
 
 WINDOW = 400      # publishes without an ack at a time
@@ -359,7 +360,7 @@ def main():
     arguments.add_argument("--seed", type=int, default=None)
     arguments.add_argument("--reactors", type=int, default=2)
     options = arguments.parse_args()
-    seed = options.seed if options.seed is not None else int(time.time())
+    seed = choose_seed(options.seed)
     enough = []  # `kill -USR1` ends it with these kills, and with its report
     signal.signal(signal.SIGUSR1, lambda *_: enough.append(True))
     totals = []

@@ -10,9 +10,10 @@ import os
 import tempfile
 from pathlib import Path
 
-from tests.leaf.external_test import JETSTREAM_HUB, add_stream, api, numbers, wait_messages
+from tests.leaf.external_test import JETSTREAM_HUB, add_stream, numbers, wait_messages
 from tests.leaf.joined import PIPIT, alone, await_links, cases
 from tests.leaf.outbox_test import READY, cut, edge_config, kill, state, store, wait_empty
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 

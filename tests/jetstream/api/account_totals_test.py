@@ -4,22 +4,16 @@
     account_totals_test.py PIPIT
 """
 
-import json
 import sys
 
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, check, equal, tap
+from tests.support.server_process import ServerProcess, equal, tap
 
 CONFIG = """listen: "127.0.0.1:-1"
 http: "127.0.0.1:-1"
 jetstream { store_dir: "@DIR@/store", max_mem: 64M, max_file: 1G }
 """
-
-
-def api(client, call, **body):
-    answer = json.loads(client.request("$JS.API." + call, json.dumps(body) if body else "").data)
-    check("error" not in answer, call, answer)
-    return answer
 
 
 def compare(server, client):

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from tests.jetstream.api.usual_streams import make_streams
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient, as_bytes, header_block
 from tests.support.server_process import ServerProcess, check, equal, genuine_server, genuine_version, tap, wait_until
 
@@ -60,12 +61,6 @@ def restore_backup(client, config, data, chunk_size=128 * 1024):
         if said := client.request(subject, data[at:at + chunk_size]).data:
             return json.loads(said)
     return json.loads(client.request(subject).data)
-
-
-def api(client, what, body=None):
-    answer = json.loads(client.request(f"$JS.API.{what}", json.dumps(body) if body else b"").data)
-    check("error" not in answer, what, answer.get("error"))
-    return answer
 
 
 def fetch(client, stream, consumer, count):

@@ -109,7 +109,7 @@ class Side:
             self.restart()
         if step.pull:
             self.pulls += 1
-            self.client.subscribe(f"P.{self.pulls}", PULLED + self.pulls)
+            self.client.subscribe(f"P.{self.pulls}", PULLED + self.pulls, wait=False)
             self.client.publish(step.subject, step.body, reply=f"P.{self.pulls}")
             self.client.flush()
             return ""

@@ -82,6 +82,10 @@ def without(fields, value):
     return value
 
 
+def without_lag(text):
+    return re.sub(r'"lag":\d+', '"lag":0', text)
+
+
 def same(expected, got, old):
     if expected == got:
         return True
@@ -146,7 +150,7 @@ class Conversation:
                 for step in self.steps:
                     if step.tag not in (None, version):
                         continue
-                    got = [answer.replace('"account":"STORE"', '"account":"$G"') for answer in self._take(step)]
+                    got = self._answers(step, version, record)
                     if self.needs and any(NOT_BUILT in answer for answer in got):
                         raise Skipped(f"{self.needs}: {NOT_BUILT}")
                     if self._holds(step, version, got):
@@ -158,6 +162,15 @@ class Conversation:
                 self.client.close()
         if record:
             self._write(recorded)
+
+    def _answers(self, step, version, record):
+        """A mirror or source updates its `lag` after it has stored a message, so such an INFO request is repeated."""
+        may_repeat = not record and step.verb == "api" and step.rest.startswith(b"STREAM.INFO.")
+        for _ in attempts():
+            got = [answer.replace('"account":"STORE"', '"account":"$G"') for answer in self._take(step)]
+            if not may_repeat or self._holds(step, version, got) or not self._holds(step, version, got, without_lag):
+                break
+        return got
 
     def _take(self, step):
         try:
@@ -175,10 +188,11 @@ class Conversation:
     def _wanted(step, *tags):
         return [(number, text) for number, tag, text in step.answers if tag in (None, *tags)]
 
-    def _holds(self, step, version, got):
-        wanted = [SINCE_2_15.sub("", text) if self.before_2_15 else text
+    def _holds(self, step, version, got, view=str):
+        got = [view(answer) for answer in got]
+        wanted = [view(SINCE_2_15.sub("", text) if self.before_2_15 else text)
                   for _, text in self._wanted(step, version)]
-        ours = [text for _, tag, text in step.answers if tag == "pipit"]
+        ours = [view(text) for _, tag, text in step.answers if tag == "pipit"]
         if ours and self.reactors and ours == got:
             return True
         return len(wanted) == len(got) and all(same(text, answer, self.old)

@@ -10,8 +10,9 @@ import sys
 from functools import partial
 from pathlib import Path
 
-from tests.jetstream.api.backup_test import CONFIG, api, fetch, fill, seen
+from tests.jetstream.api.backup_test import CONFIG, fetch, fill, seen
 from tests.jetstream.api.usual_streams import make_streams
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.nkeys import ACCOUNT_LIMITS, account_jwt, jwt, key, user_jwt
 from tests.support.server_process import ServerProcess, check, equal, genuine_server, tap, wait_until

@@ -8,18 +8,13 @@ import sys
 from contextlib import contextmanager
 from functools import partial
 
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient, header_block
-from tests.support.server_process import ServerProcess, beside_genuine, check, equal, tap, wait_until
+from tests.support.server_process import ServerProcess, beside_genuine, equal, tap, wait_until
 
 CONFIG = 'listen: "127.0.0.1:-1", jetstream { store_dir: "@DIR@/store" }'
 COUNT = 6000  # a piece has about a thousand
 SETTINGS = {"name": "S", "subjects": ["s.>"], "allow_rollup_hdrs": True, "allow_direct": True}
-
-
-def api(client, call, **body):
-    answer = json.loads(client.request(f"$JS.API.{call}", json.dumps(body) if body else "").data)
-    check("error" not in answer, answer)
-    return answer
 
 
 def state(client):

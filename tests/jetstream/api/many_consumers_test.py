@@ -10,18 +10,13 @@ import random
 import re
 import sys
 
+from tests.support.jetstream_client import api, await_stream
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
 CONFIG = 'listen: "127.0.0.1:-1"\njetstream { store_dir: "@DIR@/store", max_mem: 64M, max_file: 1G }\n'
 DEVICES = 40
 SEED = int(sys.argv[2]) if len(sys.argv) > 2 else 1
-
-
-def api(client, call, **body):
-    answer = json.loads(client.request("$JS.API." + call, json.dumps(body) if body else "").data)
-    check("error" not in answer, call, answer)
-    return answer
 
 
 def matches(pattern, subject):
@@ -88,7 +83,7 @@ def each_gets_its_own(retention, storage):
             fleet.is_idle(device)
         equal(list(client.kept), [])
         if retention == "interest":
-            wait_until(lambda: api(client, "STREAM.INFO.S")["state"]["messages"] == 0)
+            await_stream(client, "S", messages=0)
 
 
 def heartbeats_name_the_end_of_the_stream():

@@ -7,24 +7,19 @@ Valgrind counts them, so the load of the machine does not matter.
 A cost of the start that is small but quadratic shows from about 2000 streams on.
 """
 
-import json
 import os
 import re
 import shutil
 import sys
 import tempfile
 
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, Skipped, check, tap
 
 CONFIG = 'listen: "127.0.0.1:-1"\nreactors: 1\njetstream { store_dir: "%s", sync_interval: "2m" }\n'
 STREAMS = int(sys.argv[2]) if len(sys.argv) > 2 else 250
 REQUESTS = 20
-
-
-def api(client, call, **body):
-    answer = json.loads(client.request("$JS.API." + call, json.dumps(body) if body else "").data)
-    check("error" not in answer, call, answer)
 
 
 def fill(config, count):

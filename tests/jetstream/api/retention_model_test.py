@@ -15,9 +15,10 @@ import time
 from functools import partial
 from pathlib import Path
 
-from tests.jetstream.api.backup_test import api, restore_backup, take_backup
+from tests.jetstream.api.backup_test import restore_backup, take_backup
 from tests.jetstream.api.conversation import config
 from tests.jetstream.api.retention_model import Consumer, Follower, Message, Model, Origin
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, attempts, check, tap, wait_until
 

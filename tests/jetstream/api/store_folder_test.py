@@ -13,7 +13,7 @@ import sys
 import tempfile
 from functools import partial
 
-from tests.jetstream.api.backup_test import api
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 

@@ -20,6 +20,7 @@ from tests.jetstream.api.backup_test import restore_backup, take_backup
 from tests.jetstream.api.import_test import run_import
 from tests.jetstream.api.takeover_test import PIPIT, reasons, start
 from tests.mqtt.device import PUBREC, PUBREL, Device, packet
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import Skipped, check, equal, genuine_server, genuine_version, tap, wait_until
 
@@ -32,9 +33,7 @@ class Home(NatsClient):
         self.server = server
 
     def api(self, what, body=None):
-        answer = json.loads(self.request(f"$JS.API.{what}", json.dumps(body) if body else "").data)
-        check("error" not in answer, what, answer)
-        return answer
+        return api(self, what, body)
 
     def stream(self, name, **config):
         self.api(f"STREAM.CREATE.{name}", {"name": name, **config})

@@ -17,9 +17,9 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
-from tests.jetstream.api.backup_test import api
 from tests.jetstream.api.import_test import accounts, digest, login, run_import
 from tests.mqtt.device import Device
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, Skipped, check, equal, genuine_server, tap, wait_until
 

@@ -4,10 +4,10 @@
 through_imports_test.py PIPIT
 """
 
-import json
 import sys
 from functools import partial
 
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, beside_genuine, check, equal, tap, wait_until
 
@@ -25,12 +25,6 @@ accounts {
               {stream: {account: SHOP, subject: "out.to"}, to: "feed"}
               {stream: {account: SHOP, subject: "out.prefix"}, prefix: "shop"}] }
 }"""
-
-
-def api(client, endpoint, **body):
-    answer = json.loads(client.request("$JS.API." + endpoint, json.dumps(body) if body else "").data)
-    check("error" not in answer, answer)
-    return answer
 
 
 def login(server, user):

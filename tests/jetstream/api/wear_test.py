@@ -10,17 +10,12 @@ import sys
 from pathlib import Path
 
 from tests.jetstream.api.damage_test import CONFIG
+from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
 PIPIT = str(Path(sys.argv[1]).resolve())
 BLOCK = 4096
-
-
-def api(client, request, **body):
-    told = json.loads(client.request(f"$JS.API.{request}", json.dumps(body).encode() if body else b"").data)
-    equal(told.get("error"), None)
-    return told
 
 
 def start(server):
