@@ -126,7 +126,7 @@ def the_package_starts_its_service(debian, folder):
     for line in lines(OPERATING, "Install"):
         debian.run(line, online=True)
     shutil.copy(debian.root / "usr/bin/pipit", folder)
-    equal(debian.run("ls /usr/share/nodejs/pipit-page").split(), ["latest", "package.json", "pipit.js", "types.d.ts", "yjs"])
+    equal(debian.run("ls /usr/share/nodejs/pipit-page").split(), ["core", "latest", "package.json", "pipit.js", "types.d.ts", "yjs"])
     equal(debian.run("systemctl is-active pipit; systemctl is-enabled pipit").split(), ["active", "enabled"])
     equal(debian.run("ss -Hltn | awk '{print $4}' | sort").split(), ["127.0.0.1:4222", "127.0.0.1:8222"])
     debian.stores_a_message()
@@ -199,6 +199,7 @@ def the_newest_client_is_installed_and_bundled():
         folder = Path(root, "docs/examples/chat")
         for line in lines(BROWSERS, "The client in your page"):
             run("bash", "-ec", line, cwd=folder, stdin=subprocess.DEVNULL)
+        run("bash", "-ec", "npm install && npx esbuild pipit-page --bundle", cwd=folder, stdin=subprocess.DEVNULL)
         for name in "settings.js", "pipit.js":
             check(Path(folder, "public", name).stat().st_size > 100_000, name)
 

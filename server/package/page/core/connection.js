@@ -1,0 +1,201 @@
+// Connection: keeps one identity connected. Each time online is a Session, to which all requests and subscriptions belong.
+/** @import { NatsConnection, Subscription as NatsSubscription, WsConnectionOptions } from "@nats-io/nats-core" */
+/** @import { Options, State } from "../types.js" */
+/** @import { Call } from "./session.js" */
+import { InvalidArgumentError, wsconnect } from "@nats-io/nats-core";
+import { textOf } from "./errors.js";
+import { HubCheck } from "./hub_check.js";
+import { Session } from "./session.js";
+import { backoffMs, kPingAfterMs, kRequestMs, kSlowestBytesPerMs, sleep } from "./timing.js";
+
+const kPongWithinMs = 15_000, kBannedRetryMs = 10_000;
+const kPingAfterBytes = 16_384;  // of an upload
+
+export class Connection {
+  /** @type {NatsConnection | undefined} */ nats;
+  /** @type {Session | undefined} */ session;
+  /** @type {Omit<State, "user">} */ state = { name: "connecting" };
+  /** Sends a ping now, and gives up the socket if nothing arrives. */ probe = () => {};
+  #owner;
+  #isClosed = false;
+  #failures = 0;
+  /** @type {string | undefined} */ #refusal;  // why the server has ended this attempt or session
+  /** @type {State["ban"]} */ #ban;
+  /** @type {WebSocket | undefined} */ #socket;
+  /** @type {string | undefined} */ #nextServer;  // host and port for the next attempt
+
+  /**
+   * @param {NonNullable<Options["nats"]>} options
+   * @param {{ changed(): void, tokenRefused(): void, call: Call, report(error: unknown): void, serverTime(): number,
+   *           subjects(): string[] }} owner
+   */
+  constructor(options, owner) {
+    this.#owner = owner;
+    this.#run({
+      timeout: kRequestMs, maxPingOut: Infinity, ...options,
+      reconnect: true, maxReconnectAttempts: -1, ignoreAuthErrorAbort: true, waitOnFirstConnect: false,
+      reconnectDelayHandler: () => this.#delayMs(), wsFactory: async (url) => this.#open(url),
+      reconnectToServer: (servers, info) => {
+        const chosen = servers.find(({ listen }) => listen === this.#nextServer);
+        this.#nextServer = undefined;
+        return chosen ?? options.reconnectToServer?.(servers, info) ?? null;
+      },
+    });
+  }
+
+  close() {
+    this.#isClosed = true;
+    this.session?.end();
+    this.nats?.close();
+  }
+
+  /** @param {string} why */
+  reconnect(why) {
+    this.#refusal = why;
+    this.nats?.reconnect().catch(() => {});
+  }
+
+  /**
+   * Logs in again on the open socket, which then outlasts the old token. Returns false if that is not possible.
+   * A server that does not know `keep_subscriptions` drops them, so they follow in the same write. The client has no public
+   * list of them.
+   * @param {string} token
+   */
+  renew(token) {
+    const protocol = /** @type {any} */ (this.nats)?.protocol, table = protocol?.subscriptions;
+    if (!table?.all || this.#socket?.readyState !== WebSocket.OPEN) return false;
+    this.session?.advance();
+    this.nats?.flush().catch(() => {});  // writes what the client has buffered
+    /** @type {(NatsSubscription & { queue?: string })[]} */ const subscriptions = table.all();
+    const lines = subscriptions.filter((each) => !each.isDraining()).map((each) => `SUB ${each.getSubject()} ${each.queue ?? ""} ${each.getID()}\r\n`);
+    const { user = "", pass } = protocol.options, login = { user, pass, auth_token: token, keep_subscriptions: true };
+    this.#socket.send(new TextEncoder().encode(`CONNECT ${JSON.stringify(login)}\r\n${lines.join("")}`));
+    return true;
+  }
+
+  /** Repeats the first connect, because the client's own repetition cannot be stopped and hides refusals. @param {WsConnectionOptions} options */
+  async #run(options) {
+    await undefined;  // React's StrictMode closes its first instance at once
+    for (; !this.#isClosed; await sleep(this.#delayMs())) {
+      try {
+        this.nats = await wsconnect(options);
+        if (this.#isClosed) return this.nats.close();
+        this.nats.setServers([options.servers ?? []].flat());  // the client has dropped those that failed before its first connect
+        this.#guard(this.nats);
+        const statuses = this.nats.status();
+        this.#connected(this.nats, options);
+        for await (const status of statuses) {
+          if (status.type === "error") this.#refused(status.error);
+          else if (status.type === "disconnect") this.#lost();
+          else if (status.type === "reconnect") this.#connected(this.nats, options);
+        }
+      } catch (error) {
+        if (this.#failures === 0 && (error instanceof TypeError || error instanceof InvalidArgumentError)) this.#owner.report(error);
+        this.#refused(error);
+      }
+      this.#lost();
+    }
+  }
+
+  /** The client stops reading for good when a callback throws, also one that the page has given it. @param {NatsConnection} nats */
+  #guard(nats) {
+    const subscribe = nats.subscribe.bind(nats);
+    nats.subscribe = (subject, options = {}) => {
+      const { callback } = options;
+      return subscribe(subject, callback ? { ...options, callback: (...values) => { this.#owner.call(callback, ...values); } } : options);
+    };
+  }
+
+  #delayMs() { return this.#ban ? kBannedRetryMs : backoffMs(this.#failures); }
+
+  /** The client reports one reconnect for each attempt that it took. @param {NatsConnection} nats @param {WsConnectionOptions} options */
+  #connected(nats, options) {
+    if (this.session || this.#isClosed) return;
+    this.session = new Session(nats);
+    new HubCheck(this.session, nats, options).betterFront(this.#owner.subjects).then((server) => {
+      if (server === undefined) return;
+      this.#nextServer = server;
+      this.reconnect("The front has lost its hub.");
+    });
+    this.#failures = 0;
+    this.#refusal = this.#ban = undefined;
+    this.state = { name: "online" };
+    this.#owner.changed();
+  }
+
+  /** @param {unknown} error */
+  #refused(error) {
+    const text = textOf(error);
+    if (this.#isClosed || !/^(Authorization Violation|User Authentication|maximum .*connections)/.test(text)) return;
+    this.#refusal = text;
+    const [, until, reason = ""] = /: banned until ([^,\s]+)(?:, reason: (\S+))?$/.exec(text) ?? [];
+    if (until) this.#ban = { until: new Date(until), reason: decodeURIComponent(reason) };
+    else if (!text.startsWith("maximum ")) this.#owner.tokenRefused();
+  }
+
+  #lost() {
+    if (this.#isClosed) return;
+    this.session?.end();
+    const error = this.#refusal;
+    this.session = this.#refusal = undefined;
+    if (this.#ban && !error?.includes(": banned") && this.#ban.until.getTime() < this.#owner.serverTime()) this.#ban = undefined;
+    // The end of a token may take two refusals to overcome: that of the session, and that of an attempt before the renewal.
+    const isRenewing = ++this.#failures <= 2 && error !== undefined && this.state.name !== "offline";
+    this.state = this.#ban ? { name: "banned", ban: this.#ban } : isRenewing ? { name: "connecting" } : { name: "offline", error };
+    this.#owner.changed();
+  }
+
+  /**
+   * Opens a socket that notices a silent cut. The client's own pings would take a slow download for one. Also, the client waits
+   * for the end of a socket that it closes, which a browser reports only after a handshake or a long time.
+   *
+   * A page cannot see how far an upload has come. So pings follow the data, and each gets the time that the slowest line needs
+   * for the bytes before it.
+   * @param {string} url
+   */
+  #open(url) {
+    let socket;
+    try {
+      socket = this.#socket = new WebSocket(url);
+    } catch (error) {
+      this.#owner.report(error);  // such as ws:// in an https:// page; no later attempt would do better
+      this.#lost();
+      throw error;
+    }
+    /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
+    let isProbing = false, isOver = false, bytesSincePing = 0;
+    /** @type {number[]} */ const bytesBeforePings = [];  // those without an answer
+    const ping = () => {
+      bytesBeforePings.push(bytesSincePing);
+      bytesSincePing = 0;
+      this.nats?.flush().then(() => bytesBeforePings.shift(), () => {});
+    };
+    const wait = (/** @type {() => void} */ then, /** @type {number} */ ms) => {
+      clearTimeout(timer);
+      if (!isOver) timer = setTimeout(then, ms);
+    };
+    const probe = () => {
+      if (isProbing || !this.session) return;
+      isProbing = true;
+      ping();
+      wait(() => socket.close(), Math.max(kPongWithinMs, bytesBeforePings[0] / kSlowestBytesPerMs));
+    };
+    const over = () => { isOver = true; clearTimeout(timer); };
+    socket.addEventListener("message", () => { isProbing = false; wait(probe, kPingAfterMs); });
+    socket.addEventListener("close", over);
+    socket.addEventListener("error", over);
+    const send = socket.send.bind(socket), close = socket.close.bind(socket);
+    socket.send = (/** @type {ArrayBuffer} */ bytes) => {
+      send(bytes);
+      bytesSincePing += bytes.byteLength;
+      if (bytesSincePing > kPingAfterBytes && this.session && !isOver) ping();
+    };
+    socket.close = () => {
+      over();
+      close();
+      queueMicrotask(() => socket.onclose?.(/** @type {CloseEvent} */ ({ wasClean: true })));
+    };
+    this.probe = probe;
+    return { socket, encrypted: url.startsWith("wss:") };
+  }
+}

@@ -1,0 +1,8 @@
+// Reads the errors of the official client and of the server.
+import { NoRespondersError, PermissionViolationError } from "@nats-io/nats-core";
+
+export const textOf = (/** @type {unknown} */ error) => error instanceof Error ? error.message : String(error);
+export const codeOf = (/** @type {any} */ error) => Number(error?.code);
+/** Whether the server has no history of a subject for this user. */
+export const lacksHistory = (/** @type {unknown} */ error) =>
+  error instanceof PermissionViolationError || error instanceof NoRespondersError || codeOf(error) === 404;

@@ -1,0 +1,186 @@
+// History: a feed, and its position in the stream.
+/** @import { Msg } from "@nats-io/nats-core" */
+/** @import { FollowOptions, StoredMessage } from "../types.js" */
+/** @import { Call, Reader, Session } from "./session.js" */
+import { checkCount } from "./arguments.js";
+import { codeOf } from "./errors.js";
+import { kEnd, kMaxCount, messageOf } from "./messages.js";
+import { backoffMs } from "./timing.js";
+
+/** @implements {Reader} */
+export class History {
+  more = false;
+  subject;
+  #options;
+  #page;
+  /** @type {Session | undefined} */ #session;
+  /** @type {{ stream: string, oldest: number, newest: number, time: number } | undefined} */ #position;  // 0 in an empty room
+  /** @type {(() => void) | undefined} */ #unsubscribe;
+  #turn = 0;  // changes when answers that are under way no longer count
+  #after;  // the sequence after which it begins; undefined: it begins with the last messages
+  #end = 0;  // it is loaded at this sequence
+  #isLoaded = false;
+
+  /**
+   * @param {string} subject @param {FollowOptions & { last: number }} options
+   * @param {{ call: Call, report(error: unknown): void, saw(message: StoredMessage): void }} page
+   */
+  constructor(subject, options, page) {
+    this.subject = subject;
+    this.#after = options.after;
+    this.#options = options;
+    this.#page = page;
+  }
+
+  /**
+   * A subscription says nothing until there is a message. So a request first tells whether the room is empty, or whether the
+   * stream is still the one of the position. If it fails, the subscription waits for the stream or gives the reason.
+   * @param {Session} session
+   */
+  async resume(session) {
+    this.#session = session;
+    const turn = ++this.#turn, isCurrent = () => turn === this.#turn && session.isOpen;
+    for (let failures = 0; isCurrent(); await session.sleep(backoffMs(failures++))) {
+      try {
+        if (this.#position) await this.#check(session, this.#position, isCurrent);
+        if (isCurrent() && !this.#isLoaded) await this.#load(session, isCurrent);
+      } catch (error) {
+        if (isCurrent() && !this.#isLoaded) {
+          if (codeOf(error) === 429 || codeOf(error) === 503) continue;  // only an answer can tell when the feed is loaded
+          this.#page.call(this.#options.onError, error);
+        }
+      }
+      if (isCurrent()) this.#subscribe(session);
+      return;
+    }
+  }
+
+  reset() {
+    const hadPosition = this.#position !== undefined;
+    this.#forget();
+    if (!hadPosition) return;
+    this.#after = this.#options.after === undefined ? undefined : 0;
+    this.#page.call(this.#options.onReset);
+  }
+
+  stop() {
+    this.#forget();
+    this.#session = undefined;
+  }
+
+  /** @param {number} count */
+  async older(count) {
+    checkCount(count);
+    const session = this.#session, position = this.#position, oldest = position?.oldest ?? 0;
+    if (!position || !this.more) return [];
+    if (!session?.isOpen) throw new Error("The page is offline.");
+    const batch = await session.before(this.subject, oldest || position.newest + 1, count);
+    if (position !== this.#position || position.oldest !== oldest || batch.stream !== position.stream) return [];
+    position.oldest = batch.messages[0]?.seq ?? oldest;
+    this.more = batch.more;
+    return batch.messages;
+  }
+
+  /**
+   * Starts again if the position belongs to another stream, or too many messages follow it.
+   * @param {Session} session @param {{ stream: string, newest: number, time: number }} known @param {() => boolean} isCurrent
+   */
+  async #check(session, known, isCurrent) {
+    const { stream, messages } = await session.before(this.subject, known.newest + 1, 1), { skipAfter } = this.#options;
+    if (!isCurrent()) return;
+    // A stream that was restored from a copy of its files gives old sequences to new messages.
+    if (stream !== known.stream || Number(messages[0]?.time) > known.time) this.#restart();
+    else if (this.#isLoaded && skipAfter !== undefined && await this.#hasMoreThan(skipAfter, session, known.newest) && isCurrent()) this.#restart(true);
+  }
+
+  /**
+   * Whether more than `limit` messages follow a sequence. Other subjects use sequences, too, so it may have to count.
+   * @param {number} limit @param {Session} session @param {number} after
+   */
+  async #hasMoreThan(limit, session, after) {
+    for (let before = kEnd, count = 1, found = 0; ; count *= 8) {
+      const { messages, more } = await session.before(this.subject, before, Math.min(count, limit + 1 - found, kMaxCount));
+      found += messages.filter(({ seq }) => seq > after).length;
+      before = messages[0]?.seq ?? 0;
+      if (found > limit) return true;
+      if (!more || found + (before - 1 - after) <= limit) return false;
+    }
+  }
+
+  /** Gets the last messages, or learns where the stored ones end. @param {Session} session @param {() => boolean} isCurrent */
+  async #load(session, isCurrent) {
+    const after = this.#position?.newest ?? this.#after;
+    const askForNewest = () => session.before(this.subject, kEnd, after === undefined ? this.#options.last : 1);
+    let batch = await askForNewest();
+    if (after && (batch.messages[0]?.seq ?? 0) < after) {
+      await session.before(this.subject, after + 1, 1);  // a front answers when its copy has reached the sequence
+      batch = await askForNewest();
+    }
+    if (!isCurrent()) return;
+    const newest = batch.messages.at(-1);
+    if (!this.#position) this.more = after === undefined ? batch.more : after > 0 && newest !== undefined;
+    const position = this.#position ??= { stream: batch.stream, oldest: 0, newest: after ?? 0, time: newest?.time.getTime() ?? 0 };
+    this.#end = newest?.seq ?? 0;
+    if (after === undefined) for (const message of batch.messages) if (position === this.#position) this.#deliver(position, message);
+    this.#reportLoaded();
+  }
+
+  #reportLoaded() {
+    if (this.#isLoaded || !this.#position || this.#position.newest < this.#end) return;
+    this.#isLoaded = true;
+    this.#page.call(this.#options.onLoaded);
+  }
+
+  #forget() {
+    ++this.#turn;
+    this.#unsubscribe?.();
+    this.#position = this.#unsubscribe = undefined;
+    this.more = this.#isLoaded = false;
+    this.#end = 0;
+  }
+
+  #restart(skipsAhead = false) {
+    this.reset();
+    if (skipsAhead) this.#after = undefined;
+    if (this.#session?.isOpen) this.resume(this.#session);
+  }
+
+  /** @param {Session} session */
+  #subscribe(session) {
+    const subject = () => {
+      const after = this.#position?.newest ?? this.#after;
+      return `$PIPIT.${after === undefined ? `LAST.${this.#options.last}` : `AFTER.${after}`}.${this.subject}`;
+    };
+    const { onError } = this.#options, refused = onError ? (/** @type {Error} */ error) => this.#page.call(onError, error) : this.#page.report;
+    this.#unsubscribe?.();
+    this.#unsubscribe = session.subscribe(subject, (message) => this.#receive(session, message), refused);
+  }
+
+  /** @param {Session} session @param {Msg} raw */
+  #receive(session, raw) {
+    const message = messageOf(raw), header = (/** @type {string} */ name) => message.headers.get(name);
+    const seq = Number(header("Nats-Sequence")), previous = Number(header("Nats-Last-Sequence")), stream = header("Pipit-Stream");
+    const hasStart = this.#position !== undefined || this.#after !== undefined;
+    const position = this.#position ??= { stream, oldest: 0, newest: this.#after ?? 0, time: 0 };
+    if (hasStart) {
+      if (stream !== position.stream || header("Pipit-Gap") === "reset") return this.#restart();
+      if (seq <= position.newest) return;
+      if (previous > position.newest) return this.#subscribe(session);  // the server has dropped messages for a slow page
+    }
+    session.storedAt = performance.now();
+    if (!position.oldest) this.more = previous > 0;
+    // While the stream still has the previous message of the feed, no later one has expired.
+    const gap = header("Pipit-Gap") === "removed" && previous < position.newest;
+    this.#deliver(position, { ...message, seq, time: new Date(header("Nats-Time-Stamp")), gap });
+    this.#reportLoaded();
+  }
+
+  /** @param {{ oldest: number, newest: number, time: number }} position @param {StoredMessage} message */
+  #deliver(position, message) {
+    position.oldest ||= message.seq;
+    position.newest = message.seq;
+    position.time = Math.max(position.time, message.time.getTime());
+    this.#page.saw(message);
+    this.#page.call(this.#options.onMessage, message);
+  }
+}

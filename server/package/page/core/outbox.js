@@ -1,0 +1,225 @@
+// Outbox: the messages of `send` that wait for a stream. Each is stored once, and one that is refused does not stop later ones.
+/** @import { StoredMessage, Waiting } from "../types.js" */
+/** @import { Session } from "./session.js" */
+/** @import { Store } from "./store.js" */
+import { InvalidArgumentError, PermissionViolationError } from "@nats-io/nats-core";
+import { codeOf, lacksHistory, textOf } from "./errors.js";
+import { fromBase64, kEnd, kMaxCount, toBase64 } from "./messages.js";
+import { backoffMs, kSendMs, kSlowestBytesPerMs, sleep } from "./timing.js";
+
+const kMaxWaiting = 1000, kMaxWaitingSize = 1_000_000;  // characters and bytes
+const kClockMarginMs = 60_000;  // between the login service and the stream's server
+
+export class SendError extends Error {
+  /** @param {string} message @param {Waiting} unsent */
+  constructor(message, unsent, isDiscarded = false) {
+    super(message);
+    this.name = "SendError";
+    this.unsent = unsent;
+    this.isDiscarded = isDiscarded;
+  }
+}
+
+/**
+ * @typedef {object} Entry A message that waits.
+ * @property {string} id
+ * @property {string} owner
+ * @property {string} subject
+ * @property {string} text
+ * @property {Uint8Array} [data] In place of the text. The storage has it as `base64`.
+ * @property {boolean} [isUnordered]
+ * @property {boolean} [mayBeStored] It may have been sent since `checked`.
+ * @property {number} time When it was written, by the page's clock. It differs from those of this tab's other entries.
+ * @property {number} checked It was not stored before this time of the page's clock.
+ * @property {number} since It was not stored before this time of the server's clock.
+ * @property {string} [error]
+ * @property {(seq: number) => void} [resolve]
+ * @property {(error: SendError) => void} [reject]
+ */
+
+/** @param {Pick<Entry, "id" | "subject" | "text" | "data" | "time" | "error">} entry @returns {Waiting} */
+export const waitingOf = ({ id, subject, text, data, time, error }) => ({ id, subject, text, ...data && { data }, time: new Date(time), error });
+const sizeOf = (/** @type {Pick<Entry, "text" | "data">} */ { text, data }) => (data ?? text).length;
+/** A tab with an earlier version of the module would send bytes as an empty text, so it must not find them. */
+const nameOf = (/** @type {Pick<Entry, "id" | "data">} */ { id, data }) => `waiting${data ? "-bytes" : ""} ${id}`;
+
+/** @typedef {{ session: Session, ids: Set<string>, searches: Map<string, Promise<void>> }} Sending What is under way; searches by subject. */
+
+/** Each entry has a key of its own in the storage, so tabs do not overwrite each other. Two may send the same entry. */
+export class Outbox {
+  /** @type {Map<string, Entry>} */ #entries = new Map();  // of all logins, by their ids
+  /** @type {string | undefined} */ #owner;
+  /** @type {Sending | undefined} */ #sending;
+  #store;
+  #windowMs;
+  #page;
+  #lastTime = 0;
+
+  /** @param {Store} store @param {number} windowMs @param {{ changed(): void, report(error: unknown): void }} page */
+  constructor(store, windowMs, page) {
+    this.#store = store;
+    this.#windowMs = windowMs;
+    this.#page = page;
+  }
+
+  get own() { return [...this.#entries.values()].filter(({ owner }) => owner === this.#owner); }
+
+  /** @param {string | undefined} owner Undefined: nobody is signed in. */
+  setOwner(owner) {
+    this.#owner = owner;
+    this.#sending = undefined;
+    this.#load();
+  }
+
+  #load() {
+    /** @type {(Entry & { base64?: string })[]} */ const stored = this.#store.list("waiting").filter(({ owner }) => owner === this.#owner);
+    for (const { base64, ...entry } of stored.sort((a, b) => a.time - b.time)) {
+      if (!this.#entries.has(entry.id)) this.#entries.set(entry.id, { ...entry, data: base64 === undefined ? undefined : fromBase64(base64), mayBeStored: true });
+      this.#lastTime = Math.max(this.#lastTime, entry.time);
+    }
+    this.#page.changed();
+  }
+
+  /** @param {Session} session One of the owner. */
+  resume(session) {
+    this.#load();  // another tab may have been closed while offline
+    this.#sending = { session, ids: new Set(), searches: new Map() };
+    for (const subject of new Set(this.own.map((entry) => entry.subject))) this.#send(subject);
+  }
+
+  /** @param {string} subject @param {string | Uint8Array} payload @param {boolean} isUnordered @param {number} serverTime @returns {Promise<number>} */
+  add(subject, payload, isUnordered, serverTime) {
+    const { text = "", data } = typeof payload === "string" ? { text: payload } : { data: payload };
+    const id = Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+    const checked = Date.now(), time = this.#lastTime = Math.max(checked, this.#lastTime + 1), owner = this.#owner, own = this.own;
+    const unsent = waitingOf({ id, subject, text, data, time });
+    if (owner === undefined) throw new SendError("Nobody is signed in.", unsent);
+    if (own.length >= kMaxWaiting || own.reduce((sum, entry) => sum + sizeOf(entry), payload.length) > kMaxWaitingSize)
+      throw new SendError("Too much is waiting to be sent.", unsent);
+    const entry = { id, owner, subject, text, time, checked, since: serverTime - kClockMarginMs, ...isUnordered && { isUnordered } };
+    this.#store.set(nameOf({ id, data }), { ...entry, base64: data && toBase64(data) });
+    return new Promise((resolve, reject) => {
+      this.#entries.set(id, { ...entry, data, resolve, reject });
+      this.#page.changed();
+      this.#send(subject);
+    });
+  }
+
+  /** The history proves as well as an acknowledgement that a message is stored. @param {StoredMessage} message */
+  saw({ id, sender, subject, seq }) {
+    const entry = this.#entries.get(id);
+    // Others can see the id of an attempt, and use it themselves.
+    if (entry?.subject === subject && (sender === entry.owner || !sender || !entry.owner)) this.#settle(entry, seq);
+  }
+
+  /** @param {string} id */
+  discard(id) {
+    const entry = this.#entries.get(id);
+    if (!entry || entry.owner !== this.#owner) return;
+    entry.reject ??= () => {};
+    this.#settle(entry, new SendError("The message was discarded.", waitingOf(entry), true));
+  }
+
+  /** @param {Entry} entry @param {number | SendError} outcome Its sequence, or why it is given up. */
+  #settle(entry, outcome) {
+    if (!this.#entries.delete(entry.id)) return;
+    this.#store.set(nameOf(entry), undefined);
+    this.#page.changed();
+    if (typeof outcome === "number") entry.resolve?.(outcome);
+    else (entry.reject ?? this.#page.report)(outcome);
+  }
+
+  /** Starts the entries of a subject that need not wait for earlier ones. @param {string} subject */
+  #send(subject) {
+    const sending = this.#sending;
+    if (!sending?.session.isOpen) return;
+    for (const [index, entry] of this.own.filter((each) => each.subject === subject).entries())
+      if ((index === 0 || entry.isUnordered) && !sending.ids.has(entry.id)) this.#repeat(sending, entry);
+  }
+
+  /** Sends an entry until it is settled, or the session ends. @param {Sending} sending @param {Entry} entry */
+  async #repeat({ session, ids, searches }, entry) {
+    const { id, subject } = entry;
+    ids.add(id);
+    for (let failures = 0; session.isOpen && this.#entries.has(id);) {
+      try {
+        if (!entry.resolve && !this.#store.get(nameOf(entry))) {
+          this.#settle(entry, 0);  // the tab that wrote it has settled it
+        } else if (this.#arrivesInWindow(entry)) {
+          entry.mayBeStored = true;
+          this.#settle(entry, await this.#publish(session, entry));
+        } else if (searches.has(subject)) {
+          await searches.get(subject);
+        } else {
+          const others = this.own.filter((each) => each.subject === subject && each !== entry);
+          const search = this.#search(session, [entry, ...others]).finally(() => searches.delete(subject));
+          searches.set(subject, search.catch(() => {}));  // its error is that of this entry
+          await search;
+        }
+      } catch (error) {
+        if (!session.isOpen || !this.#entries.has(id)) break;
+        const isFinal = error instanceof PermissionViolationError || error instanceof InvalidArgumentError ||
+          (codeOf(error) === 400 && !textOf(error).startsWith("wrong last sequence"));
+        if (isFinal) {
+          this.#settle(entry, new SendError(textOf(error), waitingOf(entry)));
+        } else {
+          entry.error = textOf(error);
+          this.#page.changed();
+          await session.sleep(backoffMs(failures++));
+        }
+      }
+    }
+    ids.delete(id);
+    queueMicrotask(() => this.#send(subject));
+  }
+
+  /** Whether the stream would still know the id of an earlier attempt, even after an upload on the slowest line. @param {Entry} entry */
+  #arrivesInWindow(entry) {
+    const ageMs = Math.abs(Date.now() - entry.checked), bytes = entry.mayBeStored ? this.own.reduce((sum, each) => sum + sizeOf(each), 0) : 0;
+    return ageMs <= this.#windowMs / 2 && ageMs + bytes / kSlowestBytesPerMs <= this.#windowMs;
+  }
+
+  /** @param {Session} session @param {Entry} entry @param {Record<string, string>} more @returns {Promise<number>} */
+  async #publish(session, { subject, text, data, id }, more = {}) {
+    const { seq } = await session.request(subject, data ?? text, { "Nats-Msg-Id": id, ...more }, kSendMs);
+    if (!(seq > 0)) throw new Error("The answer is not that of a stream.");
+    return seq;
+  }
+
+  /**
+   * Looks for the entries of one subject in its history, because the stream may have forgotten their ids. That includes entries
+   * which this tab has never sent, for another tab may have.
+   * @param {Session} session @param {Entry[]} entries
+   */
+  async #search(session, entries) {
+    const [first] = entries, began = Date.now(), since = Math.min(...entries.map((entry) => entry.since));
+    // A front's copy may lack the newest messages. The stream itself names its last one when it refuses a wrong expectation.
+    let last;
+    try {
+      return this.#settle(first, await this.#publish(session, first, { "Nats-Expected-Last-Subject-Sequence": String(kEnd) }));
+    } catch (error) {
+      last = Number(/^wrong last sequence: (\d+)/.exec(textOf(error))?.[1] ?? NaN);
+      if (Number.isNaN(last)) throw error;
+    }
+    let newestTime = since;
+    for (let before = last + 1, failures = 0; before > 1;) {
+      try {
+        const { messages, more } = await session.before(first.subject, before, before > last ? 50 : kMaxCount);
+        if (before > last && messages.at(-1)?.seq !== last) throw new Error("The server's copy of the history is behind.");
+        for (const message of messages) {
+          this.saw(message);
+          newestTime = Math.max(newestTime, message.time.getTime() - kClockMarginMs);
+        }
+        before = more && Number(messages[0]?.time) >= since ? messages[0].seq : 0;
+        failures = 0;
+      } catch (error) {
+        if (lacksHistory(error)) break;
+        if (!session.isOpen || failures > 5) throw error;
+        await sleep(backoffMs(failures++));
+      }
+    }
+    // On a slow line a search takes longer than the window. Its result must still allow an attempt, or it would repeat for ever.
+    const checked = Math.max(began, Date.now() - this.#windowMs / 4);
+    for (const entry of entries) Object.assign(entry, { checked, since: Math.max(entry.since, newestTime), mayBeStored: false });
+  }
+}

@@ -1,0 +1,134 @@
+// Session: the time from a connect to the next disconnect. Nothing of it is repeated or answered on a later connection.
+/** @import { Msg, NatsConnection, QueuedIterator, Subscription as NatsSubscription } from "@nats-io/nats-core" */
+/** @import { StoredMessage } from "../types.js" */
+import { headers, TimeoutError } from "@nats-io/nats-core";
+import { storedMessageOf } from "./messages.js";
+import { backoffMs, kLongestTimerMs, kRequestMs } from "./timing.js";
+
+const kHistoryRequests = 8;  // at a time; the server refuses more than 16
+
+/**
+ * @typedef {<A extends unknown[]>(handler: ((...values: A) => unknown) | undefined, ...values: A) => void} Call Calls the page.
+ * @typedef {{ resume(session: Session): void, suspend?(): void, reset?(): void, stop(): void, subject?: string }} Reader
+ * @typedef {{ stream: string, messages: StoredMessage[], more: boolean }} Batch
+ */
+
+export class Session {
+  isOpen = true;
+  storedAt = performance.now();  // when a stored message last arrived
+  #nats;
+  /** @type {Set<() => void>} */ #onEnd = new Set();
+  /** @type {Set<() => void>} */ #onAdvance = new Set();
+  /** @type {Promise<unknown>[]} */ #historyTurns = Array(kHistoryRequests).fill(Promise.resolve());
+
+  /** @param {NatsConnection} nats */
+  constructor(nats) { this.#nats = nats; }
+
+  end() {
+    this.isOpen = false;
+    for (const end of this.#onEnd) end();
+  }
+
+  /** Returns the function that cancels this. @param {() => void} end */
+  atEnd(end) {
+    if (this.isOpen) this.#onEnd.add(end);
+    else end();
+    return () => { this.#onEnd.delete(end); };
+  }
+
+  /** Resolves with `isOpen`, at once when the session ends. @param {number} ms @returns {Promise<boolean>} */
+  sleep(ms) {
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => { cancel(); resolve(true); }, ms);
+      const cancel = this.atEnd(() => { clearTimeout(timer); resolve(false); });
+    });
+  }
+
+  /** Replaces each subscription whose subject has changed, so that it names the present position of its feed. */
+  advance() {
+    for (const advance of this.#onAdvance) advance();
+  }
+
+  /**
+   * Returns the function that unsubscribes. `refused` is called once. A refusal for lack of a permission is final; after
+   * others, which name a reason, the subscription is tried again.
+   * @param {() => string} subject @param {(message: Msg) => void} receive @param {(error: Error) => void} refused
+   */
+  subscribe(subject, receive, refused) {
+    /** @type {NatsSubscription | undefined} */ let subscription;
+    /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
+    const start = () => {
+      if (this.#nats.isClosed() || this.#nats.isDraining()) return;
+      subscription = this.#nats.subscribe(subject(), { callback: (error, message) => {
+        if (!error) return receive(message);
+        const isFirst = timer === undefined;
+        if (/"\)?: /.test(error.message)) timer = setTimeout(start, backoffMs(Infinity));
+        if (isFirst) refused(error);
+      } });
+    };
+    const advance = () => {
+      const old = subscription;
+      if (!old || old.isClosed() || old.getSubject() === subject()) return;
+      start();  // first, so that the user stays present
+      old.unsubscribe();
+    };
+    const stop = () => {
+      this.#onEnd.delete(stop);
+      this.#onAdvance.delete(advance);
+      clearTimeout(timer);
+      subscription?.unsubscribe();
+    };
+    this.#onEnd.add(stop);
+    this.#onAdvance.add(advance);
+    start();
+    return stop;
+  }
+
+  /**
+   * Resolves with the reply. Rejects at once when the session ends. Time on the line does not count: the first PONG proves that
+   * the server has read the request, and the second that no reply is on its way.
+   * @param {string} subject @param {string | Uint8Array} data @param {Record<string, string> | undefined} fields @param {number} timeoutMs
+   */
+  async exchange(subject, data, fields, timeoutMs) {
+    const offline = () => new Error("The page is offline.");
+    if (!this.isOpen) throw offline();
+    const list = fields && headers();
+    for (const [name, value] of Object.entries(fields ?? {})) list?.set(name, value);
+    // Unlike request(), this can be cancelled.
+    const replies = /** @type {QueuedIterator<Msg>} */ (
+      await this.#nats.requestMany(subject, data, { headers: list, strategy: "count", maxMessages: 1, maxWait: kLongestTimerMs }));
+    /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
+    let isOver = false;
+    const pingAfter = (/** @type {number} */ ms, /** @type {() => void} */ then) => {
+      if (!isOver) timer = setTimeout(() => this.#nats.flush().then(then, () => {}), ms);
+    };
+    pingAfter(timeoutMs * 0.1, () => pingAfter(timeoutMs * 0.9, () => replies.stop(new TimeoutError())));
+    const cancel = this.atEnd(() => replies.stop(offline()));
+    try {
+      for await (const reply of replies) return reply;
+      throw offline();
+    } finally {
+      isOver = true;
+      clearTimeout(timer);
+      cancel();
+    }
+  }
+
+  /**
+   * Resolves with the JSON of the answer. Rejects with its error, which has a `code`, and like exchange().
+   * @param {string} subject @param {string | Uint8Array} data @param {Record<string, string>} [fields] @returns {Promise<any>}
+   */
+  async request(subject, data = "", fields, timeoutMs = kRequestMs) {
+    /** @type {any} */ const answer = (await this.exchange(subject, data, fields, timeoutMs)).json();
+    if (answer.error) throw Object.assign(new Error(answer.error.description), { code: answer.error.code });
+    return answer;
+  }
+
+  /** The last `count` messages before `seq`. @param {string} subject @param {number} seq @param {number} count @returns {Promise<Batch>} */
+  async before(subject, seq, count) {
+    const asked = Promise.resolve(this.#historyTurns.shift()).then(() => this.request(`$PIPIT.BEFORE.${seq}.${count}.${subject}`));
+    this.#historyTurns.push(asked.catch(() => {}));
+    const { stream, messages, more } = await asked;
+    return { stream, messages: messages.map(storedMessageOf), more };
+  }
+}
