@@ -418,7 +418,8 @@ void parse_config_text(std::string_view text, const std::string& name, Options& 
 uint32_t connect_line_limit(const Options& options) {
   constexpr uint32_t kDefaultControlLine = 4096, kRoomForJwt = 64 * 1024;
   if (options.max_connect_line != 0) return options.max_connect_line;
-  const bool has_jwts = options.operators.enabled() || options.auth_callout.enabled();
+  const bool has_jwts = options.operators.enabled() || options.auth_callout.enabled() ||
+                        !options.authorization.openid.empty();
   // A max_control_line that was lowered is meant for CONNECT, too.
   if (!has_jwts || options.max_control_line < kDefaultControlLine) return options.max_control_line;
   return std::max(options.max_control_line, kRoomForJwt);

@@ -63,7 +63,9 @@ if node.found()
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('module for pages', node, args: ['--test-reporter=tap', files('module.test.mjs')], env: interop_env,
     depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
-  foreach name, file : {'beyond chat': 'module_apps', 'Yjs': 'module_yjs', 'CodeMirror and React': 'module_frameworks'}
+  foreach name, file : {'beyond chat': 'module_apps', 'Yjs': 'module_yjs', 'CodeMirror and React': 'module_frameworks',
+                        'saving documents': 'module_saving', 'compacting documents': 'module_compact',
+                        'documents at random': 'module_random'}
     test('module for pages, ' + name, node,
       args: ['--test-reporter=tap', '--no-warnings', '--experimental-websocket', files(file + '.test.mjs')],
       env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)

@@ -266,6 +266,10 @@ describe("the module for pages, beyond a chat", { concurrency: true }, () => {
     await say(["second"], "chat.7");
     await eventually(() => changes.length > 1);
     deepEqual([changes[1], valueOf(7), first.get("chat.7").text], [["chat.7"], "second", "first"]);
+    const late = [], stopLate = latest.watch((subjects) => late.push(subjects.length)), values = latest.values;
+    await eventually(() => late.length > 0);
+    stopLate();
+    deepEqual([late, changes.length, values === latest.values], [[1200], 2, true]);
 
     await cut(line, ann);
     await say(numbered(0, 100), "chat.8");

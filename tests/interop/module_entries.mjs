@@ -1,5 +1,6 @@
 // All entries of the package for pages, and the copy of Yjs that they use. module_world.mjs bundles them for Node.
 export { Latest } from "../../server/package/page/latest/latest.js";
 export { Pipit } from "../../server/package/page/pipit.js";
-export { PipitProvider } from "../../server/package/page/yjs/provider.js";
+export { compact, PipitProvider } from "../../server/package/page/yjs/provider.js";
+export { PipitProvider as ReleasedProvider } from "../released/provider/provider.js";
 export * as Y from "yjs";

@@ -26,6 +26,8 @@ globalThis.until = async (condition, limitMs) => {
 globalThis.openEditor = async (name, servers, snapshotEvery) => {
   const pipit = new Pipit({ login: "/login", servers }), doc = new Y.Doc(), text = doc.getText("text");
   const provider = new PipitProvider(pipit, "doc.plan", doc, { snapshotEvery });
+  // While its hub is down, a front refuses edits.
+  provider.on("connection-error", ({ message }) => { if (!/cannot be saved: no responders/.test(message)) errors.push(message); });
   provider.awareness.setLocalStateField("user", { name: `<b>${name}</b>`, color: "#d9480f" });
   const view = new EditorView({ doc: text.toString(), extensions: [yCollab(text, provider.awareness)], parent: document.body });
   Object.assign(globalThis, { pipit, provider, view });

@@ -11,10 +11,14 @@ import { bundleOf, kSecret, tokenFor } from "./module_site.mjs";
 
 const kBackend = "users: [ { user: backend, password: secret } ]";
 
-// The server for documents, as the manual has it.
-const [, streams, history, openid] = /^# documents\.conf$.*?(streams: \[.*?^ {2}\]).*?^(history: .*?)$.*?(openid \{.*?^ {2}\})/ms
-  .exec(readFileSync(new URL("../../docs/APPS.md", import.meta.url), "utf8"));
-export const kDocuments = { streams, more: history, authorization: `${kBackend}\n${openid.replace("$CHAT_SECRET", `"${kSecret}"`)}` };
+export const kManual = readFileSync(new URL("../../docs/APPS.md", import.meta.url), "utf8");
+
+// A server for documents, as the manual has it.
+function configOf(name) {
+  const [, streams, history, openid] = /(streams: \[.*?^ {2}\]).*?^(history: .*?)$.*?(openid \{.*?^ {2}\})/ms.exec(kManual.split(`\n# ${name}\n`)[1]);
+  return { streams, more: history, authorization: `${kBackend}\n${openid.replace("$CHAT_SECRET", `"${kSecret}"`)}` };
+}
+export const kDocuments = configOf("documents.conf"), kWorkspaces = configOf("workspaces.conf");
 
 export async function importPackage() {
   // The server writes small frames only to browsers.

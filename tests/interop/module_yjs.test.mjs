@@ -5,60 +5,24 @@ import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { cpSync, rmSync } from "node:fs";
 import { describe, test } from "node:test";
+import { framesOf } from "../../server/package/page/yjs/frames.js";
 import { eventually } from "./deadline.mjs";
-import { cut, importPackage, kDocuments, MemoryStorage, World } from "./module_world.mjs";
-
-const { Pipit, PipitProvider, Y } = await importPackage();
-const editorOf = (sub) => ({ sub, reads: ["plan"], edits: ["plan"] });
-
-async function start(t, config = kDocuments) {
-  const world = await World.start(t, config);
-  // An editor with a line of its own.
-  async function open(claims, { doc = new Y.Doc(), storage = null, ...options } = {}) {
-    const line = await world.lineTo(), pipit = await world.page(Pipit, claims, { servers: line.url, storage });
-    const provider = new PipitProvider(pipit, "doc.plan", doc, options), text = doc.getText(), errors = [], events = [];
-    world.own(doc, () => doc.destroy());
-    provider.on("connection-error", (error) => errors.push(error.message));
-    provider.on("status", ({ status }) => events.push(status));
-    provider.on("sync", (isSynced) => events.push(isSynced));
-    const type = (words) => text.insert(text.length, words);
-    return {
-      line, pipit, provider, doc, text, errors, events, type,
-      // One message for each character.
-      async store(words) {
-        for (const character of words) {
-          type(character);
-          await new Promise((resolve) => { provider.on("saved", function look(isSaved) { if (isSaved) resolve(provider.off("saved", look)); }); });
-        }
-      },
-      shows: (expected) => eventually(() => text.toString() === expected),
-    };
-  }
-  const synced = async (...values) => {
-    const editor = await open(...values);
-    await eventually(() => editor.provider.synced);
-    return editor;
-  };
-  const head = async () => {
-    const { message } = (await world.backend.request("$JS.API.STREAM.MSG.GET.SNAPSHOTS", '{"last_by_subj":"doc.plan.snapshot"}', { timeout: 60_000 })).json();
-    return message && JSON.parse(atob(message.data));
-  };
-  return { world, open, synced, head };
-}
+import { editorOf, start, Y } from "./module_editors.mjs";
+import { cut, kDocuments, MemoryStorage } from "./module_world.mjs";
 
 describe("the provider for Yjs", { concurrency: 4 }, () => {
   test("the last keystroke waits for one round of acknowledgements", async (t) => {
     const { world, synced } = await start(t), ann = await synced(editorOf("ann")), ben = await synced(editorOf("ben"));
     ann.line.holdAnswers();
     for (let count = 0; count < 200; ++count) await ann.type("x");
-    await eventually(() => ann.line.heldText.includes('"seq":4'));
-    deepEqual([ann.provider.saved, await world.stored("EDITS")], [false, 4]);
+    await eventually(() => ann.line.heldText.includes('"seq":1'));
+    deepEqual([ann.provider.saved, await world.stored("EDITS")], [false, 1]);
     ann.line.releaseAnswers();
     ann.line.holdAnswers();
     await ben.shows("x".repeat(200));
     ann.line.releaseAnswers();
     await eventually(() => ann.provider.saved);
-    equal(await world.stored("EDITS"), 5);
+    equal(await world.stored("EDITS"), 2);
   });
 
   test("offline work has no count limit, and survives a reload", async (t) => {
@@ -66,7 +30,7 @@ describe("the provider for Yjs", { concurrency: 4 }, () => {
     const ann = await synced(editorOf("ann"), { storage }), ben = await synced(editorOf("ben"));
     await cut(ann.line, ann.pipit);
     for (let count = 0; count < 10_000; ++count) await ann.type(String(count % 10));
-    deepEqual([ann.pipit.waiting.length, ann.events], [4, ["connecting", "connected", true, "disconnected", false]]);
+    deepEqual([ann.pipit.waiting.length, ann.events], [1, ["connecting", "connected", true, "disconnected", false]]);
     const written = ann.text.toString();
     ann.provider.destroy();
     ann.pipit.close();
@@ -115,14 +79,15 @@ describe("the provider for Yjs", { concurrency: 4 }, () => {
 
   test("a snapshot is not written before the stream has the edits in it", async (t) => {
     const { world, synced, head } = await start(t), ben = await synced(editorOf("ben")), ann = await synced(editorOf("ann"), { snapshotEvery: 2 });
-    const send = ann.pipit.send.bind(ann.pipit), held = [];
-    ann.pipit.send = (...values) => new Promise((resolve) => { held.push(() => resolve(send(...values))); });
+    const { protocol } = ann.pipit.nats, publish = protocol.publish.bind(protocol), held = [];
+    protocol.publish = (...values) => values[0] === "doc.plan.edits" ? held.push(values) : publish(...values);
     ann.type("a");
     await ben.store("bbbbb");
     await eventually(() => ann.text.length === 6);
     await ann.pipit.nats.flush();
     equal(await world.stored("SNAPSHOTS"), 0);
-    for (const release of held) release();
+    protocol.publish = publish;
+    for (const values of held) publish(...values);
     await eventually(head);
   });
 
@@ -148,24 +113,27 @@ describe("the provider for Yjs", { concurrency: 4 }, () => {
     match(dan.errors[0], /unreadable edit/);
   });
 
-  test("an edit may be larger than a message and the module's storage, and a snapshot between its parts hides none", async (t) => {
-    const { world, synced, head } = await start(t), ann = await synced(editorOf("ann"), { snapshotEvery: 1e6 });
+  test("an edit may be larger than a message, and a snapshot between its parts hides none", async (t) => {
+    const { world, synced, head } = await start(t), ann = new Y.Doc();
     const ben = await synced(editorOf("ben"), { snapshotEvery: 2 }), large = randomBytes(600_000).toString("hex");
-    ann.line.holdAnswers();
-    ann.type(large);
-    await eventually(async () => await world.stored("EDITS") > 0);
-    for (const value of [1, 2, 3]) await ben.doc.getMap("other").set("key", value);
+    ann.getText().insert(0, large);
+    const parts = framesOf(Y.encodeStateAsUpdate(ann));
+    for (const part of parts.splice(0, 4)) await world.ask("doc.plan.edits", part);
+    for (const value of [1, 2, 3]) {
+      ben.doc.getMap("other").set("key", value);
+      await eventually(() => ben.provider.saved);
+    }
     await eventually(async () => (await head())?.incomplete.length === 1);
     ben.provider.destroy();
     const cy = await synced(editorOf("cy"), { readOnly: true });
-    ann.line.releaseAnswers();
+    for (const part of parts) await world.ask("doc.plan.edits", part);
     await cy.shows(large);
     const dan = await synced(editorOf("dan"), { snapshotEvery: 2 });
     await dan.shows(large);
     await eventually(async () => (await head()).parts.length > 1);
     const eve = await synced(editorOf("eve"));
     ok(eve.text.toString() === large && eve.line.bytesDown < large.length);
-    deepEqual([await world.stored("EDITS"), [ann, cy, dan, eve].flatMap(({ errors }) => errors)], [22, []]);
+    deepEqual([await world.stored("EDITS"), [cy, dan, eve].flatMap(({ errors }) => errors)], [22, []]);
   });
 
   test("what a document has from elsewhere is stored once, and editors bring back what a restored stream has lost", async (t) => {

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Proves that the stores of a hub and its front open whole, and that a front offers what it did: subjects, fields, metrics,
-and all that page.mts uses of the module for pages.
+and all that page.mts and page-2.mts use of the module for pages, with the document in store-2-documents.
 
     fronts_test.py PIPIT [NODE]
 
-With NODE it only runs page.mts, which needs `npm ci` in tests/interop.
+With NODE it only runs these two, which needs `npm ci` in tests/interop.
 """
 
 import json
@@ -40,6 +40,13 @@ authorization {{
   openid {{ issuer: login, audience: chat, secret: ["another secret of thirty-two bytes or more", "{SECRET}"]
            sender_header: true, presence_claims: [aud] }}
 }}"""
+
+DOCUMENT_STREAMS = """max_file_store: 32MB, streams: [ { name: EDITS, subjects: ["doc.*.edits"] }
+  { name: SNAPSHOTS, subjects: ["doc.*.snapshot", "doc.*.parts"] }
+  { name: PRICES, subjects: ["prices.*"], max_msgs_per_subject: 1 } ]"""
+DOCUMENTS = f"""history: [EDITS, SNAPSHOTS, PRICES], websocket {{ listen: "127.0.0.1:-1", no_tls: true }}
+authorization {{ openid {{ issuer: login, audience: chat, secret: "{SECRET}", sender_header: true
+                         permissions {{ publish {{ deny: [secret] }} }} }} }}"""
 
 
 def hub_server(folder):
@@ -108,24 +115,35 @@ def a_front_answers():
         await_equal(lambda: missing_metrics(front, "pipit_front_"), [])
 
 
-def a_released_page_runs():
+def run_page(name, server):
     def run(*command):
         done = subprocess.run(command, env=os.environ | {"NODE_PATH": str(packages)}, capture_output=True, text=True,
                               timeout=2 * PATIENCE_S, check=False)
         check(done.returncode == 0, done.stdout, done.stderr)
 
     packages, module = HERE.parent / "interop/node_modules", HERE.resolve().parents[1] / "server/package/page"
+    entries = {"pipit-page": "pipit.js", "pipit-page/latest": "latest/latest.js", "pipit-page/yjs": "yjs/provider.js"}
+    bundle = server.folder / "page.mjs"
+    run(packages / ".bin/esbuild", HERE / name, "--bundle", "--format=esm", f"--outfile={bundle}",
+        *(f"--alias:{entry}={module / file}" for entry, file in entries.items()))
+    run(sys.argv[2], "--no-warnings", "--experimental-websocket", bundle,
+        f"ws://127.0.0.1:{server.port('websocket clients')}", token("cy")["auth_token"])
+
+
+def a_released_page_runs():
     with new_front() as front:
-        bundle = front.folder / "page.mjs"
-        run(packages / ".bin/esbuild", HERE / "page.mts", "--bundle", "--format=esm", f"--alias:pipit-page={module}/pipit.js",
-            f"--outfile={bundle}")
-        run(sys.argv[2], "--no-warnings", "--experimental-websocket", bundle,
-            f"ws://127.0.0.1:{front.port('websocket clients')}", token("cy")["auth_token"])
+        run_page("page.mts", front)
+
+
+def a_released_document_opens():
+    with unpacked("store-2-documents") as folder, running(folder, DOCUMENTS, DOCUMENT_STREAMS) as server:
+        run_page("page-2.mts", server)
 
 
 if __name__ == "__main__":
     if sys.argv[2:]:
-        tap([("page.mts runs with the module for pages", a_released_page_runs)])
+        tap([("page.mts runs with the module for pages", a_released_page_runs),
+             ("page-2.mts runs, and opens the stored document", a_released_document_opens)])
     else:
         tap([("store-2-fronts opens whole: without the hub, at a new front, and together", stores_open_whole),
              ("a front has its subjects, fields and metrics", a_front_answers)], at_once=2)

@@ -642,10 +642,11 @@ TEST_CASE("CONNECT may be longer than other lines where logins carry JWTs") {
   CHECK(connect_line_limit(good("max_control_line: 5000").options) == 5000);
   CHECK(connect_line_limit(good("max_connect_line: 100").options) == 100);
   CHECK(error_of("max_connect_line: -1") == "f:1:1: must be between 0 and 2147483647");
-  Options callout, operators;
+  Options callout, operators, openid;
   callout.auth_callout.issuer = "key";
   operators.operators.trusted_keys = {"key"};
-  for (Options o : {callout, operators}) {
+  openid.authorization.openid.emplace_back();
+  for (Options o : {callout, operators, openid}) {
     CHECK(connect_line_limit(o) == 65536);
     for (const uint32_t limit : {100'000U, 1000U}) {
       o.max_control_line = limit;

@@ -1,14 +1,17 @@
 // The module for web pages. types.d.ts says what it promises. `Pipit` joins the classes of core/, which have a file each.
 // latest/ and yjs/ are entries of their own.
 /** @import { Msg, NatsConnection } from "@nats-io/nats-core" */
+/** @import { Internals } from "./core/internals.js" */
 /** @import { Call, Reader, Session } from "./core/session.js" */
 /** @import { Feed, FollowOptions, Message, Options, Person, RequestOptions, SendOptions, State, Subscription, Waiting } from "./types.js" */
 import { InvalidArgumentError, NoRespondersError, PermissionViolationError, tokenAuthenticator } from "@nats-io/nats-core";
 import { Account, grantOf, inboxOf } from "./core/account.js";
 import { checkCount, checkNatural, checkSubject, payloadOf } from "./core/arguments.js";
 import { Connection } from "./core/connection.js";
+import { EditQueue } from "./core/edit_queue.js";
 import { textOf } from "./core/errors.js";
 import { History } from "./core/history.js";
+import { kInternals } from "./core/internals.js";
 import { messageOf } from "./core/messages.js";
 import { Outbox, waitingOf } from "./core/outbox.js";
 import { Store } from "./core/store.js";
@@ -19,6 +22,7 @@ export { SendError } from "./core/outbox.js";
 export class Pipit {
   #options;
   #outbox;
+  #edits;
   /** @type {Account | undefined} */ #account;
   /** @type {Connection | undefined} */ #connection;
   /** @type {Session | undefined} */ #session;
@@ -37,7 +41,13 @@ export class Pipit {
   constructor(options = {}) {
     this.#options = options;
     const store = new Store(options, this.#report);
-    this.#outbox = new Outbox(store, options.duplicateWindowMs ?? 120_000, { changed: () => this.#waitingChanged(), report: this.#report });
+    const page = { changed: () => this.#waitingChanged(), report: this.#report };
+    this.#outbox = new Outbox(store, options.duplicateWindowMs ?? 120_000, page);
+    this.#edits = new EditQueue(store, page);
+    /** @type {Internals} */ const internals = {
+      edits: this.#edits, report: this.#report, before: async (...values) => (await this.#online(kRequestMs)).before(...values),
+    };
+    Object.defineProperty(this, kInternals, { value: internals });
     const listening = { signal: this.#closing.signal };
     // The timers of a hidden tab or a sleeping device are late, so these events ask at once whether the line is alive.
     for (const type of ["online", "offline", "visibilitychange"]) globalThis.addEventListener?.(type, () => this.#connection?.probe(), listening);
@@ -57,7 +67,8 @@ export class Pipit {
 
   /** React needs the same array until something changes. A page that has sorted or shortened its array gets a new one. */
   get waiting() {
-    const { own, given } = this.#waiting ?? { own: this.#outbox.own.map(waitingOf) };
+    const { own, given } = this.#waiting ??
+      { own: [...this.#outbox.own.map(waitingOf), ...this.#edits.waiting].sort((a, b) => a.time.getTime() - b.time.getTime()) };
     const isIntact = given?.length === own.length && own.every((each, index) => each === given[index]);
     return (this.#waiting = { own, given: isIntact ? given : [...own] }).given;
   }
@@ -106,13 +117,9 @@ export class Pipit {
   async request(subject, data = "", { timeoutMs = kRequestMs, headers: fields } = {}) {
     checkSubject(subject, false);
     if (!(timeoutMs > 0 && timeoutMs <= kLongestTimerMs)) throw new RangeError(`\`timeoutMs\` is from 1 to ${kLongestTimerMs}`);
-    this.#closing.signal.throwIfAborted();
-    const payload = payloadOf(data), owner = this.#owner;
-    if (owner === undefined) throw Object.assign(new Error("Nobody is signed in."), { code: 401 });
-    if (!this.#session) await this.#until(() => this.#session !== undefined || this.#owner !== owner, timeoutMs);
-    if (!this.#session || this.#owner !== owner) throw Object.assign(new Error("The page is offline."), { code: 503 });
+    const payload = payloadOf(data), session = this.#session ?? await this.#online(timeoutMs);
     try {
-      return messageOf(await this.#session.exchange(subject, payload, fields, timeoutMs));
+      return messageOf(await session.exchange(subject, payload, fields, timeoutMs));
     } catch (cause) {
       // If only the subscription to the inbox is refused, the request has been delivered.
       const isForbidden = cause instanceof PermissionViolationError && cause.operation === "publish";
@@ -171,6 +178,16 @@ export class Pipit {
     for (const watcher of [...this.#watchers]) if (this.#watchers.has(watcher)) (async () => watcher.listener())().catch(this.#report);
   }
 
+  /** Resolves with a session of the present login. Its errors have the codes of request(). @param {number} timeoutMs */
+  async #online(timeoutMs) {
+    this.#closing.signal.throwIfAborted();
+    const owner = this.#owner;
+    if (owner === undefined) throw Object.assign(new Error("Nobody is signed in."), { code: 401 });
+    if (!this.#session) await this.#until(() => this.#session !== undefined || this.#owner !== owner, timeoutMs);
+    if (!this.#session || this.#owner !== owner) throw Object.assign(new Error("The page is offline."), { code: 503 });
+    return this.#session;
+  }
+
   /** Resolves when a change makes the condition true, or the time is over. @param {() => boolean} condition @param {number} ms */
   #until(condition, ms) {
     return new Promise((resolve) => {
@@ -189,13 +206,14 @@ export class Pipit {
       this.#owner = owner;
       this.#session = this.#connection = undefined;
       this.#outbox.setOwner(owner);
+      this.#edits.setOwner(owner);
     }
     if (isOther && owner !== undefined) {
       const token = () => this.#owner === owner ? this.#sentToken = account?.login?.token ?? "" : "";
       const credentials = account?.user && { inboxPrefix: inboxOf(account.user.claims.sub), authenticator: tokenAuthenticator(token) };
       this.#connection = new Connection({ servers: this.#options.servers ?? location.origin, ...credentials, ...this.#options.nats }, {
         changed: () => this.#update(), serverTime: () => this.#serverTime(), call: this.#call, report: this.#report,
-        subjects: () => [...this.#readers, ...this.#outbox.own.filter(({ error }) => error)].flatMap(({ subject }) => subject ?? []),
+        subjects: () => [...this.#readers, ...this.waiting.filter(({ error }) => error)].flatMap(({ subject }) => subject ?? []),
         // A token that has been replaced ends in all tabs at once, and a session may be good for only one renewal.
         tokenRefused: () => { if (this.#sentToken === account?.login?.token) account.renew(); },
       });
@@ -226,6 +244,7 @@ export class Pipit {
     if (session && nats) {
       for (const reader of this.#readers) reader.resume(session);
       this.#outbox.resume(session);
+      this.#edits.resume(session);
       for (const { resolve } of this.#awaiting.splice(0)) resolve(nats);
     } else {
       for (const reader of this.#readers) reader.suspend?.();

@@ -70,7 +70,7 @@ export interface State {
   user?: User;
   /** While banned. The reason is the moderator's text, or empty. */
   ban?: { until: Date; reason: string };
-  /** While offline: why the server refused, if it said so. */
+  /** While offline: why the server refused, if it said so. A login that is too long for the server also goes to `onError`. */
   error?: string;
 }
 
@@ -184,7 +184,7 @@ export class Pipit {
    * and what the callbacks of its subscriptions throw goes to `onError`.
    */
   readonly nats: NatsConnection | undefined;
-  /** The messages of the current login that no stream has acknowledged, oldest first. */
+  /** The messages of the current login that no stream has acknowledged, oldest first. They include edits of shared documents. */
   readonly waiting: Waiting[];
   /**
    * Calls the listener when `state` or `waiting` may have changed, and returns the function that ends this. Both stay the same
@@ -223,7 +223,7 @@ export class Pipit {
    * time, a lost connection, or no permission for the inbox) the service may have acted.
    */
   request(subject: string, data?: string | Uint8Array, options?: RequestOptions): Promise<Message>;
-  /** Gives up a waiting message, whose `send` rejects. An earlier attempt may still be stored. */
+  /** Gives up a waiting message, whose `send` rejects. An earlier attempt may still be stored. It ignores edits of documents. */
   discard(id: string): void;
 
   /**

@@ -23,4 +23,5 @@ export type Checks = [
   Holds<Same<keyof typeof yjsCode, keyof typeof yjs>>,
   Holds<Same<Members<yjsCode.PipitProvider>, Members<yjs.PipitProvider>>>,
   Holds<Same<ConstructorParameters<typeof yjsCode.PipitProvider>, ConstructorParameters<typeof yjs.PipitProvider>>>,
+  Holds<Same<Members<Pick<typeof yjsCode, "compact">>, Members<Pick<typeof yjs, "compact">>>>,
 ];

@@ -64,4 +64,4 @@ $("sign-out").onclick = () => {
   pipit.signOut();
 };
 // Edits that wait would end with the tab.
-addEventListener("beforeunload", (event) => { if (editor && !editor.provider.saved) event.preventDefault(); });
+addEventListener("beforeunload", (event) => { if (editor && !editor.readOnly && !editor.provider.saved) event.preventDefault(); });

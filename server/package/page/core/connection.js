@@ -5,11 +5,13 @@
 import { InvalidArgumentError, wsconnect } from "@nats-io/nats-core";
 import { textOf } from "./errors.js";
 import { HubCheck } from "./hub_check.js";
+import { decode } from "./messages.js";
 import { Session } from "./session.js";
 import { backoffMs, kPingAfterMs, kRequestMs, kSlowestBytesPerMs, sleep } from "./timing.js";
 
 const kPongWithinMs = 15_000, kBannedRetryMs = 10_000;
 const kPingAfterBytes = 16_384;  // of an upload
+const kLineTooLong = "maximum control line exceeded";
 
 export class Connection {
   /** @type {NatsConnection | undefined} */ nats;
@@ -133,6 +135,15 @@ export class Connection {
     else if (!text.startsWith("maximum ")) this.#owner.tokenRefused();
   }
 
+  /** The client does not take this answer to its login for a refusal, and would only report a timeout. */
+  #loginTooLong() {
+    if (this.#isClosed) return;
+    if (this.state.error !== kLineTooLong) this.#owner.report(new Error("The login is longer than the server's `max_connect_line`."));
+    this.#refusal = kLineTooLong;
+    this.state = { name: "offline", error: kLineTooLong };
+    this.#owner.changed();
+  }
+
   #lost() {
     if (this.#isClosed) return;
     this.session?.end();
@@ -181,7 +192,11 @@ export class Connection {
       wait(() => socket.close(), Math.max(kPongWithinMs, bytesBeforePings[0] / kSlowestBytesPerMs));
     };
     const over = () => { isOver = true; clearTimeout(timer); };
-    socket.addEventListener("message", () => { isProbing = false; wait(probe, kPingAfterMs); });
+    socket.addEventListener("message", ({ data }) => {
+      isProbing = false;
+      wait(probe, kPingAfterMs);
+      if (!this.session && decode(new Uint8Array(data)).startsWith(`-ERR '${kLineTooLong}'`)) this.#loginTooLong();
+    });
     socket.addEventListener("close", over);
     socket.addEventListener("error", over);
     const send = socket.send.bind(socket), close = socket.close.bind(socket);

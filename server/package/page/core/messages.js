@@ -6,9 +6,18 @@ import { headers } from "@nats-io/nats-core";
 export const kMaxCount = 1000;  // of $PIPIT.BEFORE
 export const kEnd = Number.MAX_SAFE_INTEGER;  // a sequence that no stream reaches
 
-export const fromBase64 = (/** @type {string} */ text) => Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+const decoder = new TextDecoder();
+
+export const decode = (/** @type {Uint8Array} */ bytes) => decoder.decode(bytes);
+export const randomId = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
 export const toBase64 = (/** @type {Uint8Array} */ bytes) => btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
-export const decode = (/** @type {Uint8Array} */ bytes) => new TextDecoder().decode(bytes);
+
+/** @param {string} text */
+export function fromBase64(text) {
+  const binary = atob(text), bytes = new Uint8Array(binary.length);
+  for (let index = 0; index < bytes.length; ++index) bytes[index] = binary.charCodeAt(index);
+  return bytes;
+}
 
 /** @param {Pick<Msg, "subject" | "data" | "headers">} message @returns {Message} */
 export function messageOf({ subject, data, headers: fields = headers() }) {

@@ -4,8 +4,8 @@
 /** @import { Store } from "./store.js" */
 import { InvalidArgumentError, PermissionViolationError } from "@nats-io/nats-core";
 import { codeOf, lacksHistory, textOf } from "./errors.js";
-import { fromBase64, kEnd, kMaxCount, toBase64 } from "./messages.js";
-import { backoffMs, kSendMs, kSlowestBytesPerMs, sleep } from "./timing.js";
+import { fromBase64, kEnd, kMaxCount, randomId, toBase64 } from "./messages.js";
+import { backoffMs, kSlowestBytesPerMs, sleep } from "./timing.js";
 
 const kMaxWaiting = 1000, kMaxWaitingSize = 1_000_000;  // characters and bytes
 const kClockMarginMs = 60_000;  // between the login service and the stream's server
@@ -90,7 +90,7 @@ export class Outbox {
   /** @param {string} subject @param {string | Uint8Array} payload @param {boolean} isUnordered @param {number} serverTime @returns {Promise<number>} */
   add(subject, payload, isUnordered, serverTime) {
     const { text = "", data } = typeof payload === "string" ? { text: payload } : { data: payload };
-    const id = Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+    const id = randomId();
     const checked = Date.now(), time = this.#lastTime = Math.max(checked, this.#lastTime + 1), owner = this.#owner, own = this.own;
     const unsent = waitingOf({ id, subject, text, data, time });
     if (owner === undefined) throw new SendError("Nobody is signed in.", unsent);
@@ -180,11 +180,7 @@ export class Outbox {
   }
 
   /** @param {Session} session @param {Entry} entry @param {Record<string, string>} more @returns {Promise<number>} */
-  async #publish(session, { subject, text, data, id }, more = {}) {
-    const { seq } = await session.request(subject, data ?? text, { "Nats-Msg-Id": id, ...more }, kSendMs);
-    if (!(seq > 0)) throw new Error("The answer is not that of a stream.");
-    return seq;
-  }
+  #publish(session, { subject, text, data, id }, more = {}) { return session.store(subject, data ?? text, { "Nats-Msg-Id": id, ...more }); }
 
   /**
    * Looks for the entries of one subject in its history, because the stream may have forgotten their ids. That includes entries

@@ -3,14 +3,14 @@
 /** @import { StoredMessage } from "../types.js" */
 import { headers, TimeoutError } from "@nats-io/nats-core";
 import { storedMessageOf } from "./messages.js";
-import { backoffMs, kLongestTimerMs, kRequestMs } from "./timing.js";
+import { backoffMs, kLongestTimerMs, kRequestMs, kSendMs } from "./timing.js";
 
 const kHistoryRequests = 8;  // at a time; the server refuses more than 16
 
 /**
  * @typedef {<A extends unknown[]>(handler: ((...values: A) => unknown) | undefined, ...values: A) => void} Call Calls the page.
  * @typedef {{ resume(session: Session): void, suspend?(): void, reset?(): void, stop(): void, subject?: string }} Reader
- * @typedef {{ stream: string, messages: StoredMessage[], more: boolean }} Batch
+ * @typedef {{ stream: string, messages: StoredMessage[], more: boolean, partial: boolean }} Batch
  */
 
 export class Session {
@@ -124,11 +124,21 @@ export class Session {
     return answer;
   }
 
+  /**
+   * Resolves with the sequence that a stream has given the message. Rejects like request().
+   * @param {string} subject @param {string | Uint8Array} data @param {Record<string, string>} [fields] @returns {Promise<number>}
+   */
+  async store(subject, data, fields) {
+    const { seq } = await this.request(subject, data, fields, kSendMs);
+    if (!(seq > 0)) throw new Error("The answer is not that of a stream.");
+    return seq;
+  }
+
   /** The last `count` messages before `seq`. @param {string} subject @param {number} seq @param {number} count @returns {Promise<Batch>} */
   async before(subject, seq, count) {
     const asked = Promise.resolve(this.#historyTurns.shift()).then(() => this.request(`$PIPIT.BEFORE.${seq}.${count}.${subject}`));
     this.#historyTurns.push(asked.catch(() => {}));
-    const { stream, messages, more } = await asked;
-    return { stream, messages: messages.map(storedMessageOf), more };
+    const { stream, messages, more, partial = false } = await asked;
+    return { stream, messages: messages.map(storedMessageOf), more, partial };
   }
 }

@@ -15,6 +15,11 @@ export class Store {
     if (login ?? nats?.user ?? storageKey) this.#storage = this.#attempt(() => storage === undefined ? globalThis.sessionStorage : storage);
   }
 
+  get exists() { return Boolean(this.#storage); }
+
+  /** @param {string} name */
+  has(name) { return Boolean(this.#attempt(() => this.#storage?.getItem(this.#prefix + name))); }
+
   /** @param {string} name */
   get(name) { return this.#attempt(() => JSON.parse(this.#storage?.getItem(this.#prefix + name) ?? "null")); }
 
@@ -24,11 +29,15 @@ export class Store {
     return keys.filter((key) => key.startsWith(this.#prefix + start)).flatMap((key) => this.get(key.slice(this.#prefix.length)) ?? []);
   }
 
-  /** A value that does not fit removes the old one, which may be another user's login. @param {string} name @param {unknown} value */
+  /**
+   * Returns whether the value is kept. One that does not fit removes the old one, which may be another user's login.
+   * @param {string} name @param {unknown} value
+   */
   set(name, value) {
     const key = this.#prefix + name;
     const isKept = value !== undefined && this.#attempt(() => { this.#storage?.setItem(key, JSON.stringify(value)); return true; });
     if (!isKept) this.#attempt(() => this.#storage?.removeItem(key));
+    return Boolean(isKept);
   }
 
   /** Whether other tabs use the storage. Their changes arrive here with a delay. */

@@ -5,4 +5,4 @@ export const kSlowestBytesPerMs = 2;  // of an upload
 export const kLongestTimerMs = 2 ** 31 - 1;
 
 export const sleep = (/** @type {number} */ ms) => new Promise((resolve) => { setTimeout(resolve, ms); });
-export const backoffMs = (/** @type {number} */ failures) => Math.min(250 * 2 ** failures, kMaxRetryMs) * (0.5 + Math.random() / 2);
+export const backoffMs = (/** @type {number} */ failures, maxMs = kMaxRetryMs) => Math.min(250 * 2 ** failures, maxMs) * (0.5 + Math.random() / 2);

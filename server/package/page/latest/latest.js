@@ -1,13 +1,16 @@
 // The latest value of each subject. types.d.ts says what it promises.
 /** @import { Feed, Pipit, StoredMessage } from "../types.js" */
+import { internalsOf } from "../core/internals.js";
 
 const isDeletion = (/** @type {StoredMessage} */ { headers }) => headers.has("Nats-Marker-Reason") || /^(DEL|PURGE)$/.test(headers.get("KV-Operation"));
+
+/** @typedef {{ listener(subjects: string[]): unknown, isLate: boolean }} Watcher A late one still waits for its first call. */
 
 export class Latest {
   #pipit;
   #subject;
   /** @type {Feed | undefined} */ #feed;
-  /** @type {Set<{ listener(subjects: string[]): unknown }>} */ #watchers = new Set();
+  /** @type {Set<Watcher>} */ #watchers = new Set();
   /** @type {Map<string, StoredMessage>} */ #values = new Map();
   /** @type {ReadonlyMap<string, StoredMessage> | undefined} */ #copy;  // made only if the page asks
   /** @type {Set<string> | undefined} */ #changed;  // while a notification is due
@@ -23,9 +26,10 @@ export class Latest {
   get isLoaded() { return this.#isLoaded; }
 
   watch = (/** @type {(subjects: string[]) => unknown} */ listener) => {
-    const watcher = { listener };
+    const watcher = { listener, isLate: this.#isLoaded };
     this.#feed ??= this.#follow();
     this.#watchers.add(watcher);
+    if (watcher.isLate) this.#begin(watcher).catch(internalsOf(this.#pipit).report);
     return () => {
       if (!this.#watchers.delete(watcher) || this.#watchers.size > 0) return;
       this.#feed?.stop();
@@ -33,6 +37,13 @@ export class Latest {
       this.#replace(new Map(), false);  // nothing would remove them when the login changes
     };
   };
+
+  /** Gives all subjects to a listener that comes after they were loaded. @param {Watcher} watcher */
+  async #begin(watcher) {
+    await undefined;
+    watcher.isLate = false;
+    if (this.#watchers.has(watcher)) await watcher.listener([...this.#values.keys()]);
+  }
 
   /** The handlers return the promises of the listeners, whose errors so reach `onError`. */
   #follow() {
@@ -69,6 +80,6 @@ export class Latest {
     if (isDue) return;
     await undefined;
     this.#changed = undefined;
-    await Promise.all([...this.#watchers].map(async (watcher) => this.#watchers.has(watcher) && watcher.listener([...changed])));
+    await Promise.all([...this.#watchers].map(async (watcher) => this.#watchers.has(watcher) && !watcher.isLate && watcher.listener([...changed])));
   }
 }

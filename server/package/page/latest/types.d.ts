@@ -17,7 +17,7 @@ export class Latest {
   /** False until the stored values have arrived, and again from a change of login or stream until the new ones have. */
   readonly isLoaded: boolean;
   /**
-   * Calls the listener with the subjects that have changed: once for all stored values, and then once for the messages that
+   * Calls each listener first with all subjects, and then with those that have changed, once for the messages that
    * arrive together. Returns the function that ends this. It needs no `this`, so it fits React's `useSyncExternalStore`.
    */
   readonly watch: (listener: (subjects: string[]) => unknown) => () => void;

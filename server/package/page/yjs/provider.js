@@ -1,18 +1,27 @@
-// The provider for Yjs. types.d.ts says what it promises. It joins these parts, and decides when a snapshot is written:
+// The provider for Yjs. types.d.ts says what it promises. It joins these parts:
 //
 //   reader.js      reads a snapshot and the stored edits
-//   writer.js      stores the edits of this page
+//   changes.js     selects the changes that have to be stored
+//   writer.js      merges them, and passes them to the module's queue
+//   schedule.js    decides when a snapshot is written
 //   cursors.js     shares the awareness
 //   frames.js, snapshots.js     the formats
-/** @import { Doc, Transaction } from "yjs" */
+/** @import { Doc } from "yjs" */
 /** @import { Pipit } from "../types.js" */
 /** @import { ProviderEvents, ProviderOptions } from "./types.js" */
 import { Awareness } from "y-protocols/awareness";
 import { encodeStateAsUpdateV2 } from "yjs";
+import { kMaxKeptBytes } from "../core/edit_queue.js";
+import { internalsOf } from "../core/internals.js";
+import { Changes } from "./changes.js";
 import { Cursors } from "./cursors.js";
+import { checkDocument } from "./frames.js";
 import { Reader } from "./reader.js";
+import { Schedule } from "./schedule.js";
 import { writeSnapshot } from "./snapshots.js";
 import { Writer } from "./writer.js";
+
+export { compact } from "./compact.js";
 
 const reportUnhandled = (/** @type {unknown} */ error) => { (globalThis.reportError ?? console.error)(error); };
 
@@ -24,12 +33,12 @@ export class PipitProvider {
   #pipit;
   #reader;
   #writer;
+  #changes;
+  #schedule;
   #cursors;
   #isReadOnly;
-  #snapshotEvery;
-  #snapshotAt;  // each editor draws its own number of recent edits, so that usually only one writes
+  #hasUnsendable = false;  // the document of a reader has changes that the stream lacks
   #isWritingSnapshot = false;
-  #triedAt = -Infinity;  // the count of all edits at the last snapshot; the count starts again after a purge
   /** @type {string | undefined} */ #user;
   /** @type {AbortController | undefined} */ #connection;
   /** @type {{ status: "connecting" | "connected" | "disconnected", synced: boolean, saved: boolean }} */
@@ -39,54 +48,53 @@ export class PipitProvider {
   #isUpdateDue = false;
 
   /** @param {Pipit} pipit @param {string} subject @param {Doc} doc @param {ProviderOptions} [options] */
-  constructor(pipit, subject, doc, { connect = true, awareness, readOnly = false, snapshotEvery = 500 } = {}) {
-    if (typeof subject !== "string" || !/^[^\s.*>]+(\.[^\s.*>]+)*$/.test(subject)) throw new TypeError(`"${subject}" is no subject without wildcards`);
-    if (!(snapshotEvery >= 1)) throw new RangeError("`snapshotEvery` is at least 1");
+  constructor(pipit, subject, doc, { connect = true, awareness, readOnly = false, snapshotEvery } = {}) {
+    checkDocument(subject);
+    if (snapshotEvery !== undefined && !(snapshotEvery >= 1)) throw new RangeError("`snapshotEvery` is at least 1");
     this.doc = doc;
     this.awareness = awareness ?? new Awareness(doc);
     this.roomname = subject;
     this.shouldConnect = connect;
     this.#pipit = pipit;
     this.#isReadOnly = readOnly;
-    this.#snapshotEvery = snapshotEvery;
-    this.#snapshotAt = snapshotEvery * (1 + Math.random() / 2);
-    const changed = () => this.#updateSoon(), report = this.#report;
+    this.#schedule = new Schedule(snapshotEvery);
+    const changed = () => this.#updateSoon(), report = this.#report, store = (/** @type {Uint8Array} */ update) => this.#store(update);
+    const refused = (/** @type {unknown} */ error) => report("cannot be saved", error);
     this.#writer = new Writer(pipit, subject, {
-      maySend: () => this.shouldConnect && this.#isUserSignedIn(), changed, report: (error) => report("cannot be saved", error),
-      stored: (seq, frame) => this.#reader.stored(seq, frame),
+      maySend: () => this.shouldConnect && this.#isUserSignedIn(), changed, report: refused,
+      stored: (seqs, frames) => {
+        this.#reader.stored(seqs, frames);
+        this.#schedule.stored(seqs);
+      },
     });
-    this.#reader = new Reader(pipit, subject, doc, snapshotEvery, {
-      origin: this, isReadOnly: readOnly, changed, report, lacks: (update) => this.#store(update),
+    this.#reader = new Reader(pipit, subject, doc, this.#schedule, {
+      origin: this, isReadOnly: readOnly, changed, report, lacks: store,
+      unsaved: () => this.#writer.unsaved, compared: () => this.#changes.compared(),
     });
+    this.#changes = new Changes(doc, { origin: this, changed, store, comparesLater: () => this.#reader.comparesLater() });
     this.#cursors = new Cursors(pipit, subject, this.awareness, {
       origin: this, report, isOnline: () => pipit.state.name === "online" && this.#isUserSignedIn(),
     });
 
-    // Yjs encodes a transaction only if `update` has a listener, and encoding a snapshot takes as long as reading it.
-    const edited = (/** @type {Uint8Array} */ update) => this.#store(update);
-    const select = (/** @type {Transaction} */ { origin, local }) => {
-      if (origin !== this && (local || !this.#reader.comparesLater())) doc.on("update", edited);
-      else doc.off("update", edited);
-    };
     const destroy = () => this.destroy(), unwatch = pipit.watch(() => this.#update()), { signal } = this.#destroying;
-    doc.on("afterTransactionCleanup", select);
+    const stopRefusals = internalsOf(pipit).edits.onRefusal(`${subject}.edits`, refused);
     doc.on("destroy", destroy);
     signal.addEventListener("abort", () => {
-      doc.off("afterTransactionCleanup", select);
-      doc.off("update", edited);
+      this.#changes.close();
+      stopRefusals();
       doc.off("destroy", destroy);
       unwatch();
       if (!awareness) this.awareness.destroy();
     });
     // A phone may end a hidden page without another event.
-    globalThis.addEventListener?.("visibilitychange", () => this.#writer.flush(), { signal });
-    globalThis.addEventListener?.("pagehide", () => { this.#writer.flush(); if (this.#connection) this.#cursors.leave(); }, { signal });
+    globalThis.addEventListener?.("visibilitychange", () => this.#flush(kMaxKeptBytes), { signal });
+    globalThis.addEventListener?.("pagehide", () => { this.#flush(kMaxKeptBytes); if (this.#connection) this.#cursors.leave(); }, { signal });
     this.#isUserSignedIn();
     this.#updateSoon();  // after the page has added its listeners
   }
 
   get synced() { return this.#reader.isSynced; }
-  get saved() { return this.#writer.isSaved; }
+  get saved() { return this.#writer.isSaved && !this.#changes.isUncompared && !this.#reader.isInDoubt && !this.#hasUnsendable; }
   get wsconnected() { return this.#reported.status === "connected"; }
   get wsconnecting() { return this.#reported.status === "connecting"; }
 
@@ -115,8 +123,7 @@ export class PipitProvider {
 
   destroy() {
     if (this.#destroying.signal.aborted) return;
-    this.#writer.close();
-    this.#writer.flush();
+    this.#flush(Infinity);
     this.#destroying.abort(new Error("This provider is destroyed."));
     this.#update();
     this.#listeners = [];
@@ -124,7 +131,16 @@ export class PipitProvider {
 
   /** @param {Uint8Array} update */
   #store(update) {
-    if (!this.#isReadOnly) this.#writer.add(update);
+    this.#hasUnsendable = this.#isReadOnly;
+    if (this.#isReadOnly) return;
+    this.#reader.willStore(update);
+    this.#writer.add(update);
+  }
+
+  /** Passes all edits to the module. @param {number} maxBytes Of a whole document, if edits need that. */
+  #flush(maxBytes) {
+    if (!this.#isReadOnly) this.#changes.release(maxBytes);
+    this.#writer.flush();
   }
 
   /** The first user becomes the provider's own, so that no edit of one login is sent under another. */
@@ -145,9 +161,9 @@ export class PipitProvider {
   /** Follows the state of the module, and reports what has changed. */
   #update() {
     const name = this.#isUserSignedIn() && this.shouldConnect && !this.#destroying.signal.aborted ? this.#pipit.state.name : "offline";
+    this.#writer.resume();
     if (name === "online" && !this.#connection) {
       this.#connection = new AbortController();
-      this.#writer.resume();
       this.#reader.start();
       this.#cursors.start();
     } else if (name !== "online" && this.#connection) {
@@ -168,24 +184,23 @@ export class PipitProvider {
 
   /** @param {AbortSignal} signal */
   async #writeSnapshotIfDue(signal) {
-    const { all, recent } = this.#reader.counts;
-    const isPaused = this.#isWritingSnapshot || (all >= this.#triedAt && all < this.#triedAt + this.#snapshotEvery);
-    if (this.#isReadOnly || recent < this.#snapshotAt || isPaused || !this.#writer.keepsUp) return;
+    if (this.#isReadOnly || this.#isWritingSnapshot || !this.#schedule.hasTurn || !this.#writer.keepsUp) return;
     const { claim } = this.#reader;
     if (!claim) return;
     this.#isWritingSnapshot = true;
-    this.#triedAt = all;
     try {
       const state = encodeStateAsUpdateV2(this.doc);
       // The state includes this page's newest edits. Unless they are stored, the editors who have the document open would lack them.
-      if (await this.#writer.flush()) await writeSnapshot(this.#pipit, this.roomname, claim, state, signal);
+      if (this.#schedule.look(state.length) && await this.#writer.flush()) {
+        await writeSnapshot(this.#pipit, this.roomname, claim, state, signal);
+        if (!signal.aborted) this.#schedule.sawSnapshot(claim.mark.seq, state.length);
+      }
     } catch (error) {
       const { code } = /** @type {{ code?: number }} */ (error);
-      if (signal.aborted) this.#triedAt = -Infinity;
+      if (signal.aborted) this.#schedule.repeat();
       else if (code !== 403 && code !== 503 && code !== 504) this.#report("got no new snapshot", error);  // edits meet these, too
     }
     this.#isWritingSnapshot = false;
-    this.#snapshotAt = this.#snapshotEvery * (1 + Math.random() / 2);
     this.#updateSoon();  // the next one may be due already
   }
 

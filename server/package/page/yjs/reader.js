@@ -1,14 +1,17 @@
-// Reader: brings the stored edits into a document, and knows when a snapshot is due.
+// Reader: brings the stored edits into a document.
 //
 // It goes on from a mark: the last edit that it has read, or that of a snapshot. It reads the marked edit again. If that is
 // another one now, the stream was recreated, purged or restored, and the reader loads the document anew. After each such load
 // it passes on what only the document has, so editors bring back what the stream has lost.
 // The same holds for the page's newest edit, if the connection ended between its acknowledgement and its reading.
 // A feed does not report a purge, so while edits arrive, an editor also asks whether an earlier mark is still stored.
+// compact() purges, too, but it first stores a state with all that it removes. A reader that meets a gap only has to read on to it.
 /** @import { Pipit, StoredMessage } from "../types.js" */
+/** @import { Schedule } from "./schedule.js" */
 /** @import { Head, Mark } from "./snapshots.js" */
 import { applyUpdate, applyUpdateV2, Doc, encodeStateAsUpdate, encodeStateVector, transact } from "yjs";
-import { Assembler, keyOf } from "./frames.js";
+import { internalsOf } from "../core/internals.js";
+import { areEqual, Assembler, keyOf, kPartBytes, stateFromOf } from "./frames.js";
 import { headOf, readSnapshot } from "./snapshots.js";
 
 const kVerifyAfterMs = 5000;
@@ -18,6 +21,8 @@ const kVerifyAfterMs = 5000;
  * @property {boolean} isReadOnly
  * @property {unknown} origin Of the transactions.
  * @property {() => void} changed The document has new edits, or `isSynced` has changed.
+ * @property {() => Uint8Array[]} unsaved The updates that this page is about to store.
+ * @property {() => void} compared A load has ended, and has passed to `lacks` what it had to.
  * @property {(update: Uint8Array) => void} lacks The stream lacks this part of the document.
  * @property {(what: string, cause?: unknown) => void} report
  */
@@ -27,45 +32,42 @@ export class Reader {
   #pipit;
   #subject;
   #doc;
-  #farBehind;
+  #schedule;
   #owner;
   /** @type {Mark | undefined} */ #mark;
   /** @type {Mark | undefined} */ #verified;  // an earlier mark; all edits up to it were stored when it was set
   /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;  // of #verify()
-  /** @type {Head & { id: string } | undefined} */ #head;  // of the newest snapshot, unless that is unusable
+  /** @type {Head & { id: string, seq: number } | undefined} */ #head;  // of the newest snapshot, unless that is unusable
   /** @type {Head & { id: string } | undefined} */ #source;  // of the snapshot with which the last load began
   /** @type {{ seq: number, frame: Uint8Array } | undefined} */ #ownEdit;  // the newest that was acknowledged since the last load
   #unusableId = "";
-  /** @type {{ state?: Uint8Array, updates: Uint8Array[], hasMore: boolean } | undefined} */ #load;  // what it has read so far
+  /** @type {{ state?: Uint8Array, updates: Uint8Array[], hasMore: boolean } | undefined} */ #load;  // what it has read, and what this page stores anyway
   /** @type {Uint8Array[]} */ #unapplied = [];
   #assembler = new Assembler();
   #wasLoaded = false;
   #hasSnapshots = false;
-  #hasGap = false;
+  /** @type {"none" | "new" | "reported"} */ #gap = "none";  // the stream has removed edits that no state has brought yet
   #stopHeads = () => {};
   #reading = new AbortController();
 
   /**
    * @param {Pipit} pipit @param {string} subject @param {Doc} doc
-   * @param {number} farBehind From this many missed edits on, it prefers a snapshot. @param {Owner} owner
+   * @param {Schedule} schedule It learns of all edits and snapshots. @param {Owner} owner
    */
-  constructor(pipit, subject, doc, farBehind, owner) {
+  constructor(pipit, subject, doc, schedule, owner) {
     this.#pipit = pipit;
     this.#subject = subject;
     this.#doc = doc;
-    this.#farBehind = farBehind;
+    this.#schedule = schedule;
     this.#owner = owner;
   }
 
-  /** How many stored edits there are, and how many of them the newest snapshot lacks. */
-  get counts() {
-    const all = this.#mark?.count ?? 0;
-    return { all, recent: all - (this.#head?.mark.count ?? 0) };
-  }
+  /** Whether it loads the document again, and does not know yet what the stream has lost. */
+  get isInDoubt() { return this.#wasLoaded && Boolean(this.#load?.hasMore); }
 
-  /** What a snapshot of the document may claim now. Undefined: none may be written. @returns {Omit<Head, "parts"> | undefined} */
+  /** What a snapshot of the document may claim now. Undefined: none may be written. @returns {Omit<Head, "parts" | "size"> | undefined} */
   get claim() {
-    if (!this.isSynced || !this.#mark || !this.#hasSnapshots || this.#hasGap || this.#unapplied.length > 0) return undefined;
+    if (!this.isSynced || !this.#mark || !this.#hasSnapshots || this.#gap !== "none" || this.#unapplied.length > 0) return undefined;
     return { mark: this.#mark, incomplete: [...this.#source?.incomplete ?? [], ...this.#assembler.incomplete] };
   }
 
@@ -75,9 +77,12 @@ export class Reader {
     return this.#load !== undefined || !this.#wasLoaded;
   }
 
-  /** The stream has acknowledged a message of this page. @param {number} seq @param {Uint8Array} frame */
-  stored(seq, frame) {
-    if (seq > (this.#ownEdit?.seq ?? 0)) this.#ownEdit = { seq, frame };
+  /** This page is going to store an update, so a load need not pass it on. @param {Uint8Array} update */
+  willStore(update) { this.#load?.updates.push(update); }
+
+  /** The stream has acknowledged an update of this page. @param {number[]} seqs @param {Uint8Array[]} frames */
+  stored(seqs, frames) {
+    for (const [index, seq] of seqs.entries()) if (seq > (this.#ownEdit?.seq ?? 0)) this.#ownEdit = { seq, frame: frames[index] };
   }
 
   /** Call it when the page is online. */
@@ -120,7 +125,8 @@ export class Reader {
     const id = `${message.seq} ${message.time.getTime()}`;
     this.#head = undefined;
     try {
-      if (id !== this.#unusableId) this.#head = { ...headOf(message), id };
+      if (id !== this.#unusableId) this.#head = { ...headOf(message), id, seq: message.seq };
+      if (this.#head) this.#schedule.sawSnapshot(this.#head.mark.seq, this.#head.size);
     } catch (error) {
       this.#unusableId = id;
       this.#owner.report("has an unreadable snapshot", error);
@@ -133,8 +139,9 @@ export class Reader {
     this.#apply();
     if (signal.aborted) return;
     if (this.#load && this.#source && !this.#load.state) this.#mark = undefined;  // a cut has ended the reading of its snapshot
-    if (this.#mark && !(head && head.mark.count - this.#mark.count >= this.#farBehind)) return this.#follow(signal);
-    this.#load = { updates: [], hasMore: encodeStateVector(this.#doc).length > 1 };
+    if (this.#mark && !(head && this.#schedule.prefersSnapshot(head.mark.count - this.#mark.count, head.parts.length))) return this.#follow(signal);
+    this.#load = { updates: this.#owner.unsaved(), hasMore: encodeStateVector(this.#doc).length > 1 };
+    this.#schedule.restart(head?.mark.seq ?? 0, head?.size ?? 0);
     this.#assembler = new Assembler();
     this.#mark = head?.mark;
     this.#verified = this.#ownEdit = undefined;
@@ -142,7 +149,7 @@ export class Reader {
     this.#follow(signal, head && this.#applySnapshot(head, this.#load, signal));
   }
 
-  /** @param {Head} head @param {{ state?: Uint8Array }} load @param {AbortSignal} signal */
+  /** @param {Head & { seq: number }} head @param {{ state?: Uint8Array }} load @param {AbortSignal} signal */
   async #applySnapshot(head, load, signal) {
     try {
       const state = await readSnapshot(this.#pipit, this.#subject, head, signal);
@@ -151,8 +158,11 @@ export class Reader {
       load.state = state;
     } catch (error) {
       if (signal.aborted) return;
+      // It is no fault if compact() has removed the snapshot, or the edit that it names.
+      const isStored = await Promise.all([this.#isStored("snapshot", head.seq), this.#isStored("edits", head.mark.seq)]);
+      if (signal.aborted) return;
       this.#loadAgain();
-      this.#owner.report("has an unreadable snapshot", error);
+      if (!isStored.includes(false)) this.#owner.report("has an unreadable snapshot", error);
     }
   }
 
@@ -161,6 +171,7 @@ export class Reader {
     if (this.#source) this.#unusableId = this.#source.id;
     if (this.#head?.id === this.#unusableId) this.#head = undefined;
     this.#mark = undefined;
+    internalsOf(this.#pipit).edits.forgetParts(`${this.#subject}.edits`);
     this.#begin();
   }
 
@@ -175,6 +186,12 @@ export class Reader {
       stop();
       return afterSnapshot(() => this.#loadAgain());
     };
+    // The state that fills a gap may be newer than the end at which the feed is loaded. A new feed has a new end.
+    let hasSkipped = false;
+    const readOn = () => {
+      stop();
+      if (!signal.aborted) this.#follow(signal, snapshot);
+    };
     const { stop } = this.#pipit.follow(`${this.#subject}.edits`, {
       after: expected ? expected.seq - 1 : 0,
       onMessage: (message) => {
@@ -182,13 +199,17 @@ export class Reader {
           if (message.seq !== unread.seq || !areEqual(message.data, unread.frame)) return loadAgain();
           unread = undefined;
         }
-        // Other parts of an incomplete edit come before the mark.
-        if (!expected) return this.#source?.incomplete.includes(keyOf(message) ?? "") ? loadAgain() : this.#receive(message);
+        if (!expected) {
+          if (this.#source?.incomplete.includes(keyOf(message) ?? "")) return loadAgain();  // its other parts come before the mark
+          hasSkipped ||= message.headers.has("Pipit-Gap");
+          this.#receive(message);
+          return message.gap && readOn();
+        }
         // Browsers may round the nanoseconds of a time differently.
         if (message.seq !== expected.seq || Math.abs(message.time.getTime() - expected.time) > 1) return loadAgain();
         expected = undefined;
       },
-      onLoaded: () => expected || unread ? loadAgain() : afterSnapshot(() => this.#finishLoad(signal)),
+      onLoaded: () => expected || unread ? loadAgain() : hasSkipped ? readOn() : afterSnapshot(() => this.#finishLoad(signal)),
       onReset: () => this.#pipit.state.name === "online" && loadAgain(),  // otherwise the login has changed
       onError: (error) => this.#owner.report("cannot be read", error),
     });
@@ -198,17 +219,25 @@ export class Reader {
   /** @param {StoredMessage} message */
   #receive(message) {
     this.#mark = { seq: message.seq, time: message.time.getTime(), count: (this.#mark?.count ?? 0) + 1 };
+    this.#schedule.sawEdit(message.seq, message.data.length);
+    if (message.gap) this.#gap = "new";  // a snapshot of this page could replace one that has the removed edits
     try {
-      const update = this.#assembler.add(message);
+      const update = this.#assembler.add(message), stateFrom = update && stateFromOf(message);
+      if (stateFrom) this.#receiveState(this.#mark, stateFrom, update.length);
       if (update) this.#load?.updates.push(update);
       if (update && this.#unapplied.push(update) === 1 && this.isSynced) queueMicrotask(() => this.#apply());
     } catch (error) {
       this.#owner.report("has an unreadable edit", error);
     }
     this.#verifySoon();
-    if (!message.gap) return;
-    this.#hasGap = true;  // a snapshot of this page could replace one that has the removed edits
-    this.#owner.report("may lack edits that its stream has removed");
+  }
+
+  /** @param {Mark} mark Of its last part. @param {number} from The first sequence that it covers. @param {number} size */
+  #receiveState(mark, from, size) {
+    mark.count = Math.ceil(size / kPartBytes);  // as the pages count that open the document later
+    this.#gap = "none";
+    this.#schedule.sawState(mark.seq, size);
+    if (this.#verified && this.#verified.seq >= from) this.#verified = mark;  // the purge that follows loses nothing
   }
 
   /** @param {AbortSignal} signal */
@@ -218,6 +247,11 @@ export class Reader {
     this.#load = undefined;
     this.#wasLoaded = true;
     if (load?.hasMore) this.#compare(load);
+    this.#owner.compared();
+    if (this.#gap === "new") {
+      this.#gap = "reported";
+      this.#owner.report("may lack edits that its stream has removed");
+    }
     this.isSynced = !signal.aborted;
     this.#verifySoon();
     this.#owner.changed();
@@ -226,22 +260,25 @@ export class Reader {
   #verifySoon() {
     if (!this.isSynced || this.#owner.isReadOnly) return;
     const old = this.#verified ??= this.#mark;
-    if (old && old !== this.#mark) this.#timer ??= setTimeout(() => this.#verify(old, this.#reading.signal), kVerifyAfterMs);
+    if (old && old !== this.#mark) this.#timer ??= setTimeout(() => this.#verify(this.#reading.signal), kVerifyAfterMs);
   }
 
-  /** After a purge, new edits build on edits that other pages cannot read. @param {Mark} old @param {AbortSignal} signal */
-  async #verify(old, signal) {
-    const next = this.#mark;
-    const messages = await this.#pipit.request(`$PIPIT.BEFORE.${old.seq + 1}.1.${this.#subject}.edits`)
-      .then(({ text }) => JSON.parse(text).messages).catch(() => undefined);
+  /** After a purge, new edits build on edits that other pages cannot read. @param {AbortSignal} signal */
+  async #verify(signal) {
+    const old = this.#verified, next = this.#mark, isStored = old && old !== next ? await this.#isStored("edits", old.seq) : undefined;
     if (signal.aborted) return;
     this.#timer = undefined;
-    if (messages && messages[0]?.seq !== old.seq) {
+    if (old === this.#verified && isStored === false) {
       this.#head = undefined;  // its mark or its parts were purged, too
       return this.#loadAgain();
     }
-    if (messages) this.#verified = next;
+    if (old === this.#verified && isStored) this.#verified = next;
     this.#verifySoon();
+  }
+
+  /** Resolves with undefined if the server does not say. @param {"edits" | "snapshot"} kind @param {number} seq */
+  #isStored(kind, seq) {
+    return internalsOf(this.#pipit).before(`${this.#subject}.${kind}`, seq + 1, 1).then(({ messages }) => messages[0]?.seq === seq, () => undefined);
   }
 
   /** Builds the stored document, and passes on what this one adds to it. @param {{ state?: Uint8Array, updates: Uint8Array[] }} load */
@@ -273,11 +310,6 @@ export class Reader {
       this.#owner.report("has an observer that throws", error);
     }
   }
-}
-
-/** @param {Uint8Array} left @param {Uint8Array} right */
-function areEqual(left, right) {
-  return left.length === right.length && left.every((byte, index) => byte === right[index]);
 }
 
 /** @param {Doc} doc @param {Uint8Array[]} updates @param {(error: unknown) => void} failed */

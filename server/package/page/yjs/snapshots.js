@@ -1,7 +1,7 @@
 // Writes and reads snapshots. A snapshot is the state of a document as an update of version 2, with gzip, whose checksum
 // shows damage. Its parts are messages of SUBJECT.parts. When all are stored, a head in SUBJECT.snapshot names them.
 /** @import { Pipit, StoredMessage } from "../types.js" */
-import { join, split } from "./frames.js";
+import { join, kPartBytes, split } from "./frames.js";
 
 const kMaxParts = 64, kMaxStateBytes = 64 << 20;
 
@@ -11,17 +11,18 @@ const kMaxParts = 64, kMaxStateBytes = 64 << 20;
  * @property {Mark} mark The snapshot has all edits up to this one.
  * @property {string[]} incomplete Except these large ones, which lacked a part then.
  * @property {number[]} parts Their sequences.
+ * @property {number} size Bytes of the state without gzip. The heads of version 0.2 lack it.
  */
 
 const isPositive = (/** @type {unknown} */ value) => Number.isSafeInteger(value) && Number(value) > 0 && Number(value) < Number.MAX_SAFE_INTEGER;
 
 /** Throws if the message is no head. @param {StoredMessage} message @returns {Head} */
 export function headOf({ text }) {
-  const { mark, incomplete, parts } = JSON.parse(text);
+  const { mark, incomplete, parts, size } = JSON.parse(text);
   const isValid = Array.isArray(incomplete) && Array.isArray(parts) && parts.length > 0 && parts.length <= kMaxParts &&
     [mark?.seq, mark?.time, mark?.count, ...parts].every(isPositive);
   if (!isValid) throw new TypeError("Its head has an unknown form.");
-  return { mark, incomplete, parts };
+  return { mark, incomplete, parts, size: isPositive(size) ? size : parts.length * kPartBytes };
 }
 
 /** @param {Uint8Array[]} pieces @param {CompressionStream | DecompressionStream} transform */
@@ -36,20 +37,29 @@ async function pass(pieces, transform) {
 }
 
 /**
+ * Stores a message by one attempt, and resolves with the acknowledgement.
+ * @param {Pipit} pipit @param {string} subject @param {string | Uint8Array} data @param {Record<string, string>} [headers]
+ * @returns {Promise<{ stream: string, seq: number }>}
+ */
+export async function storeOnce(pipit, subject, data, headers) {
+  const { stream, seq, error } = JSON.parse((await pipit.request(subject, data, { headers })).text);
+  if (!isPositive(seq)) throw new Error(error?.description ?? "The answer is not that of a stream.");
+  return { stream, seq };
+}
+
+/**
  * Sends one part at a time, so that edits get through between them. Nothing is repeated: the next snapshot takes its place.
- * @param {Pipit} pipit @param {string} subject @param {Omit<Head, "parts">} head @param {Uint8Array} state @param {AbortSignal} signal
+ * @param {Pipit} pipit @param {string} subject @param {Omit<Head, "parts" | "size">} head @param {Uint8Array} state @param {AbortSignal} signal
  */
 export async function writeSnapshot(pipit, subject, head, state, signal) {
   const store = async (/** @type {string} */ kind, /** @type {string | Uint8Array} */ data) => {
     signal.throwIfAborted();
-    const { seq, error } = JSON.parse((await pipit.request(`${subject}.${kind}`, data)).text);
-    if (!isPositive(seq)) throw new Error(error?.description ?? "The answer is not that of a stream.");
-    return seq;
+    return (await storeOnce(pipit, `${subject}.${kind}`, data)).seq;
   };
   const pieces = split(await pass([state], new CompressionStream("gzip"))), parts = [];
   if (state.length > kMaxStateBytes || pieces.length > kMaxParts) throw new RangeError("The document is too large for a snapshot.");
   for (const piece of pieces) parts.push(await store("parts", piece));
-  await store("snapshot", JSON.stringify({ ...head, parts }));
+  await store("snapshot", JSON.stringify({ ...head, parts, size: state.length }));
 }
 
 /** Resolves with the state. @param {Pipit} pipit @param {string} subject @param {Head} head @param {AbortSignal} signal */

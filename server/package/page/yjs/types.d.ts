@@ -10,7 +10,10 @@ export interface ProviderOptions {
   awareness?: Awareness;
   /** For users who may not edit: it sends only cursors. Default: false. */
   readOnly?: boolean;
-  /** How many stored edits may follow a snapshot. An editor writes the next one within half as many again. Default: 500. */
+  /**
+   * How many stored edits may follow a snapshot. An editor writes the next one within half as many again.
+   * Default: about 500, and more in a document of over 100 KB, in proportion to its size.
+   */
   snapshotEvery?: number;
 }
 
@@ -21,13 +24,14 @@ export interface ProviderEvents {
   /** Another name of `sync`. */
   synced: (isSynced: boolean) => unknown;
   saved: (isSaved: boolean) => unknown;
-  /** The server has refused something, or an edit or snapshot is unreadable. The provider goes on. Default: `reportError`. */
+  /** The server has refused something, or an edit or snapshot is unreadable. Refused edits are repeated. Default: `reportError`. */
   "connection-error": (error: unknown) => unknown;
 }
 
 /**
  * Keeps a document equal to its stored edits, and stores its changes, including those from before and from other providers.
  * It belongs to the first user who is signed in. While another one is, it is disconnected, and keeps its unsent edits.
+ * Each subdocument needs a provider of its own.
  */
 export class PipitProvider {
   /** `subject` names the document, such as "doc.plan". It has no wildcards. */
@@ -40,7 +44,10 @@ export class PipitProvider {
   readonly roomname: string;
   /** Whether it is connected, and the document has all edits that were stored when it connected. */
   readonly synced: boolean;
-  /** Whether the stream has all edits that were made here. */
+  /**
+   * Whether the stream has all that the document has, wherever it came from. With content from before or from another provider,
+   * that is known only when it is synced. With `readOnly` it stays false once the document has had something that the stream lacked.
+   */
   readonly saved: boolean;
   readonly shouldConnect: boolean;
   readonly wsconnected: boolean;
@@ -56,3 +63,29 @@ export class PipitProvider {
   /** Passes the unsent edits to the `Pipit`, so call it before `close`. Destroying the document calls it, too. */
   destroy(): void;
 }
+
+export interface CompactOptions {
+  /** The JetStream domain of the hub, if the `Pipit` is connected to a front. */
+  domain?: string;
+  /** Default: "SNAPSHOTS". */
+  snapshotStream?: string;
+  /** False keeps deleted content in the state, for documents that are made with `gc: false`. Default: true. */
+  gc?: boolean;
+}
+
+export interface CompactResult {
+  /** How many messages it has removed from the stream of edits. */
+  removed: number;
+  /** False: an unfinished edit has kept it from removing some, or another run was faster. */
+  isComplete: boolean;
+}
+
+/**
+ * Stores the whole state of a document as one edit, reads it back, and then removes the edits and snapshots that it covers.
+ * It is for a back end, whose user may publish to the document's edits, read its history, and purge both streams.
+ * Editors and other runs may work meanwhile, and it may be killed at any point.
+ *
+ * A large edit that lacks a part stays for a day, and so does all that follows it. It rejects if an edit is unreadable, if the stream
+ * has no room for the state, or if a front's copy may have a gap; it has then removed nothing. After any error it may be repeated.
+ */
+export function compact(pipit: Pipit, subject: string, options?: CompactOptions): Promise<CompactResult>;

@@ -1,0 +1,176 @@
+// EditQueue: the updates of shared documents that wait for their stream. It knows nothing of Yjs, so that a page sends what its
+// storage has even if it does not open the document again.
+//
+// Its rules are the opposite of the outbox's. A repeated update does no harm, so messages have no ids, and nothing is searched.
+// But an update without those before it can delete text and fail to insert it again. So for each document:
+//
+//   - an update is sent only when the stream has all parts of the previous one, and none is ever given up;
+//   - the storage gets an update only while it has all earlier ones.
+/** @import { Waiting } from "../types.js" */
+/** @import { Session } from "./session.js" */
+/** @import { Store } from "./store.js" */
+import { PermissionViolationError, TimeoutError } from "@nats-io/nats-core";
+import { codeOf, textOf } from "./errors.js";
+import { fromBase64, randomId, toBase64 } from "./messages.js";
+import { backoffMs, kMaxRetryMs } from "./timing.js";
+
+export const kMaxKeptBytes = 1_000_000;  // in the storage, for all documents of a user
+/** compact() may remove the parts of an unfinished update at this age. The queue relies on them for half as long. */
+export const kUnfinishedLifeMs = 24 * 3_600_000;
+const kForbiddenRetryMs = 60_000;  // new rights usually come with a new connection, which ends the pause
+
+/**
+ * @typedef {object} Update
+ * @property {string} id
+ * @property {string} owner
+ * @property {string} subject
+ * @property {number} time When it was added, by the page's clock. It is later than those of the updates before it.
+ * @property {Uint8Array[]} frames Its messages.
+ * @property {number[]} seqs Of the frames that are acknowledged.
+ * @property {number} sentAt None of these frames was sent before this time.
+ * @property {boolean} [isTooLarge] The storage has refused it.
+ * @property {string} [error]
+ * @property {(seqs: number[]) => void} [resolve] Missing if it comes from the storage.
+ */
+
+const nameOf = (/** @type {Update} */ { id }) => `edits ${id}`;
+const sizeOf = (/** @type {Update} */ { frames }) => frames.reduce((sum, { length }) => sum + length, 0);
+
+export class EditQueue {
+  /** @type {Map<string, Update>} */ #updates = new Map();  // of all logins, in order, by their ids
+  /** @type {string | undefined} */ #owner;
+  /** @type {{ session: Session, subjects: Set<string> } | undefined} */ #sending;
+  /** @type {Set<{ subject: string, listener(error: unknown): void }>} */ #listeners = new Set();
+  #store;
+  #page;
+  #lastTime = 0;
+
+  /** @param {Store} store @param {{ changed(): void, report(error: unknown): void }} page */
+  constructor(store, page) {
+    this.#store = store;
+    this.#page = page;
+  }
+
+  get #own() { return [...this.#updates.values()].filter(({ owner }) => owner === this.#owner); }
+
+  /** @returns {Waiting[]} */
+  get waiting() {
+    return this.#own.flatMap(({ id, subject, frames, seqs, time, error }) =>
+      frames.flatMap((data, index) => seqs[index] ? [] : { id: `${id} ${index}`, subject, text: "", data, time: new Date(time), error }));
+  }
+
+  /** @param {string | undefined} owner Undefined: nobody is signed in. */
+  setOwner(owner) {
+    this.#owner = owner;
+    this.#sending = undefined;
+    this.#load();
+  }
+
+  /** @param {Session} session One of the owner. */
+  resume(session) {
+    this.#load();  // another tab may have been closed while offline
+    this.#sending = { session, subjects: new Set() };
+    for (const { subject } of this.#own) this.#send(subject);
+  }
+
+  /**
+   * Resolves with the sequences of the frames when all are stored, and never rejects. Requires that somebody is signed in.
+   * @param {string} subject @param {Uint8Array[]} frames @returns {Promise<number[]>}
+   */
+  add(subject, frames) {
+    const id = randomId(), owner = /** @type {string} */ (this.#owner), time = this.#lastTime = Math.max(Date.now(), this.#lastTime + 1);
+    return new Promise((resolve) => {
+      this.#updates.set(id, { id, owner, subject, time, frames, seqs: [], sentAt: 0, resolve });
+      this.#keep();
+      this.#page.changed();
+      this.#send(subject);
+    });
+  }
+
+  /** The stream may have lost messages, so a partly stored update is sent again whole. @param {string} subject */
+  forgetParts(subject) {
+    for (const update of this.#updates.values()) if (update.subject === subject) update.seqs = [];
+  }
+
+  /**
+   * The listener gets the refusals of a subject in place of `onError`. Returns the function that ends this.
+   * @param {string} subject @param {(error: unknown) => void} listener
+   */
+  onRefusal(subject, listener) {
+    const entry = { subject, listener };
+    this.#listeners.add(entry);
+    return () => { this.#listeners.delete(entry); };
+  }
+
+  #load() {
+    /** @type {(Update & { base64: string[] })[]} */ const stored = this.#store.list("edits ").filter(({ owner }) => owner === this.#owner);
+    for (const { base64, ...update } of stored.sort((a, b) => a.time - b.time)) {
+      if (!this.#updates.has(update.id)) this.#updates.set(update.id, { ...update, frames: base64.map(fromBase64), seqs: [], sentAt: 0 });
+      this.#lastTime = Math.max(this.#lastTime, update.time);
+    }
+    this.#page.changed();
+  }
+
+  /** Extends the beginning of each document's queue in the storage. It asks the storage, because the page may have cleared it. */
+  #keep() {
+    if (!this.#store.exists) return;
+    const own = this.#own, missing = own.filter((update) => !this.#store.has(nameOf(update))), broken = new Set();
+    let room = own.reduce((rest, update) => missing.includes(update) ? rest : rest - sizeOf(update), kMaxKeptBytes);
+    for (const update of missing.filter(({ resolve }) => resolve)) {
+      const { id, owner, subject, time, frames } = update, fits = !broken.has(subject) && !update.isTooLarge && sizeOf(update) <= room;
+      if (fits) update.isTooLarge = !this.#store.set(nameOf(update), { id, owner, subject, time, base64: frames.map(toBase64) });
+      if (fits && !update.isTooLarge) room -= sizeOf(update);
+      else broken.add(subject);
+    }
+  }
+
+  /** Sends the updates of a subject until none is left, or the session ends. @param {string} subject */
+  async #send(subject) {
+    if (!this.#sending || this.#sending.subjects.has(subject)) return;
+    const { session, subjects } = this.#sending;
+    subjects.add(subject);
+    for (let failures = 0, update; session.isOpen && (update = this.#own.find((each) => each.subject === subject));) {
+      try {
+        // After a refusal one part asks for all, because a full stream would refuse a whole photo again and again.
+        await this.#advance(session, update, failures > 0 ? 1 : Infinity);
+        failures = 0;
+      } catch (error) {
+        if (!session.isOpen) break;
+        this.#failed(update, error);
+        const isLasting = error instanceof PermissionViolationError || codeOf(error) === 400;
+        await session.sleep(backoffMs(failures++, isLasting ? kForbiddenRetryMs : kMaxRetryMs));
+      }
+    }
+    subjects.delete(subject);
+  }
+
+  /** Sends up to `count` missing parts together. @param {Session} session @param {Update} update @param {number} count */
+  async #advance(session, update, count) {
+    if (!update.resolve && !this.#store.has(nameOf(update))) return this.#settle(update);  // another tab has stored it
+    const isStale = () => Math.abs(Date.now() - update.sentAt) > kUnfinishedLifeMs / 2;
+    if (isStale() || update.seqs.length === 0) Object.assign(update, { seqs: [], sentAt: Date.now() });
+    const { subject, frames, seqs } = update, missing = [...frames.keys()].filter((index) => !seqs[index]);
+    const results = await Promise.allSettled(missing.slice(0, count).map(async (index) => { seqs[index] = await session.store(subject, frames[index]); }));
+    for (const result of results) if (result.status === "rejected") throw result.reason;
+    if (missing.length <= count && seqs === update.seqs && !isStale()) this.#settle(update);
+  }
+
+  /** @param {Update} update */
+  #settle(update) {
+    this.#updates.delete(update.id);
+    this.#store.set(nameOf(update), undefined);
+    this.#keep();
+    this.#page.changed();
+    update.resolve?.(update.seqs);
+  }
+
+  /** @param {Update} update @param {unknown} error */
+  #failed(update, error) {
+    update.error = textOf(error);
+    this.#page.changed();
+    if (error instanceof TimeoutError) return;  // nothing has refused it
+    const listeners = [...this.#listeners].filter(({ subject }) => subject === update.subject);
+    for (const { listener } of listeners) listener(error);
+    if (listeners.length === 0) this.#page.report(new Error(`An edit for ${update.subject} cannot be saved: ${update.error}`, { cause: error }));
+  }
+}

@@ -1,0 +1,250 @@
+// compact() of the provider for Yjs: what it removes, what it must leave, and the back end of the manual.
+//
+//   node --test-reporter=tap --experimental-websocket module_compact.test.mjs
+import { build } from "esbuild";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { join } from "node:path";
+import { describe, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { framesOf } from "../../server/package/page/yjs/frames.js";
+import { eventually, kTimeLimitMs } from "./deadline.mjs";
+import { compact, editorOf, ReleasedProvider, start, Y } from "./module_editors.mjs";
+import { cut, kDocuments, kManual } from "./module_world.mjs";
+
+const kInternals = Symbol.for("pipit-page internals"), kHourMs = 3_600_000;
+const here = (name) => fileURLToPath(new URL(name, import.meta.url));
+const noise = (length) => randomBytes(length).toString("base64").slice(0, length);
+const errorsOf = (...editors) => editors.flatMap(({ errors, pipit }) => [...errors, ...pipit.errors]);
+const full = (maxBytes) => ({ ...kDocuments, streams: kDocuments.streams.replace("1GB", maxBytes) });
+
+// The updates of a document that is not connected, one for each text that it appends.
+function updatesOf(...texts) {
+  const doc = new Y.Doc(), updates = [];
+  doc.on("update", (update) => updates.push(update));
+  for (const text of texts) doc.getText().insert(doc.getText().length, text);
+  return updates;
+}
+
+async function publish(world, frames) {
+  for (const frame of frames) await world.ask("doc.plan.edits", frame);
+}
+
+async function storedBytes(pipit) {
+  const { messages } = await pipit[kInternals].before("doc.plan.edits", Number.MAX_SAFE_INTEGER, 1000);
+  return Buffer.concat(messages.map(({ data }) => data));
+}
+
+// Lets `change` rewrite the history that a back end reads.
+function changeHistory(pipit, change) {
+  const { before } = pipit[kInternals];
+  pipit[kInternals].before = async (...values) => change(await before(...values), ...values);
+}
+
+describe("compact()", { concurrency: 4 }, () => {
+  test("it leaves one state without deleted text, and open, offline and released pages go on", async (t) => {
+    const { world, synced, head, backEnd } = await start(t), pipit = await backEnd(), ann = await synced(editorOf("ann"), { snapshotEvery: 3 });
+    deepEqual(await compact(pipit, "doc.plan"), { removed: 0, isComplete: true });
+    const ben = await synced(editorOf("ben")), old = await synced(editorOf("old"), { Provider: ReleasedProvider });
+    await ann.store(["a secret", ..."one"]);
+    await eventually(head);
+    await ben.shows("a secretone");
+    await cut(ben.line, ben.pipit);
+    ben.type(" two");
+    ann.text.delete(0, 8);
+    await eventually(() => ann.provider.saved);
+    await world.ask("doc.other.edits", "stays");
+    await rejects(ann.pipit.request("$JS.API.STREAM.PURGE.EDITS"), { code: 403 });
+    ok((await storedBytes(pipit)).includes("secret"));
+
+    deepEqual(await compact(pipit, "doc.plan"), { removed: 5, isComplete: true });
+    deepEqual([await world.stored("EDITS"), await world.stored("SNAPSHOTS"), (await storedBytes(pipit)).includes("secret")], [2, 0, false]);
+    deepEqual([await compact(pipit, "doc.plan"), await world.stored("EDITS")], [{ removed: 0, isComplete: true }, 2]);
+    ben.line.heal();
+    const later = [await synced(editorOf("cy")), await synced(editorOf("dan"), { Provider: ReleasedProvider })];
+    for (const editor of [ann, ben, old, ...later]) await editor.shows("one two");
+
+    // Ann's check for a purge finds nothing missing, so she does not load again.
+    let hasChecked = false;
+    changeHistory(ann.pipit, (batch) => { hasChecked = true; return batch; });
+    await ann.store("!");
+    await eventually(() => hasChecked);
+    await old.shows("one two!");
+    deepEqual([ann.events, errorsOf(ann, ben, old, ...later)], [["connecting", "connected", true], []]);
+  });
+
+  test("it keeps updates whose predecessors are missing, ignores a false snapshot, and can keep deleted text", async (t) => {
+    const { world, synced, backEnd } = await start(t), pipit = await backEnd(), ann = await synced(editorOf("ann"));
+    const [one, two, three] = updatesOf("one ", "two ", "three").map((update) => framesOf(update));
+    await publish(world, [...one, ...three]);
+    await ann.shows("one ");
+    ann.text.delete(0, 4);
+    await eventually(() => ann.provider.saved);
+    await world.ask("doc.plan.snapshot", "{");
+    equal((await compact(pipit, "doc.plan", { gc: false })).removed, 3);
+    ok((await storedBytes(pipit)).includes("one "));
+    await publish(world, two);
+    equal((await synced(editorOf("ben"))).text.toString(), "two three");
+  });
+
+  test("an unreadable edit, a full stream, a partial copy and a state that differs stop it", async (t) => {
+    const { world, synced, backEnd } = await start(t, full("150KB")), pipit = await backEnd(), ann = await synced(editorOf("ann"));
+    await rejects(compact(pipit, "doc.*"), TypeError);
+    await ann.store("ab");
+    for (const bad of [Uint8Array.of(0, 9, 9, 9), Uint8Array.of(7)]) {
+      const { seq } = await world.ask("doc.plan.edits", bad);
+      await rejects(compact(pipit, "doc.plan"), new RegExp(`doc.plan was not compacted: The edit with the sequence ${seq} is unreadable`));
+      await world.ask("$JS.API.STREAM.MSG.DELETE.EDITS", JSON.stringify({ seq }));
+    }
+    equal(await world.stored("EDITS"), 2);
+    const isReadBack = (subject, seq) => subject.endsWith("edits") && seq < Number.MAX_SAFE_INTEGER;
+    for (const [change, error] of [
+      [(batch) => ({ ...batch, partial: true }), /may have a gap/],
+      [(batch, ...values) => isReadBack(...values) ? { ...batch, stream: "another" } : batch, /stream was replaced/],
+      [(batch, ...values) => { if (isReadBack(...values)) batch.messages.at(-1).data[1] ^= 1; return batch; }, /does not have the state/],
+    ]) {
+      const other = await backEnd();
+      changeHistory(other, change);
+      await rejects(compact(other, "doc.plan"), error);
+    }
+    await rejects(compact(ann.pipit, "doc.plan"), { code: 403 });
+    await ann.store([noise(100_000)]);
+    await rejects(compact(pipit, "doc.plan"), /maximum bytes exceeded/);
+    equal((await world.ask("$JS.API.STREAM.INFO.EDITS")).state.first_seq, 1);
+  });
+
+  test("it stops before an unfinished edit, unless that is a day old and gets no further part", async (t) => {
+    const { world, synced, backEnd } = await start(t), pipit = await backEnd(), ann = await synced(editorOf("ann"));
+    const [finished, unfinished, continued, given] = [1, 2, 3, 4].map(() => framesOf(updatesOf(noise(70_000))[0]));
+    const lengthOfNew = async () => (await synced(editorOf("ben"), { readOnly: true })).text.length;
+    await ann.store("ab");
+    await publish(world, [finished[0], unfinished[0], finished[1]]);
+    deepEqual(await compact(pipit, "doc.plan"), { removed: 2, isComplete: false });
+    deepEqual([await compact(pipit, "doc.plan"), await world.stored("EDITS")], [{ removed: 0, isComplete: false }, 5]);
+    await publish(world, [unfinished[1], finished[1]]);  // the second is a repetition
+    equal(await lengthOfNew(), 140_002);
+    deepEqual(await compact(pipit, "doc.plan"), { removed: 7, isComplete: true });
+
+    for (const [frames, hours, goesOn, isComplete] of [[continued, 25, true, false], [given, 23, false, false], [[], 25, false, true]]) {
+      await publish(world, frames.slice(0, 1));
+      const { last_seq: last } = (await world.ask("$JS.API.STREAM.INFO.EDITS")).state, other = await backEnd();
+      const rest = goesOn ? frames.slice(1) : [];
+      changeHistory(other, async (batch, subject) => {
+        if (subject.endsWith("edits")) await publish(world, rest.splice(0));
+        for (const message of batch.messages) if (message.seq <= last) message.time = new Date(message.time - hours * kHourMs);
+        return batch;
+      });
+      equal((await compact(other, "doc.plan")).isComplete, isComplete);
+    }
+    deepEqual([await lengthOfNew(), await world.stored("EDITS")], [210_002, 4]);
+  });
+
+  test("it may be killed after each of its requests", async (t) => {
+    const { world, synced, head, backEnd } = await start(t), ann = await synced(editorOf("ann"), { snapshotEvery: 2 });
+    await ann.store([noise(70_000)]);
+    await eventually(head);
+    let kills = 0;
+    for (let isDone = false; !isDone; ++kills) {
+      // A document of its own for each point, because a part of a state holds up later runs.
+      const pipit = await backEnd(), request = pipit.request.bind(pipit), subject = `doc.copy${kills}`, claims = { sub: "ben", reads: [`copy${kills}`] };
+      for (const frame of framesOf(Y.encodeStateAsUpdate(ann.doc))) await world.ask(`${subject}.edits`, frame);
+      for (const kind of ["parts", "snapshot"]) await world.ask(`${subject}.${kind}`, "{}");
+      let left = kills;
+      pipit.request = (...values) => left-- > 0 ? request(...values) : Promise.reject(new Error("killed"));
+      isDone = await compact(pipit, subject).then(() => true, () => false);
+      ok((await synced(claims, { subject, readOnly: true })).text.toString() === ann.text.toString());
+      await compact(await backEnd(), subject);
+      ok((await synced(claims, { subject, readOnly: true })).text.toString() === ann.text.toString());
+    }
+    equal(kills, 6);  // two parts and three purges
+  });
+
+  test("a second run may overtake it after each of its reads", async (t) => {
+    const { synced, backEnd } = await start(t), ann = await synced(editorOf("ann"), { snapshotEvery: 1e6 }), second = await backEnd();
+    await ann.store([noise(270_000)]);  // more than one answer has
+    for (let turn = 0, reads = 1; turn < reads; ++turn) {
+      await ann.store("ab");
+      const first = await backEnd();
+      reads = 0;
+      changeHistory(first, async (batch, subject) => {
+        if (subject.endsWith("edits") && reads++ === turn) {
+          await ann.store("c");
+          await compact(second, "doc.plan");
+        }
+        return batch;
+      });
+      await compact(first, "doc.plan");
+      const ben = await synced(editorOf("ben"), { readOnly: true });
+      ok(ben.text.toString() === ann.text.toString());
+      ben.provider.destroy();
+    }
+    deepEqual(errorsOf(ann), []);
+  });
+
+  test("a page that loads meanwhile is synced only with the whole document", async (t) => {
+    const { open, synced, backEnd } = await start(t), pipit = await backEnd(), ann = await synced(editorOf("ann"));
+    await ann.store([noise(200_000), ..."abc"]);
+    const ben = await open(editorOf("ben"), { connect: false }), nats = await ben.pipit.connected(), { protocol } = nats, sendCommand = protocol.sendCommand.bind(protocol);
+    // The purge comes between the question for the newest edit and the subscription.
+    protocol.sendCommand = (line, ...rest) => {
+      if (!/^SUB \S*AFTER.0.doc.plan.edits/.test(line)) return sendCommand(line, ...rest);
+      protocol.sendCommand = sendCommand;
+      compact(pipit, "doc.plan").then(() => sendCommand(line, ...rest));
+    };
+    const length = new Promise((resolve) => { ben.provider.once("sync", () => resolve(ben.text.length)); });
+    ben.provider.connect();
+    deepEqual([await length, errorsOf(ben)], [200_003, []]);
+  });
+
+  test("it works through a front, and not on the front's copy", async (t) => {
+    const { world, synced, head, backEnd } = await start(t, { ...kDocuments, fronts: 2 }), [one, two] = world.fronts, pipit = await backEnd(one);
+    const ann = await synced(editorOf("ann"), { server: one, snapshotEvery: 3 }), ben = await synced(editorOf("ben"), { server: two });
+    await ann.store("abc");
+    await eventually(head);
+    await ben.shows("abc");
+    await eventually(async () => (await pipit[kInternals].before("doc.plan.snapshot", Number.MAX_SAFE_INTEGER, 1)).messages.length > 0);
+    await rejects(compact(pipit, "doc.plan"), /SNAPSHOTS refuses the purge/);
+    two.toHub.cut();
+    ben.type("d");
+    equal((await compact(pipit, "doc.plan", { domain: "hub" })).removed, 4);
+    deepEqual([await world.stored("EDITS"), await world.stored("SNAPSHOTS")], [1, 0]);
+    two.toHub.heal();
+    await ann.shows("abcd");
+    for (const server of world.fronts) await (await synced(editorOf("cy"), { server })).shows("abcd");
+  });
+
+  test("the back end of the manual runs with the rights that the manual gives it", async (t) => {
+    const user = /^ {2}(\{ user: documents.*?\} \})$/ms.exec(kManual)[1].replace("$BACKEND_PASSWORD", "hidden");
+    const { world } = await start(t, { ...kDocuments, authorization: kDocuments.authorization.replace("users: [", () => `users: [ ${user},`) });
+    const contents = /^\/\/ documents\.mjs.*?(?=^```)/ms.exec(kManual)[0].replace("ws://127.0.0.1:8080", world.hub.websocketUrl);
+    const outfile = join(world.hub.storeDirectory, "../documents.mjs"), module = here("../../server/package/page");
+    await build({ stdin: { contents, resolveDir: here(".") }, outfile, bundle: true, format: "esm", nodePaths: [here("node_modules")],
+                  alias: { "pipit-page": `${module}/pipit.js`, "pipit-page/yjs": `${module}/yjs/provider.js` } });
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, ["--no-warnings", "--experimental-websocket", outfile],
+                                                         { env: { BACKEND_PASSWORD: "hidden" }, timeout: kTimeLimitMs });
+    deepEqual([stdout, stderr, (await world.ask("$JS.API.STREAM.INFO.EDITS")).state.first_seq], ["Agenda\n", "", 2]);
+  });
+});
+
+// Alone, because it changes the clock of the process.
+test("a writer sends an edit again whole when compact() may have removed its first parts", async (t) => {
+  const { world, synced } = await start(t, full("100KB")), ann = await synced(editorOf("ann")), { now } = Date;
+  ann.type(noise(190_000));
+  await eventually(() => ann.errors.length > 0);
+  ann.provider.destroy();  // its reader would notice the purge
+  await cut(ann.line, ann.pipit);
+  await world.ask("$JS.API.STREAM.PURGE.EDITS");
+  const { config } = await world.ask("$JS.API.STREAM.INFO.EDITS");
+  await world.ask("$JS.API.STREAM.UPDATE.EDITS", JSON.stringify({ ...config, max_bytes: 1e7 }));
+  equal(ann.pipit.waiting.length, 2);
+  Date.now = () => now() + 13 * kHourMs;
+  try {
+    ann.line.heal();
+    await eventually(() => ann.pipit.waiting.length === 0);
+  } finally {
+    Date.now = now;
+  }
+  equal((await synced(editorOf("ben"))).text.length, 190_000);
+});

@@ -1,0 +1,138 @@
+// Editors change rich text at random, with large pastes, through reloads, cuts, full streams, withdrawn rights and compactions.
+// Whatever a page has shown as saved has to be in the document that a new reader opens, unless an editor has deleted it.
+//
+//   node --test-reporter=tap --experimental-websocket module_random.test.mjs [FIRST_SEED [LAST_SEED [STEPS]]]
+//
+// The seed decides the steps. How far the messages have come at each step is up to the machine.
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as yieldOnce, setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "./deadline.mjs";
+import { compact, editorOf, PipitProvider, ReleasedProvider, start, Y } from "./module_editors.mjs";
+import { MemoryStorage } from "./module_world.mjs";
+
+const [firstSeed = 1, lastSeed = process.argv[2] ? firstSeed : 2, steps = 200] = process.argv.slice(2).map(Number);
+const Provider = process.env.RELEASED_PROVIDER ? ReleasedProvider : PipitProvider;  // which shows that the test finds losses
+
+// Like a browser's, it has a quota.
+class LimitedStorage extends MemoryStorage {
+  setItem(key, value) {
+    if ([...this].reduce((sum, [name, { length }]) => name === key ? sum : sum + length, value.length) > 300_000) throw new Error("The quota is exceeded.");
+    super.setItem(key, value);
+  }
+}
+
+// A document is a list of paragraphs. Each character that is typed, and each photo, has a name that no other has.
+const paragraphsOf = (doc) => doc.getXmlFragment("prose");
+const namesIn = (delta) => delta.flatMap(({ insert }) => typeof insert === "string" ? [...insert] : insert.name);
+const namesOf = (doc) => new Set(paragraphsOf(doc).toArray().flatMap((paragraph) => namesIn(paragraph.toDelta())));
+
+function cutOut(paragraph, from, count) {
+  const cells = paragraph.toDelta().flatMap(({ insert, attributes }) => (typeof insert === "string" ? [...insert] : [insert]).map((one) => ({ insert: one, attributes })));
+  paragraph.delete(from, count);
+  return cells.slice(from, from + count);
+}
+
+async function run(t, seed) {
+  let state = Math.imul(seed, 2654435761), named = 0;
+  const random = (below) => Math.floor((state = (Math.imul(state, 1664525) + 1013904223) >>> 0) / 2 ** 32 * below);
+  const newName = () => String.fromCharCode(0x4e00 + named++);
+  const { world, open, backEnd } = await start(t), { config } = await world.ask("$JS.API.STREAM.INFO.EDITS");
+  const saved = new Set(), deleted = new Set(), pages = [], editors = [], compactions = [], counts = { readers: 0, removed: 0 };
+
+  async function load(user) {
+    const doc = new Y.Doc();
+    if (user.database) Y.applyUpdate(doc, user.database);
+    const page = await open(user.isKnown ? null : editorOf(user.name), { doc, Provider, storage: user.storage, snapshotEvery: user.snapshotEvery });
+    const note = () => { if (page.provider.saved && !page.isGone) for (const name of namesOf(doc)) saved.add(name); };
+    page.provider.on("saved", note);
+    user.isKnown = true;
+    pages.push(Object.assign(page, { user, note }));
+    return page;
+  }
+
+  async function checkNewReader() {
+    for (const editor of editors) editor.note();
+    const expected = [...saved], reader = await open({ sub: "reader", reads: ["plan"] }, { readOnly: true });
+    const names = await new Promise((resolve) => { reader.provider.once("sync", () => resolve(namesOf(reader.doc))); });
+    deepEqual(expected.filter((name) => !names.has(name) && !deleted.has(name)), [], `seed ${seed}: saved and lost`);
+    deepEqual(reader.errors, []);
+    reader.provider.destroy();
+    reader.pipit.close();
+    ++counts.readers;
+    return reader.doc;
+  }
+
+  const limitStream = (bytes) => world.ask("$JS.API.STREAM.UPDATE.EDITS", JSON.stringify({ ...config, max_bytes: bytes }));
+  // Each takes an editor, and two numbers from 0 to 1. So a seed gives the same steps, whatever the documents have.
+  const edit = (change) => ({ doc }, one, two) => doc.transact(() => {
+    const list = paragraphsOf(doc);
+    if (list.length === 0) list.push([new Y.XmlText()]);
+    const index = Math.floor(one * list.length), paragraph = list.get(index);
+    change(paragraph, Math.floor(two * (paragraph.length + 1)), { list, index, one });
+  });
+  const acts = [
+    [30, edit((paragraph, at) => paragraph.insert(at, newName() + newName()))],
+    [4, edit((paragraph, at) => paragraph.format(at, Math.min(5, paragraph.length - at), { bold: true }))],
+    [4, edit((paragraph, at) => { for (const name of namesIn(cutOut(paragraph, at, Math.min(2, paragraph.length - at)))) deleted.add(name); })],
+    // Enter moves the rest of the paragraph: it is deleted, and inserted again.
+    [14, edit((paragraph, at, { list, index }) => {
+      const rest = cutOut(paragraph, at, paragraph.length - at), next = new Y.XmlText();
+      list.insert(index + 1, [next]);
+      next.applyDelta(rest);
+    })],
+    [3, edit((paragraph, at, { one }) => paragraph.insertEmbed(at, { name: newName(), source: "p".repeat(one < 0.1 ? 1_050_000 : 70_000 + one * 200_000) }))],
+    [3, (editor) => editor.emit("visibilitychange")],
+    [5, async (editor, one, two) => {
+      if (one < 0.7) editor.emit("pagehide");  // otherwise the browser has crashed
+      editor.isGone = true;
+      editor.line.cut();
+      editor.pipit.close();
+      if (editor.user.hasDatabase && two < 0.8) editor.user.database = Y.encodeStateAsUpdate(editor.doc);
+      editors[editors.indexOf(editor)] = await load(editor.user);
+      editor.doc.destroy();
+    }],
+    [2, ({ line }) => line.cut()],
+    [1, ({ line }) => line.holdAnswers()],
+    [6, ({ line }) => { line.releaseAnswers(); line.heal(); }],
+    [1, async (_, one) => limitStream((await world.ask("$JS.API.STREAM.INFO.EDITS")).state.bytes + 2_000 + Math.floor(one * 200_000))],
+    [3, () => limitStream(1e9)],
+    [1, ({ pipit, user }) => pipit.signIn({ sub: user.name, reads: ["plan"] })],
+    [3, ({ pipit, user }) => pipit.signIn(editorOf(user.name))],
+    [3, async (_, one, two) => {
+      const pipit = await backEnd(), request = pipit.request.bind(pipit);
+      let left = one < 0.25 ? Math.floor(two * 8) : Infinity;
+      pipit.request = (...values) => { if (left-- === 0) pipit.close(); return request(...values); };
+      compactions.push(compact(pipit, "doc.plan").then(({ removed }) => { counts.removed += removed; }, ({ message }) => message).finally(() => pipit.close()));
+    }],
+    [2, checkNewReader],
+  ].flatMap(([weight, act]) => Array(weight).fill(act));
+
+  for (const user of [{ name: "ann", snapshotEvery: 15 }, { name: "ben" }, { name: "cy", hasDatabase: true }])
+    editors.push(await load({ ...user, storage: user.name === "ann" ? new LimitedStorage() : new MemoryStorage() }));
+  for (let step = 0; step < steps; ++step) {
+    const act = acts[random(acts.length)], editor = editors[random(editors.length)], pause = random(4);
+    await act(editor, random(1000) / 1000, random(1000) / 1000);
+    if (pause > 0) await (pause === 1 ? yieldOnce() : sleep(pause * 8));  // lets some messages through
+    editor.note();
+  }
+
+  await checkNewReader();
+  await limitStream(1e9);
+  for (const { line, pipit, user } of editors) {
+    line.releaseAnswers();
+    line.heal();
+    await pipit.signIn(editorOf(user.name));
+  }
+  deepEqual((await Promise.all(compactions)).filter((text) => text && !/is closed|maximum bytes exceeded/.test(text)), []);
+  await eventually(() => editors.every(({ provider }) => provider.synced && provider.saved));
+  counts.removed += (await compact(await backEnd(), "doc.plan")).removed;
+  const last = await checkNewReader(), expected = JSON.stringify([...namesOf(last)]);
+  await eventually(() => editors.every(({ doc }) => JSON.stringify([...namesOf(doc)]) === expected));
+  equal(last.store.pendingStructs, null, "the stream has an edit without those before it");
+  deepEqual(pages.flatMap(({ errors, pipit }) => [...errors, ...pipit.errors]).filter((text) => !/maximum bytes exceeded|Permissions Violation|quota/.test(text)), []);
+  ok(saved.size > 0);
+  t.diagnostic(`${saved.size} of ${named} names saved, ${deleted.size} deleted; ${pages.length} pages, ${counts.readers} readers, ${counts.removed} messages compacted`);
+}
+
+for (let seed = firstSeed; seed <= lastSeed; ++seed) test(`nothing that was shown as saved is lost, seed ${seed}`, (t) => run(t, seed));

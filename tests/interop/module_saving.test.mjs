@@ -1,0 +1,203 @@
+// What the provider for Yjs stores, and when: the queue of edits, `saved`, rights to many documents, and the cost of snapshots.
+//
+//   node --test-reporter=tap --experimental-websocket module_saving.test.mjs
+import { deepEqual, equal, match, ok } from "node:assert/strict";
+import { randomBytes, randomUUID } from "node:crypto";
+import { describe, test } from "node:test";
+import { eventually } from "./deadline.mjs";
+import { editorOf, Pipit, ReleasedProvider, start, Y } from "./module_editors.mjs";
+import { cut, kDocuments, kWorkspaces, MemoryStorage } from "./module_world.mjs";
+
+const noise = (length) => randomBytes(length).toString("base64").slice(0, length);
+const keptIn = (storage) => [...storage.keys()].filter((key) => key.startsWith("pipit edits "));
+// As a rich-text editor does it: the rest of the line is deleted, and inserted again.
+const pressEnter = ({ doc, text }, at) => doc.transact(() => {
+  const rest = text.toString().slice(at);
+  text.delete(at, rest.length);
+  text.insert(at, `\n${rest}`);
+});
+function reload({ emit, line, pipit }) {
+  emit("pagehide");
+  line.cut();
+  pipit.close();
+}
+function stateOf(words) {
+  const doc = new Y.Doc();
+  doc.getText().insert(0, words);
+  return Y.encodeStateAsUpdate(doc);
+}
+
+class SmallStorage extends MemoryStorage {
+  setItem(key, value) {
+    if (value.length > 100_000) throw new Error("The quota is exceeded.");
+    super.setItem(key, value);
+  }
+}
+
+describe("saving documents", { concurrency: 4 }, () => {
+  for (const [bytes, Storage, isKept] of [[500_000, MemoryStorage, true], [1_100_000, MemoryStorage, false], [200_000, SmallStorage, false]]) {
+    test(`a reload keeps an unbroken beginning of the edits: a photo of ${bytes} bytes in a ${Storage.name}`, async (t) => {
+      const { world, synced } = await start(t), storage = new Storage(), ann = await synced(editorOf("ann"), { storage });
+      await ann.store(["Keep this."]);
+      await cut(ann.line, ann.pipit);
+      await ann.type("!");
+      ann.doc.getMap("photos").set("one", noise(bytes));
+      pressEnter(ann, 5);
+      reload(ann);
+      // The page sends them even if it opens no document.
+      const again = await world.page(Pipit, null, { storage });
+      await eventually(() => again.waiting.length === 0);
+      const ben = await synced(editorOf("ben"));
+      deepEqual([ben.text.toString(), ben.doc.getMap("photos").size, keptIn(storage)], [isKept ? "Keep \nthis.!" : "Keep this.!", Number(isKept), []]);
+      equal(ann.pipit.errors.length, Number(Storage === SmallStorage));
+    });
+  }
+
+  test("the parts of an update leave together, and the next update waits for all of them", async (t) => {
+    const { world, synced } = await start(t), storage = new MemoryStorage(), ann = await synced(editorOf("ann"), { storage });
+    ann.line.holdAnswers();
+    await ann.type(noise(1_100_000));
+    ann.type("after");
+    ann.emit("visibilitychange");
+    await eventually(async () => await world.stored("EDITS") === 17);
+    ann.pipit.discard(ann.pipit.waiting[0].id);
+    deepEqual([ann.pipit.waiting.length, keptIn(storage)], [18, []]);
+    ann.line.cut();  // all acknowledgements are lost
+    ann.line.heal();
+    await eventually(() => ann.provider.saved);
+    const ben = await synced(editorOf("ben"));
+    ok(ben.text.toString() === ann.text.toString());
+    deepEqual([await world.stored("EDITS"), ann.errors, ben.errors], [35, [], []]);
+  });
+
+  test("a full stream is reported each time, gets no later edit, and is asked with one part", async (t) => {
+    const { world, synced } = await start(t, { ...kDocuments, streams: kDocuments.streams.replace("1GB", "200KB") }), ann = await synced(editorOf("ann"));
+    await ann.store(["Keep this."]);
+    await ann.doc.getMap("photos").set("one", noise(64 * 1024 * 10));
+    pressEnter(ann, 5);
+    ann.emit("visibilitychange");
+    await eventually(() => ann.errors.length >= 3);
+    for (const error of ann.errors) match(error, /cannot be saved: maximum bytes exceeded/);
+    ok(ann.line.bytesUp < 64 * 1024 * (12 + ann.errors.length));
+    deepEqual([ann.provider.saved, ann.pipit.waiting[0].error], [false, "maximum bytes exceeded"]);
+    const ben = await synced(editorOf("ben"));
+    equal(ben.text.toString(), "Keep this.");
+    const { config } = await world.ask("$JS.API.STREAM.INFO.EDITS");
+    await world.ask("$JS.API.STREAM.UPDATE.EDITS", JSON.stringify({ ...config, max_bytes: 1e7 }));
+    await ben.shows("Keep \nthis.");
+    equal(await world.stored("EDITS"), 13);
+  });
+
+  test("without a provider, a refusal goes to onError; without a stream, too", async (t) => {
+    const { world, synced } = await start(t), ann = await synced(editorOf("ann"));
+    await world.ask("$JS.API.STREAM.DELETE.EDITS");
+    ann.type("a");
+    await eventually(() => /cannot be saved: no responders/.test(ann.errors));
+    ann.provider.destroy();
+    await eventually(() => /doc.plan.edits cannot be saved: no responders/.test(ann.pipit.errors));
+  });
+
+  test("content from elsewhere is not saved before the stream has it, and no edit passes it", async (t) => {
+    const { world, open, synced } = await start(t), ben = await synced(editorOf("ben")), storage = new MemoryStorage();
+    await ben.store(["Keep this."]);
+    const ann = await open(editorOf("ann"), { storage, connect: false });
+    await cut(ann.line, ann.pipit);
+    ann.provider.connect();
+    Y.applyUpdate(ann.doc, Y.encodeStateAsUpdate(new Y.Doc()), "an empty database");
+    equal(ann.provider.saved, true);
+    const draft = new Y.Doc();
+    Y.applyUpdate(draft, Y.encodeStateAsUpdate(ben.doc));
+    draft.getText().insert(10, " Draft.");
+    Y.applyUpdate(ann.doc, Y.encodeStateAsUpdate(draft), "a database");
+    equal(ann.provider.saved, false);
+    await pressEnter(ann, 5);
+    deepEqual([ann.pipit.waiting, keptIn(storage)], [[], []]);
+    reload(ann);
+    const again = await open(null, { storage });
+    for (const editor of [ben, again]) await editor.shows("Keep \nthis. Draft.");
+
+    const cy = await open(editorOf("cy")), before = await world.stored("EDITS");
+    Y.applyUpdate(cy.doc, stateOf("A template."));
+    await eventually(() => cy.provider.saved);
+    equal(await world.stored("EDITS"), before + 1);
+    const reader = await synced(editorOf("dan"), { readOnly: true });
+    equal(reader.provider.saved, true);
+    reader.type("only here");
+    equal(reader.provider.saved, false);
+  });
+
+  test("an update of another provider is stored when the edit for which it has waited arrives", async (t) => {
+    const { world, synced } = await start(t), ann = await synced(editorOf("ann")), ben = await synced(editorOf("ben")), peer = new Y.Doc(), updates = [];
+    peer.on("update", (update) => updates.push(update));
+    for (const word of ["one ", "two"]) peer.getText().insert(peer.getText().length, word);
+    Y.applyUpdate(ann.doc, updates[1], "a peer");
+    await world.ask("doc.plan.edits", Uint8Array.of(0, ...updates[0]));
+    await ben.shows("one two");
+  });
+
+  test("a photo that is pasted before the document has loaded is uploaded once", async (t) => {
+    const { world, open } = await start(t), ann = await open(editorOf("ann"));
+    ann.type(noise(300_000));
+    await eventually(() => ann.provider.synced && ann.provider.saved);
+    equal(await world.stored("EDITS"), 5);
+  });
+
+  test("the released provider edits beside this one, and its unsent edits arrive", async (t) => {
+    const { open, synced, head } = await start(t), storage = new MemoryStorage(), options = { snapshotEvery: 5 };
+    const old = await synced(editorOf("old"), { Provider: ReleasedProvider, storage, snapshotEvery: 1e6 }), ann = await synced(editorOf("ann"), options);
+    await Promise.all([old.store([noise(70_000), ..."old"]), ann.store([noise(70_000), ..."new ones"])]);
+    await eventually(head);
+    await cut(old.line, old.pipit);
+    old.type("unsent");
+    reload(old);
+    const again = await open(null, { storage }), other = await synced(editorOf("other"), { Provider: ReleasedProvider });
+    await eventually(() => again.provider.synced && again.provider.saved && ann.text.length === 140_017);
+    for (const editor of [again, other]) await editor.shows(ann.text.toString());
+    deepEqual([ann, again, other].flatMap(({ errors }) => errors), []);
+  });
+
+  test("a token may name 500 documents; one with more is reported, and a shorter one helps", async (t) => {
+    const { open, synced } = await start(t), names = Array.from({ length: 700 }, () => randomUUID()), subject = `doc.${names[0]}`;
+    const claimsFor = (count) => ({ sub: "ann", reads: names.slice(0, count), edits: names.slice(0, count) });
+    const ann = await synced(claimsFor(500), { subject }), { pipit, provider } = await open(claimsFor(700), { subject });
+    const tooMany = await open(claimsFor(501), { subject });
+    await ann.store("a");
+    await eventually(() => pipit.errors.length > 0);
+    deepEqual([pipit.state.name, pipit.state.error, pipit.errors], ["offline", "maximum control line exceeded", ["The login is longer than the server's `max_connect_line`."]]);
+    await eventually(() => tooMany.pipit.state.error === "Authorization Violation");
+    await pipit.signIn(claimsFor(1));
+    await eventually(() => provider.synced);
+  });
+
+  test("rights by workspace cover all its documents, and new rights reach an open provider", async (t) => {
+    const { open, synced } = await start(t, kWorkspaces), subject = `doc.team.${randomUUID()}`, rights = { reads: ["team"], edits: ["team"] };
+    const ann = await synced({ sub: "ann", ...rights }, { subject }), ben = await open({ sub: "ben", reads: ["other"], edits: ["other"] }, { subject });
+    await ann.store("a");
+    await eventually(() => /cannot be read: Permissions Violation/.test(ben.errors));
+    await ben.pipit.signIn({ sub: "ben", reads: ["team"] });
+    await ben.shows("a");
+    ben.type("b");
+    await eventually(() => /cannot be saved: Permissions Violation/.test(ben.errors));
+    await ben.pipit.signIn({ sub: "ben", ...rights });
+    await ann.shows("ab");
+  });
+
+  test("a small document gets a snapshot after about 500 keystrokes, from one of its editors", async (t) => {
+    const { world, synced, head } = await start(t), editors = await Promise.all(["ann", "ben", "cy"].map((name) => synced(editorOf(name))));
+    await Promise.all(editors.map((editor) => editor.store("x".repeat(180))));
+    await eventually(head);
+    for (const editor of editors) await editor.shows("x".repeat(540));
+    const { count } = (await head()).mark;
+    ok(count > 450 && count <= 540, `${count}`);
+    equal(await world.stored("SNAPSHOTS"), 2);  // a head, and its part
+  });
+
+  test("typing beside a photo does not upload it again, until the edits outweigh it", async (t) => {
+    const { world, synced, head } = await start(t), ann = await synced(editorOf("ann"));
+    await ann.store([noise(200_000), ..."x".repeat(600)]);
+    ok(ann.line.bytesUp < 300_000);
+    equal(await world.stored("SNAPSHOTS"), 0);
+    await ann.store("x".repeat(200));
+    await eventually(head);
+  });
+});
