@@ -147,7 +147,6 @@ describe("compact()", { concurrency: 4 }, () => {
     await eventually(head);
     let kills = 0;
     for (let isDone = false; !isDone; ++kills) {
-      // A document of its own for each point, because a part of a state holds up later runs.
       const pipit = await backEnd(), request = pipit.request.bind(pipit), subject = `doc.copy${kills}`, claims = { sub: "ben", reads: [`copy${kills}`] };
       for (const frame of framesOf(Y.encodeStateAsUpdate(ann.doc))) await world.ask(`${subject}.edits`, frame);
       for (const kind of ["parts", "snapshot"]) await world.ask(`${subject}.${kind}`, "{}");
@@ -155,7 +154,7 @@ describe("compact()", { concurrency: 4 }, () => {
       pipit.request = (...values) => left-- > 0 ? request(...values) : Promise.reject(new Error("killed"));
       isDone = await compact(pipit, subject).then(() => true, () => false);
       ok((await synced(claims, { subject, readOnly: true })).text.toString() === ann.text.toString());
-      await compact(await backEnd(), subject);
+      equal((await compact(await backEnd(), subject)).isComplete, true);
       ok((await synced(claims, { subject, readOnly: true })).text.toString() === ann.text.toString());
     }
     equal(kills, 6);  // two parts and three purges
@@ -181,6 +180,30 @@ describe("compact()", { concurrency: 4 }, () => {
       ben.provider.destroy();
     }
     deepEqual(errorsOf(ann), []);
+  });
+
+  test("it leaves the first part of another run's state if that run has finished and purged meanwhile", async (t) => {
+    const { synced, backEnd } = await start(t), ann = await synced(editorOf("ann"), { snapshotEvery: 1e6 }), first = await backEnd(), second = await backEnd();
+    await ann.store([noise(400_000)]);  // more than one answer has
+    // The second run starts after one part of the first, and gets its older edits only when the first has ended.
+    let parts = 0, letFirstGoOn, secondRun;
+    const request = first.request.bind(first), secondHasRead = new Promise((resolve) => { letFirstGoOn = resolve; });
+    first.request = async (...values) => {
+      if (++parts === 2) {
+        secondRun = compact(second, "doc.plan");
+        await secondHasRead;
+      }
+      return request(...values);
+    };
+    const firstRun = compact(first, "doc.plan");
+    changeHistory(second, async (batch, subject) => {
+      if (!subject.endsWith("edits")) return batch;
+      letFirstGoOn();
+      await firstRun;
+      return batch;
+    });
+    deepEqual([(await firstRun).removed, (await secondRun).isComplete], [7, false]);
+    ok((await synced(editorOf("ben"))).text.toString() === ann.text.toString());
   });
 
   test("a page that loads meanwhile is synced only with the whole document", async (t) => {

@@ -9,7 +9,7 @@ import { editorOf, Pipit, ReleasedProvider, start, Y } from "./module_editors.mj
 import { cut, kDocuments, kWorkspaces, MemoryStorage } from "./module_world.mjs";
 
 const noise = (length) => randomBytes(length).toString("base64").slice(0, length);
-const keptIn = (storage) => [...storage.keys()].filter((key) => key.startsWith("pipit edits "));
+const keptIn = (storage) => [...storage.keys()].filter((key) => /^pipit (edits|draft) /.test(key));
 // As a rich-text editor does it: the rest of the line is deleted, and inserted again.
 const pressEnter = ({ doc, text }, at) => doc.transact(() => {
   const rest = text.toString().slice(at);
@@ -88,13 +88,17 @@ describe("saving documents", { concurrency: 4 }, () => {
     equal(await world.stored("EDITS"), 13);
   });
 
-  test("without a provider, a refusal goes to onError; without a stream, too", async (t) => {
-    const { world, synced } = await start(t), ann = await synced(editorOf("ann"));
+  test("without a provider, a refusal goes to onError, and the edits can be discarded", async (t) => {
+    const { world, synced } = await start(t), storage = new MemoryStorage(), ann = await synced(editorOf("ann"), { storage });
     await world.ask("$JS.API.STREAM.DELETE.EDITS");
     ann.type("a");
     await eventually(() => /cannot be saved: no responders/.test(ann.errors));
+    ann.type("b");
     ann.provider.destroy();
     await eventually(() => /doc.plan.edits cannot be saved: no responders/.test(ann.pipit.errors));
+    deepEqual([ann.pipit.waiting.length, keptIn(storage).length], [2, 2]);
+    ann.pipit.discard(ann.pipit.waiting[0].id);
+    deepEqual([ann.pipit.waiting, keptIn(storage)], [[], []]);
   });
 
   test("content from elsewhere is not saved before the stream has it, and no edit passes it", async (t) => {
@@ -124,6 +128,35 @@ describe("saving documents", { concurrency: 4 }, () => {
     equal(reader.provider.saved, true);
     reader.type("only here");
     equal(reader.provider.saved, false);
+  });
+
+  test("an old copy that is edited offline does not bring deleted text back; disconnect() sends held edits", async (t) => {
+    const { open, synced } = await start(t), storage = new MemoryStorage(), ben = await synced(editorOf("ben")), doc = new Y.Doc();
+    await ben.store(["secret", " text"]);
+    const copy = Y.encodeStateAsUpdate(ben.doc), seen = [];
+    ben.text.delete(0, 6);
+    await eventually(() => ben.provider.saved);
+    ben.pipit.subscribe("doc.plan.edits", ({ text }) => seen.push(text));
+    await ben.pipit.nats.flush();
+    Y.applyUpdate(doc, copy);
+    const ann = await open(editorOf("ann"), { doc, storage });
+    ann.line.cut();
+    for (const words of [" one", " two"]) {
+      ann.type(words);
+      ann.emit("visibilitychange");
+    }
+    equal(keptIn(storage).length, 1);
+    ann.line.heal();
+    await ben.shows(" text one two");
+    await eventually(() => ann.provider.saved && keptIn(storage).length === 0 && seen.length > 0);
+    ok(!seen.join().includes("secret"));
+
+    const cy = await open(editorOf("cy"));
+    Y.applyUpdate(cy.doc, copy);
+    cy.type("!");
+    cy.provider.disconnect();
+    cy.provider.destroy();
+    await eventually(() => ben.text.toString().includes("!"));
   });
 
   test("an update of another provider is stored when the edit for which it has waited arrives", async (t) => {

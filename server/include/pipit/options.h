@@ -263,8 +263,8 @@ struct Options {
   // "nats.example.com", "*.example.com" or "*". Addresses and private names need no entry.
   std::vector<std::string> monitor_hosts = {};
   std::vector<ListenerOptions> listeners = {};  // in addition to the ports above
-  // The longest CONNECT. 0: max_control_line, but at least 64 KiB with operators or an auth callout,
-  // unless max_control_line is below its default.
+  // The longest CONNECT. 0: max_control_line, but at least 64 KiB with operators, OpenID providers or
+  // an auth callout, unless max_control_line is below its default.
   uint32_t max_connect_line = 0;
   // Algorithms of JWTs. Empty, or with "ed25519": all that Pipit has. With "ed25519-nkey" alone, JWTs
   // of the first version of the format are refused.

@@ -45,7 +45,7 @@ export class Pipit {
     this.#outbox = new Outbox(store, options.duplicateWindowMs ?? 120_000, page);
     this.#edits = new EditQueue(store, page);
     /** @type {Internals} */ const internals = {
-      edits: this.#edits, report: this.#report, before: async (...values) => (await this.#online(kRequestMs)).before(...values),
+      store, edits: this.#edits, report: this.#report, before: async (...values) => (await this.#online(kRequestMs)).before(...values),
     };
     Object.defineProperty(this, kInternals, { value: internals });
     const listening = { signal: this.#closing.signal };
@@ -129,7 +129,10 @@ export class Pipit {
   }
 
   /** @param {string} id */
-  discard(id) { this.#outbox.discard(id); }
+  discard(id) {
+    this.#outbox.discard(id);
+    this.#edits.discard(id);
+  }
 
   /** @param {string} subject @param {(people: Person[], partial: boolean) => unknown} handler */
   presence(subject, handler) {

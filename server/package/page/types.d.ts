@@ -223,7 +223,10 @@ export class Pipit {
    * time, a lost connection, or no permission for the inbox) the service may have acted.
    */
   request(subject: string, data?: string | Uint8Array, options?: RequestOptions): Promise<Message>;
-  /** Gives up a waiting message, whose `send` rejects. An earlier attempt may still be stored. It ignores edits of documents. */
+  /**
+   * Gives up a waiting message, whose `send` rejects. An earlier attempt may still be stored.
+   * With an edit, it gives up all unsaved edits of that document, unless the document has a provider.
+   */
   discard(id: string): void;
 
   /**

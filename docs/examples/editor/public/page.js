@@ -26,6 +26,7 @@ function showLogin({ user }) {
   editor?.close();
   editor = user && openEditor(pipit, `doc.${kDocument}`, { name: nameOf(user.id), readOnly, parent: $("sheet") });
   if (!editor) return;
+  editor.provider.on("saved", (isSaved) => { if (isSaved) fault = ""; });  // refused edits have been stored since
   for (const event of ["status", "sync", "saved"]) editor.provider.on(event, showState);
   editor.provider.on("connection-error", (error) => { fault = error.message; showState(); });
   showState();

@@ -4,7 +4,7 @@
 // Its rules are the opposite of the outbox's. A repeated update does no harm, so messages have no ids, and nothing is searched.
 // But an update without those before it can delete text and fail to insert it again. So for each document:
 //
-//   - an update is sent only when the stream has all parts of the previous one, and none is ever given up;
+//   - an update is sent only when the stream has all parts of the previous one, and none is skipped;
 //   - the storage gets an update only while it has all earlier ones.
 /** @import { Waiting } from "../types.js" */
 /** @import { Session } from "./session.js" */
@@ -43,6 +43,7 @@ export class EditQueue {
   /** @type {Set<{ subject: string, listener(error: unknown): void }>} */ #listeners = new Set();
   #store;
   #page;
+  #tab = randomId();  // with the time, it makes an id
   #lastTime = 0;
 
   /** @param {Store} store @param {{ changed(): void, report(error: unknown): void }} page */
@@ -51,6 +52,7 @@ export class EditQueue {
     this.#page = page;
   }
 
+  get owner() { return this.#owner; }
   get #own() { return [...this.#updates.values()].filter(({ owner }) => owner === this.#owner); }
 
   /** @returns {Waiting[]} */
@@ -78,7 +80,7 @@ export class EditQueue {
    * @param {string} subject @param {Uint8Array[]} frames @returns {Promise<number[]>}
    */
   add(subject, frames) {
-    const id = randomId(), owner = /** @type {string} */ (this.#owner), time = this.#lastTime = Math.max(Date.now(), this.#lastTime + 1);
+    const time = this.#lastTime = Math.max(Date.now(), this.#lastTime + 1), id = `${this.#tab} ${time}`, owner = /** @type {string} */ (this.#owner);
     return new Promise((resolve) => {
       this.#updates.set(id, { id, owner, subject, time, frames, seqs: [], sentAt: 0, resolve });
       this.#keep();
@@ -87,13 +89,22 @@ export class EditQueue {
     });
   }
 
+  /** Gives up all updates of a document, unless a provider still builds on them. @param {string} id Of a message in `waiting`. */
+  discard(id) {
+    const subject = this.waiting.find((message) => message.id === id)?.subject;
+    if (subject === undefined || [...this.#listeners].some((listener) => listener.subject === subject)) return;
+    this.#load();  // later ones of other tabs
+    for (const update of this.#own.filter((each) => each.subject === subject)) this.#remove(update);
+    this.#keep();
+  }
+
   /** The stream may have lost messages, so a partly stored update is sent again whole. @param {string} subject */
   forgetParts(subject) {
-    for (const update of this.#updates.values()) if (update.subject === subject) update.seqs = [];
+    for (const update of this.#updates.values()) if (update.subject === subject && update.frames.length > 1) update.seqs = [];
   }
 
   /**
-   * The listener gets the refusals of a subject in place of `onError`. Returns the function that ends this.
+   * For a provider, whose listener gets the refusals in place of `onError`. Returns the function that ends this.
    * @param {string} subject @param {(error: unknown) => void} listener
    */
   onRefusal(subject, listener) {
@@ -136,6 +147,7 @@ export class EditQueue {
         failures = 0;
       } catch (error) {
         if (!session.isOpen) break;
+        if (!this.#updates.has(update.id)) continue;  // it was discarded
         this.#failed(update, error);
         const isLasting = error instanceof PermissionViolationError || codeOf(error) === 400;
         await session.sleep(backoffMs(failures++, isLasting ? kForbiddenRetryMs : kMaxRetryMs));
@@ -157,11 +169,16 @@ export class EditQueue {
 
   /** @param {Update} update */
   #settle(update) {
+    this.#remove(update);
+    this.#keep();
+    update.resolve?.(update.seqs);
+  }
+
+  /** @param {Update} update */
+  #remove(update) {
     this.#updates.delete(update.id);
     this.#store.set(nameOf(update), undefined);
-    this.#keep();
     this.#page.changed();
-    update.resolve?.(update.seqs);
   }
 
   /** @param {Update} update @param {unknown} error */

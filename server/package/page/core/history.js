@@ -158,7 +158,8 @@ export class History {
 
   /** @param {Session} session @param {Msg} raw */
   #receive(session, raw) {
-    const message = messageOf(raw), header = (/** @type {string} */ name) => message.headers.get(name);
+    // The client's get() copies and searches all names each time.
+    const fields = new Map(raw.headers), header = (/** @type {string} */ name) => fields.get(name)?.[0] ?? "";
     const seq = Number(header("Nats-Sequence")), previous = Number(header("Nats-Last-Sequence")), stream = header("Pipit-Stream");
     const hasStart = this.#position !== undefined || this.#after !== undefined;
     const position = this.#position ??= { stream, oldest: 0, newest: this.#after ?? 0, time: 0 };
@@ -171,7 +172,7 @@ export class History {
     if (!position.oldest) this.more = previous > 0;
     // While the stream still has the previous message of the feed, no later one has expired.
     const gap = header("Pipit-Gap") === "removed" && previous < position.newest;
-    this.#deliver(position, { ...message, seq, time: new Date(header("Nats-Time-Stamp")), gap });
+    this.#deliver(position, Object.assign(messageOf(raw), { seq, time: new Date(header("Nats-Time-Stamp")), gap }));
     this.#reportLoaded();
   }
 

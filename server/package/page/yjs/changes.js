@@ -35,10 +35,13 @@ export class Changes {
   /** A load has passed on all that the stream lacks. */
   compared() { this.isUncompared = this.#hasHeldEdits = false; }
 
-  /** Stores the whole document if edits are held back, because the page may end before the load. @param {number} maxBytes */
-  release(maxBytes) {
-    const state = this.#hasHeldEdits && encodeStateAsUpdate(this.#doc);
-    if (!state || state.length > maxBytes) return;
+  /** The whole document if edits are held back, because they are safe only together with it. */
+  get held() { return this.#hasHeldEdits ? encodeStateAsUpdate(this.#doc) : undefined; }
+
+  /** Stores the held edits, because no load will follow. */
+  release() {
+    const state = this.held;
+    if (!state) return;
     this.compared();
     this.#owner.store(state);
   }

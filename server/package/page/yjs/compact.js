@@ -129,9 +129,10 @@ const isAtMostAState = (messages, unfinished) => messages.every((message) =>
  * @param {StoredMessage[]} later All that followed them until `now`. @param {number} now By the clock of the stream.
  */
 function endOfPurge(messages, unfinished, later, now) {
+  // A state that is still unfinished has replaced nothing so far. So this run has read all that it covers, and need not wait for it.
   const continued = new Set(later.map(keyOf));
-  const needed = messages.findIndex((message) =>
-    unfinished.has(keyOf(message)) && (continued.has(keyOf(message)) || now - message.time.getTime() < kUnfinishedLifeMs));
+  const mayGoOn = (/** @type {StoredMessage} */ message) => !stateFromOf(message) && now - message.time.getTime() < kUnfinishedLifeMs;
+  const needed = messages.findIndex((message) => unfinished.has(keyOf(message)) && (continued.has(keyOf(message)) || mayGoOn(message)));
   if (needed < 0) return messages[messages.length - 1].seq + 1;
   // The rest of a finished edit would look unfinished to the next run, so all its parts stay if one does.
   const staying = new Set(messages.slice(needed).map(keyOf));

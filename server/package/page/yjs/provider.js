@@ -2,6 +2,7 @@
 //
 //   reader.js      reads a snapshot and the stored edits
 //   changes.js     selects the changes that have to be stored
+//   drafts.js      keeps those that have to wait for a load
 //   writer.js      merges them, and passes them to the module's queue
 //   schedule.js    decides when a snapshot is written
 //   cursors.js     shares the awareness
@@ -10,11 +11,11 @@
 /** @import { Pipit } from "../types.js" */
 /** @import { ProviderEvents, ProviderOptions } from "./types.js" */
 import { Awareness } from "y-protocols/awareness";
-import { encodeStateAsUpdateV2 } from "yjs";
-import { kMaxKeptBytes } from "../core/edit_queue.js";
+import { applyUpdate, encodeStateAsUpdateV2 } from "yjs";
 import { internalsOf } from "../core/internals.js";
 import { Changes } from "./changes.js";
 import { Cursors } from "./cursors.js";
+import { Drafts } from "./drafts.js";
 import { checkDocument } from "./frames.js";
 import { Reader } from "./reader.js";
 import { Schedule } from "./schedule.js";
@@ -34,6 +35,7 @@ export class PipitProvider {
   #reader;
   #writer;
   #changes;
+  #drafts;
   #schedule;
   #cursors;
   #isReadOnly;
@@ -61,7 +63,7 @@ export class PipitProvider {
     const changed = () => this.#updateSoon(), report = this.#report, store = (/** @type {Uint8Array} */ update) => this.#store(update);
     const refused = (/** @type {unknown} */ error) => report("cannot be saved", error);
     this.#writer = new Writer(pipit, subject, {
-      maySend: () => this.shouldConnect && this.#isUserSignedIn(), changed, report: refused,
+      maySend: () => this.#maySend(), changed, report: refused,
       stored: (seqs, frames) => {
         this.#reader.stored(seqs, frames);
         this.#schedule.stored(seqs);
@@ -72,6 +74,7 @@ export class PipitProvider {
       unsaved: () => this.#writer.unsaved, compared: () => this.#changes.compared(),
     });
     this.#changes = new Changes(doc, { origin: this, changed, store, comparesLater: () => this.#reader.comparesLater() });
+    this.#drafts = new Drafts(pipit, subject);
     this.#cursors = new Cursors(pipit, subject, this.awareness, {
       origin: this, report, isOnline: () => pipit.state.name === "online" && this.#isUserSignedIn(),
     });
@@ -87,8 +90,8 @@ export class PipitProvider {
       if (!awareness) this.awareness.destroy();
     });
     // A phone may end a hidden page without another event.
-    globalThis.addEventListener?.("visibilitychange", () => this.#flush(kMaxKeptBytes), { signal });
-    globalThis.addEventListener?.("pagehide", () => { this.#flush(kMaxKeptBytes); if (this.#connection) this.#cursors.leave(); }, { signal });
+    globalThis.addEventListener?.("visibilitychange", () => this.#keepEdits(), { signal });
+    globalThis.addEventListener?.("pagehide", () => { this.#keepEdits(); if (this.#connection) this.#cursors.leave(); }, { signal });
     this.#isUserSignedIn();
     this.#updateSoon();  // after the page has added its listeners
   }
@@ -116,14 +119,14 @@ export class PipitProvider {
 
   disconnect() {
     if (this.#destroying.signal.aborted) return;
-    this.#writer.flush();
+    this.#sendEdits();
     this.shouldConnect = false;
     this.#update();
   }
 
   destroy() {
     if (this.#destroying.signal.aborted) return;
-    this.#flush(Infinity);
+    this.#sendEdits();
     this.#destroying.abort(new Error("This provider is destroyed."));
     this.#update();
     this.#listeners = [];
@@ -137,10 +140,27 @@ export class PipitProvider {
     this.#writer.add(update);
   }
 
-  /** Passes all edits to the module. @param {number} maxBytes Of a whole document, if edits need that. */
-  #flush(maxBytes) {
-    if (!this.#isReadOnly) this.#changes.release(maxBytes);
+  #maySend() { return this.shouldConnect && !this.#isReadOnly && this.#isUserSignedIn(); }
+
+  /** The page may end, so the edits move to its storage. */
+  #keepEdits() {
     this.#writer.flush();
+    const state = this.#maySend() && this.#changes.held;
+    if (state) this.#drafts.keep(state);
+  }
+
+  /** The provider stops reading, so the module gets all edits. */
+  #sendEdits() {
+    if (this.#maySend()) this.#changes.release();
+    this.#writer.flush();
+  }
+
+  #applyDrafts() {
+    try {
+      for (const state of this.#drafts.take()) applyUpdate(this.doc, state, this.#drafts);
+    } catch (error) {
+      this.#report("has an unreadable draft", error);
+    }
   }
 
   /** The first user becomes the provider's own, so that no edit of one login is sent under another. */
@@ -161,6 +181,7 @@ export class PipitProvider {
   /** Follows the state of the module, and reports what has changed. */
   #update() {
     const name = this.#isUserSignedIn() && this.shouldConnect && !this.#destroying.signal.aborted ? this.#pipit.state.name : "offline";
+    if (this.#maySend() && !this.#destroying.signal.aborted) this.#applyDrafts();
     this.#writer.resume();
     if (name === "online" && !this.#connection) {
       this.#connection = new AbortController();
@@ -174,6 +195,7 @@ export class PipitProvider {
     }
     if (this.#connection) this.#writeSnapshotIfDue(this.#connection.signal);
     const before = this.#reported, { synced, saved } = this;
+    if (saved) this.#drafts.clear();
     const { status } = this.#reported = { status: name === "online" ? "connected" : name === "connecting" ? name : "disconnected", synced, saved };
     // A listener may disconnect, and then the rest is out of date.
     const now = this.#reported, isCurrent = () => this.#reported === now;

@@ -11,7 +11,7 @@ const kMaxParts = 64, kMaxStateBytes = 64 << 20;
  * @property {Mark} mark The snapshot has all edits up to this one.
  * @property {string[]} incomplete Except these large ones, which lacked a part then.
  * @property {number[]} parts Their sequences.
- * @property {number} size Bytes of the state without gzip. The heads of version 0.2 lack it.
+ * @property {number} size Bytes of the state without gzip. Older heads lack it.
  */
 
 const isPositive = (/** @type {unknown} */ value) => Number.isSafeInteger(value) && Number(value) > 0 && Number(value) < Number.MAX_SAFE_INTEGER;
