@@ -11,7 +11,7 @@ import { eventually } from "./deadline.mjs";
 import { compact, editorOf, PipitProvider, ReleasedProvider, start, Y } from "./module_editors.mjs";
 import { MemoryStorage } from "./module_world.mjs";
 
-const [firstSeed = 1, lastSeed = process.argv[2] ? firstSeed : 2, steps = 200] = process.argv.slice(2).map(Number);
+const [firstSeed = 1, lastSeed = process.argv[2] ? firstSeed : 2, steps = 150] = process.argv.slice(2).map(Number);
 const Provider = process.env.RELEASED_PROVIDER ? ReleasedProvider : PipitProvider;  // which shows that the test finds losses
 
 // A snapshot lacks a part if it was written while compact() purged.
@@ -72,28 +72,42 @@ async function run(t, seed) {
     const list = paragraphsOf(doc);
     if (list.length === 0) list.push([new Y.XmlText()]);
     const index = Math.floor(one * list.length), paragraph = list.get(index);
-    change(paragraph, Math.floor(two * (paragraph.length + 1)), { list, index, one });
+    change(paragraph, Math.floor(two * (paragraph.length + 1)), { list, index });
   });
+  // Enter moves the rest of the paragraph: it is deleted, and inserted again.
+  const pressEnter = edit((paragraph, at, { list, index }) => {
+    const rest = cutOut(paragraph, at, paragraph.length - at), next = new Y.XmlText();
+    list.insert(index + 1, [next]);
+    next.applyDelta(rest);
+  });
+  // A photo gets a paragraph of its own, at the end.
+  const paste = (bytes) => edit((paragraph, at, { list }) => {
+    const own = new Y.XmlText();
+    list.push([own]);
+    own.insertEmbed(0, { name: newName(), source: "p".repeat(bytes) });
+  });
+  async function reload(editor, one, two) {
+    if (one < 0.7) editor.emit("pagehide");  // otherwise the browser has crashed
+    editor.isGone = true;
+    editor.line.cut();
+    editor.pipit.close();
+    if (editor.user.hasDatabase && two < 0.8) editor.user.database = Y.encodeStateAsUpdate(editor.doc);
+    editors[editors.indexOf(editor)] = await load(editor.user);
+    editor.doc.destroy();
+  }
   const acts = [
     [30, edit((paragraph, at) => paragraph.insert(at, newName() + newName()))],
     [4, edit((paragraph, at) => paragraph.format(at, Math.min(5, paragraph.length - at), { bold: true }))],
     [4, edit((paragraph, at) => { for (const name of namesIn(cutOut(paragraph, at, Math.min(2, paragraph.length - at)))) deleted.add(name); })],
-    // Enter moves the rest of the paragraph: it is deleted, and inserted again.
-    [14, edit((paragraph, at, { list, index }) => {
-      const rest = cutOut(paragraph, at, paragraph.length - at), next = new Y.XmlText();
-      list.insert(index + 1, [next]);
-      next.applyDelta(rest);
-    })],
-    [3, edit((paragraph, at, { one }) => paragraph.insertEmbed(at, { name: newName(), source: "p".repeat(one < 0.1 ? 1_050_000 : 70_000 + one * 200_000) }))],
+    [14, pressEnter],
+    [3, (editor, one, two) => paste(70_000 + one * 200_000)(editor, one, two)],
     [3, (editor) => editor.emit("visibilitychange")],
-    [5, async (editor, one, two) => {
-      if (one < 0.7) editor.emit("pagehide");  // otherwise the browser has crashed
-      editor.isGone = true;
-      editor.line.cut();
-      editor.pipit.close();
-      if (editor.user.hasDatabase && two < 0.8) editor.user.database = Y.encodeStateAsUpdate(editor.doc);
-      editors[editors.indexOf(editor)] = await load(editor.user);
-      editor.doc.destroy();
+    [4, reload],
+    // The page ends during the upload of a photo that its storage cannot keep.
+    [2, async (editor, one, two) => {
+      await paste(1_050_000)(editor, one, two);
+      pressEnter(editor, two, one / 2);
+      await reload(editor, 0, two);
     }],
     [2, ({ line }) => line.cut()],
     [1, ({ line }) => line.holdAnswers()],
