@@ -1,8 +1,9 @@
 #include "protocol/figure_text.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <iterator>
+
+#include "protocol/decimal.h"
 
 namespace pipit {
 
@@ -33,9 +34,7 @@ std::string size_text(uint64_t bytes) {
   double value = static_cast<double>(bytes) / 1024;
   size_t unit = 0;
   for (; value >= 1024 && unit + 1 < std::size(kUnits); ++unit) value /= 1024;
-  char text[32];
-  std::snprintf(text, sizeof text, unit == 0 ? "%.0f %s" : "%.1f %s", value, kUnits[unit]);
-  return text;
+  return proto::format_decimal(value, unit == 0 ? 0 : 1) + ' ' + kUnits[unit];
 }
 
 std::string span_text(int64_t ns) {

@@ -117,7 +117,9 @@ struct Loop::Handles {
 };
 
 Loop::Loop(uv_loop_t* host) : uv_(host == nullptr ? &own_ : host) {
-  if (host == nullptr) status_ = from_libuv(uv_loop_init(&own_));
+  reserve_standard_descriptors();
+  if (host == nullptr) status_ = check_descriptors_for_loop();
+  if (host == nullptr && status_ == 0) status_ = from_libuv(uv_loop_init(&own_));
   if (status_ != 0) return;
   protect_host_program();
   status_ = open();

@@ -1,6 +1,7 @@
 #include "jetstream/stream/stream.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 #include <utility>
 
@@ -15,6 +16,7 @@
 #include "jetstream/stream/outbox_age.h"
 #include "jetstream/stream/room.h"
 #include "jetstream/stream/shard.h"
+#include "protocol/ascii.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/dead_letter.h"
 #include "protocol/jetstream/outbox_copy.h"
@@ -661,8 +663,10 @@ ApiError store_error(const Error& error) {
   // The error text of a store without a disk names the memory owner and its bytes.
   if (error.sys_errno == 0 || error.text.starts_with("memory_limit"))
     return api_error(JsErr::store_failed, error.text);
-  std::string text = std::strerror(error.sys_errno);
-  text[0] = static_cast<char>(text[0] | 0x20);
+  // Clients know a full disk by these words, which the locale of a program may translate.
+  std::string text =
+      error.sys_errno == ENOSPC ? "No space left on device" : std::strerror(error.sys_errno);
+  text[0] = proto::lower(text[0]);
   return api_error(JsErr::store_failed, text);
 }
 

@@ -1,7 +1,6 @@
 #include "server/config/config_parser.h"
 
 #include <algorithm>
-#include <cctype>
 #include <cerrno>
 #include <charconv>
 #include <cstdlib>
@@ -521,7 +520,7 @@ namespace {
 // With a small letter in front, as Go says it.
 std::string reason_of(int number) {
   std::string text = std::strerror(number);
-  text[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(text[0])));
+  text[0] = proto::lower(text[0]);
   return text;
 }
 

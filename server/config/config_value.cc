@@ -1,13 +1,13 @@
 #include "server/config/config_value.h"
 
 #include <charconv>
-#include <cstdlib>
 #include <optional>
 #include <unordered_map>
 
 #include "pipit/result.h"
 #include "protocol/ascii.h"
 #include "protocol/checked.h"
+#include "protocol/decimal.h"
 
 namespace pipit {
 namespace {
@@ -93,8 +93,9 @@ bool ConfigValue::take_type_of_word() {
     while (end < word.size() && is_digit(word[end])) ++end;
     if (end != word.size() || end == digits + 1) return true;
     type = Type::real;
-    real = std::strtod(text.c_str(), nullptr);
-    return true;
+    const std::optional<double> parsed = proto::parse_decimal(word);
+    real = parsed.value_or(0);
+    return parsed.has_value();
   }
   const int64_t factor = suffix_factor(word.substr(digits));
   if (factor == 0) return true;

@@ -1,6 +1,7 @@
 #include "transport/http/response_writer.h"
 
 #include <array>
+#include <chrono>
 
 #include "transport/platform/clock.h"
 
@@ -46,7 +47,17 @@ std::string status_line(int status) {
 }
 
 std::string date_header() {
-  return format_time(unix_clock_ns(), Zone::utc, "Date: %a, %d %b %Y %H:%M:%S GMT\r\n");
+  // strftime() would write these names in the language of the program's locale.
+  constexpr std::string_view kDays = "SunMonTueWedThuFriSat";
+  constexpr std::string_view kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
+  const int64_t now_ns = unix_clock_ns();
+  const std::chrono::sys_days day(
+      std::chrono::floor<std::chrono::days>(std::chrono::nanoseconds(now_ns)));
+  const size_t weekday = std::chrono::weekday(day).c_encoding();
+  const size_t month = static_cast<unsigned>(std::chrono::year_month_day(day).month()) - 1;
+  std::string format = "Date: ";
+  format.append(kDays.substr(3 * weekday, 3)).append(", %d ").append(kMonths.substr(3 * month, 3));
+  return format_time(now_ns, Zone::utc, format.append(" %Y %H:%M:%S GMT\r\n").c_str());
 }
 
 std::string response_head(int status, std::string_view headers, std::string_view type,

@@ -11,6 +11,12 @@ namespace pipit::net {
 // loaded, because libuv's callbacks and threads that look up a name outlive a server.
 void protect_host_program();
 
+// Opens the null device as each of the descriptors 0 to 2 that the program has closed. Otherwise a file of the store or a socket
+// would get that number, and with it the program's output; libuv aborts when it closes one.
+void reserve_standard_descriptors();
+// Call it before libuv makes a loop, which aborts or leaks if descriptors run out halfway. 0, or a negative errno.
+int check_descriptors_for_loop();
+
 int process_id();
 // In UTF-8 on Windows, too. Nothing: it is not set.
 std::optional<std::string> environment_variable(const std::string& name);

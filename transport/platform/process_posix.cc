@@ -1,8 +1,11 @@
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cstdlib>
 
 #include "pipit/result.h"
@@ -11,6 +14,26 @@
 namespace pipit::net {
 
 void protect_host_program() {}
+
+void reserve_standard_descriptors() {
+  for (int standard = 0; standard <= STDERR_FILENO; ++standard) {
+    if (fcntl(standard, F_GETFD) >= 0) continue;
+    int fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+    if (fd < 0) fd = open("/", O_RDONLY | O_CLOEXEC);  // a chroot may have no devices
+    if (fd > STDERR_FILENO) close(fd);                 // another thread has taken the number
+  }
+}
+
+int check_descriptors_for_loop() {
+  // The first loop of a process takes six, of which two stay with libuv.
+  std::array<int, 6> taken{};
+  size_t count = 0;
+  while (count < taken.size() && (taken[count] = fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)) >= 0)
+    ++count;
+  const int status = count < taken.size() && errno != EBADF ? -EMFILE : 0;
+  while (count > 0) close(taken[--count]);
+  return status;
+}
 
 std::optional<std::string> environment_variable(const std::string& name) {
   const char* const value = std::getenv(name.c_str());

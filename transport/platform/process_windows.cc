@@ -19,6 +19,10 @@ void protect_host_program() {
   }();
 }
 
+// Sockets and the files of the store are handles here.
+void reserve_standard_descriptors() {}
+int check_descriptors_for_loop() { return 0; }
+
 std::optional<std::string> environment_variable(const std::string& name) {
   constexpr DWORD kLongest = 32'768;
   const std::wstring wide_name = wide(name);

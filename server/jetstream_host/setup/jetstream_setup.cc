@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdint>
-#include <cstdio>
 #include <filesystem>
 #include <functional>
 #include <iterator>
@@ -15,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "protocol/decimal.h"
 #include "protocol/go_duration.h"
 #include "server/auth/permit_checks.h"
 #include "server/broker/broker.h"
@@ -131,9 +131,7 @@ std::string told(int64_t bytes) {
   auto value = static_cast<double>(bytes);
   size_t unit = 0;
   for (; value >= 1024 && unit + 1 < std::size(kUnits); ++unit) value /= 1024;
-  char text[32];
-  std::snprintf(text, sizeof text, "%.2f %s", value, kUnits[unit]);
-  return text;
+  return proto::format_decimal(value, 2) + ' ' + kUnits[unit];
 }
 
 void tell(const Broker& broker, const js::Settings& settings) {

@@ -1,10 +1,8 @@
 #include "server/accounts/tokens/openid/token_claims.h"
 
 #include <algorithm>
-#include <cmath>
-#include <cstdlib>
 
-#include "protocol/ascii.h"
+#include "protocol/decimal.h"
 
 namespace pipit::openid {
 namespace {
@@ -100,18 +98,7 @@ std::string TokenClaims::json(std::string_view name) const {
 std::optional<double> TokenClaims::time(std::string_view name) const {
   const auto found = members_.find(name);
   if (found == members_.end()) return std::nullopt;
-  // libc++ before 20 has no from_chars for double. strtod() expects the decimal point of the host
-  // program's locale, so it gets the number without one.
-  std::string digits = found->second.text;
-  double scale = 1;
-  if (const size_t point = digits.find('.'); point != std::string::npos) {
-    digits.erase(point, 1);
-    for (size_t at = point; at < digits.size() && proto::is_digit(digits[at]); ++at) scale *= 10;
-  }
-  char* end = nullptr;
-  const double seconds = std::strtod(digits.c_str(), &end) / scale;
-  if (*end != '\0' || !std::isfinite(seconds)) return std::nullopt;
-  return seconds;
+  return proto::parse_decimal(found->second.text);
 }
 
 }  // namespace pipit::openid
