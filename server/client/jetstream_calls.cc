@@ -249,6 +249,12 @@ Result<void> check_filters(const JsApi& api, const std::vector<std::string>& fil
   return Error{Errc::refused, 0, where, "several filter subjects need nats-server 2.10"};
 }
 
+DeliverFrom deliver_of(const ConsumerConfig& config) {
+  if (config.deliver != DeliverFrom::all) return config.deliver;
+  if (config.start_seq != 0) return DeliverFrom::sequence;
+  return config.start_time != StoredTime() ? DeliverFrom::time : DeliverFrom::all;
+}
+
 std::string_view filter_in_subject(const ConsumerConfig& config) {
   const std::vector<std::string>& filters = config.filter_subjects;
   if (filters.size() != 1 || !proto::is_valid_subject(filters.front())) return {};

@@ -120,6 +120,8 @@ Result<void> check_filters(const JsApi& api, const std::vector<std::string>& fil
                            const char* where);
 // The filter that becomes a part of the subject of the request for this consumer; empty: none.
 std::string_view filter_in_subject(const ConsumerConfig& config);
+// `deliver`, or if that is the default, what `start_seq` or `start_time` ask for.
+DeliverFrom deliver_of(const ConsumerConfig& config);
 
 // Which request is tried first for a stored message.
 enum class FirstGet : uint8_t {

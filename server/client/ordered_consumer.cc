@@ -60,6 +60,7 @@ Result<Consumption::Order> reading_order(const JsApi& api, std::string_view stre
                    .start_seq = options.start_seq,
                    .start_time = options.start_time,
                    .headers_only = options.headers_only};
+  order.ordered->deliver = deliver_of(*order.ordered);
   return order;
 }
 

@@ -69,13 +69,19 @@ Result<void> ask_for_consumer(const JsApi& api, std::string_view stream,
       where);
 }
 
-Result<void> start_create_consumer(const JsApi& api, std::string_view stream,
-                                   const ConsumerConfig& config, std::string_view action,
-                                   std::chrono::milliseconds timeout, JetStream::OnConsumer then,
-                                   const char* where) {
-  PIPIT_TRY(check_name("stream", stream, where));
-  PIPIT_TRY(check_filters(api, config.filter_subjects, where));
-  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+// Whether the server may take the request with DeliverFrom::all: the consumer exists, or its stream is a work queue.
+bool refuses_start(const JsApi& api, const Error& error, std::string_view action) {
+  const auto is = [&error](js::JsErr code) {
+    return error.api_error == static_cast<uint16_t>(code);
+  };
+  return error.code == Errc::conflict || is(js::JsErr::consumer_wq_not_deliver_all) ||
+         (is(js::JsErr::consumer_create) && (action == "update" || api.is_before_2_10()));
+}
+
+Result<void> request_consumer(const JsApi& api, std::string_view stream,
+                              const ConsumerConfig& config, std::string_view action,
+                              std::chrono::milliseconds timeout, JetStream::OnConsumer then,
+                              const char* where) {
   if (!config.name.empty()) {
     PIPIT_TRY(check_name("consumer", config.name, where));
     return ask_for_consumer(api, stream, config, action, timeout, std::move(then), where);
@@ -94,6 +100,30 @@ Result<void> start_create_consumer(const JsApi& api, std::string_view stream,
       },
       where);
   return asked.ok() || !is_unanswered(asked.error()) ? asked : unnamed();
+}
+
+Result<void> start_create_consumer(const JsApi& api, std::string_view stream,
+                                   const ConsumerConfig& config, std::string_view action,
+                                   std::chrono::milliseconds timeout, JetStream::OnConsumer then,
+                                   const char* where) {
+  PIPIT_TRY(check_name("stream", stream, where));
+  PIPIT_TRY(check_filters(api, config.filter_subjects, where));
+  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (deliver_of(config) == config.deliver)
+    return request_consumer(api, stream, config, action, timeout, std::move(then), where);
+  ConsumerConfig from_start = config;
+  from_start.deliver = deliver_of(config);
+  // No update can change where a consumer begins, so one that delivers all messages stays as it is.
+  return request_consumer(
+      api, stream, from_start, action, timeout,
+      [api, stream = std::string(stream), config, action, timeout, then = std::move(then),
+       where](Result<ConsumerInfo> made) {
+        if (made.ok() || !refuses_start(api, made.error(), action)) return then(std::move(made));
+        api.link().note_progress();
+        auto asked = request_consumer(api, stream, config, action, timeout, then, where);
+        if (!asked.ok()) then(asked.take_error());
+      },
+      where);
 }
 
 StreamChange keeping_unknown(const StreamConfig& config) {
