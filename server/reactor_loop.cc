@@ -44,12 +44,14 @@ void ReactorLoop::answer_at_once() {
 ReactorLoop::~ReactorLoop() { abandon(); }
 
 void ReactorLoop::run() {
+  const ReactorThread::Working working;
   settle();
   if (!ended_) loop_.run();
 }
 
 void ReactorLoop::poll() {
   if (ended_) return;
+  const ReactorThread::Working working;
   reactor_.skip_time_between_turns();
   const bool own_work = !reactor_.asleep();
   if (own_work && reactor_.now_ns() - looked_ns_ < kLookNs) {
@@ -154,6 +156,7 @@ std::unique_ptr<net::ByteStream> ReactorLoop::join(Dialed& dialed) {
 // The last thing before poll.
 void ReactorLoop::turn() {
   if (ended_) return;
+  const ReactorThread::Working working;
   reactor_.turn();
   ingress_.end_turn(reactor_.settings());
   ingress_.count_memory(reactor_);

@@ -40,6 +40,7 @@ Result<std::unique_ptr<Server>> Server::create_with(Options options,
 Result<std::unique_ptr<Server>> Server::Impl::create(Options options, const PartList& parts,
                                                      int64_t health_minute_ns,
                                                      uint64_t inherited_memory_limit) {
+  net::reserve_standard_descriptors();
   Result<PartList> types = complete_parts(parts);
   if (!types) return types.take_error();
   PIPIT_TRY(check_options(options, types.value(), "Server::create"));
@@ -55,8 +56,7 @@ Result<std::unique_ptr<Server>> Server::Impl::create(Options options, const Part
 
 Server::Server(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Server::~Server() {
-  // After a fork() all that it would stop and close is the parent's.
-  if (impl_->pid() != net::process_id()) {
+  if (impl_->is_inherited()) {
     (void)impl_.release();
   } else if (impl_->drive().on_own_thread()) {
     // In a callback: the threads have to end first.
@@ -75,6 +75,7 @@ Result<void> Server::start() noexcept {
 }
 void Server::lame_duck(Callback<void()> done) noexcept { impl_->lame_duck(std::move(done)); }
 void Server::stop() noexcept {
+  if (impl_->is_inherited()) return;  // the destructor of an io_context calls this
   impl_->begin_stop(nullptr);
   impl_->drive().wait_in_stop();
 }

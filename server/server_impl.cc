@@ -9,7 +9,9 @@
 #include "server/client/inproc_clients.h"
 #include "server/config/config_memory.h"
 #include "server/config/reload_check.h"
+#include "server/ingress/open_addresses.h"
 #include "server/threads/callback_scope.h"
+#include "transport/platform/error.h"
 #include "transport/platform/handover.h"
 #include "transport/platform/socket.h"
 #include "transport/platform/thread.h"
@@ -30,6 +32,7 @@ Result<void> Server::Impl::bind() {
   PIPIT_TRY(listeners_.load_certificates(options));
   PIPIT_TRY(start_parts(StartStep::before_ports));
   PIPIT_TRY(listeners_.bind(options));
+  warn_of_open_addresses(options, listeners_, broker_.log);
   PIPIT_TRY(start_parts(StartStep::before_reactors));
   broker_.build_infos(port(kNatsTcp), port(kNatsWebsocket));
   const uint32_t reactors = std::max(options.reactors, 1U);
@@ -38,7 +41,8 @@ Result<void> Server::Impl::bind() {
     loops_.push_back(std::make_unique<ReactorLoop>(broker_, listeners_, static_cast<uint16_t>(i),
                                                    reactors, options.loop));
     if (const int status = loops_.back()->loop().status(); status != 0)
-      return Error{Errc::io, -status, "uv_loop_init", "cannot make an event loop"};
+      return Error{Errc::io, -status, "uv_loop_init",
+                   std::string("cannot make an event loop: ") + net::error_text(-status)};
     broker_.reactors.push_back(&loops_.back()->reactor());
     mailboxes.push_back(&loops_.back()->reactor().mailbox());
   }
@@ -121,6 +125,7 @@ void Server::Impl::end_reactors() {
     if (state_ == State::stopped) return;
     done.swap(stop_done_);
   }
+  run_last_calls();
   close_listeners();
   stop_parts(StopStep::ports);
   broker_.background.stop();
@@ -135,6 +140,15 @@ void Server::Impl::end_reactors() {
       for (const auto& call : done) call();
     });
   }
+}
+
+void Server::Impl::run_last_calls() {
+  Reactor& reactor = loops_[0]->reactor();
+  // A log callback that calls exit() destroys a global server in the middle of a delivery.
+  if (!all_run_ || storage_stops_ || drive_->has_own_threads() || reactor.in_callback()) return;
+  reactor.awake();
+  InprocClients::of(reactor).last_calls().run_at_once();
+  for (const auto& part : parts_) part->write_last();
 }
 
 Result<void> Server::Impl::start() {
@@ -351,11 +365,19 @@ void Server::Impl::lame_duck(std::function<void()> done) {
   loops_[0]->reactor().mailbox().post([this] {
     close_listeners();
     stop_parts(StopStep::lame_duck);
+    // The program's clients may serve the others, and cannot move to another server.
+    const auto close_own = [this, left = std::make_shared<std::atomic<size_t>>(loops_.size())] {
+      if (--*left > 0) return;
+      for (const auto& loop : loops_)
+        loop->reactor().mailbox().post(
+            [&reactor = loop->reactor()] { InprocClients::of(reactor).last_calls().close_all(); });
+    };
     for (auto& loop : loops_) {
       Reactor& reactor = loop->reactor();
-      reactor.mailbox().post([&reactor] {
+      reactor.mailbox().post([&reactor, close_own] {
         const Options& options = reactor.settings().options;
-        reactor.lame_duck(options.lame_duck_grace_period_ns, options.lame_duck_duration_ns);
+        reactor.lame_duck(options.lame_duck_grace_period_ns, options.lame_duck_duration_ns,
+                          close_own);
       });
     }
     if (broker_.connections.load(std::memory_order_relaxed) == 0) last_gone();
@@ -376,8 +398,8 @@ void Server::Impl::begin_stop(std::function<void()> done) {
   if (done) done();
 }
 
-// On reactor 0. Listeners first, so that nobody new comes. Then the chunks of unfinished puts are
-// removed, which needs JetStream or the links to hubs.
+// On reactor 0. Listeners first, so that nobody new comes. Then the program's queued calls run, and the chunks of
+// unfinished puts are removed. Both need JetStream or the links to hubs.
 void Server::Impl::stop_serving() {
   close_listeners();
   stop_parts(StopStep::ports);
@@ -393,7 +415,8 @@ void Server::Impl::stop_serving() {
   };
   for (const auto& loop : loops_)
     loop->reactor().mailbox().post([&reactor = loop->reactor(), purged] {
-      InprocClients::of(reactor).last_purges().send_all(purged);
+      InprocClients& clients = InprocClients::of(reactor);
+      clients.last_calls().run_all([&clients, purged] { clients.last_purges().send_all(purged); });
     });
 }
 
@@ -414,6 +437,7 @@ void Server::Impl::stop_services(bool all_run) {
 
 // On reactor 0. Each ends when its last connection is flushed and gone.
 void Server::Impl::stop_reactors() {
+  storage_stops_ = true;
   stop_parts(StopStep::storage);
   for (auto& loop : loops_) {
     loop->stop([this, &loop = *loop] { drive_->end(loop, [this] { reactor_gone(); }); });

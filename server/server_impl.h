@@ -5,7 +5,8 @@
 // runs. start() gives the listeners to reactor 0 and starts the threads.
 //
 // A stop begins with a task on reactor 0, whatever thread asks for it:
-//   1. All ports close. The parts publish their last messages, then their links close.
+//   1. All ports close. The queued calls of clients in the process run. The parts publish their last messages, then their links
+//      close.
 //   2. The threads of logins, bans and TLS handshakes end. The parts answer the clients that wait for them.
 //   3. Clients are closed on all reactors, after a short time to flush what is pending.
 //   4. Each reactor ends and closes its mailbox; then its loop ends, or leaves the host's loop.
@@ -71,7 +72,8 @@ class Server::Impl final : private BrokerOwner {
     return std::any_of(loops_.begin(), loops_.end(), [](const auto& loop) { return loop->here(); });
   }
   int monitor_port() const { return context_.monitor_port; }
-  int pid() const { return pid_; }
+  // True in a child of fork(), where all that the server would stop and close is the parent's.
+  bool is_inherited() const { return pid_ != net::process_id(); }
 
  private:
   enum class State : uint8_t { bound, running, stopping, stopped };
@@ -102,6 +104,8 @@ class Server::Impl final : private BrokerOwner {
   void reactor_gone();
   void last_gone();
   void end_reactors();
+  // If the server is destroyed while nobody runs its reactor.
+  void run_last_calls();
 
   const int pid_ = net::process_id();
   Broker broker_;
@@ -117,8 +121,9 @@ class Server::Impl final : private BrokerOwner {
   std::unique_ptr<Drive> drive_;
   std::atomic<size_t> next_{0};  // where equal loads go
   std::atomic<size_t> reactors_left_{0};
-  std::mutex reload_mutex_;  // one at a time
-  std::mutex mutex_;         // of what follows
+  bool storage_stops_ = false;  // reactor 0's
+  std::mutex reload_mutex_;     // one at a time
+  std::mutex mutex_;            // of what follows
   State state_ = State::bound;
   bool all_run_ = false;  // every reactor is turned, or will be
   std::vector<std::function<void()>> stop_done_;

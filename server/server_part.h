@@ -95,6 +95,9 @@ class ServerPart {
   virtual void stop(StopStep) {}
   // [reactor 0] Between StopStep::links and ::storage, if all reactors run. Call `done` on reactor 0.
   virtual void close_clients(const Done& done) { done(); }
+  // [the thread that destroys the server] In place of that, if nobody runs the server's one reactor any more: passes to the
+  // store what the reactor has taken.
+  virtual void write_last() {}
 
   // These three come on the thread that reloads, one reload at a time. An error refuses the options.
   virtual Result<void> check_reload(const Options&) { return {}; }

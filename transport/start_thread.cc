@@ -1,6 +1,7 @@
 #include "transport/start_thread.h"
 
 #include <mutex>
+#include <optional>
 #include <system_error>
 #include <utility>
 #include <vector>
@@ -33,8 +34,9 @@ ThreadAlarm::~ThreadAlarm() {
   std::erase(alarms().all, this);
 }
 
-Result<std::thread> start_thread(std::function<void()> body) {
-  const SignalsBlocked blocked;
+Result<std::thread> start_thread(std::function<void()> body, Signals signals) {
+  std::optional<SignalsBlocked> blocked;
+  if (signals == Signals::blocked) blocked.emplace();
   try {
     return std::thread(std::move(body));
   } catch (const std::system_error& error) {

@@ -261,7 +261,8 @@ void Reactor::close_all(proto::CloseReason reason) {
     if (slots_[i] != nullptr) slots_[i]->close(reason);
 }
 
-void Reactor::lame_duck(int64_t grace_ns, int64_t duration_ns) {
+void Reactor::lame_duck(int64_t grace_ns, int64_t duration_ns, std::function<void()> done) {
+  lame_duck_done_ = std::move(done);
   for (auto& connection : slots_)
     if (connection != nullptr) connection->send_lame_duck();
   // As nats-server: spread over what is left after the grace period, at most a second apart.
@@ -276,7 +277,8 @@ void Reactor::lame_duck(int64_t grace_ns, int64_t duration_ns) {
 void Reactor::on_lame_duck_timer() {
   std::vector<Endpoint*> open;
   for (auto& connection : slots_)
-    if (connection != nullptr && !connection->closing() && connection->is_client())
+    if (connection != nullptr && !connection->closing() && connection->is_client() &&
+        connection->way() != kInProcess)
       open.push_back(connection.get());
   for (size_t n = 0; n < lame_duck_batch_ && !open.empty(); ++n) {
     const size_t pick = to_size(random_.below(open.size()));
@@ -284,7 +286,9 @@ void Reactor::on_lame_duck_timer() {
     open[pick] = open.back();
     open.pop_back();
   }
-  if (!open.empty()) timers_.arm(lame_duck_timer_, after(lame_duck_step_ns_));
+  if (!open.empty()) return timers_.arm(lame_duck_timer_, after(lame_duck_step_ns_));
+  mailbox_.publish();
+  if (lame_duck_done_) std::exchange(lame_duck_done_, nullptr)();
 }
 
 void Reactor::remember_closed(const Endpoint& endpoint) {

@@ -121,8 +121,9 @@ class Reactor {
   size_t connection_count() const { return open_; }
   // Without the server's own: by which new ones are placed.
   size_t client_count() const { return open_ - own_; }
-  // Lame duck: INFO to all now, after `grace` close them one by one over `duration`.
-  void lame_duck(int64_t grace_ns, int64_t duration_ns);
+  // Lame duck: INFO to all now, after `grace` close them one by one over `duration`. Clients in the process stay.
+  // `done` may be null; it is called when the others are closed, and their messages are on the way to other reactors.
+  void lame_duck(int64_t grace_ns, int64_t duration_ns, std::function<void()> done = nullptr);
   ReactorSnapshot snapshot(const SnapshotRequest& request) const;
   // The same in steps. add_connections() does the work of one turn from `at` on. True: it has added the last connection, and
   // `at` is at the beginning again.
@@ -297,6 +298,7 @@ class Reactor {
   MemberTimer<Reactor> lame_duck_timer_;
   int64_t lame_duck_step_ns_ = 0;
   size_t lame_duck_batch_ = 1;
+  std::function<void()> lame_duck_done_;
 };
 
 }  // namespace pipit

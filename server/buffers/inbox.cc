@@ -75,11 +75,8 @@ void Inbox::push(SubscriptionState& sub, const proto::Message& message, bool wit
 
 void Inbox::pop(ChunkPool& pool) {
   Entry& entry = front();
-  bytes_ -= entry.record_size;
-  if (entry.slab) {
-    bytes_ -= entry.headers.size() + entry.payload.size();
-    pins_.bytes -= entry.pins;
-  }
+  bytes_ -= entry.bytes();
+  if (entry.slab) pins_.bytes -= entry.pins;
   read_ += entry.record_size;
   entry.~Entry();
   --count_;

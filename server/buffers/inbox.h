@@ -23,6 +23,9 @@ class Inbox {
     std::string_view subject, reply, headers, payload;
     uint32_t record_size;  // in its chunk
     uint32_t pins;
+
+    // Its share of Inbox::bytes().
+    size_t bytes() const { return record_size + (slab ? headers.size() + payload.size() : 0); }
   };
 
   Inbox() = default;

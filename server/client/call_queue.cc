@@ -129,11 +129,13 @@ void CallQueue::pop() {
   taken_bytes_.store(done_bytes_, std::memory_order_release);
 }
 
+void CallQueue::shut() {
+  const std::lock_guard lock(mutex_);
+  sealed_ = true;
+}
+
 std::vector<RequestOrder> CallQueue::seal() {
-  {
-    const std::lock_guard lock(mutex_);
-    sealed_ = true;
-  }
+  shut();
   std::vector<RequestOrder> requests;
   for (Command* command; (command = front()) != nullptr; pop())
     if (command->other != nullptr && command->other->request.has_value())

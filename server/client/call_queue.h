@@ -6,8 +6,8 @@
 //
 // I1  Everything that adds to the queue happens under mutex_, which is held only while a message is
 //     copied and pushed, never while a thread waits or a callback runs. The reactor takes calls without
-//     the mutex (SpscQueue); it locks it only in seal().
-// I2  After seal() nothing is added. So each call is either refused, or found by the reactor.
+//     the mutex (SpscQueue); it locks it only in shut().
+// I2  After shut() nothing is added. So each call is either refused, or found by the reactor.
 #pragma once
 #include <atomic>
 #include <chrono>
@@ -52,8 +52,9 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
     std::function<void(std::string_view subject)> on_refused = nullptr;
     // It is a part of one call, such as a fetch or a listing. Its callback is then no handler of the program.
     bool of_call = false;
-    // Called by Subscription::close(), on its thread, once the callback has returned. May be null.
-    std::function<void()> on_closed = nullptr;
+    // Called by Subscription::close(), on its thread, once the callback has returned. May be null. False: it could not wait for
+    // something, and the next close() or the destructor calls it again.
+    std::function<bool()> on_closed = nullptr;
   };
   SubscriptionState(std::string_view to, std::string_view as, Client::OnMessage call, Own special)
       : subject(to), queue(as), on_message(std::move(call)), own(std::move(special)) {}
@@ -69,6 +70,7 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   std::atomic<bool> counts{false};  // towards the limit of its client
   std::atomic<bool> drains{false};  // drain() was called
   std::atomic<bool> behind{false};  // its Feed is read, and has a backlog: publishers should wait
+  bool is_remnant = false;          // it stands for a closed one, and only keeps Own::on_closed
   bool drain_asked = false;         // under the link's mutex
   bool of_handler = false;          // as in RequestOrder; set before the reactor gets it
 
@@ -164,8 +166,9 @@ class CallQueue {
   }
   // [reactor] Requires: front() returned a call.
   void pop();
-  // [reactor] Removes the calls that are left and returns the requests among them; later calls are
-  // refused.
+  // [reactor] Later calls are refused.
+  void shut();
+  // [reactor] Does the same, removes the calls that are left, and returns the requests among them.
   std::vector<RequestOrder> seal();
 
  private:

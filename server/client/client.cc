@@ -15,7 +15,8 @@ Error no_subscription() {
 // Null: the Subscription is empty or closed.
 std::shared_ptr<SubscriptionState> state_of(const std::shared_ptr<ClientLink>& link,
                                             const std::shared_ptr<SubscriptionState>& handle) {
-  return link == nullptr ? nullptr : link->read_handle(handle);
+  auto state = link == nullptr ? nullptr : link->read_handle(handle);
+  return state == nullptr || state->is_remnant ? nullptr : state;
 }
 
 constexpr const char* kPublish = "Client::publish";
@@ -39,6 +40,8 @@ void Subscription::close() noexcept {
   // Copies the link: the call destroys the callback, which may own this Subscription.
   if (const auto link = link_) link->close_handle(state_);
 }
+
+Subscription::operator bool() const noexcept { return state_of(link_, state_) != nullptr; }
 
 void Subscription::close_after(uint64_t count) noexcept {
   if (const auto state = state_of(link_, state_)) link_->close_after(state, count);

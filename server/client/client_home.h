@@ -45,6 +45,8 @@ class ClientHome {
   // Whether an order is open that a handler has begun, other than the timer of a subscription.
   // The drain of a subscription counts, too: the jobs of a worker may still run.
   bool has_calls_of_handlers() const;
+  // Reports an error that no call or callback of the program gets: to the server's log, or to ConnectOptions::on_error.
+  virtual void report_failure(const Error& error) = 0;
   // As ClientLink::send_now().
   virtual void send_now() {}
   // As ClientLink::bulk_bytes().

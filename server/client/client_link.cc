@@ -12,6 +12,7 @@
 #include "server/broker/served_subject.h"
 #include "server/client/cancellable.h"
 #include "server/client/client_home.h"
+#include "server/client/job_scope.h"
 #include "server/client/remote_state.h"
 #include "server/threads/callback_scope.h"
 
@@ -79,7 +80,15 @@ ClientLink::ClientLink(std::shared_ptr<Doorbell> doorbell,
       remote_(std::move(remote)),
       calls_(*limits_, slabs, std::move(budget)) {}
 
+bool ClientLink::is_cut_off() const {
+  const JobScope* const job = JobScope::current();
+  return job != nullptr && job->waits().is_blocked(doorbell_->thread());
+}
+
 Error ClientLink::closed_error(const char* where) const {
+  if (!closed() && is_cut_off())
+    return {Errc::closed, 0, where,
+            "the worker is closed, and the thread that runs the server waits for this job"};
   std::string why(proto::reason_text(why_closed_.load(std::memory_order_relaxed)));
   if (is_remote() && !close_asked()) why = remote_->status().last_error.text;
   return {Errc::closed, 0, where, "the client is closed: " + why};
@@ -173,6 +182,20 @@ Result<void> ClientLink::publish(const Outgoing& out, const char* where,
   return sent;
 }
 
+// It queues the report even at home, where publish() may call the program.
+void ClientLink::keep_alive(std::string_view reply) {
+  const Outgoing out{.subject = reply, .bytes = "+WPI"};
+  if (!check_publish(out, "").ok()) return;
+  jobs.if_unanswered(reply, [&] {
+    if (is_remote()) {
+      if (remote_->has_room(out.size(), false)) remote_->publish(out);
+    } else if (publish_later(out, "").ok()) {
+      count_answer(reply);
+    }
+  });
+  call_home();
+}
+
 void ClientLink::send_now() {
   if (here() && client != nullptr) client->send_now();
 }
@@ -258,6 +281,7 @@ Result<Message> ClientLink::request_and_wait(const Outgoing& out, std::chrono::m
                                              const char* where) {
   if (here())
     return Error{Errc::invalid_argument, 0, where, "at home a reply cannot be waited for"};
+  if (is_cut_off()) return closed_error(where);
   const auto deadline = std::chrono::steady_clock::now() + bounded(timeout);
   auto reply = std::make_shared<std::optional<Result<Message>>>();
   PIPIT_TRY(request(
@@ -274,7 +298,7 @@ Result<Message> ClientLink::request_and_wait(const Outgoing& out, std::chrono::m
   std::unique_lock lock(mutex_);
   wait_until(lock, deadline, [&] { return reply->has_value() || closed(); });
   if (reply->has_value()) return std::move(**reply);
-  if (closed()) return closed_error(where);
+  if (cannot_answer()) return closed_error(where);
   return Error{Errc::timeout, 0, where, naming_subject("no reply in time", out.subject)};
 }
 
@@ -324,6 +348,7 @@ Result<void> ClientLink::start(RequestOrder order, std::chrono::milliseconds pat
 }
 
 Result<void> ClientLink::may_wait(const char* where) const {
+  if (is_cut_off()) return closed_error(where);
   if (!here() && !CallbackScope::here()) return {};
   return Error{
       Errc::invalid_argument, 0, where,
@@ -352,9 +377,16 @@ void ClientLink::wake(std::unique_lock<std::mutex> lock) {
 bool ClientLink::wait_until(std::unique_lock<std::mutex>& lock, Clock::time_point deadline,
                             const std::function<bool()>& over) {
   PIPIT_ASSERT(lock.owns_lock());
-  Waiting self{over, std::make_shared<std::condition_variable>()};
+  std::function<bool()> over_for_job;
+  if (const JobScope* const job = JobScope::current()) {
+    job->waits().note(weak_from_this());
+    over_for_job = [&over, job, this] {
+      return over() || job->waits().is_blocked(doorbell_->thread());
+    };
+  }
+  Waiting self{over_for_job ? over_for_job : over, std::make_shared<std::condition_variable>()};
   waiting_.push_back(&self);
-  const bool is_over = self.changed->wait_until(lock, deadline, over);
+  const bool is_over = self.changed->wait_until(lock, deadline, std::cref(self.over));
   std::erase(waiting_, &self);
   return is_over;
 }
@@ -369,7 +401,7 @@ Result<void> ClientLink::wait(std::chrono::milliseconds timeout, const std::func
     if (std::exchange(seen, now) == now) break;
   }
   if (told()) return {};
-  if (closed()) return closed_error(where);
+  if (cannot_answer()) return closed_error(where);
   return Error{Errc::timeout, 0, where, naming_subject("no answer in time", about)};
 }
 
@@ -387,7 +419,7 @@ Result<void> ClientLink::flush(std::chrono::milliseconds timeout, OnResult<void>
 // Unlike other calls that wait, this one is allowed in callbacks, and waits for room even before start().
 Result<void> ClientLink::flush(std::chrono::milliseconds timeout) {
   constexpr const char* kWhere = kFlushCall;
-  if (closed()) return closed_error(kWhere);
+  if (cannot_answer()) return closed_error(kWhere);
   if (here()) {
     if (client == nullptr) return closed_error(kWhere);
     return client->flush_at_home(kWhere);
@@ -401,7 +433,7 @@ Result<void> ClientLink::flush(std::chrono::milliseconds timeout) {
   for (;;) {
     const CallQueue::Put put = calls_.put(other, 0);
     if (put == CallQueue::Put::done) break;
-    if (put == CallQueue::Put::over || closed()) return closed_error(kWhere);
+    if (put == CallQueue::Put::over || cannot_answer()) return closed_error(kWhere);
     if (!room_by(deadline, [this] { return calls_.has_room(0); }))
       return closed() ? closed_error(kWhere) : late;
   }
@@ -409,7 +441,7 @@ Result<void> ClientLink::flush(std::chrono::milliseconds timeout) {
   std::unique_lock lock(mutex_);
   wait_until(lock, deadline, [&] { return fence->has_value() || closed(); });
   if (*fence == Errc::ok) return {};
-  if (closed()) return closed_error(kWhere);
+  if (cannot_answer()) return closed_error(kWhere);
   if (fence->has_value()) return Error{**fence, 0, kWhere, kFlushIsLost};
   return late;
 }
@@ -417,7 +449,7 @@ Result<void> ClientLink::flush(std::chrono::milliseconds timeout) {
 void ClientLink::close() {
   const bool first = !close_asked_.exchange(true, std::memory_order_seq_cst);  // I2
   closed_.store(true, std::memory_order_seq_cst);                              // I2
-  if (is_remote() && remote_->is_inherited()) return;
+  if (is_inherited()) return;
   if (here()) {
     if (first && client != nullptr) client->close_at_home();
     return;
@@ -442,13 +474,20 @@ std::shared_ptr<SubscriptionState> ClientLink::read_handle(
 }
 
 void ClientLink::close_handle(std::shared_ptr<SubscriptionState>& handle) {
-  if (is_remote() && remote_->is_inherited()) return;
+  if (is_inherited()) return;
   const std::shared_ptr<SubscriptionState> state = read_handle(handle);
   if (state == nullptr) return;
   close_subscription(state);
-  if (state->own.on_closed) state->own.on_closed();
+  // `state` itself must not stay, because its callback may own the Subscription.
+  std::shared_ptr<SubscriptionState> remnant;
+  if (state->own.on_closed && !state->own.on_closed()) {
+    SubscriptionState::Own own;
+    own.on_closed = state->own.on_closed;
+    remnant = std::make_shared<SubscriptionState>("", "", nullptr, std::move(own));
+    remnant->closed = remnant->is_remnant = true;
+  }
   const std::lock_guard lock(mutex_);
-  handle = nullptr;  // `state` goes after the lock, as its callback may own anything
+  handle.swap(remnant);  // `state` goes after the lock, as its callback may own anything
 }
 
 void ClientLink::close_after(const std::shared_ptr<SubscriptionState>& state, uint64_t max) {

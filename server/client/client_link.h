@@ -24,7 +24,6 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "pipit/client.h"
@@ -36,7 +35,9 @@
 #include "server/client/call_queue.h"
 #include "server/client/open_transfers.h"
 #include "server/client/request_hints.h"
+#include "server/client/unanswered_jobs.h"
 #include "server/threads/doorbell.h"
+#include "transport/platform/process.h"
 
 namespace pipit {
 
@@ -105,6 +106,8 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   void close();
   // Whether this thread is the client's home.
   bool here() const { return doorbell_->here(); }
+  // True in a child of fork(), which has no home, and in which a mutex may be locked for ever. Costs a system call.
+  bool is_inherited() const { return pid_ != net::process_id(); }
 
   // For calls that wait for what callbacks bring. May this thread? Not at home, and in no callback.
   Result<void> may_wait(const char* where) const;
@@ -161,8 +164,9 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   void send_now();
 
   RequestHints hints;
-  // The threads that are in a job of JetStream::work(). Use it only inside tell().
-  std::vector<std::thread::id> job_threads;
+  UnansweredJobs jobs;
+  // [any thread] Reports that the job with this reply subject is in progress, unless it was answered. Never waits.
+  void keep_alive(std::string_view reply);
 
   // [reactor]
   ClientHome* client = nullptr;
@@ -203,6 +207,10 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
     std::shared_ptr<std::condition_variable> changed;  // wake() may hold it beyond the wait
   };
 
+  // Whether this thread runs a job for which the home waits: see JobScope.
+  bool is_cut_off() const;
+  // Whether a call that waits has to fail with closed_error().
+  bool cannot_answer() const { return closed() || is_cut_off(); }
   Error closed_error(const char* where) const;
   Result<void> check_publish(const Outgoing& out, const char* where) const;
   // Starts an order that publishes nothing.
@@ -225,7 +233,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   void note_position(Command::Other* other) const;
   // False: there was no room until `deadline`, or the client is closed.
   bool room_by(Clock::time_point deadline, const std::function<bool()>& has_room);
-  // Returns the last result of `over`, which is called under mutex_. Requires: `lock` holds mutex_.
+  // Returns the last result of `over`, which is called under mutex_, or true once is_cut_off(). Requires: `lock` holds mutex_.
   bool wait_until(std::unique_lock<std::mutex>& lock, Clock::time_point deadline,
                   const std::function<bool()>& over);
   // Releases `lock`, which holds mutex_, and wakes the threads whose wait is over.
@@ -239,6 +247,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   const std::shared_ptr<const ClientLimits> limits_;
   const Identity identity_;
   const std::shared_ptr<RemoteState> remote_;
+  const int pid_ = net::process_id();
   std::atomic<bool> closed_{false}, close_asked_{false}, rung_{false};
   std::atomic<proto::CloseReason> why_closed_{proto::CloseReason::client_closed};
   std::atomic<int64_t> subscriptions_{0};

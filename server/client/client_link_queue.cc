@@ -37,6 +37,8 @@ Result<void> ClientLink::send_message(const Outgoing& out, std::unique_ptr<Comma
     const CallQueue::Put put = calls_.put(out, other);
     if (put == CallQueue::Put::done) [[likely]]
       break;
+    // Nothing makes room until this job ends, and its answer must not be lost.
+    if (other == nullptr && is_cut_off() && publish_later(out, where).ok()) break;
     PIPIT_TRY(wait_for_room(put, out.subject.size() + out.reply.size() + out.size(), timeout,
                             deadline, where));
   }
@@ -60,7 +62,7 @@ Result<void> ClientLink::wait_for_room(CallQueue::Put refused, size_t size,
                                        std::chrono::milliseconds timeout,
                                        std::optional<Clock::time_point>& deadline,
                                        const char* where) {
-  if (refused == CallQueue::Put::over || closed()) return closed_error(where);
+  if (refused == CallQueue::Put::over || cannot_answer()) return closed_error(where);
   if (!may_wait_for_room() || calls_.taken_bytes() == stuck_at_.load(std::memory_order_relaxed))
     return busy_error(where);
   if (!deadline) deadline = Clock::now() + std::min(bounded(timeout), kRoomPatience);

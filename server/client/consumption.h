@@ -49,7 +49,7 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
     std::function<void(const std::shared_ptr<SubscriptionState>&)> on_subscribed = nullptr;
     std::function<void(const ConsumerConfig&)> on_described =
         nullptr;                                // at times, if the user has the right
-    std::function<void()> on_closed = nullptr;  // as in SubscriptionState::Own
+    std::function<bool()> on_closed = nullptr;  // as in SubscriptionState::Own
     bool of_call = false;                       // as in SubscriptionState::Own
     // Which messages an ordered consumer delivers. If the consumer is lost or a message is missing, another consumer
     // is created, which begins after the last message. The members below are only for ordered consumers.

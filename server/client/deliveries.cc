@@ -18,12 +18,14 @@
 #include "server/client/client_link.h"
 #include "server/client/consumption.h"
 #include "server/client/jetstream_calls.h"
+#include "server/client/job_scope.h"
 #include "server/client/js_api/stream_records.h"
 
 namespace pipit {
 namespace {
 
 constexpr const char* kFetch = "JetStream::fetch";
+constexpr std::string_view kInProgress = "+WPI";
 
 // How long a call waits for an answer that is due before it asks whether the consumer exists. `patience`: how long it
 // waits for that answer altogether.
@@ -281,12 +283,25 @@ Error consumer_is_gone(const char* where) {
   return {Errc::not_found, 0, where, "the consumer that delivered it is gone"};
 }
 
+// Ends the keep-alive of a job, unless `send` fails. A job may answer through another client than that of its worker.
+template <class Send>
+Result<void> send_answer(ClientLink& link, std::string_view reply, const Send& send) {
+  ClientLink* worker = link.jobs.remove(reply) ? &link : nullptr;
+  if (const JobScope* const job = JobScope::current();
+      worker == nullptr && job != nullptr && job->link().jobs.remove(reply))
+    worker = &job->link();
+  Result<void> sent = send();
+  if (!sent.ok() && worker != nullptr) worker->jobs.add(reply);
+  return sent;
+}
+
 Result<void> answer_delivery(ClientLink& link, const MessageView& message, std::string_view word,
                              const char* where) {
   if (!message.reply.starts_with(js::kAckPrefix))
     return Error{Errc::invalid_argument, 0, where, "no consumer has delivered this message"};
   const Outgoing out{.subject = message.reply, .bytes = word};
-  PIPIT_TRY(link.publish(out, where));
+  const auto publish = [&] { return link.publish(out, where); };
+  PIPIT_TRY(word == kInProgress ? publish() : send_answer(link, message.reply, publish));
   link.send_now();  // the callback may go on for longer than ack_wait
   return {};
 }
@@ -379,16 +394,16 @@ Result<void> JetStream::ack_and_wait(const MessageView& message,
   const JsApi api(*this);
   const std::chrono::milliseconds timeout = timeout_;
   const uint64_t grace = link->next_number();
-  PIPIT_TRY(link->request(
-      {.subject = message.reply, .bytes = "+ACK"}, timeout,
-      [then, settle, grace, home = link.get()](const Result<MessageView>& reply) {
-        home->cancel_timer(grace);
-        if (reply.ok()) return settle(*then, {});
-        Error error = reply.error();
-        error.where = kWhere;
-        settle(*then, error.code == Errc::no_responders ? consumer_is_gone(kWhere) : error);
-      },
-      kWhere));
+  const auto on_reply = [then, settle, grace, home = link.get()](const Result<MessageView>& reply) {
+    home->cancel_timer(grace);
+    if (reply.ok()) return settle(*then, {});
+    Error error = reply.error();
+    error.where = kWhere;
+    settle(*then, error.code == Errc::no_responders ? consumer_is_gone(kWhere) : error);
+  };
+  PIPIT_TRY(send_answer(*link, message.reply, [&] {
+    return link->request({.subject = message.reply, .bytes = "+ACK"}, timeout, on_reply, kWhere);
+  }));
   link->send_now();
   if (!check) return {};
   // The server does not say that the consumer is gone if a client subscribes to ">", or if it was deleted just now.
@@ -415,7 +430,7 @@ Result<void> JetStream::give_back(const MessageView& message) noexcept {
 }
 
 Result<void> JetStream::in_progress(const MessageView& message) noexcept {
-  return answer_delivery(*link_, message, "+WPI", "JetStream::in_progress");
+  return answer_delivery(*link_, message, kInProgress, "JetStream::in_progress");
 }
 
 Result<void> JetStream::term(const MessageView& message, std::string_view reason) noexcept {

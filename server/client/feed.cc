@@ -97,6 +97,7 @@ void FeedQueue::end(const Error& why) {
 }
 
 void FeedQueue::close() {
+  if (link_ != nullptr && link_->is_inherited()) return;
   const auto self = shared_from_this();
   std::deque<Entry> unread;
   {

@@ -33,6 +33,7 @@ InprocClient::InprocClient(Reactor& reactor, uint32_t slot, std::shared_ptr<Clie
     late_ = std::make_unique<ConflationQueue>();
     late_->change_rules(options.slow_consumer, link_->limits().max_pending);
   }
+  limit_backlog();
   be_counted();
   take_rights();
   account_->admitted.fetch_add(1, std::memory_order_relaxed);
@@ -105,6 +106,7 @@ void InprocClient::take_rights() {
 }
 
 void InprocClient::on_settings(const Settings& before) {
+  limit_backlog();
   const Credentials given = credentials();
   if (nobody(given) || reactor_.settings().login_version == before.login_version) return;
   if (const auto& grant = link_->identity().grant; grant != nullptr) {
@@ -133,6 +135,10 @@ int64_t InprocClient::now_ns() const { return reactor_.now_ns(); }
 int64_t InprocClient::after(int64_t delay_ns) const { return reactor_.after(delay_ns); }
 
 uint64_t InprocClient::bulk_bytes() { return account().bulk_bytes.load(std::memory_order_relaxed); }
+
+void InprocClient::report_failure(const Error& error) {
+  say(LogLevel::error, std::string(error.where) + ": " + error.text);
+}
 
 bool InprocClient::may_call() const { return !reactor_.delivery().busy(); }
 
@@ -164,11 +170,6 @@ void InprocClient::send_copy(const Outgoing& out) {
 
 void InprocClient::send_command(Command& command) {
   send(command.message, link_->calls().slab_of(command));
-}
-
-bool InprocClient::may_publish() const {
-  return !pauses().any() ||
-         (pauses().has_only(Pause::congestion) && ahead_ <= link_->limits().max_pending);
 }
 
 void InprocClient::send(const proto::Message& message, const net::SlabRef& slab) {
@@ -239,15 +240,18 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
   SubscriptionState& state = *states_[sub->slot];
   const size_t* const asked = asked_bytes(state, message.reply);
   Delivered result = Delivered::yes;
-  if (asked == nullptr)
-    result = check_pending(*this, unasked_bytes() + Inbox::cost(message));
-  else if (asked == &reply_bytes_)
+  if (asked == nullptr) {
+    const size_t pending = unasked_bytes() + Inbox::cost(message);
+    result = backlog_.fills(pending) ? Delivered::link_full : check_pending(*this, pending);
+  } else if (asked == &reply_bytes_) {
     result = judge_reply(message);
-  else if (!is_from_consumer(message, origin_cid))  // but from another server, which does not pause
+  } else if (!is_from_consumer(message, origin_cid)) {  // another server does not pause
     result = check_pending(*this, pulled_bytes_ + Inbox::cost(message));
+  }
   if (result == Delivered::no) return result;
-  if (result == Delivered::behind || (state.behind.load(std::memory_order_relaxed) &&
-                                      !reactor_.settings().options.no_fast_producer_stall))
+  if (result == Delivered::behind ||
+      (state.behind.load(std::memory_order_relaxed) && result == Delivered::yes &&
+       !reactor_.settings().options.no_fast_producer_stall))
     result = Delivered::nearly_full;
   push(state, message, with_headers, slab);
   make_due();
@@ -265,10 +269,6 @@ Delivered InprocClient::judge_reply(const proto::Message& reply) {
       reply_bytes_ + cost > most ? Delivered::no : check_pending(*this, reply_bytes_ + cost);
   if (result == Delivered::no) drop_reply(reply.subject);
   return result;
-}
-
-void InprocClient::pause_publisher(const Origin& publisher) {
-  if (!closing_) paused_.pause(reactor_, origin(), publisher);
 }
 
 void InprocClient::give_back(std::string_view reply) {
@@ -306,7 +306,7 @@ size_t InprocClient::run_callbacks(size_t budget) {
   for (; steps() < budget && inbox_.popped() < through && !closing_ && !link_->close_asked();
        ++ran) {
     Inbox::Entry& entry = inbox_.front();
-    if (late_ == nullptr)
+    if (late_ == nullptr && !backlog_.is_full())
       run_callback(entry);
     else if (is_out_of_time())
       break;
@@ -319,6 +319,7 @@ size_t InprocClient::run_callbacks(size_t budget) {
   if (late_ != nullptr) catch_up(ran);
   end_callbacks();
   if (link_->close_asked()) drop_inbox();
+  if (!backlog_.is_clear() && (ran > 0 || backlog_.is_full())) check_backlog();
   if (api_window_.has_next()) send_waiting_requests(false);
   count_buffers();
   if (closing_) {
@@ -339,6 +340,7 @@ void InprocClient::close_at_home() {
 void InprocClient::on_close() {
   link_->end(reason_);
   paused_.resume_all(reactor_, origin());
+  awaiting_callbacks_.resume_all(reactor_, origin());
   // Perhaps inside a delivery or one of our callbacks: end() comes in a turn.
   make_due();
 }

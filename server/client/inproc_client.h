@@ -9,6 +9,7 @@
 #include "server/broker/backpressure/conflation_queue.h"
 #include "server/broker/backpressure/paused_publishers.h"
 #include "server/broker/endpoint.h"
+#include "server/client/callback_backlog.h"
 #include "server/client/callback_pace.h"
 #include "server/client/client_home.h"
 #include "server/client/unseen_messages.h"
@@ -36,22 +37,40 @@ class InprocClient final : public Endpoint, public ClientHome {
   Result<void> check_call(const char* where) override;
   bool may_call() const override;
   uint64_t bulk_bytes() override;
+  void report_failure(const Error& error) override;
 
   // InprocClients: what came by the link; true: more is waiting.
   bool run_commands();
   // At most `budget` callbacks, and what came by the link meanwhile. Says how many of both ran.
   size_t run_callbacks(size_t budget);
+  // After add_full(): runs the callbacks for which publishers wait, however many that are.
+  void work_off_backlog();
   bool waiting() const { return !inbox_.empty() || (closing_ && !lingers_); }
   // Its callbacks have used up their time for this turn (CallbackPace).
   bool is_out_of_time() const;
+  // A slow consumer gets one row of callbacks in a turn, so that it does not set the pace of its reactor.
+  bool is_slow() const { return backlog_.is_slow(); }
   ClientLink& link() const { return *link_; }
   bool ended() const { return finished_; }
   // InprocClients' mark.
   bool due = false;
 
+  // LastCalls: the numbers of all calls and messages that the client has got so far.
+  struct Position {
+    uint64_t calls = 0, messages = 0;
+  };
+  Position position() { return {commands_run_ + link_->calls().count(), inbox_.pushed()}; }
+  // Runs the queued calls up to `until`. From now on they wait neither for a subscriber that is behind nor for a link, and
+  // without `may_wait` for nothing. True: they have run, and so have the callbacks unless it may not wait.
+  bool finish_calls(Position until, bool may_wait);
+  // Refuses further calls, runs all that were accepted, and closes the client.
+  void close_after_calls();
+
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
   void stall(Delivered why) override;
+  void wait_for_link(const Origin& receiver) override;
+  void link_has_room(const Origin& receiver) override;
   bool send_no_responders(const router::SubRef& ref, const proto::Message& message) override;
   void flush() override;
   bool send_lame_duck() override { return false; }
@@ -102,8 +121,17 @@ class InprocClient final : public Endpoint, public ClientHome {
   bool yields_to_callbacks();
   // Runs the oldest `most` of the queued commands, in a call at home or in a turn.
   void take_commands(bool in_call, uint64_t most = kCommandsInRow);
-  // May a call at home publish? It cannot wait, so a full mailbox does not stop it at once.
-  bool may_publish() const;
+  // Whether queued calls have to wait.
+  bool is_held() const { return pauses().any() && !ignores_pauses(); }
+  bool ignores_pauses() const;
+  // May a call at home publish? It cannot wait, so a full mailbox or inbox does not stop it at once.
+  bool may_publish() const { return !pauses().any() || may_publish_ahead(); }
+  // inproc_backlog.cc
+  bool may_publish_ahead() const;
+  void limit_backlog();
+  void list_as_full();
+  // After callbacks: lets publishers go on, unless the inbox is still full.
+  void check_backlog();
   friend class Endpoint;
   static constexpr bool kByWire = false;
   void refuse_publish(const proto::Message& message, bool by_rights) override;
@@ -111,7 +139,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   // inproc_slow.cc. True: callbacks are behind, and a copy waits in late_.
   bool keep_late(const router::SubRef& ref, const SubscriptionRecord& sub,
                  const proto::Message& message);
-  // run_callback() for a client with late_, which is charged for the time.
+  // run_callback() for a client with late_ or a full inbox, which is charged for the time.
   void run_paced(Inbox::Entry& entry);
   // After `ran` callbacks: moves a portion from late_ to the inbox, if the last one has left it.
   void catch_up(size_t ran);
@@ -126,7 +154,14 @@ class InprocClient final : public Endpoint, public ClientHome {
   Delivered judge_reply(const proto::Message& reply);
   void end();
 
-  PausedPublishers paused_;
+  enum class Ending : uint8_t { no, patient, hurried };  // see finish_calls()
+
+  PausedPublishers paused_;              // consumers, for pause_limit()
+  PausedPublishers awaiting_callbacks_;  // while backlog_ is full
+  CallbackBacklog backlog_;
+  bool is_listed_as_full_ = false;
+  Ending ending_ = Ending::no;
+  uint32_t full_inboxes_ = 0;               // that this client waits for
   std::unique_ptr<ConflationQueue> late_;   // null: no message may be dropped
   CallbackPace::Share share_;               // only used with late_
   std::vector<SubscriptionState*> states_;  // by slot of their records
@@ -134,7 +169,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   MemberTimer<InprocClient> expiry_timer_{*this, &InprocClient::on_expiry};
   UnseenMessages unseen_;
   bool lingers_ = false;  // closed, and waits for messages that it has to return to consumers
-  size_t ahead_ = 0;      // bytes published while a mailbox was full
+  size_t ahead_ = 0;      // bytes published while a mailbox or inbox was full
   uint64_t pass_ = 0;     // bytes of commands that have shared a pause
   uint64_t commands_run_ = 0;
   bool in_burst_ = false;        // the last row of commands was a full one

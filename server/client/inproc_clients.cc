@@ -24,8 +24,7 @@ void InprocClients::add_to(Reactor& reactor) {
 
 void InprocClients::turn() {
   pace_.begin_turn(reactor_.now_ns());
-  if (doorbell_->rung())
-    for (const auto& link : doorbell_->take()) serve(link);
+  if (doorbell_->rung()) serve_callers();
   for (size_t left = kStepsPerTurn; left > 0 && !due_.empty();) {
     InprocClient& client = *due_.front();
     due_.pop_front();
@@ -33,13 +32,22 @@ void InprocClients::turn() {
     left -= std::min(client.run_callbacks(std::min(left, kCallbacksInRow)) + 1, left);
     if (!client.waiting() || client.due || client.ended()) continue;
     client.due = true;
-    if (client.is_out_of_time())
+    if (client.is_out_of_time() || client.is_slow())
       next_turn_.push_back(&client);
     else
       due_.push_back(&client);
   }
   for (InprocClient* const client : next_turn_) due_.push_back(client);
   next_turn_.clear();
+  if (full_.empty()) [[likely]]
+    return;
+  for (const Origin& each : std::exchange(full_, {}))
+    if (Endpoint* const client = reactor_.find(each))
+      static_cast<InprocClient*>(client)->work_off_backlog();
+}
+
+void InprocClients::serve_callers() {
+  for (const auto& link : doorbell_->take()) serve(link);
 }
 
 void InprocClients::serve(const std::shared_ptr<ClientLink>& link) {

@@ -5,7 +5,8 @@
 // other threads. So neither two clients that answer each other for ever nor a thread that publishes without
 // a pause stop the reactor or another client. Before the callbacks, the reactor runs the oldest queued calls
 // of each client, at most InprocClient::kCommandsInRow. If a client has queued more, the reactor first runs due
-// callbacks for up to a millisecond, and then its next calls. Used only on the reactor's thread.
+// callbacks for up to a millisecond, and then its next calls. Callbacks for which publishers wait are not bounded in
+// number: see CallbackBacklog. Used only on the reactor's thread.
 //
 // Order is the same as for clients on a socket: earlier mail for other reactors becomes visible before callbacks run,
 // and the reactor takes its mail before it runs calls.
@@ -19,6 +20,7 @@
 #include "server/broker/reactor.h"
 #include "server/client/callback_pace.h"
 #include "server/client/inproc_client.h"
+#include "server/client/last_calls.h"
 #include "server/client/last_purges.h"
 #include "server/threads/doorbell.h"
 
@@ -48,10 +50,15 @@ class InprocClients final : public LocalClients {
 
   // What `link` is asked for; its client is made if it has none yet.
   void serve(const std::shared_ptr<ClientLink>& link);
+  // The same for all that have rung.
+  void serve_callers();
   void make_due(InprocClient& client);
+  // Has InprocClient::work_off_backlog() called once, after the usual callbacks of this turn or the next.
+  void add_full(const InprocClient& client) { full_.push_back(client.origin()); }
   // Whether messages wait for the callback of any client that is due.
   bool has_callbacks() const;
   CallbackPace& pace() { return pace_; }
+  LastCalls& last_calls() { return last_calls_; }
   LastPurges& last_purges() { return last_purges_; }
 
  private:
@@ -63,7 +70,9 @@ class InprocClients final : public LocalClients {
   const std::shared_ptr<Doorbell> doorbell_;
   std::deque<InprocClient*> due_;
   std::vector<InprocClient*> next_turn_;  // inside turn(): due, but out of time
+  std::vector<Origin> full_;
   CallbackPace pace_;
+  LastCalls last_calls_{reactor_};
   LastPurges last_purges_{reactor_};
   bool opening_ = false;
 };

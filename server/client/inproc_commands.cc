@@ -25,7 +25,7 @@ bool InprocClient::run_commands() {
   const bool close_asked = link_->close_asked();
   if (close_asked || !yields_to_callbacks()) take_commands(false);
   make_changes();
-  if (closing_ || pauses().any()) return false;
+  if (closing_ || is_held()) return false;
   if (link_->calls().front() != nullptr) return true;
   if (!close_asked) return false;
   send_waiting_requests(true);
@@ -51,7 +51,10 @@ void InprocClient::take_commands(bool in_call, uint64_t most) {
   yields_until_ns_ = 0;
   if (count > 0 || in_call) reactor_.take_mail();
   if (count == 0) return;
-  const auto goes_on = [&] { return !closing_ && (in_call ? may_publish() : !pauses().any()); };
+  // A callback that ran them for a full inbox would add more to it than it takes.
+  const auto goes_on = [&] {
+    return !closing_ && (in_call ? may_publish() && full_inboxes_ == 0 : !is_held());
+  };
   for (; count > 0 && goes_on(); --count) {
     // A subscription closed before a publish gets nothing of it. With the callback of a subscription this client may
     // go, too, which takes all commands and closes it.
@@ -66,6 +69,25 @@ void InprocClient::take_commands(bool in_call, uint64_t most) {
   }
   count_buffers();
   link_->made_room();
+}
+
+bool InprocClient::ignores_pauses() const {
+  return ending_ == Ending::hurried ||
+         (ending_ == Ending::patient && !pauses().has_other_than(Pause::stall, Pause::full_link));
+}
+
+bool InprocClient::finish_calls(Position until, bool may_wait) {
+  ending_ = may_wait ? Ending::patient : Ending::hurried;
+  if (commands_run_ < until.calls) take_commands(false, until.calls - commands_run_);
+  make_due();  // the program may have closed it
+  return commands_run_ >= until.calls && (!may_wait || inbox_.popped() >= until.messages);
+}
+
+void InprocClient::close_after_calls() {
+  link_->end(proto::CloseReason::server_shutdown);
+  link_->calls().shut();
+  finish_calls(position(), false);
+  close(proto::CloseReason::server_shutdown);
 }
 
 // A connection that has stopped reading would have every publish wait, to all subjects, until it is cut: it
@@ -110,7 +132,7 @@ Result<void> InprocClient::flush_at_home(const char* where) {
   if (auto may = check_call(where); !may.ok()) return may;
   take_commands(true, UINT64_MAX);  // it promises that they are done
   if (closing_) return Error{Errc::closed, 0, where, "the client is closed"};
-  if (!may_publish())
+  if (!may_publish() || (full_inboxes_ > 0 && link_->calls().front() != nullptr))
     return Error{Errc::slow_consumer, 0, where, "a subscriber is far behind: try again later"};
   reactor_.mailbox().publish();
   return {};

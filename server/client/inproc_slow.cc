@@ -29,7 +29,9 @@ bool InprocClient::is_out_of_time() const {
 void InprocClient::run_paced(Inbox::Entry& entry) {
   const int64_t began_ns = reactor_.after(0);
   run_callback(entry);
-  InprocClients::of(reactor_).pace().charge(share_, reactor_.after(0) - began_ns);
+  const int64_t taken_ns = reactor_.after(0) - began_ns;
+  if (late_ != nullptr) InprocClients::of(reactor_).pace().charge(share_, taken_ns);
+  if (backlog_.is_full()) backlog_.charge(entry.bytes(), taken_ns);
 }
 
 void InprocClient::take_late() {

@@ -14,7 +14,6 @@
 
 #include "pipit/client.h"
 #include "server/client/wire_text.h"
-#include "transport/platform/process.h"
 #include "transport/slab.h"
 
 namespace pipit {
@@ -59,12 +58,9 @@ class RemoteState {
   Result<void> start_home(std::function<void()> body);
   // [any thread but the home] Waits for the end of the home thread.
   void join_home();
-  // [any thread] True in a child of fork(), which has no home thread.
-  bool is_inherited() const { return pid_ != net::process_id(); }
 
  private:
   const size_t max_pending_, send_ahead_, reconnect_buffer_;
-  const int pid_ = net::process_id();
   net::SlabPool slabs_;
   std::atomic<bool> connected_{false};
   // Unsent bytes are published_ minus gone_, modulo 2^64: the home publishes, too.

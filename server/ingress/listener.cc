@@ -19,15 +19,6 @@ constexpr uint32_t kMaxHandshakeThreads = 4;
 constexpr std::string_view kPlainHttpAnswer =
     "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
-std::pair<const std::string&, const int&> host_and_port(const Options& options, WayIn way) {
-  if (way.is_further_listener())
-    return {options.listeners[way.listener].host, options.listeners[way.listener].port};
-  if (way == kNatsWebsocket) return {options.websocket.host, options.websocket.port};
-  if (way == kMqttTcp) return {options.mqtt.host, options.mqtt.port};
-  if (way == kLeafTcp) return {options.leafnodes.host, options.leafnodes.port};
-  return {options.host, options.port};
-}
-
 // In the words of nats-server.
 std::string accept_error_line(WayIn way, const std::string& what) {
   if (way.transport == Transport::websocket)
@@ -39,6 +30,15 @@ std::string accept_error_line(WayIn way, const std::string& what) {
 }
 
 }  // namespace
+
+std::pair<const std::string&, const int&> host_and_port(const Options& options, WayIn way) {
+  if (way.is_further_listener())
+    return {options.listeners[way.listener].host, options.listeners[way.listener].port};
+  if (way == kNatsWebsocket) return {options.websocket.host, options.websocket.port};
+  if (way == kMqttTcp) return {options.mqtt.host, options.mqtt.port};
+  if (way == kLeafTcp) return {options.leafnodes.host, options.leafnodes.port};
+  return {options.host, options.port};
+}
 
 Result<void> with_place_of_address(Result<void> bound, const Options& options,
                                    const std::string& host, const int& port) {

@@ -6,6 +6,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <utility>
 
 #include "pipit/options.h"
 #include "pipit/result.h"
@@ -20,6 +21,9 @@
 #include "transport/tls_stream.h"
 
 namespace pipit {
+
+// The fields of `options` that have the address of a listener.
+std::pair<const std::string&, const int&> host_and_port(const Options& options, WayIn way);
 
 // Returns `bound`. An error gets the place at which the configuration names `host` or `port`, which lie in `options`.
 Result<void> with_place_of_address(Result<void> bound, const Options& options,

@@ -43,6 +43,14 @@ class JetStreamPart final : public ServerPart {
         });
   }
 
+  void write_last() override {
+    if (jetstream_ == nullptr) return;
+    for (js::Manager* const account : jetstream_->all()) {
+      account->guest(0).server_stops();
+      account->guest(0).turn();
+    }
+  }
+
   void stop(StopStep step) override {
     if (step == StopStep::storage && jetstream_ != nullptr) jetstream_->begin_stop();
     if (step == StopStep::ended || step == StopStep::destroy) close();

@@ -29,9 +29,8 @@ class Doorbell {
   void pause();
   void resume();
   // [any thread] Is this the reactor's thread?
-  bool here() const {
-    return thread_.load(std::memory_order_relaxed) == std::this_thread::get_id();
-  }
+  bool here() const { return thread() == std::this_thread::get_id(); }
+  std::thread::id thread() const { return thread_.load(std::memory_order_relaxed); }
 
   // [any thread] Marks the server as started: from now on, calls may wait for the reactor.
   void begin() { begun_.store(true, std::memory_order_relaxed); }

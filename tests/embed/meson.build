@@ -25,3 +25,15 @@ if not sanitized and cxx.has_header('boost/asio/any_completion_handler.hpp')
   test('Boost.Asio', executable('boost_asio_test', 'asio_test.cc', dependencies: [server, test_main, test_support, threads],
     cpp_args: '-DPIPIT_BOOST_ASIO', override_options: light), suite: 'fast', timeout: 60)
 endif
+# Programs that embed a server, in each way of running one.
+if get_option('jetstream')
+  test('random programs', executable('random_programs_test', 'random_programs_test.cc',
+    dependencies: [server, test_main, test_support, threads, libuv], override_options: light,
+    cpp_args: coroutine_args + (cxx.has_header('asio.hpp') ? ['-DPIPIT_TEST_ASIO'] : [])),
+    suite: ['fast', 'threads'], timeout: 240)
+  host_tests = executable('host_tests', 'guest_test.cc', 'own_client_test.cc',
+    dependencies: [server, test_main, test_support, threads, libuv], override_options: light)
+  test('the clients of a host', host_tests, args: '--source-file=*/own_client_test.cc', suite: ['fast', 'threads'], timeout: 120)
+  # Not with ThreadSanitizer, which lets no child of a process with threads start one.
+  test('a guest in any process', host_tests, args: '--source-file=*/guest_test.cc', suite: 'fast', timeout: 120)
+endif

@@ -20,14 +20,14 @@ from commands import cached_compiler, run
 HERE = Path(__file__).parent
 # Writable data that the toolchain puts into every shared library.
 OF_THE_TOOLCHAIN = re.compile(r"completed\.\d+$|__dso_handle$|__TMC_END__$|DW\.ref\.|_edata$|_end$|__bss_start$")
-# Whether this thread is in a callback or runs a reactor, of whichever server: no server could know that of another.
-OF_EACH_THREAD = {"pipit::CallbackScope::depth_", "pipit::ReactorThread::marks()::of_this_thread",
-                  "guard variable for pipit::ReactorThread::marks()::of_this_thread"}
+# Whether this thread is in a callback, a reactor's turn or a job, of whichever server: no server could know that of another.
+OF_EACH_THREAD = {"pipit::CallbackScope::depth_", "pipit::ReactorThread::Working::depth_",
+                  "pipit::JobScope::current_"}
 # The call that this thread is beginning, and the error of the C callback that it runs.
 OF_EACH_THREAD |= {"pipit::(anonymous namespace)::current_cancellation", "pipit::c::CallbackCode::current_"}
 # What the system refuses to one thread concerns all servers of the process: each of them logs it.
-# So does the number of mappings, which the system limits for the whole process.
-OF_THE_PROCESS = re.compile(r"pipit::net::\(anonymous namespace\)::(alarms\(\)::alarms|mapped_slabs)$")
+# So does the number of mappings, which the system limits for the whole process, and which threads run reactors.
+OF_THE_PROCESS = re.compile(r"pipit::(net::\(anonymous namespace\)::(alarms\(\)::alarms|mapped_slabs)|ReactorThread::marks_)$")
 EXPORTED = re.compile(r"pipit(_|::)")
 
 

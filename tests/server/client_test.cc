@@ -401,6 +401,18 @@ TEST_CASE("callbacks that fall behind: the publisher is told to wait, nothing is
   CHECK(got == sent + 1);
 }
 
+// Gives `subscriber` a backlog and callbacks that are too slow for it. Then `publisher` sends more than a max_pending of 64 KiB holds.
+void overwhelm(World& world, Client& subscriber, Client& publisher) {
+  int calls = 0;
+  const Subscription sub = subscribed(subscriber, "a", [&](const MessageView&) {
+    if (++calls <= 6) return std::this_thread::sleep_for(milliseconds(50));
+    CHECK(publisher.publish("a", std::string(60'000, 'x')).ok());
+  });
+  const auto first = world.client();
+  for (int i = 0; i < 12; ++i) REQUIRE(first->publish("a", std::string(5000, 'x')).ok());
+  world.settle();
+}
+
 TEST_CASE("a subscriber beyond max_pending is closed as a slow consumer") {
   Options options = local_options();
   options.max_pending = 64 * 1024;
@@ -411,10 +423,13 @@ TEST_CASE("a subscriber beyond max_pending is closed as a slow consumer") {
   auto publisher = world.client();
   auto subscriber = world.client();
   Seen seen;
-  const Subscription sub = subscribed(*subscriber, "a", seen.callback());
+  Subscription sub = subscribed(*subscriber, "a", seen.callback());
   REQUIRE(publisher->publish("a", std::string(40'000, 'x')).ok());
   REQUIRE(publisher->publish("a", std::string(40'000, 'x')).ok());
   world.settle();
+  CHECK(seen.payloads.size() == 2);  // its callbacks had had no turn
+  sub.close();
+  overwhelm(world, *subscriber, *publisher);
   CHECK(subscriber->closed());
   CHECK(code_of(subscriber->publish("b", "x")) == Errc::closed);
   CHECK(subscriber->publish("b", "x").error().text.find("Slow Consumer") != std::string::npos);
@@ -689,9 +704,7 @@ TEST_CASE("the log callback may not call a client, and is told so") {
   World world(options);
   auto subscriber = world.client();
   caller = world.client();
-  const Subscription sub = subscribed(*subscriber, "a", [](const MessageView&) {});
-  for (int i = 0; i < 2; ++i) REQUIRE(caller->publish("a", std::string(40'000, 'x')).ok());
-  world.settle();
+  overwhelm(world, *subscriber, *caller);
   CHECK(said == Errc::invalid_argument);
   caller.reset();
 }

@@ -81,7 +81,7 @@ TEST_CASE("pauses: each reason counts once, and independently of each other one"
     reader.pauses.resume(first);
     reader.pauses.pause(first);
     reader.pauses.pause(second);
-    CHECK(reader.pauses.has_only(first) == (first == second));
+    CHECK(reader.pauses.has_other_than(first, first) == (first != second));
     reader.pauses.resume(first);
     CHECK(reader.pauses.any() == (first != second));
     CHECK(reader.pauses.has(second) == (first != second));

@@ -1,5 +1,6 @@
 // PausedPublishers: the publishers that wait until one receiver has room again. A leaf link pauses those that
-// LinkThrottle names. A client pauses only JetStream's consumers, and only under a memory limit.
+// LinkThrottle names, and a client in the process those that CallbackBacklog names. Under a memory limit, each client also pauses
+// JetStream's consumers.
 //
 // Used on the reactor of the receiver; the publishers may live on any reactor. Each gets one call of
 // Endpoint::wait_for_link(), and later one of link_has_room(). So a receiver that closes has to call resume_all().

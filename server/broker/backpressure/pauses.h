@@ -20,7 +20,8 @@ enum class Pause : uint8_t {
   rate,           // the client has used up its rate
   trace,          // many of its traces are not sent yet
   upload,         // it waits in the UploadQueue
-  full_link,      // a leaf link has no room for its messages
+  full_link,      // a leaf link, or a client in the process, has no room for its messages
+  full_inbox,     // the latter, if the publisher is a client in the process, too
   mqtt_session,   // the answer to its last packet waits for its session
   mqtt_store,     // many of its MQTT messages are not stored yet
   http_request,   // much has arrived behind an HTTP request that is not answered yet
@@ -54,7 +55,9 @@ class Pauses final : private net::Timer {
 
   bool any() const { return reasons_ != 0; }
   bool has(Pause reason) const { return (reasons_ & bit(reason)) != 0; }
-  bool has_only(Pause reason) const { return reasons_ == bit(reason); }
+  bool has_other_than(Pause one, Pause other) const {
+    return (reasons_ & ~(bit(one) | bit(other))) != 0;
+  }
   // True during a pause that is no sign of a dead peer, although its PONG waits unread for long.
   bool may_last_long() const {
     return has(Pause::rate) || has(Pause::full_link) || has(Pause::upload);

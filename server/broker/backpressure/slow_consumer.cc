@@ -39,7 +39,14 @@ void close_slow_consumer(Endpoint& client, proto::CloseReason reason, std::strin
   line.append(cause);
   const MessageCount lost = client.pending_messages();
   if (client.is_link()) line += "; " + lost_text(lost);
-  client.say(client.is_link() ? LogLevel::warning : LogLevel::info, line);
+  LogLevel level = client.is_link() ? LogLevel::warning : LogLevel::info;
+  // Other clients connect again.
+  if (client.way() == kInProcess) {
+    level = LogLevel::error;
+    if (cause.empty()) line += ": its callbacks are too slow for its messages";
+    line += "; this client of the program is closed for good";
+  }
+  client.say(level, line);
   ConnectionSnapshot last = client.snapshot(false);
   last.stop_ns = reactor.broker().wall_ns(reactor.now());
   last.reason = proto::reason_text(reason);

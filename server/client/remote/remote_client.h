@@ -58,6 +58,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   void close_at_home() override {}  // the turn looks at the link
   void send_now() override;
   uint64_t bulk_bytes() override;
+  void report_failure(const Error& error) override { report_error(error); }
 
  private:
   struct Subscribed {

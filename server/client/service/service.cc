@@ -134,7 +134,7 @@ Service& Service::operator=(Service&& other) noexcept {
 }
 
 Service::~Service() {
-  if (state_ != nullptr) state_->release();
+  if (state_ != nullptr && !state_->link().is_inherited()) state_->release();
 }
 
 std::string_view Service::id() const noexcept {

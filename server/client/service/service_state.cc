@@ -4,6 +4,7 @@
 
 #include "protocol/errors.h"
 #include "server/crypto/identity.h"
+#include "server/threads/callback_scope.h"
 #include "transport/loop.h"
 
 namespace pipit {
@@ -53,7 +54,10 @@ struct ServiceState::Drain {
 ServiceCall::ServiceCall(std::shared_ptr<ServiceState> of, std::shared_ptr<ServiceEndpoint> to)
     : service(std::move(of)), endpoint(std::move(to)) {}
 
-ServiceCall::~ServiceCall() { service->finish(*this); }
+// Only a call that has outlived its handler can be inherited, and the others are spared the question.
+ServiceCall::~ServiceCall() {
+  if (CallbackScope::here() || !service->link().is_inherited()) service->finish(*this);
+}
 
 ServiceState::ServiceState(std::shared_ptr<ClientLink> link, const ServiceConfig& config)
     : link_(std::move(link)),

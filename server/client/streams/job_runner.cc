@@ -13,6 +13,7 @@
 #include <list>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -21,10 +22,13 @@
 
 #include "pipit/jetstream.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "server/client/client_home.h"
 #include "server/client/client_link.h"
 #include "server/client/consumption.h"
 #include "server/client/jetstream_calls.h"
+#include "server/client/job_scope.h"
 #include "server/threads/callback_scope.h"
+#include "server/threads/reactor_thread.h"
 #include "transport/start_thread.h"
 
 namespace pipit {
@@ -38,8 +42,13 @@ constexpr std::chrono::milliseconds kShortestBeat{1}, kUninformedBeat{1000}, kLo
 // Its subscription, threads and tasks own it. No lock is held while it calls the link or the program.
 class JobRunner : public std::enable_shared_from_this<JobRunner> {
  public:
-  JobRunner(const std::shared_ptr<ClientLink>& link, WorkOptions options, Client::OnMessage on_job)
-      : link_(link), options_(std::move(options)), on_job_(std::move(on_job)) {}
+  // `name`: of the consumer and its stream, for reports.
+  JobRunner(const std::shared_ptr<ClientLink>& link, std::string name, WorkOptions options,
+            Client::OnMessage on_job)
+      : link_(link),
+        name_(std::move(name)),
+        options_(std::move(options)),
+        on_job_(std::move(on_job)) {}
   JobRunner(const JobRunner&) = delete;
   JobRunner& operator=(const JobRunner&) = delete;
   ~JobRunner() {
@@ -48,8 +57,8 @@ class JobRunner : public std::enable_shared_from_this<JobRunner> {
 
   Result<void> start_threads();
   Consumption::Order order(const JsApi& api);
-  // [any thread] Starts no further job, and waits for the running ones where that is possible.
-  void close();
+  // [any thread] Starts no further job, and waits for the running ones. False: this thread must not wait.
+  bool close();
 
  private:
   // [home]
@@ -58,7 +67,8 @@ class JobRunner : public std::enable_shared_from_this<JobRunner> {
   void plan_beat();
   void beat();
   void settle();
-  void end(const Error& why);
+  // `is_failure`: the program has to learn of it even without an on_end.
+  void end(const Error& why, bool is_failure);
 
   // [any thread]
   size_t room();
@@ -67,12 +77,15 @@ class JobRunner : public std::enable_shared_from_this<JobRunner> {
   void run_job(const Message& job);
   void stop();
   void call_settle();
+  // Does nothing if the job was answered.
   void answer(std::string_view reply, std::string_view word) const;
 
   const std::weak_ptr<ClientLink> link_;  // a subscription must not own its link
+  const std::string name_;
   const WorkOptions options_;
   const Client::OnMessage on_job_;
   std::weak_ptr<SubscriptionState> subscription_;  // set before the first job
+  JobWaits waits_;
 
   // The home's.
   std::chrono::milliseconds beat_ = kUninformedBeat;
@@ -89,7 +102,8 @@ class JobRunner : public std::enable_shared_from_this<JobRunner> {
 
 Result<void> JobRunner::start_threads() {
   for (size_t count = 0; count < options_.concurrency && !options_.executor; ++count) {
-    auto thread = net::start_thread([self = shared_from_this()] { self->run(true); });
+    auto thread = net::start_thread([self = shared_from_this()] { self->run(true); },
+                                    net::Signals::of_caller);
     if (!thread.ok())
       return Error{Errc::io, thread.error().sys_errno, kWorkCall, thread.error().text};
     const std::lock_guard lock(mutex_);
@@ -102,11 +116,15 @@ Consumption::Order JobRunner::order(const JsApi& api) {
   const auto self = shared_from_this();
   Consumption::Order order{api};
   order.on_message = [self](const MessageView& job) { self->take(job); };
-  order.on_end = [self](const Error& why) { self->end(why); };
+  order.on_end = [self](const Error& why) { self->end(why, why.code != Errc::closed); };
   order.room = [self] { return self->room(); };
   order.on_subscribed = [self](const auto& state) { self->subscription_ = state; };
   order.on_described = [self](const ConsumerConfig& config) { self->described(config); };
-  order.on_closed = [self] { self->close(); };
+  // Each running job owns the runner.
+  order.on_closed = [weak = weak_from_this()] {
+    const auto open = weak.lock();
+    return open == nullptr || open->close();
+  };
   return order;
 }
 
@@ -117,6 +135,7 @@ size_t JobRunner::room() {
 }
 
 void JobRunner::take(const MessageView& job) {
+  link_.lock()->jobs.add(job.reply);
   std::unique_lock lock(mutex_);
   if (stopped_) {
     lock.unlock();
@@ -169,11 +188,17 @@ void JobRunner::run_job(const Message& job) {
   const auto state = subscription_.lock();
   if (link == nullptr || link->closed() || state == nullptr || state->closed.load())
     return answer(job->reply, js::kUnseenNak);
-  const std::thread::id thread = std::this_thread::get_id();
-  std::vector<std::thread::id>& in_jobs = link->job_threads;
-  link->tell([&] { in_jobs.push_back(thread); });
-  on_job_(*job);
-  link->tell([&] { in_jobs.erase(std::ranges::find(in_jobs, thread)); });
+  const JobScope scope(*link, waits_);
+  const std::optional<std::string> thrown = call_job(on_job_, *job);
+  if (!thrown) return void(link->jobs.remove(job->reply));
+  const Error failure{Errc::io, 0, kWorkCall,
+                      naming_subject("a job of " + name_ + " has thrown", *thrown)};
+  // The link runs the callback, so it is there.
+  const auto report = [home = link.get(), failure](const Result<void>&) {
+    if (home->client != nullptr) home->client->report_failure(failure);
+  };
+  (void)link->post(report, kWorkCall);
+  answer(job->reply, "-NAK");
 }
 
 // If the client's queue is full, the next beat() calls it again.
@@ -201,7 +226,7 @@ void JobRunner::settle() {
     link->cancel_timer(std::exchange(timer_, 0));
     link->set_busy(*state, false);
   }
-  if (stopped) return end({Errc::closed, 0, kWorkCall, "the executor has dropped a task"});
+  if (stopped) return end({Errc::closed, 0, kWorkCall, "the executor has dropped a task"}, true);
   state->own.on_resumed();
 }
 
@@ -243,18 +268,24 @@ void JobRunner::beat() {
   if (replies.empty()) return;
   plan_beat();
   if (!options_.keep_alive) return;
-  for (const std::string& reply : replies) answer(reply, "+WPI");
+  const auto link = link_.lock();
+  for (const std::string& reply : replies)
+    if (reply.starts_with(js::kAckPrefix)) link->keep_alive(reply);
 }
 
-void JobRunner::end(const Error& why) {
-  if (std::exchange(ended_, true) || !options_.on_end) return;
+void JobRunner::end(const Error& why, bool is_failure) {
+  if (std::exchange(ended_, true)) return;
   Error error = why;
   error.where = kWorkCall;
-  options_.on_end(error);
+  if (options_.on_end) return options_.on_end(error);
+  error.text = "the worker of " + name_ + " has ended: " + why.text;
+  if (const auto link = link_.lock(); is_failure && link->client != nullptr)
+    link->client->report_failure(error);
 }
 
 void JobRunner::answer(std::string_view reply, std::string_view word) const {
-  if (const auto link = link_.lock(); link != nullptr && reply.starts_with(js::kAckPrefix))
+  const auto link = link_.lock();
+  if (link != nullptr && link->jobs.remove(reply) && reply.starts_with(js::kAckPrefix))
     (void)link->publish({.subject = reply, .bytes = word}, kWorkCall);
 }
 
@@ -269,20 +300,20 @@ void JobRunner::stop() {
   call_settle();
 }
 
-void JobRunner::close() {
+bool JobRunner::close() {
   stop();
   const auto link = link_.lock();
-  if (link == nullptr || link->here() || CallbackScope::here()) return;
+  if (link == nullptr) return true;
+  if (CallbackScope::here() || (link->here() && ReactorThread::Working::here())) return false;
   // A job must not wait for itself, or for one of another worker that waits for it.
-  bool is_job = false;
-  link->tell(
-      [&] { is_job = std::ranges::count(link->job_threads, std::this_thread::get_id()) > 0; });
-  if (is_job) return;
+  if (JobScope::is_in_job_of(*link)) return false;
+  waits_.block_this_thread();
   std::unique_lock lock(mutex_);
   is_idle_.wait(lock, [this] { return running_.empty(); });
   std::vector<std::thread> threads = std::exchange(threads_, {});
   lock.unlock();
   for (std::thread& thread : threads) thread.join();
+  return true;
 }
 
 }  // namespace
@@ -295,7 +326,9 @@ Result<Subscription> JetStream::work(std::string_view stream, std::string_view c
   if (!on_job) return Error{Errc::invalid_argument, 0, kWorkCall, "no callback"};
   if (options.concurrency == 0 || options.concurrency > kMaxConcurrency)
     return Error{Errc::invalid_argument, 0, kWorkCall, "concurrency has to be 1 to 1024"};
-  const auto runner = std::make_shared<JobRunner>(link_, std::move(options), std::move(on_job));
+  const auto runner = std::make_shared<JobRunner>(
+      link_, "consumer " + std::string(consumer) + " of stream " + std::string(stream),
+      std::move(options), std::move(on_job));
   Consumption::Order order = runner->order(*this);
   order.stream = stream;
   order.consumer = consumer;

@@ -18,6 +18,11 @@
 // Receivers. A callback can publish up to max_pending bytes to another reactor that cannot keep up. Publishers
 //            pause while more than three quarters of max_pending wait for a connection that still reads. Only
 //            a large burst waits for a connection that has stopped reading, for up to a second.
+// Bursts.    While three quarters of max_pending wait for the callbacks of this client (less under a
+//            memory_limit), its publishers pause, and its reactor runs the callbacks before it reads
+//            more. If these then need a quarter of a second more than 50 us a message and 4 ns a byte,
+//            the client is a slow consumer: publishers go on, and beyond max_pending the server closes
+//            it for good and logs an error. Options::no_fast_producer_stall drops messages instead.
 // Callbacks. The callbacks of a client run one at a time, between messages. They may publish,
 //            subscribe, send requests and close; they must not block or throw. The log callback
 //            (Options::log) must not use a Client.
@@ -105,7 +110,7 @@ class PIPIT_API Subscription {
   // the callback. If the subscription is closed or destroyed before that, `on_done` is never
   // called.
   Result<void> drain(Callback<void()> on_done) noexcept;
-  explicit operator bool() const noexcept { return state_ != nullptr; }
+  explicit operator bool() const noexcept;  // false: it is empty, or close() was called
 
  private:
   friend class Client;
@@ -189,8 +194,9 @@ class PIPIT_API Client {
 
   // Closes the client and its subscriptions, and waits for a running callback. When close()
   // returns, no callback of this client is running except the one that called close(), and none
-  // will start. Messages that were published before are still delivered. In a callback of another
-  // client, close() does not wait: the two callbacks could be waiting for each other.
+  // will start. Messages that were published before are still delivered, also to their streams if the
+  // server stops next. In a callback of another client, close() does not wait: the two callbacks could be
+  // waiting for each other.
   void close() noexcept;                 // [any]
   bool closed() const noexcept;          // [any]
   uint64_t id() const noexcept;          // [any] the `cid` of the client in /connz

@@ -143,6 +143,8 @@ struct ConsumerConfig {
   std::string description = {};
   bool durable = true;  // a consumer with a name is kept until it is deleted
   std::vector<std::string> filter_subjects = {};  // deliver only these; none: all of the stream
+  // If `deliver` is `all`, a new consumer begins at `start_seq` or, without that, at `start_time`. Exception:
+  // one of a work queue always delivers all messages. Other policies use only the field that they name.
   DeliverFrom deliver = DeliverFrom::all;
   uint64_t start_seq = 0;
   StoredTime start_time = {};
@@ -230,10 +232,12 @@ struct WorkOptions {
   // Gets tasks, on the client's home, and has to run each once on any thread. If it destroys a task
   // instead, the worker ends. Null: the worker starts `concurrency` threads of its own.
   std::function<void(std::function<void()> task)> executor = nullptr;
-  // Sends in_progress() for each job until its callback returns: three times in the consumer's ack_wait,
-  // and at least every 5 s. A user who may not request the consumer's settings sends it each second.
+  // Sends in_progress() for each job until it is answered or its callback returns: three times in the
+  // consumer's ack_wait, and at least every 5 s. A user who may not request the consumer's settings sends it
+  // each second.
   bool keep_alive = true;
-  // Called on the client's home with the reason if no more jobs will come, as for consume().
+  // Called on the client's home with the reason if no more jobs will come, as for consume(). Null: any reason
+  // except the end of the client is reported, as work() describes.
   std::function<void(const Error&)> on_end = {};
 };
 
@@ -360,11 +364,16 @@ class PIPIT_API JetStream {
                                ConsumeOptions options,
                                Callback<void(const MessageView&)> on_message) noexcept;
   // consume() for long jobs. `on_job` does not run on the client's home, so it may block and make calls
-  // that wait; it must not throw. It ends the job by ack(), nak() or term(). Subscription::drain() and
-  // Client::drain() wait for all jobs that were taken. Subscription::close() and its destructor return
-  // those that have not started, and wait for the others, except in a callback or in a job of this client.
+  // that wait. It ends the job by ack(), nak() or term(). If it throws before that, the job gets a nak(). The
+  // exception is reported: in the server's log, or over a socket to ConnectOptions::on_error.
+  // Subscription::drain() and Client::drain() wait for all jobs that were taken. Subscription::close() and
+  // its destructor return those that have not started, and wait for the others, except in a callback or in a
+  // job of this client; a later call then waits. On the thread of poll() or of a libuv loop they do not run
+  // the server meanwhile: a job's calls that wait for it return Errc::closed, and ack() is queued. A call
+  // that was waiting already may still take effect, as after a timeout.
   // Client::close() does not wait for jobs, and they can acknowledge nothing after it. Errc::io: the system
-  // has no threads.
+  // has no threads. The worker's threads take the signal mask of the caller, so call it on a thread of the
+  // program if jobs start processes.
   Result<Subscription> work(std::string_view stream, std::string_view consumer, WorkOptions options,
                             Callback<void(const MessageView&)> on_job) noexcept;
   // Calls `on_message` with the messages of a stream, in order and once each, and then with new ones. They

@@ -161,7 +161,7 @@ struct JetStreamOptions {
 };
 
 struct Options {
-  // Address, name and threads.
+  // Address, name and threads. `websocket`, `mqtt`, `leafnodes` and `listeners` have a host of their own.
   std::string host = "0.0.0.0";
   int port = 4222;           // -1: any free port
   bool dont_listen = false;  // open no port: only clients of this process and of Server::adopt()

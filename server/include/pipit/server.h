@@ -13,9 +13,13 @@
 // Process.   Pipit installs no signal handlers, writes nothing to stdout or stderr, and changes neither
 //            locale, environment nor working directory. Several servers in one process are independent of
 //            each other. Writing to a closed socket raises no SIGPIPE. Pipit's threads receive no signals.
-// Fork.      Create servers after fork(). In a child, a server of the parent can only be destroyed. Once a
-//            server has stopped, its ports and store are free: a child does not keep them, except ports on
-//            systems other than Linux.
+//            Exception: the threads of JetStream::work() take the signal mask of the thread that called it,
+//            so that the processes which jobs start can be ended. If one of the descriptors 0 to 2 is
+//            closed, Pipit opens the null device there. Servers and clients may be global objects.
+// Fork.      Create servers after fork(). In a child, the parent's servers, clients, subscriptions, feeds and
+//            services can only be destroyed, which waits for nothing and flushes nothing. Once a server has
+//            stopped, its ports and store are free: a child does not keep them, except ports on systems
+//            other than Linux.
 // Errors.    No call throws. The Error of a failed call names the call and contains the system's errno.
 #pragma once
 #include <pipit/callback.h>
@@ -63,20 +67,23 @@ class PIPIT_API Server {
   //   libuv loop: drops the connections. Afterwards the only callback is the `done` of a stop() that was
   //     called before. The loop still closes Pipit's handles when it runs next; until then
   //     uv_loop_close() returns UV_EBUSY.
+  // In each mode, streams get what the clients in the process have published or acknowledged before.
   // In a child process after fork() it does nothing.
   ~Server();
 
   // [owner] Starts the server and accepts connections. Call it once, and not after stop().
   Result<void> start() noexcept;
   // [any] Refuses new connections, informs the clients (INFO with `ldm`), and closes them one by
-  // one over Options::lame_duck_duration_ns. `done` is called on a reactor when no client is left;
-  // it may call stop(). If the server is not running, or lame duck mode has already begun, this
-  // does nothing and never calls `done`.
+  // one over Options::lame_duck_duration_ns; those in the process last, after their queued calls. `done`
+  // is called on a reactor when no client is left; it may call stop(). If the server is not running, or
+  // lame duck mode has already begun, this does nothing and never calls `done`.
   void lame_duck(Callback<void()> done) noexcept;
 
   // [any] Closes all ports, then all connections; pending data is sent for at most 100 ms. May be called
-  // several times, on several threads, and in callbacks. If a put of an object is unfinished, it first
-  // waits up to 3 seconds for the removal of its chunks.
+  // several times, on several threads, and in callbacks. A server that was started first runs the calls
+  // that clients in the process have queued so far, so their messages reach the streams. These calls wait
+  // for no hub or stalled subscriber, and up to 3 seconds for the disk. If a put of an object is unfinished,
+  // it waits up to 3 seconds for the removal of its chunks.
   //   Own threads: returns when all of them have ended. On a reactor (in a callback, also of another
   //     server) it returns at once; another stop() or the destructor waits for the end.
   //   libuv loop: returns at once, and the server stops while the loop runs. Use stop(done) to be

@@ -1,0 +1,85 @@
+// How a client in the process makes its publishers wait for its callbacks, and waits for those of other clients: see
+// CallbackBacklog.
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+
+#include "protocol/to_size.h"
+#include "server/broker/link_id.h"
+#include "server/broker/reactor.h"
+#include "server/client/inproc_client.h"
+#include "server/client/inproc_clients.h"
+#include "server/threads/callback_scope.h"
+
+namespace pipit {
+
+void InprocClient::limit_backlog() {
+  const Options& options = reactor_.settings().options;
+  size_t limit = to_size(options.max_pending) / 4 * 3;
+  // Messages that may be dropped pass the inbox, too, and must not hold up their publishers.
+  if (late_ == nullptr) limit = std::min(limit, consumer_pause_limit(reactor_));
+  backlog_.set_limit(options.no_fast_producer_stall ? SIZE_MAX : limit);
+}
+
+void InprocClient::pause_publisher(const Origin& publisher) {
+  if (closing_) return;
+  if (!backlog_.is_full()) return void(paused_.pause(reactor_, origin(), publisher));
+  if (awaiting_callbacks_.pause(reactor_, origin(), publisher)) stats_.count_stall();
+  list_as_full();
+}
+
+void InprocClient::list_as_full() {
+  if (!std::exchange(is_listed_as_full_, true)) InprocClients::of(reactor_).add_full(*this);
+}
+
+// It counts the bytes that have run, because the callbacks may fill the inbox again.
+void InprocClient::work_off_backlog() {
+  const auto most = to_size(reactor_.settings().options.max_pending);
+  const uint64_t until = backlog_.charged_bytes() + backlog_.excess(unasked_bytes());
+  while (backlog_.is_full() && backlog_.charged_bytes() < until && !inbox_.empty() && !closing_) {
+    const bool has_room = unasked_bytes() <= most;
+    if (is_out_of_time()) {
+      if (has_room) break;
+      backlog_.give_up();
+      check_backlog();
+      break;
+    }
+    // The reader of a feed may run on this thread, between two turns.
+    if (has_room && inbox_.front().sub->behind.load(std::memory_order_relaxed)) break;
+    run_callbacks(InprocClients::kCallbacksInRow);
+  }
+  is_listed_as_full_ = false;
+  if (backlog_.is_full()) list_as_full();
+}
+
+void InprocClient::check_backlog() {
+  backlog_.update(unasked_bytes());
+  if (!backlog_.is_full()) awaiting_callbacks_.resume_all(reactor_, origin());
+}
+
+void InprocClient::wait_for_link(const Origin& receiver) {
+  if ((receiver.cid & kOfLink) != 0) return Endpoint::wait_for_link(receiver);
+  ++reactor_.counters().stalled_clients;
+  ++full_inboxes_;
+  pauses().pause(Pause::full_inbox);
+}
+
+void InprocClient::link_has_room(const Origin& receiver) {
+  if ((receiver.cid & kOfLink) != 0) return Endpoint::link_has_room(receiver);
+  // The pause may never end: callbacks can fill an inbox again before this call arrives.
+  ahead_ = 0;
+  if (--full_inboxes_ == 0) pauses().resume(Pause::full_inbox);
+}
+
+// Callbacks go on while their client is paused, or two clients that publish to each other would wait for ever.
+bool InprocClient::may_publish_ahead() const {
+  if (pauses().has_other_than(Pause::congestion, Pause::full_inbox)) return false;
+  const size_t most = link_->limits().max_pending;
+  if (!pauses().has(Pause::full_inbox)) return ahead_ <= most;
+  // Outside of callbacks the program keeps the reactor from running any, and has to be told in time.
+  return ahead_ <=
+         std::min(CallbackScope::here() ? most : most / 4, reactor_.memory().stall_size());
+}
+
+}  // namespace pipit

@@ -1,0 +1,50 @@
+// LastCalls: runs the queued calls of one reactor's clients in the process before the server closes these clients, so that
+// what publish() has accepted is not lost.
+//
+// The calls wait for the disk, for other reactors and for callbacks as usual, but for kPatienceNs in total. Then the rest runs at
+// once. Later calls are not awaited. On the reactor's thread, outside of deliveries.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "server/client/inproc_client.h"
+
+namespace pipit {
+
+class LastCalls {
+ public:
+  static constexpr int64_t kPatienceNs = 3 * kNsPerSecond;
+
+  explicit LastCalls(Reactor& reactor) : reactor_(reactor) {}
+  ~LastCalls();
+  LastCalls(const LastCalls&) = delete;
+  LastCalls& operator=(const LastCalls&) = delete;
+
+  // For a stop. Calls `done` when their messages are on the way to the other reactors; perhaps in this call. Call it once.
+  void run_all(std::function<void()> done);
+  // For a reactor that nobody runs any more: waits for nothing, and runs no callback.
+  void run_at_once();
+  // For lame duck mode: also awaits the callbacks of the messages that have arrived, and then closes each client. Does nothing
+  // after a stop has begun.
+  void close_all();
+
+ private:
+  enum class Purpose : uint8_t { none, lame_duck, stop };
+  struct Awaited {
+    Origin client;
+    InprocClient::Position until;
+  };
+
+  void begin(Purpose purpose, int64_t patience_ns);
+  void go_on();
+
+  Reactor& reactor_;
+  Purpose purpose_ = Purpose::none;
+  int64_t deadline_ns_ = 0;
+  std::vector<Awaited> awaited_;
+  std::function<void()> done_;
+  MemberTimer<LastCalls> timer_{*this, &LastCalls::go_on};
+};
+
+}  // namespace pipit

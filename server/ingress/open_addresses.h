@@ -1,0 +1,14 @@
+// A warning for a server that looks local and is not: each listener has a `host` of its own, whose default is all addresses.
+#pragma once
+#include "pipit/options.h"
+
+namespace pipit {
+
+class Listeners;
+class Log;
+
+// If Options::host is a loopback address, logs each bound listener that has the default host. A program that sets a field to its
+// default cannot be told from one that leaves it, unlike a configuration.
+void warn_of_open_addresses(const Options& options, const Listeners& listeners, const Log& log);
+
+}  // namespace pipit
