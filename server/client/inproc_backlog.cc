@@ -67,9 +67,12 @@ void InprocClient::wait_for_link(const Origin& receiver) {
 
 void InprocClient::link_has_room(const Origin& receiver) {
   if ((receiver.cid & kOfLink) != 0) return Endpoint::link_has_room(receiver);
-  // The pause may never end: callbacks can fill an inbox again before this call arrives.
   ahead_ = 0;
-  if (--full_inboxes_ == 0) pauses().resume(Pause::full_inbox);
+  if (--full_inboxes_ == 0) return pauses().resume(Pause::full_inbox);
+  // The pause may never end: callbacks can fill an inbox again before this call arrives. So the queued calls get their share now.
+  const uint32_t awaited = std::exchange(full_inboxes_, 0);
+  take_commands(true, UINT64_MAX);
+  full_inboxes_ += awaited;
 }
 
 // Callbacks go on while their client is paused, or two clients that publish to each other would wait for ever.

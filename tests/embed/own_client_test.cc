@@ -178,8 +178,10 @@ TEST_CASE("a callback passes on a long burst, at twice its size") {
   const Counter counter(host, "b");
   const auto relay = host.client();
   const std::string larger(300, 'x');
-  size_t refused = 0;
+  size_t passed = 0, refused = 0;
   const Subscription passes = must(relay->subscribe("a", [&](const MessageView&) {
+    // What follows a call of another thread has to wait in the queue.
+    if (++passed == kEach) std::thread([&] { CHECK(relay->publish("c", "").ok()); }).join();
     if (!relay->publish("b", larger).ok()) ++refused;
   }));
   const auto sockets = flood(host, host.server->client_port());
