@@ -58,6 +58,9 @@ void Consumer::update(ConsumerRef setup) {
                        setup->filter().is_narrowed() || filter().is_narrowed();
   const bool target = setup->rules().deliver_subject != config().deliver_subject;
   const auto delays = jobs_ ? jobs_->running_delays() : std::vector<std::pair<uint64_t, int64_t>>();
+  // A new threshold counts from the update, as in nats-server.
+  if (setup->rules().inactive_threshold_ns != config().inactive_threshold_ns)
+    waiting_.is_active(world_.now());
   setup_ = std::move(setup);
   rules_ = &setup_->rules();
   has_permit_ = !setup_->permit().empty();

@@ -40,6 +40,8 @@ test('JetStream beside the genuine server', python,
 test('JetStream consumers beside the genuine server', python,
   args: [files('consumers_test.py'), pipit, '--episodes', '11'],
   env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 180)
+test('JetStream updates beside the genuine server', python, args: [files('updates_test.py'), pipit],
+  env: api_test_env, suite: 'genuine', protocol: 'tap', timeout: 180)
 test('JetStream retention against a model', python,
   args: [files('retention_model_test.py'), pipit, '--seeds', sanitized ? '3' : '10'], env: api_test_env,
   suite: 'jetstream', protocol: 'tap', timeout: 120)
