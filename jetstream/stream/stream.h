@@ -130,7 +130,7 @@ class Stream final : public Receiver, private Schedules::Sink {
 
   // With Patience::now it leaves slow lookups to a worker, and takes the message later.
   void take(const HostMessage& message, store::Patience patience);
-  Outcome foresee(const HostMessage& message);
+  Outcome foresee(const HostMessage& message, bool answers);
   // stream_defer.cc. True if the checks of this publish would be slow.
   bool must_look_up(const HostMessage& message);
   void look_up_first(const HostMessage& message, std::function<void(const HostMessage&)> then);

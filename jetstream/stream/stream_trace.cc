@@ -52,7 +52,7 @@ std::string traced_text(const ApiError& error, const PublishHeaders& asks) {
 bool Stream::receive_traced(const HostMessage& message, bool only, const Tell& tell) {
   if (shard_.host() == nullptr) return false;
   const auto take_it = [this, only, tell](const HostMessage& traced) {
-    Outcome outcome = foresee(traced);
+    Outcome outcome = foresee(traced, only);
     if (!only) {
       ApiError refusal;
       refusal_ = &refusal;
@@ -83,7 +83,8 @@ bool Stream::receive_traced(const HostMessage& message, bool only, const Tell& t
   return true;
 }
 
-Receiver::Outcome Stream::foresee(const HostMessage& message) {
+// `answers`: the message is only traced, so a refusal or a duplicate gets its answer here.
+Receiver::Outcome Stream::foresee(const HostMessage& message, bool answers) {
   Outcome outcome;
   outcome.stream = setup_->name();
   if (closed_) {
@@ -92,6 +93,7 @@ Receiver::Outcome Stream::foresee(const HostMessage& message) {
   }
   Publish publish;
   publish.subject = message.subject;
+  if (answers && !setup_->config.no_ack) publish.reply = message.reply;
   publish.headers = message.headers;
   publish.payload = message.payload;
   publish.ts_ns = shard_.clock().wall_ns();
@@ -106,10 +108,14 @@ Receiver::Outcome Stream::foresee(const HostMessage& message) {
   const Verdict verdict = ingest_.check(*setup_, publish, shard_.progress().failures());
   if (verdict.kind == Verdict::Kind::refused) {
     outcome.error = traced_text(verdict.error, publish.asks);
+    answer(publish.reply, acks_.error(verdict.error));
   } else if (verdict.kind == Verdict::Kind::duplicate) {
     outcome.error = "msgid is duplicate";
+    publish.extra = PubAckWriter::kDuplicate;
+    if (!publish.reply.empty()) wait(publish, {verdict.seq, last_ticket_, last_ticket_}, {});
   } else if (const auto full = find_full(publish)) {
     outcome.error = traced_text(api_error(*full), publish.asks);
+    answer(publish.reply, acks_.error(api_error(*full)));
   } else {
     outcome.subject = publish.subject;
     outcome.no_interest = !is_kept(verdict, publish.subject);

@@ -14,6 +14,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import (
     Client,
     ServerProcess,
@@ -222,6 +223,25 @@ def streams(binary: str) -> list[Any]:
 
 def test_streams() -> None:
     told_alike(SERVERS, streams)
+
+
+def answers_of_streams(binary: str) -> list[Any]:
+    with ServerProcess(binary, config=CONFIG.replace("TRACE", "")) as server:
+        client = NatsClient(server.ready().port(), user="a", **{"pass": "x"})
+        client.request("$JS.API.STREAM.CREATE.S", '{"name":"S"}')
+        client.request("S", "x", header_block([(b"Nats-Msg-Id", b"1")]))
+        only = [(b"Nats-Trace-Dest", b"told"), (b"Nats-Trace-Only", b"true")]
+        client.publish("S", "x", header_block(only), client.new_inbox())
+        told = [
+            json.loads(client.request("S", "x", header_block([*only, header])).data)
+            for header in ((b"Nats-Expected-Stream", b"X"), (b"Nats-Expected-Last-Sequence", b"7"), (b"Nats-Msg-Id", b"1"))
+        ]
+        return [*told, json.loads(client.request("S", "x").data), list(client.kept)]
+
+
+def test_a_stream_answers_a_refused_message_that_is_only_traced() -> None:
+    told = told_alike(SERVERS, answers_of_streams)
+    equal([told[0]["error"]["err_code"], told[2]["duplicate"], told[3]["seq"], told[4]], [10060, True, 2, []])
 
 
 def refusals(binary: str) -> list[Any]:
