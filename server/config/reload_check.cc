@@ -4,7 +4,10 @@
 #include <concepts>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <type_traits>
+#include <typeinfo>
+#include <utility>
 #include <vector>
 
 #include "pipit/options.h"
@@ -14,26 +17,63 @@
 namespace pipit {
 namespace {
 
-// Whether a running server cannot go from `was` to `now`. `as_listed`: what the table says of them.
+// A field that a running server cannot change.
+struct RefusedField {
+  std::string path;  // as in "websocket.port"
+  const void* now;   // null: it lies in a list
+  const std::type_info* type;
+};
+
+// The key of a field, where a configuration has another one.
+std::string key_of(std::string path) {
+  constexpr std::pair<std::string_view, std::string_view> kKeys[] = {
+      {"operators.jwts", "operator"},
+      {"operators.resolver.ca_file", "resolver_tls.ca_file"},
+      {"operators.resolver.cert_file", "resolver_tls.cert_file"},
+      {"operators.resolver.key_file", "resolver_tls.key_file"},
+      {"operators.resolver.url", "resolver"},
+      {"operators.", ""},
+      {"auth_callout", "authorization.auth_callout"},
+      {"jetstream.sync_always", "jetstream.sync_interval"}};
+  for (const auto& [field, key] : kKeys)
+    if (path.starts_with(field)) return path.replace(0, field.size(), key);
+  return path;
+}
+
+// Adds the fields in which a running server cannot go from `was` to `now`. `as_listed`: what the table says of them.
 template <class T>
-bool refuses(const T& was, const T& now, OnReload as_listed) {
-  if (as_listed == OnReload::taken || as_listed == OnReload::own) return false;
+void add_refused(std::vector<RefusedField>& all, std::string_view block, std::string_view name,
+                 const T& was, const T& now, OnReload as_listed) {
+  if (as_listed == OnReload::taken || as_listed == OnReload::own) return;
+  std::string path(block);
+  path.append(block.empty() ? "" : ".").append(name);
+  const auto add_if = [&](bool is_refused) {
+    if (is_refused) all.push_back({path, &now, &typeid(T)});
+  };
   if constexpr (std::same_as<T, int64_t>)
-    if (as_listed == OnReload::raised) return was != now && (was < 0 || now < was);
+    if (as_listed == OnReload::raised) return add_if(was != now && (was < 0 || now < was));
   if constexpr (requires { now.enabled(); })
-    if (as_listed == OnReload::switched) return was.enabled() != now.enabled();
-  if constexpr (option_fields::has_table<T>)
-    return option_fields::kTableFor<T>([&](const auto&... field) {
-      return (refuses(was.*field.member, now.*field.member, field.on_reload) || ...);
+    if (as_listed == OnReload::switched) return add_if(was.enabled() != now.enabled());
+  if constexpr (option_fields::has_table<T>) {
+    option_fields::kTableFor<T>([&](const auto&... field) {
+      (add_refused(all, path, field.name, was.*field.member, now.*field.member, field.on_reload),
+       ...);
     });
-  else if constexpr (option_fields::is_list_of_structs<T>)
-    return !std::ranges::equal(was, now, [](const auto& before, const auto& after) {
-      return !refuses(before, after, OnReload::refused);
-    });
-  else if constexpr (std::equality_comparable<T>)
-    return !(was == now);
-  else
-    return false;
+  } else if constexpr (option_fields::is_list_of_structs<T>) {
+    if (was.size() != now.size()) return add_if(true);
+    const size_t known = all.size();
+    for (size_t i = 0; i < was.size(); ++i)
+      add_refused(all, {}, path + '[' + std::to_string(i) + ']', was[i], now[i], as_listed);
+    for (size_t i = known; i < all.size(); ++i) all[i].now = nullptr;
+  } else if constexpr (std::equality_comparable<T>) {
+    add_if(!(was == now));
+  }
+}
+
+const ConfigPosition* own_position(const Options& options, const void* field,
+                                   const std::type_info& type) {
+  const auto* const read = field == nullptr ? nullptr : as_read(options, field, type);
+  return read != nullptr && read->at.file != nullptr ? &read->at : nullptr;
 }
 
 // The field of a block that errors about the block name.
@@ -76,24 +116,33 @@ bool is_same_for_clients([[maybe_unused]] const Options& was, const T& before, c
 std::string unreloadable(const Options& was, const Options& now) {
   std::string names;
   const ConfigPosition *place = nullptr, *former = nullptr;
-  const auto add = [&](const char* name, const ConfigPosition* before,
-                       const ConfigPosition* after) {
-    if (!names.empty()) names += ", ";
-    names += name;
-    if (former == nullptr) former = before;
-    if (place == nullptr)
-      place = after;
-    else if (after != nullptr && after->text() != place->text())
-      names += " (" + after->text() + ")";
+  std::vector<RefusedField> refused;
+  // The positions are those of the block, for a field that has none of its own.
+  const auto add = [&](const ConfigPosition* before, const ConfigPosition* of_block) {
+    std::string last;
+    for (const RefusedField& field : std::exchange(refused, {})) {
+      const std::string key = key_of(field.path);
+      if (std::exchange(last, key) == key) continue;
+      names.append(names.empty() ? "" : ", ").append(key);
+      const ConfigPosition* after = own_position(now, field.now, *field.type);
+      if (after == nullptr) after = of_block;
+      if (former == nullptr) former = before;
+      if (place == nullptr)
+        place = after;
+      else if (after != nullptr && after->text() != place->text())
+        names += " (" + after->text() + ")";
+    }
   };
   // What the program has changed since it was read is no word of either file.
   const auto compare = [&](const auto& field) {
-    if (!refuses(was.*field.member, now.*field.member, field.on_reload)) return;
+    add_refused(refused, {}, field.name, was.*field.member, now.*field.member, field.on_reload);
+    if (refused.empty()) return;
     const auto& before = spokesman(was.*field.member);
     const auto& after = spokesman(now.*field.member);
     if constexpr (std::equality_comparable<std::remove_cvref_t<decltype(after)>>)
-      add(field.name, is_as_read(now, after) ? position_of(was, before) : nullptr,
-          position_of(now, after));
+      add(is_as_read(now, after) ? position_of(was, before) : nullptr, position_of(now, after));
+    else
+      add(nullptr, nullptr);
   };
   option_fields::kTableFor<Options>([&](const auto&... field) { (compare(field), ...); });
   // The service that accepts JWTs of accounts would stay in the former system account.

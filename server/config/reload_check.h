@@ -7,7 +7,7 @@
 namespace pipit {
 
 // An error that names the fields of `now` that differ from `was` and that a running server cannot
-// change, as Options calls them, and where a configuration says them; empty: there are none.
+// change, by the whole paths of their keys, and where a configuration says them; empty: there are none.
 std::string unreloadable(const Options& was, const Options& now);
 
 // True if only the lists of users and accounts, the options of accounts, or fields that concern no open connection differ.

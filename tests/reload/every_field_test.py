@@ -97,10 +97,15 @@ def apply(server, config):
     check(line.startswith("Reloaded"), line)
 
 
+KEY_OF_FIELD = {"operators.jwts": "operator", "operators.resolver.url": "resolver", "jetstream.sync_always": "jetstream.sync_interval",
+                **{f"operators.resolver.{name}": f"resolver_tls.{name}" for name in ("ca_file", "cert_file", "key_file")}}
+
+
 def refused(row):
     with start(row.before) as server:
         line = reload(server.ready(), row.after)
-        check(re.search(rf"a running server cannot change .*\b{row.field.partition('.')[0]}\b", line), line)
+        key = KEY_OF_FIELD.get(row.field, row.field.removeprefix("operators."))
+        check(re.search(rf"a running server cannot change .*\b{re.escape(key)}\b", re.sub(r"\[\d+\]", "", line)), line)
 
 
 def as_if_started(row):

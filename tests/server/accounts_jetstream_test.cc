@@ -226,7 +226,7 @@ TEST_CASE("a reload raises what all streams of the server may hold") {
   options.jetstream.max_file_store = 500'000;
   const auto lower = world.server->reload(options);
   REQUIRE_FALSE(lower.ok());
-  CHECK(lower.error().text == "a running server cannot change jetstream");
+  CHECK(lower.error().text == "a running server cannot change jetstream.max_file_store");
 }
 
 TEST_CASE("requests under way are answered when their account loses JetStream") {

@@ -174,12 +174,15 @@ TEST_CASE("listeners: a reload changes only the values of TLS and no_auth_user")
   };
   const std::string tls = "tls { cert_file: d, key_file: l, timeout: 5 }";
   CHECK(after("{ protocol: nats, unix: a, no_auth_user: x, " + tls + " }").empty());
-  for (const std::string& entries :
-       {std::string(), std::string("{ protocol: nats, unix: a }"),
-        "{ protocol: leaf, unix: a, " + tls + " }", "{ protocol: nats, unix: b, " + tls + " }",
-        "{ protocol: nats, unix: a, mode: \"0600\", " + tls + " }",
-        "{ protocol: nats, unix: a, " + tls + " }, { protocol: nats, unix: b }"})
-    CHECK_MESSAGE(after(entries) == "f:1:1: a running server cannot change listeners", entries);
+  const std::pair<std::string, std::string> refused[] = {
+      {"", ""},
+      {"{ protocol: nats, unix: a }", "[0].tls"},
+      {"{ protocol: leaf, unix: a, " + tls + " }", "[0].protocol"},
+      {"{ protocol: nats, unix: b, " + tls + " }", "[0].unix"},
+      {"{ protocol: nats, unix: a, mode: \"0600\", " + tls + " }", "[0].mode"},
+      {"{ protocol: nats, unix: a, " + tls + " }, { protocol: nats, unix: b }", ""}};
+  for (const auto& [entries, key] : refused)
+    CHECK(after(entries) == "f:1:1: a running server cannot change listeners" + key);
 }
 
 }  // namespace config_listeners_test

@@ -165,9 +165,9 @@ def case_allowed_algorithms_can_exclude_the_first_version():
 def case_a_reload_cannot_change_whom_the_server_trusts():
     accounts = {WREN: account_jwt(OPERATOR_KEY, WREN)}
     changes = (
-        (config(accounts, operator=jwt("operator", OPERATOR, OPERATOR.public)), "operators"),
-        (config(accounts, DIRECTORY), "operators"),
-        (HEAD, "operators"),
+        (config(accounts, operator=jwt("operator", OPERATOR, OPERATOR.public)), "operator"),
+        (config(accounts, DIRECTORY), "resolver"),
+        (HEAD, "operator"),
         (config(accounts, system=WREN), "system_account"),
     )
     with ServerProcess(PIPIT, config=config(accounts)) as server:
@@ -181,7 +181,7 @@ def case_a_reload_cannot_change_whom_the_server_trusts():
 def case_a_reload_cannot_begin_operator_mode():
     with ServerProcess(PIPIT, config=HEAD) as server:
         reload(server.ready(), config({WREN: account_jwt(OPERATOR, WREN)}))
-        server.wait_log("server.conf:2:1: a running server cannot change operators")
+        server.wait_log("server.conf:2:1: a running server cannot change operator")
         equal(Client(server.port(), jwt=user_jwt(WREN, JOE, BEARER)).flush(), [])
 
 

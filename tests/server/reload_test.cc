@@ -120,7 +120,7 @@ TEST_CASE("what a running server cannot change is named, and nothing is changed"
           o.no_header_support = true;
           o.websocket.port = -1;
           o.websocket.no_tls = true;
-        }) == cannot + "no_header_support, websocket");
+        }) == cannot + "no_header_support, websocket.port, websocket.no_tls");
   CHECK(fault([](Options& o) { o.max_pending = 10; }).find("max_payload") != std::string::npos);
   Talk client(host.server->client_port());
   CHECK(client.hears(host, "\"max_payload\":100"));
@@ -182,7 +182,7 @@ TEST_CASE("beside JetStream max_payload changes as ever, of JetStream its limits
   add("d", "");
   CHECK(client.hears(host, "maximum consumers limit reached"));
   options.jetstream.domain = "hub";
-  CHECK(host.server->reload(options).error().text == "a running server cannot change jetstream");
+  CHECK(host.server->reload(options).error().text == "a running server cannot change jetstream.domain");
 }
 
 TEST_CASE("reload() at any time: before start(), by many threads, after stop()") {
