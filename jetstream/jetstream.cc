@@ -29,7 +29,7 @@ bool JetStream::disclaim(const Manager& manager) {
   const std::lock_guard lock(mutex_);
   const auto found = managers_.find(manager.settings().account);
   return found != managers_.end() && found->second.get() == &manager &&
-         claimed_.erase(manager.settings().account) > 0;
+         leaving_.insert(&manager).second && claimed_.erase(manager.settings().account) > 0;
 }
 
 Manager& JetStream::add(Settings settings, const std::vector<Home>& homes) {
@@ -47,6 +47,7 @@ void JetStream::retire(Manager& manager) {
   manager.begin_stop();
   manager.forget_streams();
   const std::lock_guard lock(mutex_);
+  leaving_.erase(&manager);
   const auto found = managers_.find(manager.settings().account);
   if (found == managers_.end() || found->second.get() != &manager) return;
   retired_.push_back({std::move(found->second)});

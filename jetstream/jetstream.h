@@ -77,6 +77,7 @@ class JetStream {
   std::unique_ptr<Storage> storage_;
   mutable std::mutex mutex_;  // of what follows
   std::set<std::string> claimed_;
+  std::set<const Manager*> leaving_;  // from disclaim() to retire(); the name may be claimed again
   std::map<std::string, Shared, std::less<>> managers_;
   struct Retired {
     Shared manager;

@@ -91,6 +91,24 @@ void Server::Impl::on_accounts_changed() {
   for (const auto& part : parts_) part->on_accounts_changed();
 }
 
+void Server::Impl::on_accounts_removed(const std::vector<Account*>& removed) {
+  for (const auto& part : parts_) part->on_accounts_removed(removed);
+  // The last messages and subscriptions of the parts would fill the caches again.
+  await_accounts([this, removed] {
+    for (Account* const account : removed) account->interest.forget_changes();
+    context_.on_reactors([this](size_t i) { loops_[i]->reactor().delivery().drop_idle_caches(); },
+                         [this] { broker_.epoch.collect(); });
+  });
+}
+
+void Server::Impl::await_accounts(const std::function<void()>& done) {
+  context_.on_reactors(
+      [](size_t) {},
+      [this, done] {
+        await_parts([](ServerPart& part, const auto& then) { part.await_accounts(then); }, done);
+      });
+}
+
 void Server::Impl::on_streams_opened(const std::string& account) {
   for (const auto& part : parts_) part->on_streams_opened(account);
 }
@@ -303,7 +321,7 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   std::shared_ptr<const Settings> before = broker_.settings();
   const bool lowered = limit < before->options.max_connections;
   for (const auto& part : parts_) part->prepare_reload(options);
-  broker_.change_settings(std::move(options));
+  const std::vector<Account*> removed = broker_.change_settings(std::move(options));
   logins_.prepare();
   for (const auto& part : parts_) part->take_settings();
   const int64_t surplus = broker_.connections.load(std::memory_order_relaxed) - limit;
@@ -312,13 +330,16 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
     broker_.log.line(LogLevel::info, "Closing " + std::to_string(surplus) +
                                          " connections to fall within max_connections");
   }
+  for (const auto& loop : loops_)
+    loop->reactor().mailbox().post([&reactor = loop->reactor()] { reactor.take_settings(); });
+  if (!removed.empty()) on_accounts_removed(removed);
   // All copies of the callback share one reference, so that it can give that away.
   const auto former = std::make_shared<std::shared_ptr<const Settings>>(std::move(before));
   context_.on_reactors(
-      [this](size_t i) { loops_[i]->reactor().take_settings(); },
+      [](size_t) {},
       [this, former, done = done ? std::move(done) : std::function([] {})] {
         await_parts([&](ServerPart& part, const auto& then) { part.finish_reload(**former, then); },
-                    done);
+                    [this, done] { await_accounts(done); });
         // A worker frees former settings with many users, because the reactor's clients would wait meanwhile.
         constexpr size_t kManyUsers = 2000;
         if ((*former)->options.authorization.users.size() >= kManyUsers)

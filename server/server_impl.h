@@ -78,6 +78,8 @@ class Server::Impl final : private BrokerOwner {
 
   // BrokerOwner
   void on_accounts_changed() override;
+  void on_accounts_removed(const std::vector<Account*>& removed) override;
+  void await_accounts(const std::function<void()>& done) override;
   void on_streams_opened(const std::string& account) override;
   void on_last_client_gone() override;
   std::string guard_consumer(const std::string& account, std::string_view stream,

@@ -107,6 +107,12 @@ class ServerPart {
 
   // As in BrokerOwner.
   virtual void on_accounts_changed() {}
+  // Drops all that the part holds for these accounts, except on the disk. Their names may be defined again as soon as this
+  // returns, so work that it posts has to concern the former accounts only.
+  virtual void on_accounts_removed(const std::vector<Account*>&) {}
+  // [reactor 0] The reactors have done what was posted for changes of accounts. Call `done` on reactor 0 when the part's own
+  // threads have, too.
+  virtual void await_accounts(const Done& done) { done(); }
   virtual void on_streams_opened([[maybe_unused]] const std::string& account) {}
   virtual std::string guard_consumer([[maybe_unused]] const std::string& account,
                                      [[maybe_unused]] std::string_view stream,

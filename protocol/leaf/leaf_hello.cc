@@ -32,6 +32,7 @@ constexpr JsonField<LeafInfo> kLeafInfoFields[] = {
     {"connect_info", [](JsonReader& json, LeafInfo& i) { json.read(i.connect_info); }},
     {"acc_is_sys", [](JsonReader& json, LeafInfo& i) { json.read(i.account_is_system); }},
     {"pipit_senders", [](JsonReader& json, LeafInfo& i) { json.read(i.knows_senders); }},
+    {"pipit_rules", [](JsonReader& json, LeafInfo& i) { json.read(i.has_new_rules); }},
     {"client_id", [](JsonReader& json, LeafInfo& i) { json.read(i.client_id); }},
     {"max_payload", [](JsonReader& json, LeafInfo& i) { json.read(i.max_payload); }},
     {"leafnode_urls", [](JsonReader& json, LeafInfo& i) { json.read(i.leaf_urls); }},
@@ -62,6 +63,7 @@ constexpr JsonField<LeafConnect> kLeafConnectFields[] = {
     {"isolate", [](JsonReader& json, LeafConnect& c) { json.read(c.isolate); }},
     {"is_hub", [](JsonReader& json, LeafConnect& c) { json.read(c.is_hub); }},
     {"pipit_senders", [](JsonReader& json, LeafConnect& c) { json.read(c.knows_senders); }},
+    {"pipit_rules", [](JsonReader& json, LeafConnect& c) { json.read(c.takes_new_rules); }},
     {"lang", [](JsonReader& json, LeafConnect& c) { json.read(c.lang); }},
     {"gateway", [](JsonReader& json, LeafConnect& c) { json.read(c.gateway); }},
 };
@@ -134,6 +136,7 @@ void write_leaf_info(std::string& out, const LeafInfo& info) {
   text("remote_account", info.remote_account);
   flag("acc_is_sys", info.account_is_system);
   flag("pipit_senders", info.knows_senders);
+  flag("pipit_rules", info.has_new_rules);
   // Servers before 2.15 tell by this list, even if it is empty, that the port is one for leaf nodes.
   if (!info.leaf_urls.empty() || !info.connect_info) {
     json.key("leafnode_urls").begin_array();
@@ -174,6 +177,7 @@ void write_leaf_connect(std::string& out, const LeafConnect& connect) {
   if (connect.jetstream) json.field("jetstream", true);
   if (connect.isolate) json.field("isolate", true);
   if (connect.knows_senders) json.field("pipit_senders", true);
+  if (connect.takes_new_rules) json.field("pipit_rules", true);
   if (connect.is_hub) json.field("is_hub", true);
   if (!connect.deny_publish.empty()) {
     json.key("deny_pub").begin_array();

@@ -31,6 +31,7 @@ struct LeafInfo {
   bool connect_info = false;     // this is the second one
   bool account_is_system = false;
   bool knows_senders = false;  // it obeys the headers of protocol/sender_headers.h
+  bool has_new_rules = false;  // the rules for imports and exports replace those of the second INFO
   uint64_t client_id = 0;
   int64_t max_payload = 0;
   // Where else the same hub can be reached: "host:port". A port for clients says connect_urls instead.
@@ -55,9 +56,10 @@ struct LeafConnect {
   std::vector<std::string> deny_publish;  // subjects that the hub must not send
   bool headers = true;
   bool jetstream = false;
-  bool isolate = false;        // the hub must not send the interest of other leaf nodes
-  bool is_hub = false;         // the side that connects is the hub
-  bool knows_senders = false;  // as in LeafInfo
+  bool isolate = false;          // the hub must not send the interest of other leaf nodes
+  bool is_hub = false;           // the side that connects is the hub
+  bool knows_senders = false;    // as in LeafInfo
+  bool takes_new_rules = false;  // it obeys LeafInfo::has_new_rules
   // Only read: CONNECTs of clients and of gateways have these, which came to the wrong port.
   std::string lang, gateway;
   std::string proxy_signature;  // only read: of the proxy that speaks for the other side

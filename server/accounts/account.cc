@@ -42,6 +42,7 @@ std::vector<std::string> Accounts::configure(std::vector<AccountOptions> changed
   };
   for (AccountOptions& options : changed) {
     options.name = get(options.name).name;
+    define(options.name);
     add(options.name);
     const auto kept = std::make_shared<const AccountOptions>(std::move(options));
     rules_.set(kept);
@@ -57,6 +58,26 @@ std::vector<std::string> Accounts::configure(std::vector<AccountOptions> changed
   std::vector<std::string> faults;
   for (const std::string& name : names) rebuild(get(name), faults);
   return faults;
+}
+
+std::vector<std::string> Accounts::remove(const std::vector<Account*>& removed) {
+  std::vector<AccountOptions> emptied(removed.size());
+  for (size_t i = 0; i < removed.size(); ++i) emptied[i].name = removed[i]->name;
+  std::vector<std::string> faults = configure(std::move(emptied));
+  const std::lock_guard turn(configure_mutex_);
+  for (Account* const account : removed) {
+    account->is_removed_ = true;
+    account->set_expects_answers(false);
+    rules_.forget(account->name);
+    const std::lock_guard lock(mutex_);
+    options_.erase(account->name);
+  }
+  return faults;
+}
+
+bool Accounts::has_importers(const std::string& name) {
+  const std::lock_guard turn(configure_mutex_);
+  return !rules_.importers_of(name).empty();
 }
 
 void Accounts::guard_senders(const SenderAccounts& accounts) {
@@ -220,9 +241,18 @@ bool Account::imports_service(std::string_view subject) const {
 }
 
 void Account::expect_answers() {
-  std::call_once(expects_answers_, [this] {
-    interest.insert("_R_.>", {}, {0, 0, 0, router::kBorder, 0});
-  });
+  if (!expects_answers_.load(std::memory_order_acquire)) set_expects_answers(true);
+}
+
+void Account::set_expects_answers(bool expects) {
+  const std::lock_guard lock(answers_mutex_);
+  if (expects_answers_.load(std::memory_order_relaxed) == expects) return;
+  const router::SubRef border{0, 0, 0, router::kBorder, 0};
+  if (expects)
+    interest.insert("_R_.>", {}, border);
+  else
+    interest.remove("_R_.>", {}, border);
+  expects_answers_.store(expects, std::memory_order_release);
 }
 
 std::shared_ptr<const AccountOptions> Accounts::options(std::string_view name) const {

@@ -81,6 +81,8 @@ struct Account {
   // [any thread] Answers to requests that crossed a border are published in this account from now on.
   // The subscription for them exists when any call returns.
   void expect_answers();
+  // [any thread] True from Accounts::remove() until an account of this name is defined again. Parts hold nothing for it.
+  bool is_removed() const { return is_removed_.load(std::memory_order_acquire); }
 
  private:
   friend class Accounts;
@@ -91,14 +93,17 @@ struct Account {
                     std::memory_order_relaxed);
   }
 
+  void set_expects_answers(bool expects);
+
   std::atomic<const Borders*> borders_{nullptr};
   std::atomic<uint8_t> inspects_{0};
-  std::once_flag expects_answers_;
+  std::atomic<bool> expects_answers_{false}, is_removed_{false};
   uint16_t last_import_ = 0;  // id of a StreamRoute
+  std::mutex answers_mutex_;  // of changes to expects_answers_
 };
 
-// Every account that this server has had. One that a reload leaves out stays, without clients, so
-// whoever still names it finds it. Any thread.
+// Every account that this server has had. The emptied object of a removed one stays, because pointers to it do, and
+// serves the next account of that name. Any thread.
 class Accounts {
  public:
   static constexpr std::string_view kGlobal = "$G";  // of who has no other
@@ -107,6 +112,8 @@ class Accounts {
 
   // Makes it, if need be. An empty name is that of the global one.
   Account& get(std::string_view name);
+  // The same for an account that the options list, which may have been removed before.
+  void define(std::string_view name) { get(name).is_removed_ = false; }
   Account& global() { return *global_; }
   // Null: there was none of this name.
   const Account* find(std::string_view name) const;
@@ -121,6 +128,10 @@ class Accounts {
   // the answer, a line each. It is tried again whenever the account that it names is configured, so
   // accounts may come in any order. Any thread; calls take turns.
   std::vector<std::string> configure(std::vector<AccountOptions> changed);
+  // Empties these accounts, and forgets their options. Returns the faults of imports from them, as configure() does.
+  std::vector<std::string> remove(const std::vector<Account*>& removed);
+  // Whether another account imports from this one, or has tried to.
+  bool has_importers(const std::string& name);
   // From now on these accounts guard senders, in place of those of the call before. So does each account that imports join
   // to one of them, because its messages and answers reach the same subscribers. It also sets has_fronts().
   void guard_senders(const SenderAccounts& accounts);

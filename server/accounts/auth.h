@@ -51,6 +51,9 @@ struct Login {
   bool proxy_required = false;                  // see LoginGrant
   std::string identity;                         // see user_identity.h
   SenderSettings sender;
+  std::string_view refusal;  // why it is not known: a static text for the log
 };
+// For the log: why `given` does not match `secret`. A static text.
+std::string_view mismatch_of(const Secret& secret, const Credentials& given);
 
 }  // namespace pipit

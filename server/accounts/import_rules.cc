@@ -68,8 +68,10 @@ void ImportRules::set(std::shared_ptr<const AccountOptions> account) {
   Node& node = nodes_[account->name];
   if (node.options != nullptr) {
     const auto leave = [&](const std::string& exporter) {
-      if (const auto found = nodes_.find(exporter); found != nodes_.end())
-        found->second.importers.erase(account->name);
+      const auto found = nodes_.find(exporter);
+      if (found == nodes_.end()) return;
+      found->second.importers.erase(account->name);
+      if (found->second.options == nullptr) forget(exporter);
     };
     for (const StreamImport& one : node.options->stream_imports) leave(one.account);
     for (const ServiceImport& one : node.options->service_imports) leave(one.account);
@@ -77,6 +79,14 @@ void ImportRules::set(std::shared_ptr<const AccountOptions> account) {
   node.options = std::move(account);
   node.streams = std::vector<Edge>();  // clear() would keep the memory
   node.services = std::vector<Edge>();
+}
+
+// Its importers have to be found if it comes back.
+void ImportRules::forget(const std::string& account) {
+  if (importers_of(account).empty())
+    nodes_.erase(account);
+  else
+    nodes_[account].options = nullptr;
 }
 
 const std::set<std::string>& ImportRules::importers_of(const std::string& exporter) const {

@@ -32,6 +32,8 @@ class ImportRules {
 
   // Knows it from now on, without its imports: they are to be added again.
   void set(std::shared_ptr<const AccountOptions> account);
+  // Undoes set(). Call it for an account without imports.
+  void forget(const std::string& account);
   // The accounts that import from it or have tried to.
   const std::set<std::string>& importers_of(const std::string& exporter) const;
   // Takes one more import of `importer`, which is known. Nothing: `fault` says why not.

@@ -13,8 +13,7 @@ bool PasswordAuthenticator::authenticate(const Settings& now,
   const Login login = now.login(request->way, given, request->certificate);
   if (now.mapped(request->way)) given.user = login.user;
   if (!login.known || (!request->connected && login.secret)) {
-    const bool by_certificate = !login.known && now.mapped(request->way);
-    decision.deny(by_certificate ? "its certificate names no user" : "");
+    decision.deny(std::string(login.known ? "it has sent no CONNECT" : login.refusal));
     return true;
   }
   LoginGrant grant = grant_of(login);
@@ -23,18 +22,20 @@ bool PasswordAuthenticator::authenticate(const Settings& now,
     return true;
   }
   const Secret& secret = *login.secret;
+  const std::string_view mismatch = mismatch_of(secret, given);
   if (!is_hashed(secret)) {
     if (credentials_match(secret, given))
       decision.accept(std::move(grant));
     else
-      decision.answer({AuthResult::Kind::denied, std::move(grant)});
+      decision.answer({AuthResult::Kind::denied, std::move(grant), std::string(mismatch)});
     return true;
   }
-  const auto answer = [this, decision, grant = std::move(grant), given](AuthVerdict verdict) {
+  const auto answer = [this, decision, grant = std::move(grant), given,
+                       mismatch](AuthVerdict verdict) {
     if (verdict == AuthVerdict::late)
       return decision.give_up("too many passwords wait for a check");
     if (verdict == AuthVerdict::denied) {
-      decision.answer({AuthResult::Kind::denied, grant});
+      decision.answer({AuthResult::Kind::denied, grant, std::string(mismatch)});
       return;
     }
     LoginGrant accepted = grant;

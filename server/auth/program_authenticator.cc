@@ -53,7 +53,7 @@ Result<void> LoginAnswer::accept(const User& user, int64_t expires_ns) const noe
 }
 
 void LoginAnswer::refuse(std::string_view reason) const noexcept {
-  state_->decision.deny(std::string(reason));
+  state_->decision.deny(std::string(reason.empty() ? "on_login has refused it" : reason));
 }
 
 bool LoginAnswer::over() const noexcept { return state_->decision.over(); }

@@ -70,12 +70,24 @@ std::shared_ptr<const Settings> Broker::settings() const {
   return settings_;
 }
 
-void Broker::change_settings(Options now) {
+std::vector<Account*> Broker::change_settings(Options now) {
   PIPIT_ASSERT(unreloadable(options, now).empty());
   auto made = std::make_shared<Settings>(std::move(now), net::Loop::unix_ns(), permission_sets);
   const std::shared_ptr<const Settings> before = settings();
-  for (const std::string& name : made->options.accounts) accounts.get(name);
+  for (const std::string& name : made->options.accounts) accounts.define(name);
+  accounts.define(made->system_account());
   configure_accounts(before->options.account_options, made->options.account_options);
+  // A removal has taken the default domain away, too.
+  for (const auto& [name, domain] : options.default_js_domain)
+    if (!options.operators.enabled() && made->has_account(name) && !accounts.options(name)) {
+      AccountOptions account{.name = name};
+      add_default_domain(options, account);
+      accounts.configure({std::move(account)});
+    }
+  std::vector<Account*> removed;
+  for (const std::string& name : before->options.accounts)
+    if (!made->has_account(name)) removed.push_back(&accounts.get(name));
+  if (!removed.empty()) accounts.remove(removed);
   accounts.guard_senders(SenderAccounts::of(made->options));
   made->login_version = before->login_version + (made->same_logins(*before) ? 0 : 1);
   made->note_changes(*before);
@@ -86,10 +98,12 @@ void Broker::change_settings(Options now) {
     settings_ = std::move(made);
   }
   update_client_limits();
+  return removed;
 }
 
 void Broker::update_client_limits() {
   const std::lock_guard lock(settings_mutex_);
+  std::erase_if(client_limits_, [](const auto& each) { return each.second.use_count() == 1; });
   for (const auto& [account, limits] : client_limits_)
     limits->change(settings_->options, limits_of(*account));
 }

@@ -59,7 +59,8 @@ struct Broker {
   // [any thread] What holds now. A reactor has its own reference: see Reactor::settings().
   std::shared_ptr<const Settings> settings() const;
   // [any thread] Replaces the settings; reactors apply them in take_settings(). Requires: unreloadable() found nothing.
-  void change_settings(Options now);
+  // Returns the accounts that it has removed.
+  std::vector<Account*> change_settings(Options now);
 
   // [any thread] Whether there is such an account: in the configuration, or by a JWT that was needed so far.
   bool has_account(const std::string& name) const;
@@ -69,7 +70,7 @@ struct Broker {
   AccountLimits limits_of(const Account& account) const;
   // [any thread] The same for its clients in the process, who go on asking it.
   std::shared_ptr<const ClientLimits> client_limits_of(const Account& account);
-  // [any thread] Updates all of those after the limits of an account have changed.
+  // [any thread] Updates all of those after the limits of an account have changed, and frees the unused ones.
   void update_client_limits();
 
   // As at the start: for what no reload changes. Users and accounts are those of settings() only.

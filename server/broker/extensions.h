@@ -1,9 +1,11 @@
 // The interfaces by which the core calls the folders above it. It knows none of their classes.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "protocol/message.h"
 #include "server/accounts/account.h"
@@ -21,6 +23,11 @@ class BrokerOwner {
   virtual ~BrokerOwner() = default;
   // [any thread] An account was configured while the server runs, and not by a reload.
   virtual void on_accounts_changed() = 0;
+  // [any thread] Accounts::remove() has emptied these, and the reactors have been asked to check their clients.
+  virtual void on_accounts_removed(const std::vector<Account*>& removed) = 0;
+  // [any thread] Calls `done` on reactor 0 when all reactors and parts have applied the changes of accounts so far, unless the
+  // server stops first. It waits for no client and no link.
+  virtual void await_accounts(const std::function<void()>& done) = 0;
   // [not a reactor] An account has got its JetStream, with the stored streams, while the server runs.
   virtual void on_streams_opened(const std::string& account) = 0;
   // [any reactor] Broker::connections has fallen to 0.

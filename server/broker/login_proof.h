@@ -1,14 +1,17 @@
 // LoginProof: the part of a login that others can revoke while the client is connected.
 #pragma once
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "pipit/result.h"
 #include "protocol/errors.h"
 
 namespace pipit {
 
+class PermissionSet;
 struct Settings;
 
 // What events of the system account say about the JWT of a user.
@@ -26,6 +29,7 @@ class LoginProof {
     proto::CloseReason reason = proto::CloseReason::client_closed;
     int64_t expires_ns = 0;                               // Unix time; 0: never
     std::string_view expired = proto::err::kAuthExpired;  // told to the client at that time
+    std::string_view why = {};  // for the log, a static text; empty: `error` says it
   };
   LoginProof() = default;
   virtual ~LoginProof() = default;
@@ -38,9 +42,20 @@ class LoginProof {
   virtual std::string_view presence_data() const { return {}; }
   // Null: the login rests on no JWT of a user.
   virtual const UserJwtFacts* jwt_facts() const { return nullptr; }
-  // [any reactor] After a reload: whether the new settings would accept the client with the same
-  // rights.
+  // [any reactor] After a reload: whether the new settings would accept the client, with the same
+  // rights or those of rights().
   virtual bool holds_with(const Settings&) const { return true; }
+
+  // These two are for permissions that change while the client stays. One thread at a time: the client's reactor, and after its
+  // end the one that has its will.
+  using Rights = std::shared_ptr<const PermissionSet>;
+  // Whether rights() may differ from those of the login, or from its last result. The two settings are the same after a new JWT.
+  virtual bool has_new_rights([[maybe_unused]] const Settings& before,
+                              [[maybe_unused]] const Settings& now) const {
+    return false;
+  }
+  // Those that a login would get now. Null: all, or they never change in place. An error says why it would be refused.
+  virtual Result<Rights> rights(const Settings&) const { return Rights(); }
 };
 
 }  // namespace pipit

@@ -118,6 +118,7 @@ Login Settings::login(WayIn way, const Credentials& given) const {
     // Without any of them only the token of an OpenID provider lets somebody in.
     login.known = (!rules.user.empty() || !rules.password.empty() || !rules.token.empty()) &&
                   !(in_process && options.authorization.proxy_required);
+    login.refusal = "it has sent no token of an OpenID provider";
     login.secret = Secret{rules.user, rules.password, rules.token};
     login.proxy_required = options.authorization.proxy_required;
     if (rules.token.empty()) login.identity = identity_of({}, rules.user);
@@ -132,12 +133,20 @@ Login Settings::login(WayIn way, const Credentials& given) const {
     login.user = default_user;
   if (!by_key) user = known.find(login.user);
   if (unnamed && user == nullptr) user = known.find_key(login.user);
-  login.known = user != nullptr && !login.user.empty() && may_use(*user, way) &&
-                !(in_process && user->proxy_required);
+  if (login.user.empty())
+    login.refusal = "it has named no user";
+  else if (user == nullptr)
+    login.refusal = "there is no such user";
+  else if (!may_use(*user, way))
+    login.refusal = "the user may not connect this way";
+  else if (in_process && user->proxy_required)
+    login.refusal = "the user needs a proxy";
   // A user that a certificate or a listener stands for has no password, and must not log in by its name alone.
-  if (!by_key && !unnamed && login.known && login.user != default_user)
-    login.known = !certificate_users_of(way).alone_vouch_for(*user) &&
-                  !(user->password.empty() && is_user_of_a_listener(options, login.user));
+  else if (!by_key && !unnamed && login.user != default_user &&
+           (certificate_users_of(way).alone_vouch_for(*user) ||
+            (user->password.empty() && is_user_of_a_listener(options, login.user))))
+    login.refusal = "the user logs in only by its certificate or its listener";
+  login.known = login.refusal.empty();
   if (!login.known) return login;
   if (by_key && login.user != default_user)
     login.key = nkey::parse_public(user->nkey);
@@ -163,6 +172,7 @@ Login Settings::login(WayIn way, const Credentials& given, std::string_view cert
       !leaf_user_list.front().password.empty())
     return this->login(way, given);
   login.known = user != nullptr;
+  login.refusal = "its certificate names no user";
   if (!login.known) return login;
   login.secret = Secret{login.user, user->password, {}};
   login.account = user->account;

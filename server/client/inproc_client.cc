@@ -111,7 +111,8 @@ void InprocClient::on_settings(const Settings& before) {
     const bool holds = broker_.has_account(account().name) &&
                        (grant->proof == nullptr || grant->proof->holds_with(reactor_.settings()));
     // The program connects again, and the token is judged by the new settings.
-    if (!holds) close(proto::CloseReason::client_closed);
+    if (!holds || (grant->proof && grant->proof->has_new_rights(before, reactor_.settings())))
+      close(proto::CloseReason::client_closed);
     return;
   }
   const Login now = reactor_.settings().login(kInProcess, given);

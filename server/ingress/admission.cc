@@ -471,10 +471,26 @@ int64_t Admission::expiry_ns() const {
 void Admission::check_proof() {
   if (client_.closing_ || !client_.accepted_ || client_.details().proof == nullptr) return;
   const LoginProof::State state = client_.details().proof->now(net::Loop::unix_ns());
-  if (!state.holds)
-    client_.reject(state.reason, state.error);
-  else if (decision_ == nullptr)  // a renewal needs the timer for its deadline
-    set_expiry(state.expires_ns);
+  if (!state.holds) return end_login(state.why, state.reason, state.error);
+  if (decision_ == nullptr) set_expiry(state.expires_ns);  // a renewal needs the timer
+  take_new_rights(settings());
+}
+
+// CloseReason::client_closed: the client has done nothing wrong, and may log in again.
+void Admission::end_login(std::string_view why, CloseReason reason, std::string_view error) {
+  if (reason == CloseReason::client_closed)
+    client_.say(LogLevel::info, std::string("It has to log in again: ").append(why));
+  else if (!why.empty())
+    log_denial(why);
+  client_.reject(reason, error);
+}
+
+void Admission::take_new_rights(const Settings& before) {
+  const LoginProof* const proof = client_.details().proof.get();
+  if (proof == nullptr || !proof->has_new_rights(before, settings())) return;
+  Result<LoginProof::Rights> rights = proof->rights(settings());
+  if (!rights) return end_login(rights.error().text, CloseReason::auth_violation);
+  apply_rights(std::move(rights).value());
 }
 
 void Admission::on_timer(int64_t) {
@@ -496,7 +512,7 @@ void Admission::on_timer(int64_t) {
   std::string_view error = proto::err::kAuthExpired;
   if (const auto& proof = client_.details().proof) {
     const LoginProof::State state = proof->now(net::Loop::unix_ns());
-    if (!state.holds) return client_.reject(state.reason, state.error);
+    if (!state.holds) return end_login(state.why, state.reason, state.error);
     error = state.expired;
   }
   client_.reject(CloseReason::auth_expired, error);
@@ -592,9 +608,9 @@ void Admission::on_reload(const Settings& before) {
   apply_rates();
 }
 
-void Admission::turn_away() {
-  log_denial("its login does not hold after the reload");
-  client_.reject(CloseReason::auth_violation, {});
+void Admission::turn_away(std::string_view why) {
+  end_login(std::string("its login does not hold after the reload: ").append(why),
+            CloseReason::auth_violation);
 }
 
 void Admission::check_login_again(const Settings& before) {
@@ -608,15 +624,16 @@ void Admission::check_login_again(const Settings& before) {
     return await_login();
   }
   ClientDetails& details = client_.edit_details();
-  if (lacks_name()) return turn_away();
+  if (lacks_name()) return turn_away("the monitoring port needs a user now");
   if (!by_settings_) {
     // An auth callout was asked about the user that no_auth_user named.
     const bool same_name = !unnamed_ || before.no_auth_user(way) == now.no_auth_user(way);
-    const bool holds = same_name && !has_leaf_users(now.options, way) &&
-                       client_.broker_.has_account(client_.account().name) &&
-                       (details.proof == nullptr || details.proof->holds_with(now));
-    if (!holds) client_.reject(CloseReason::client_closed, {});
-    return;
+    if (!client_.broker_.has_account(client_.account().name))
+      return end_login("its account was removed", CloseReason::client_closed);
+    if (!same_name || has_leaf_users(now.options, way) ||
+        (details.proof != nullptr && !details.proof->holds_with(now)))
+      return end_login("the rules for its login have changed", CloseReason::client_closed);
+    return take_new_rights(before);
   }
   // A client without credentials is the user that no_auth_user names now.
   Credentials shown;
@@ -624,19 +641,18 @@ void Admission::check_login_again(const Settings& before) {
   const std::string_view certificate = client_.peer_info().certificate;
   Login login = now.login(way, shown, certificate);
   const Login former = before.login(way, shown, certificate);
-  // With a key that is new, the client has only sent its name, and no signature.
-  if (!login.known || (login.key && !former.key) ||
-      (login.proxy_required && client_.peer_info().proxy.empty()))
-    return turn_away();
+  if (!login.known) return turn_away(login.refusal);
+  if (login.key && !former.key) return turn_away("it has sent no signature");
+  if (login.proxy_required && client_.peer_info().proxy.empty()) return turn_away(kProxyRequired);
   // The auth callout may have to be asked about the user that no_auth_user names now.
   if (&client_.broker_.accounts.get(login.account) != client_.account_ ||
       (now.options.auth_callout.enabled() && login.identity != details.identity))
-    return client_.reject(CloseReason::client_closed, {});
+    return end_login("it has another account or user now", CloseReason::client_closed);
   if (login.secret && !secret_still_matches(*login.secret, former.secret)) return turn_away();
   // no_auth_user may name another user now.
   if (const BanService* const bans = client_.broker_.bans;
       bans != nullptr && !bans->login_refusal(client_.account().name, login.identity, {}).empty())
-    return turn_away();
+    return turn_away("the user is banned");
   if (!login.user.empty()) details.user = login.user;
   details.identity = std::move(login.identity);
   details.sender = login.sender;

@@ -15,7 +15,7 @@
 //
 // After a reload, a client that has logged in by the options is checked against the new ones. To compare a new bcrypt
 // hash, the server keeps the client's password in memory, once for all connections of a user. Other clients stay while
-// their account exists and their LoginProof is valid. A client whose user moves to another account is disconnected.
+// their account exists and their LoginProof is valid, and get its new rights. A client whose user moves to another account is disconnected.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -64,8 +64,7 @@ class Admission final : private net::Timer {
   // expire or be withdrawn. If the new login has the same identity and account, it keeps the subscriptions that it allows.
   bool may_renew() const;
   // Logs the refusal of a login, and rejects the client. `why` is for the log only.
-  void deny(std::string_view why = {},
-            proto::CloseReason reason = proto::CloseReason::auth_violation);
+  void deny(std::string_view why, proto::CloseReason reason = proto::CloseReason::auth_violation);
   // Counts the client in its account, and starts its rate and expiry. False: it was rejected, as the account is full or
   // memory_limit leaves no room for it.
   bool enter();
@@ -96,8 +95,8 @@ class Admission final : private net::Timer {
   void on_reload(const Settings& before);
   void on_account_changed();
   void on_clock_step();
-  // Closes the client, because its login does not hold after a reload.
-  void turn_away();
+  // Closes the client, because its login does not hold after a reload. `why` is for the log only.
+  void turn_away(std::string_view why = "its password or token has changed");
   // See Endpoint::revoke_login().
   void revoke_login(std::string_view notice);
   // A PROXY header has named the client after it was greeted.
@@ -155,6 +154,8 @@ class Admission final : private net::Timer {
   void set_expiry(int64_t unix_ns);
   int64_t expiry_ns() const;
   void check_proof();
+  void end_login(std::string_view why, proto::CloseReason reason, std::string_view error = {});
+  void take_new_rights(const Settings& before);
   void on_timer(int64_t now_ns) override;
 
   void apply_account_limits();

@@ -53,7 +53,7 @@ class RemoteEndpoint : public Endpoint, protected net::StreamHandler {
   // Endpoint
   const net::PeerAddress& peer() const final { return stream_->peer(); }
   void on_settings(const Settings& before) override { admission_.on_reload(before); }
-  void check_login() final { admission_.on_account_changed(); }
+  void check_login() override { admission_.on_account_changed(); }
   void on_clock_step() final { admission_.on_clock_step(); }
   void turn_away() final { admission_.turn_away(); }
   void revoke_login(std::string_view notice) final { admission_.revoke_login(notice); }

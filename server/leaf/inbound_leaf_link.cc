@@ -18,6 +18,17 @@ namespace pipit {
 
 using proto::CloseReason;
 
+namespace {
+
+// Who may only answer requests may send nothing: answers go to inboxes, which a hub does not announce.
+SubjectPermissions taken_by(const Permissions& permissions) {
+  SubjectPermissions taken = without_queues(permissions.publish);
+  if (permissions.max_responses != 0 && taken.allow.empty()) taken.deny.assign(1, ">");
+  return taken;
+}
+
+}  // namespace
+
 InboundLeafLink::InboundLeafLink(Reactor& reactor, uint32_t slot, Accepted&& accepted,
                                  LeafDirectory& directory)
     : LeafLink(reactor, slot, std::move(accepted), directory) {}
@@ -138,14 +149,56 @@ void InboundLeafLink::on_connect(std::string_view json) {
   admission_.log_in(std::move(shown));
 }
 
-// A leaf node learns its permissions only when it connects. So it is closed if they change, and comes back at once.
+// With fewer rights, messages that are on their way would be violations. A nats-server takes new rules, but does not announce
+// the subscriptions that the former ones have held back. Earlier releases of Pipit take none.
+bool InboundLeafLink::can_change_to(const Permissions& now) const {
+  const bool is_obeyed = connect_.takes_new_rules ||
+                         (!connect_.knows_senders && now.subscribe == permissions_.subscribe);
+  return is_obeyed && !connect_.is_hub && allows_no_less(taken_by(now), taken_by(permissions_)) &&
+         allows_no_less(now.subscribe, permissions_.subscribe);
+}
+
+// A leaf node that is closed comes back at once, and learns its permissions then.
 void InboundLeafLink::apply_rights(std::shared_ptr<const PermissionSet> rights) {
   const Permissions now = rights == nullptr ? Permissions() : rights->permissions();
-  if (joined() && now != permissions_)
+  const bool changes = joined() && now != permissions_;
+  if (changes && !can_change_to(now))
     return drop("its permissions have changed", CloseReason::client_closed);
   permissions_ = now;
   rights_set_ = std::move(rights);
   update_sender_rules();
+  if (!changes) return;
+  proto::LeafInfo news = info_with_rules();
+  news.has_new_rules = true;
+  // A nats-server ignores an INFO without any rule.
+  if (news.export_rules.allow.empty()) news.export_rules.allow.emplace_back(">");
+  std::string text;
+  proto::write_leaf_info(text, news);
+  send_line(text);
+  widen_rules(rules());
+}
+
+proto::LeafInfo InboundLeafLink::info_with_rules() const {
+  proto::LeafInfo own = info();
+  own.max_payload = max_taken();
+  own.remote_account = account().name;
+  own.account_is_system = account().name == reactor_.settings().system_account();
+  // This side applies the queue groups. A nats-server would announce no group that only such a rule allows.
+  const SubjectPermissions imports = without_queues(permissions_.subscribe);
+  const SubjectPermissions exports = taken_by(permissions_);
+  own.import_rules = {imports.allow, imports.deny};
+  own.export_rules = {exports.allow, exports.deny};
+  return own;
+}
+
+LeafRules InboundLeafLink::rules() const {
+  SubjectPermissions sent = permissions_.subscribe, taken = taken_by(permissions_);
+  add_denied(sent, connect_.deny_publish, connect_.account, account().name);
+  if (connect_.is_hub && !shares_api_with_hub(reactor_.settings().options, account().name)) {
+    keep_apis_apart(sent);
+    keep_apis_apart(taken);
+  }
+  return {std::move(sent), std::move(taken), !connect_.is_hub};
 }
 
 void InboundLeafLink::on_limits_changed() {
@@ -173,19 +226,8 @@ void InboundLeafLink::on_logged_in(bool) {
     return fail(proto::err::kMaxAccountConnections, CloseReason::max_account_connections);
   if (!too_old) leaf_ = std::move(joining);
 
-  proto::LeafInfo second = info();
+  proto::LeafInfo second = info_with_rules();
   second.connect_info = true;
-  second.max_payload = max_taken();
-  second.remote_account = account().name;
-  second.account_is_system = account().name == reactor_.settings().system_account();
-  // This side applies the queue groups. A nats-server would announce no group that only such a rule allows.
-  const SubjectPermissions imports = without_queues(permissions_.subscribe);
-  second.import_rules = {imports.allow, imports.deny};
-  SubjectPermissions sent = permissions_.subscribe;
-  SubjectPermissions taken = without_queues(permissions_.publish);
-  // Who may only answer requests may send nothing: answers go to inboxes, which a hub does not announce.
-  if (permissions_.max_responses != 0 && taken.allow.empty()) taken.deny.assign(1, ">");
-  second.export_rules = {taken.allow, taken.deny};
   std::string text;
   proto::write_leaf_info(text, second);
   send_line(text);
@@ -193,19 +235,13 @@ void InboundLeafLink::on_logged_in(bool) {
     return fail("connection rejected since minimum version required is " + proto::quoted(min),
                 CloseReason::client_closed);
 
-  add_denied(sent, connect_.deny_publish, connect_.account, account().name);
-  if (connect_.is_hub && !shares_api_with_hub(options, account().name)) {
-    keep_apis_apart(sent);
-    keep_apis_apart(taken);
-  }
   say(LogLevel::info, "Leafnode connection created for account: " + account().name + " (" +
                           join_host_port(peer().host, peer().port) + ", " +
                           proto::quoted(connect_.server_name) + ")");
   if (!admission_.enter()) return;
   join({connect_.server_name, connect_.headers && reactor_.settings().tcp_info.headers, 0,
         connect_.knows_senders},
-       LeafRules(std::move(sent), std::move(taken), !connect_.is_hub),
-       options.leafnodes.isolate || connect_.isolate);
+       rules(), options.leafnodes.isolate || connect_.isolate);
 }
 
 // The connection before may still stand when a leaf node comes back, also as a new process with another id. So the newer

@@ -38,6 +38,9 @@ class InboundLeafLink final : public LeafLink {
   void on_gone(std::string_view why) override;
 
   proto::LeafInfo info() const;
+  proto::LeafInfo info_with_rules() const;
+  LeafRules rules() const;
+  bool can_change_to(const Permissions& now) const;
   void send_first_info();
   bool leads_to_front() const;
   std::string fault_of_connect() const;

@@ -93,14 +93,31 @@ void InterestTable::remove_reader(Reader& reader) {
   std::erase_if(seats_, [&](const Seat& seat) { return seat.reader == &reader; });
 }
 
+void InterestTable::tell_entry(const Seat& seat, const Entries::value_type& entry) {
+  const InterestKey key(entry.first);
+  const uint64_t seen = seen_by(seat, entry.second, key.queue.empty() ? 1 : UINT64_MAX);
+  if (seen > 0) seat.reader->interest_changed(key.subject, key.queue, seen);
+}
+
+bool InterestTable::tell_again(Reader& reader, std::string& after, size_t count) {
+  const auto seat = std::ranges::find(seats_, &reader, &Seat::reader);
+  PIPIT_ASSERT(seat != seats_.end());
+  for (auto next = entries_.upper_bound(after); next != entries_.end(); ++next) {
+    if (!seat->told_all && seat->told < next->first) return false;
+    tell_entry(*seat, *next);
+    if (--count > 0) continue;
+    after = next->first;
+    return true;
+  }
+  return false;
+}
+
 bool InterestTable::tell_more(Reader& reader, size_t count) {
   const auto seat = std::ranges::find(seats_, &reader, &Seat::reader);
   PIPIT_ASSERT(seat != seats_.end());
   auto next = seat->told.empty() ? entries_.begin() : entries_.upper_bound(seat->told);
   for (; next != entries_.end() && count > 0; ++next, --count) {
-    const InterestKey key(next->first);
-    const uint64_t seen = seen_by(*seat, next->second, key.queue.empty() ? 1 : UINT64_MAX);
-    if (seen > 0) reader.interest_changed(key.subject, key.queue, seen);
+    tell_entry(*seat, *next);
     if (count == 1) seat->told = next->first;
   }
   seat->told_all = next == entries_.end();

@@ -46,6 +46,9 @@ class InterestTable {
   void remove_reader(Reader& reader);
   // Tells `reader` of the next entries, at most `count`. False: that was all.
   bool tell_more(Reader& reader, size_t count);
+  // Repeats what `reader` was told, for at most `count` entries after the key `after`, which is empty at first and is moved
+  // on. False: that was all.
+  bool tell_again(Reader& reader, std::string& after, size_t count);
   // Whether `reader` sees a plain subscription to exactly this subject.
   bool has_plain(const Reader& reader, std::string_view subject) const;
 
@@ -69,6 +72,7 @@ class InterestTable {
 
   Entries::iterator at(std::string_view subject, std::string_view queue);
   static uint64_t seen_by(const Seat& seat, const Entry& entry, uint64_t enough);
+  static void tell_entry(const Seat& seat, const Entries::value_type& entry);
   void tell(Entries::iterator changed, std::string_view subject, std::string_view queue,
             uint64_t source, bool begins);
 

@@ -156,8 +156,32 @@ void LeafLink::announce_more() {
   pauses().resume(Pause::leaf_interest);
 }
 
+void LeafLink::widen_rules(LeafRules rules) {
+  rules_ = std::make_unique<const LeafRules>(std::move(rules));
+  for (const std::string& subject : fixed_) announce(subject, {}, 1);
+  announce_again({});
+}
+
+void LeafLink::announce_again(std::string after) {
+  if (closing_ || !interest_->tell_again(*this, after, kAnnouncedPerTurn)) return;
+  reactor_.mailbox().post([home = &reactor_, self = origin(), after] {
+    if (Endpoint* const found = home->find(self))
+      static_cast<LeafLink*>(found)->announce_again(after);
+  });
+}
+
 void LeafLink::on_settings(const Settings& before) {
   RemoteEndpoint::on_settings(before);
+  follow_account();
+}
+
+void LeafLink::check_login() {
+  RemoteEndpoint::check_login();
+  follow_account();
+}
+
+// The account may have other limits, mappings and imports now.
+void LeafLink::follow_account() {
   if (!joined_ || closing_) return;
   if (subscriptions_.size() > most_subscriptions())
     return fail(proto::err::kMaxSubscriptions, proto::CloseReason::max_subscriptions);

@@ -62,6 +62,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   ClientBacklog backlog() const final;
   void flush() final;
   void on_settings(const Settings& before) override;
+  void check_login() final;
 
   // Sends `text` as -ERR, logs it and closes the link.
   void fail(std::string_view text, proto::CloseReason reason);
@@ -92,6 +93,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   // From now on the account's interest is announced, and messages pass in both directions. With `alone` the other side
   // is not told of the interest of other links.
   void join(Peer peer, LeafRules rules, bool alone = false);
+  // After join(): `rules` allow all that the former ones did. Announces the interest again, which they may have held back.
+  void widen_rules(LeafRules rules);
   // What forward() may send: the rules of the other side. Without this call, nothing.
   void allow_forwarding(SubjectPermissions sent);
   // A larger message of the other side closes the link; negative: no limit.
@@ -197,6 +200,8 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void ping();
   void on_pong();
   void announce_more();
+  void announce_again(std::string after);
+  void follow_account();
   void report_connected();
   void on_ping_timer();
 

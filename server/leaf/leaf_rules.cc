@@ -30,6 +30,24 @@ SubjectPermissions without_queues(const SubjectPermissions& rules) {
   return subjects;
 }
 
+bool allows_no_less(const SubjectPermissions& now, const SubjectPermissions& before) {
+  const auto is_within = [](const std::vector<std::string>& some,
+                            const std::vector<std::string>& all) {
+    return std::ranges::all_of(some, [&all](const std::string& rule) {
+      return std::ranges::any_of(all, [&rule](const std::string& wider) {
+        const bool has_queue = rule.find(' ') != rule.npos || wider.find(' ') != wider.npos;
+        return rule == wider || (!has_queue && proto::is_subset(rule, wider));
+      });
+    });
+  };
+  // A first rule with a queue group takes the other groups away.
+  const auto is_new_queue = [&before](const std::string& rule) {
+    return rule.find(' ') != rule.npos && std::ranges::count(before.allow, rule) == 0;
+  };
+  return is_within(now.deny, before.deny) && std::ranges::none_of(now.allow, is_new_queue) &&
+         (now.allow.empty() || (!before.allow.empty() && is_within(before.allow, now.allow)));
+}
+
 LeafRules::LeafRules(SubjectPermissions sent, SubjectPermissions taken, bool enforced,
                      std::string inbox, std::vector<std::string> forwarded)
     : allowed_(taken.allow),

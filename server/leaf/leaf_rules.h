@@ -21,6 +21,8 @@ void add_denied(SubjectPermissions& rules, const std::vector<std::string>& denie
                 std::string_view account, std::string_view remote_account);
 // Rules for subjects alone, which allow a subject if `rules` allow it to at least one queue group.
 SubjectPermissions without_queues(const SubjectPermissions& rules);
+// True if `now` certainly allows all that `before` does.
+bool allows_no_less(const SubjectPermissions& now, const SubjectPermissions& before);
 
 class LeafRules {
  public:

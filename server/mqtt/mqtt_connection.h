@@ -51,6 +51,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
  public:
   MqttConnection(Reactor& reactor, uint32_t slot, Accepted&& accepted, Service& service);
   ~MqttConnection() override;
+  bool has_joined(const MqttAccount& realm) const { return mqtt_account_ == &realm; }
 
   // [Sessions] Another connection has the same client id.
   void yield_session();
@@ -195,6 +196,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   }
 
   Service& service_;
+  std::shared_ptr<MqttAccount> realm_;  // owns `mqtt_account_`, which the members below refer to
   GrantedFilters filters_;
   SendWindow window_;
   PendingWrites writes_{*this};

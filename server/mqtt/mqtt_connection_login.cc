@@ -153,7 +153,10 @@ void MqttConnection::on_logged_in(bool) {
 // It gets the session of its client id, from another connection if need be.
 void MqttConnection::join() {
   state_ = State::joins;
-  mqtt_account_ = &service_.realm(account());
+  realm_ = service_.realm(account());
+  if (realm_ == nullptr)
+    return refuse(Reason::not_authorized, "its account was removed", CloseReason::kicked);
+  mqtt_account_ = realm_.get();
   const auto loaded = while_open([this](bool is_ready) {
     if (is_ready) return claim_session();
     refuse(Reason::server_unavailable, {}, CloseReason::kicked);

@@ -48,9 +48,27 @@ MqttAccount::MqttAccount(Broker& broker, const Account& account, Service& servic
       records_(broker, retained_, queues_,
                broker.memory.new_owner(account.name, "the MQTT messages that wait for the store"),
                [this](MemoryQueues::Overflowing queues) { after_queuing(std::move(queues)); }),
-      upkeep_(broker, account, *this) {
-  Reactor& first = *broker.reactors[0];
-  first.mailbox().post([this, &first] { upkeep_.begin(first); });
+      upkeep_(broker, account, *this) {}
+
+void MqttAccount::retire() {
+  for (Reactor* const reactor : broker_.reactors)
+    reactor->mailbox().post(
+        [self = shared_from_this(), reactor] { self->close_endpoints(*reactor); });
+}
+
+void MqttAccount::close_endpoints(Reactor& reactor) {
+  // A device is still open if its reactor has skipped a reload, because the next one has defined the account again.
+  for (uint32_t slot = 0; slot < reactor.slot_count(); ++slot)
+    if (Endpoint* const each = reactor.at(slot);
+        each != nullptr && each->way().protocol == Protocol::mqtt &&
+        static_cast<MqttConnection*>(each)->has_joined(*this))
+      each->close(proto::CloseReason::client_closed);
+  Local& local = locals_[reactor.index()];
+  local.is_retired = true;
+  if (local.api != nullptr) local.api->close(proto::CloseReason::client_closed);
+  if (reactor.index() != 0) return;
+  upkeep_.end();
+  finish_load(Loaded::failed);  // the start of the server may wait for it
 }
 
 void MqttAccount::after_queuing(MemoryQueues::Overflowing overflowing) {
@@ -87,8 +105,10 @@ bool MqttAccount::load(Reactor& reactor, std::function<void(bool is_ready)> read
   waiting_.emplace_back(&reactor, std::move(ready));
   if (waiting_.size() > 1) return false;
   Reactor& first = *broker_.reactors[0];
-  first.mailbox().post(
-      [this, &first] { load_realm(*this, first, [this](Loaded loaded) { finish_load(loaded); }); });
+  first.mailbox().post([self = shared_from_this(), &first] {
+    if (self->locals_[0].is_retired) return self->finish_load(Loaded::failed);
+    load_realm(*self, first, [&realm = *self](Loaded loaded) { realm.finish_load(loaded); });
+  });
   return false;
 }
 
@@ -110,9 +130,13 @@ void MqttAccount::finish_load(Loaded loaded) {
 }
 
 JsApiClient& MqttAccount::api(Reactor& reactor) {
-  JsApiClient*& api = locals_[reactor.index()].api;
-  if (api == nullptr) api = &open_api(reactor, [&api] { api = nullptr; });
-  return *api;
+  Local& local = locals_[reactor.index()];
+  if (local.api != nullptr) return *local.api;
+  JsApiClient& opened = open_api(reactor, [&local] { local.api = nullptr; });
+  local.api = &opened;
+  // Late work must not reach the streams of the next account of this name. A closed client lives until the turn ends.
+  if (local.is_retired) opened.close(proto::CloseReason::client_closed);
+  return opened;
 }
 
 JsApiClient& MqttAccount::open_api(Reactor& reactor, std::function<void()> closed) {
@@ -120,7 +144,7 @@ JsApiClient& MqttAccount::open_api(Reactor& reactor, std::function<void()> close
   return JsApiClient::open(
       reactor, account_,
       {std::string(kMqttSubjects), broker_.options.mqtt.js_api_timeout_ns, kStoresOwnMessages},
-      std::move(closed));
+      [owner = shared_from_this(), closed = std::move(closed)] { closed(); });
 }
 
 bool MqttAccount::is_in_stream(Reactor& reactor, const proto::Message& message) {
@@ -170,27 +194,46 @@ Service::Service(Broker& broker, int port)
       senders_(broker.reactors.size()),
       searchers_(broker.reactors.size()) {
   Reactor& first = *broker.reactors[0];
-  first.mailbox().post([this, &first] { RetainedListener::open(first, *this); });
+  first.mailbox().post([this, &first] { listener_ = RetainedListener::open(first, *this); });
 }
 
 bool Service::load_sessions(const Account& account, std::function<void()> done) {
-  return has_stored_sessions(broker_, account) &&
-         !realm(account).load(*broker_.reactors[0], [done = std::move(done)](bool) { done(); });
+  const auto found = has_stored_sessions(broker_, account) ? realm(account) : nullptr;
+  return found != nullptr &&
+         !found->load(*broker_.reactors[0], [done = std::move(done)](bool) { done(); });
 }
 
-MqttAccount& Service::realm(const Account& account) {
+std::shared_ptr<MqttAccount> Service::realm(const Account& account) {
   const std::lock_guard lock(mutex_);
-  std::unique_ptr<MqttAccount>& realm = realms_[account.index];
-  if (realm == nullptr) realm = std::make_unique<MqttAccount>(broker_, account, *this);
-  return *realm;
+  if (account.is_removed()) return nullptr;
+  std::shared_ptr<MqttAccount>& realm = realms_[account.index];
+  if (realm != nullptr) return realm;
+  realm = std::make_shared<MqttAccount>(broker_, account, *this);
+  Reactor& first = *broker_.reactors[0];
+  first.mailbox().post([made = realm, &first] { made->upkeep().begin(first); });
+  return realm;
 }
 
-std::vector<MqttAccount*> Service::realms() const {
+std::vector<std::shared_ptr<MqttAccount>> Service::realms() const {
   const std::lock_guard lock(mutex_);
-  std::vector<MqttAccount*> all;
+  std::vector<std::shared_ptr<MqttAccount>> all;
   all.reserve(realms_.size());
-  for (const auto& [account, realm] : realms_) all.push_back(realm.get());
+  for (const auto& [account, realm] : realms_) all.push_back(realm);
   return all;
+}
+
+void Service::take_accounts() { drop_accounts({}); }
+
+void Service::drop_accounts(const std::vector<Account*>& removed) {
+  for (const Account* const account : removed) {
+    const std::lock_guard lock(mutex_);
+    if (const auto entry = realms_.extract(account->index)) entry.mapped()->retire();
+  }
+  Reactor& first = *broker_.reactors[0];
+  first.mailbox().post([this, &first, removed] {
+    if (Endpoint* const found = first.find(listener_))
+      static_cast<RetainedListener*>(found)->follow_accounts(removed);
+  });
 }
 
 Figures Service::figures() const {

@@ -30,10 +30,13 @@ namespace pipit::mqtt {
 
 class Service;
 
-// What the MQTT clients of an account share.
-class MqttAccount {
+// What the MQTT clients of an account share. It is owned by the Service, by its endpoints, and by posted tasks that run
+// whether an endpoint is open or not. Its own members must not own it.
+class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
  public:
   MqttAccount(Broker& broker, const Account& account, Service& service);
+  // [any thread] Its account was removed: closes all its endpoints on their reactors, so that the last owner soon frees it.
+  void retire();
 
   // [any reactor] True: clients can be served. Else `ready` is called on that reactor, with false if they cannot. A load
   // that has failed is tried again for the next client, and so is one that has found no JetStream if there is no session.
@@ -71,8 +74,10 @@ class MqttAccount {
   struct Local {
     JsApiClient* api = nullptr;
     StreamSubjects streams;
+    bool is_retired = false;
   };
   void finish_load(Loaded loaded);
+  void close_endpoints(Reactor& reactor);
   void after_queuing(MemoryQueues::Overflowing overflowing);
 
   Broker& broker_;
@@ -98,9 +103,13 @@ class Service final : public SessionReports {
   // [not a reactor that runs] Puts the stored sessions of an account into effect. True: `done` is called on the first reactor
   // when the attempt is over. An account without any waits for its first client, so that its streams can be restored.
   bool load_sessions(const Account& account, std::function<void()> done);
-  // Made when it is first asked for.
-  MqttAccount& realm(const Account& account);
-  std::vector<MqttAccount*> realms() const;  // those that were made so far
+  // Made when it is first asked for. Null: the account was removed.
+  std::shared_ptr<MqttAccount> realm(const Account& account);
+  std::vector<std::shared_ptr<MqttAccount>> realms() const;  // those that were made so far
+  // Accounts were added other than by a reload.
+  void take_accounts();
+  // Forgets the sessions and retained messages of these. The streams keep what they have.
+  void drop_accounts(const std::vector<Account*>& removed);
   Senders& senders() { return senders_; }
   // [that reactor] Its connections whose RetainedSearch waits for a step, the next one first.
   std::vector<Origin>& searchers(size_t reactor) { return searchers_[reactor]; }
@@ -115,9 +124,10 @@ class Service final : public SessionReports {
   Broker& broker_;
   const int port_;
   Senders senders_;
+  Origin listener_;  // the RetainedListener; used on the first reactor
   std::vector<std::vector<Origin>> searchers_;
   mutable std::mutex mutex_;
-  std::map<uint32_t, std::unique_ptr<MqttAccount>> realms_;  // by Account::index
+  std::map<uint32_t, std::shared_ptr<MqttAccount>> realms_;  // by Account::index
 };
 
 }  // namespace pipit::mqtt

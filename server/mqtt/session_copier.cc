@@ -175,12 +175,24 @@ void SessionCopier::flush() {
   reactor_.mailbox().publish();
 }
 
+std::string SessionCopier::failure_name() const {
+  return "Messages for MQTT sessions of account " + account().name + " are lost";
+}
+
+// After the close, nobody calls change() any more.
+void SessionCopier::withdraw() {
+  close(proto::CloseReason::client_closed);
+  if (loses_copies_) broker_.incidents.set_failure(failure_name(), {});
+  seats_.clear();
+  const std::lock_guard lock(mutex_);
+  for (const auto& [pattern, count] : std::exchange(wanted_by_, {}))
+    account().interest.remove(pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
+}
+
 void SessionCopier::end_copy(size_t bytes, const std::string& error) {
   --copying_;
   copying_bytes_.remove(bytes);
-  if (loses_copies_ || !error.empty())
-    broker_.incidents.set_failure(
-        "Messages for MQTT sessions of account " + account().name + " are lost", error);
+  if (loses_copies_ || !error.empty()) broker_.incidents.set_failure(failure_name(), error);
   if (std::exchange(loses_copies_, !error.empty()) || error.empty()) return;
   broker_.log.line(LogLevel::warning, "MQTT: messages for sessions of account " + account().name +
                                           " are lost: " + error);

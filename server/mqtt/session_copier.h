@@ -41,6 +41,9 @@ class SessionCopier final : public InternalEndpoint {
   void change(std::string_view client_id, const QueueFilters& before, const QueueFilters& now,
               const Origin* device);
 
+  // [the reactor] Closes it, and takes the interest of all sessions out of the account.
+  void withdraw();
+
   // [the reactor] Whether there are copies that are not on the disk.
   bool is_copying() const { return !collected_.empty() || copying_ > 0; }
   // [the reactor] Whether it has copied a message of a stream since the last call.
@@ -63,6 +66,7 @@ class SessionCopier final : public InternalEndpoint {
 
   void on_close() override;
   void take_retained(const proto::Message& message);
+  std::string failure_name() const;
   void end_copy(size_t bytes, const std::string& error);
   void add(const QueueFilter& wish, const std::string& hash, const Origin* device);
   void remove(const QueueFilter& wish, const std::string& hash);

@@ -10,7 +10,7 @@ namespace pipit::mqtt {
 std::vector<SessionClient> Service::clients_of_queues(
     std::string_view account, const std::vector<std::string_view>& queues) const {
   std::vector<SessionClient> found(queues.size());
-  for (MqttAccount* const realm : realms()) {
+  for (const auto& realm : realms()) {
     if (realm->account().name != account) continue;
     const auto clients = realm->sessions().clients();
     for (size_t i = 0; i < queues.size(); ++i)
@@ -23,7 +23,7 @@ std::vector<SessionClient> Service::clients_of_queues(
 std::vector<AbsentSession> Service::absent_sessions(size_t most, const Wanted& wanted) const {
   std::vector<AbsentSession> found;
   if (most == 0) return found;
-  for (MqttAccount* const realm : realms())
+  for (const auto& realm : realms())
     realm->sessions().for_each_absent([&](const Session& session, int64_t since_ns) {
       if (found.size() == most && since_ns >= found.back().since_ns) return;
       if (!wanted(realm->account().name, session.client_id)) return;

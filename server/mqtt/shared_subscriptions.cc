@@ -86,6 +86,18 @@ void SharedSubscriptions::remove(const QueueFilter& wish, const std::string& has
   is_empty_.store(numbers_.empty(), std::memory_order_release);
 }
 
+void SharedSubscriptions::clear() {
+  const std::lock_guard lock(mutex_);
+  router::SubRef ref = owner_;
+  for (const auto& [number, seat] : seats_) {
+    ref.sub = number;
+    account_->interest.remove(std::get<1>(seat), std::get<0>(seat), ref);
+  }
+  seats_.clear();
+  numbers_.clear();
+  is_empty_.store(true, std::memory_order_release);
+}
+
 void SharedSubscriptions::be_present(std::string_view client_id, const QueueFilters& wishes,
                                      const Origin* device) {
   for (const QueueFilter& wish : wishes) {

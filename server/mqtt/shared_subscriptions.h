@@ -52,6 +52,8 @@ class SharedSubscriptions {
   // `hash`: of the client id. `device`: null if the client is away.
   void add(const QueueFilter& wish, const std::string& hash, const Origin* device);
   void remove(const QueueFilter& wish, const std::string& hash);
+  // Removes all seats.
+  void clear();
   // Call it before a device subscribes to these wishes, and with null after its subscriptions have ended.
   void be_present(std::string_view client_id, const QueueFilters& wishes, const Origin* device);
   bool empty() const { return is_empty_.load(std::memory_order_acquire); }

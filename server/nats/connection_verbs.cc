@@ -131,7 +131,8 @@ void Connection::on_connect() {
 
   estimate_round_trip();  // PINGs give better ones
   reactor_.timers().cancel(liveness_timer_);
-  if (!c.account.empty() || c.new_account) return admission_.deny();
+  if (!c.account.empty() || c.new_account)
+    return admission_.deny("CONNECT must not name an account");
   if (same_login) return on_logged_in(true);
   admission_.log_in(std::move(c));
 }

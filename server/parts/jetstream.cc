@@ -59,6 +59,14 @@ class JetStreamPart final : public ServerPart {
     change_configured_streams(broker_, done);
   }
   void on_accounts_changed() override { take_settings(); }
+  void on_accounts_removed(const std::vector<Account*>& removed) override {
+    const std::lock_guard lock(mutex_);
+    if (jetstream_ != nullptr) end_jetstream_accounts(broker_, *jetstream_, removed);
+  }
+  // An account that was just beginning at the change needs a second round to end.
+  void await_accounts(const Done& done) override {
+    await_jetstream_accounts(broker_, [this, done] { await_jetstream_accounts(broker_, done); });
+  }
 
  private:
   Result<void> open() {

@@ -69,6 +69,9 @@ class MonitorPart final : public ServerPart {
   void on_accounts_changed() override {
     first().reactor().mailbox().post([this] { system_->take_settings(); });
   }
+  void on_accounts_removed(const std::vector<Account*>& removed) override {
+    first().reactor().mailbox().post([this, removed] { system_->drop_accounts(removed); });
+  }
 
  private:
   ReactorLoop& first() const { return *context_.loops[0]; }

@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "pipit_config.h"
 #include "protocol/quote.h"
@@ -34,6 +35,13 @@ class MqttPart final : public ServerPart {
     };
     for (const auto& loop : context_.loops) loop->ingress().serve(Protocol::mqtt, open);
     return {};
+  }
+
+  void on_accounts_changed() override {
+    if (service_ != nullptr) service_->take_accounts();
+  }
+  void on_accounts_removed(const std::vector<Account*>& removed) override {
+    if (service_ != nullptr) service_->drop_accounts(removed);
   }
 
   void on_streams_opened(const std::string& account) override {

@@ -1,6 +1,7 @@
 // The part presence: tells who is subscribed to a room.
 #include "server/web/presence/presence.h"
 #include "server/server_part.h"
+#include "server/web/presence/room_table.h"
 
 namespace pipit {
 namespace {
@@ -13,6 +14,15 @@ class PresencePart final : public ServerPart {
     if (step == StartStep::services)
       for (const auto& loop : context_.loops) presence::serve(loop->reactor());
     return {};
+  }
+
+  // When their clients have left on all reactors.
+  void on_accounts_removed(const std::vector<Account*>& removed) override {
+    context_.on_reactors([](size_t) {},
+                         [this, removed] {
+                           const auto table = presence::table_of(context_.loops[0]->reactor());
+                           for (const Account* const account : removed) table->drop(*account);
+                         });
   }
 
  private:

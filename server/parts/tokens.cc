@@ -35,6 +35,14 @@ class TokensPart final : public ServerPart {
   void prepare_reload(const Options& options) override {
     if (mode_ != nullptr) mode_->claims().preload(options.operators.preload);
   }
+  // The resolver's thread applies the preloaded JWTs.
+  void finish_reload(const Settings& before, const Done& done) override {
+    if (before.options.operators.preload.empty() &&
+        broker_.settings()->options.operators.preload.empty())
+      return done();
+    if (mode_ == nullptr) return done();
+    mode_->claims().post([this, done] { broker_.reactors[0]->mailbox().post(done); });
+  }
 #endif
 
  private:

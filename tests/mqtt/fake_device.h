@@ -144,7 +144,7 @@ class DeviceRig {
   explicit DeviceRig(Device::Version version = Device::Version::v5, Options options = {})
       : small_(1, std::move(options)),
         service_(small_.broker, 0),
-        account(service_.realm(small_.broker.accounts.global())),
+        account(*service_.realm(small_.broker.accounts.global())),
         device(add<FakeDevice>(account, version)),
         jetstream(add<FakeJetStream>()) {
     jetstream.listen();

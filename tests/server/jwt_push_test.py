@@ -75,15 +75,20 @@ def test_only_the_system_accounts_own_key_opens_an_empty_resolver():
 def test_the_first_system_user_is_checked_again():
     token = user_jwt(SYSTEM, JOE, BEARER)
     for nats in ({"revocations": {JOE.public: int(time.time()) + 100}}, {"strict_signing_key_usage": True},
-                 {"limits": {**ACCOUNT_LIMITS, "disallow_bearer": True}},
-                 {"default_permissions": {"pub": {"deny": ["a"]}}}):
+                 {"limits": {**ACCOUNT_LIMITS, "disallow_bearer": True}}):
         with ServerProcess(PIPIT, config=config()) as server:
             client = Client(server.ready().port(), jwt=token, protocol=0)
             pushed = account_jwt(OPERATOR, SYSTEM, nats)
             client.send(f"PUB $SYS.REQ.CLAIMS.UPDATE {len(pushed)}\r\n{pushed}")
             while client.line() is not None:
                 pass
-            equal(answer(server, token), "PONG" if "default_permissions" in nats else REFUSED)
+            equal(answer(server, token), REFUSED)
+    with ServerProcess(PIPIT, config=config()) as server:
+        client = Client(server.ready().port(), jwt=token, protocol=0)
+        client.flush()
+        equal(push(server, SYSTEM, {"default_permissions": {"pub": {"deny": ["a"]}}}), None)
+        client.send("PUB a 0\r\n")
+        equal(client.flush(), ["-ERR 'Permissions Violation for Publish to \"a\"'"])
 
 
 def test_a_jwt_that_cannot_be_applied_is_refused():

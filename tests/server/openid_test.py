@@ -285,9 +285,11 @@ def test_default_permissions_of_accounts():
         server.config.write_text(text.replace('publish: "a"', 'publish: "b"'))
         server.send(signal.SIGHUP)
         server.wait_log("Reloaded server configuration")
+        equal([allowed(client) for client in (a, b, c, own)], [["b"], ["b"], ["a", "b", "own"], ["own"]])
+        # The server has not kept the claims.
+        server.config.write_text(text.replace('publish: "a"', 'publish: "{{claim(account)}}"'))
+        server.send(signal.SIGHUP)
         equal(rest(a), [])
-        again = Client(port, protocol=0, auth_token=ED.token(iss="default", account="A"))
-        equal([allowed(client) for client in (again, b, c, own)], [["b"], ["b"], ["a", "b", "own"], ["own"]])
 
 
 def test_lists_with_values_that_do_not_fit():

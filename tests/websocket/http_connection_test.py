@@ -100,7 +100,7 @@ def refusals():
         for line in ('Publish Violation - Subject "b"', r'Subscription Violation - Subject "b", Queue: "q", SID 1\.1',
                      "maximum subscriptions exceeded", "Maximum Message Payload Exceeded", "Maximum Control Line Exceeded"):
             server.wait_log(rf"\[ERR\] 127\.0\.0\.1:\d+{who}{line}$")
-        server.wait_log(r' - wid:\d+ - authentication error - User "ann"$')
+        server.wait_log(r' - wid:\d+ - authentication error - User "ann": the password is wrong$')
 
 
 def pipelined_requests():

@@ -49,7 +49,8 @@ ClaimAccounts::ClaimAccounts(const Options& options, std::unique_ptr<Resolver> r
       warn_(std::move(warn)),
       assumed_account_(options.operators.resolver.type == ResolverOptions::Type::full
                            ? options.system_account
-                           : "") {
+                           : ""),
+      fetch_timeout_ns_(options.operators.resolver.timeout_ns) {
   apply_preload(options.operators.preload);
 }
 
@@ -61,22 +62,32 @@ void ClaimAccounts::apply_preload(const std::map<std::string, std::string>& toke
   if (only_preloaded_)
     for (const std::string& account : resolver_->list())
       if (!tokens.contains(account)) (void)remove(account);
-  preloaded_.clear();
+  const std::map<std::string, size_t> before = std::exchange(preloaded_, {});
   for (const auto& [account, token] : tokens) {
-    preloaded_.insert(account);
-    if (const Result<std::string> kept = resolver_->fetch(account); kept && kept.value() == token)
-      continue;
+    const size_t hash = preloaded_[account] = std::hash<std::string>()(token);
+    const Result<std::string> kept = resolver_->fetch(account);
+    if (kept && kept.value() == token) continue;
     if (const Result<Claims> claims = decode(token); claims && has_newer(claims.value())) {
       // It is usual that a directory has a newer JWT than the configuration.
       if (only_preloaded_)
         warn_("the account " + account + " keeps its JWT, which is newer than the preloaded one");
       continue;
     }
-    Result<void> stored = resolver_->store(account, token);
-    if (!stored) warn_("the account " + account + " cannot be preloaded: " + stored.error().text);
-    if (known(account) == nullptr) continue;
-    if (const Result<Account> changed = fetch(account); !changed)
-      warn_("the account " + account + " keeps its rights: " + changed.error().text);
+    // What has replaced it since the last reload is newer, even if both are of the same second.
+    if (const auto former = before.find(account);
+        kept && former != before.end() && former->second == hash)
+      continue;
+    std::string fault;
+    // Without a present JWT it is judged when its first user comes, so that a start with many accounts is fast.
+    if (known(account) != nullptr || announced_.contains(account)) {
+      if (const Result<Account> changed = store(token, account); !changed)
+        fault = " keeps its rights: " + changed.error().text;
+    } else if (const Result<void> stored = resolver_->store(account, token); !stored) {
+      fault = " cannot be preloaded: " + stored.error().text;
+    }
+    if (fault.empty()) continue;
+    warn_(std::string("the account ").append(account).append(fault));
+    preloaded_[account] = 0;  // the next reload tries again
   }
 }
 
@@ -183,7 +194,7 @@ void ClaimAccounts::await_start(const std::string& account, std::function<void()
                     : wait_for_services_)([this, account, with_jetstream, then] {
       {
         const std::lock_guard lock(mutex_);
-        started_[account] |= with_jetstream;
+        if (known_.contains(account)) started_[account] |= with_jetstream;
       }
       then();
     });
@@ -275,13 +286,51 @@ Result<ClaimAccounts::Account> ClaimAccounts::take(const Result<std::string>& to
   if (!token) return Error(token.error());
   Result<Account> judged = judge(token.value(), account);
   if (!judged) return judged;
-  if (!is_in_force(judged.value()->claims, unix_seconds()))
-    return bad_account("the account has expired");
-  if (const Account current = known(account);
-      current != nullptr && current->claims.issued_at > judged.value()->claims.issued_at)
-    return bad_account(kOlderJwt);
-  install(judged.value());
-  return judged;
+  Account newest = judged.value();
+  if (const auto found = announced_.find(account);
+      found != announced_.end() && found->second->claims.issued_at >= newest->claims.issued_at)
+    newest = found->second;
+  if (!is_in_force(newest->claims, unix_seconds())) return bad_account("the account has expired");
+  return adopt(newest, Source::resolver);
+}
+
+// Each JWT that judge() has accepted takes effect here, whether it was fetched, pushed, announced or reloaded.
+Result<ClaimAccounts::Account> ClaimAccounts::adopt(const Account& account, Source source) {
+  const std::string& name = account->claims.subject;
+  if (const auto found = announced_.find(name);
+      found != announced_.end() && found->second->claims.issued_at > account->claims.issued_at)
+    return adopt(Account(found->second), source);
+  const Account present = known(name);
+  if (source == Source::resolver) {
+    if (present != nullptr && present->claims.issued_at > account->claims.issued_at)
+      return bad_account(kOlderJwt);
+  } else {
+    if (has_newer(account->claims)) return bad_account(kOlderJwt);
+    if (!resolver_->remote()) PIPIT_TRY(resolver_->store(name, account->token));
+  }
+  refused_.forget(name);
+  announced_.erase(name);
+  // An account that is not in use is fetched when its first user comes.
+  if (present != nullptr || source == Source::resolver) install(account);
+  return account;
+}
+
+void ClaimAccounts::note_announcement(const std::string& token) {
+  constexpr int64_t kLongerThanAFetchNs = 60 * kNsPerSecond;
+  const Result<Account> judged = judge(token, {});
+  if (!judged) return;
+  const Account& account = judged.value();
+  const std::string& name = account->claims.subject;
+  refused_.forget(name);
+  Account& noted = announced_[name];
+  if (noted != nullptr && noted->claims.issued_at > account->claims.issued_at) return;
+  noted = account;
+  post_after(kLongerThanAFetchNs + std::min(fetch_timeout_ns_, INT64_MAX / 4),
+             [this, name, same = std::weak_ptr(account)] {
+               const auto found = announced_.find(name);
+               if (found != announced_.end() && found->second == same.lock())
+                 announced_.erase(found);
+             });
 }
 
 void ClaimAccounts::install(const Account& account) {
@@ -319,7 +368,7 @@ void ClaimAccounts::load_sources(const AccountClaims& account) {
 // And again when an activation expires, unless there is a newer JWT by then.
 void ClaimAccounts::apply(const Account& account) {
   const int64_t now = unix_seconds(), end = next_expiry(*account, now);
-  changed_(account->options);
+  changed_(account->claims.subject, &account->options);
   if (end != 0) apply_at(account, end);
 }
 
@@ -345,12 +394,7 @@ Result<ClaimAccounts::Account> ClaimAccounts::store(const std::string& token,
                                                     const std::string& account) {
   Result<Account> judged = judge(token, account);
   if (!judged) return judged;
-  const std::string& name = judged.value()->claims.subject;
-  if (has_newer(judged.value()->claims)) return bad_account(kOlderJwt);
-  PIPIT_TRY(resolver_->store(name, token));
-  // Nobody has asked for it: it is fetched when somebody does.
-  if (known(name) != nullptr) install(judged.value());
-  return judged;
+  return adopt(judged.value(), Source::elsewhere);
 }
 
 Result<ClaimAccounts::Account> ClaimAccounts::push(const std::string& token,
@@ -365,19 +409,18 @@ Result<ClaimAccounts::Account> ClaimAccounts::push(const std::string& token,
         accepted.insert(std::move(fault));
   for (const std::string& fault : faults_of(judged.value()->options, storage))
     if (!accepted.contains(fault)) return bad_account(fault.c_str());
-  return store(token);
+  return adopt(judged.value(), Source::elsewhere);
 }
 
 Result<void> ClaimAccounts::remove(const std::string& account) {
   PIPIT_TRY(resolver_->remove(account));
-  AccountOptions nothing;
-  nothing.name = account;
+  announced_.erase(account);
   {
     const std::lock_guard lock(mutex_);
     if (known_.erase(account) == 0) return {};
     started_.erase(account);
   }
-  changed_(nothing);
+  changed_(account, nullptr);
   return {};
 }
 

@@ -31,8 +31,8 @@ class ClaimAccounts {
  public:
   using Account = std::shared_ptr<const AccountClaims>;
   // [the resolver's thread] What an account may do from now on: the first time, after each change of it, and
-  // when an activation of it expires. An account that was deleted may do nothing.
-  using Changed = std::function<void(const AccountOptions& now)>;
+  // when an activation of it expires. Null: it was deleted.
+  using Changed = std::function<void(const std::string& account, const AccountOptions* now)>;
   using Warn = std::function<void(const std::string& line)>;
 
   // Other servers, which may have JWTs that the resolver has not, or newer ones. Called on the resolver's thread.
@@ -89,12 +89,14 @@ class ClaimAccounts {
   // [any thread] Runs `task` on the resolver's thread, where the following may be called.
   void post(std::function<void()> task) { thread_.post(std::move(task)); }
   void post_after(int64_t delay_ns, std::function<void()> task);
-  // Stores and applies a new JWT of `account`; empty: of any account. Errc::invalid_argument: it is not valid, not trusted,
+  // Stores, if the resolver can, and applies a new JWT of `account`; empty: of any account. Errc::invalid_argument: it is not valid, not trusted,
   // or older than the present one. Other errors are those of the resolver.
   Result<Account> store(const std::string& token, const std::string& account = {});
   // Like store(), but refuses a JWT with a part that cannot be applied. A fault that the present JWT has, too, is accepted,
   // so that it never holds up a revocation.
   Result<Account> push(const std::string& token, ServerStorage storage);
+  // A JWT was announced for an account that is not in use. It may be newer than the answer to a request that is under way.
+  void note_announcement(const std::string& token);
   Result<void> remove(const std::string& account);
   Resolver& resolver() { return *resolver_; }
   // The accounts that are known, and those that the resolver lists.
@@ -132,6 +134,8 @@ class ClaimAccounts {
   Result<Account> judge(std::string_view token, const std::string& account) const;
   Result<Account> fetch(const std::string& account);
   Result<Account> take(const Result<std::string>& token, const std::string& account);
+  enum class Source : uint8_t { resolver, elsewhere };
+  Result<Account> adopt(const Account& account, Source source);
   void install(const Account& account);
   void apply(const Account& account);
   void apply_at(const Account& account, int64_t unix_s);
@@ -144,11 +148,13 @@ class ClaimAccounts {
   const Warn warn_;
   const std::string assumed_account_;  // see assume_system_account(); empty: none
   Wait wait_for_services_;
-  Wait wait_for_jetstream_;  // null: the server has no JetStream
-  RecentRefusals refused_;   // by another machine
-  // These two are used on the resolver's thread.
+  Wait wait_for_jetstream_;         // null: the server has no JetStream
+  RecentRefusals refused_;          // by another machine
+  const int64_t fetch_timeout_ns_;  // 0: the default
+  // These three are used on the resolver's thread.
   Hub* hub_ = nullptr;
-  std::set<std::string> preloaded_;
+  std::map<std::string, size_t> preloaded_;   // with a hash of the JWT
+  std::map<std::string, Account> announced_;  // see note_announcement()
   mutable std::mutex mutex_;
   std::map<std::string, Account> known_;  // null: being fetched, or deleted
   std::map<std::string, bool> started_;   // true: with JetStream

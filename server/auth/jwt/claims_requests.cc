@@ -96,11 +96,16 @@ bool ClaimsRequests::takes(std::string_view subject, bool from_hub) const {
 
 void ClaimsRequests::answer(std::string_view subject, const std::string& body,
                             ServerStorage storage, const Send& send) {
-  if (subject == kUpdate) return send(update({}, body, storage));
-  if (subject == kDelete) return send(remove(body));
+  // Errors wait, too: a deletion may have succeeded in part, and the answers keep their order.
+  const auto confirm = [&send](Reply reply) {
+    reply.confirms_change = true;
+    send(std::move(reply));
+  };
+  if (subject == kUpdate) return confirm(update({}, body, storage));
+  if (subject == kDelete) return confirm(remove(body));
   if (subject == kPackSubject) return pack(body, send);
   if (const std::string_view account = account_in(subject, kUpdateOf); !account.empty())
-    return send(update(account, body, storage));
+    return confirm(update(account, body, storage));
   if (const std::string account(account_in(subject, kLookupOf)); !account.empty()) {
     Result<std::string> token = std::string();
     if (nkey::is_public(account, nkey::Kind::account)) token = accounts_.resolver().fetch(account);
@@ -130,9 +135,11 @@ Reply ClaimsRequests::update(std::string_view account, const std::string& token,
   // Only a full directory keeps what nobody has asked for.
   if (options_.resolver.type != ResolverOptions::Type::full &&
       accounts_.known(subject) == nullptr &&
-      !(cache && nkey::is_public(subject, nkey::Kind::account) &&
-        accounts_.resolver().fetch(subject)))
+      (accounts_.resolver().remote() || !nkey::is_public(subject, nkey::Kind::account) ||
+       !accounts_.resolver().fetch(subject))) {
+    accounts_.note_announcement(token);
     return done(subject, cache ? "jwt update cache skipped" : "jwt update skipped");
+  }
   const Result<ClaimAccounts::Account> stored = accounts_.push(token, storage);
   if (!stored) return failed(subject, wrong, stored.error().text);
   return done(subject, cache ? "jwt updated cache" : "jwt updated");

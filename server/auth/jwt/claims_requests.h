@@ -34,6 +34,7 @@ class ClaimsRequests {
     // True: `text` is what follows {"server":{...} in an answer. False: it is all.
     bool with_server = false;
     std::string text;
+    bool confirms_change = false;  // send it only when the server has applied the change
   };
   using Send = std::function<void(Reply)>;
 

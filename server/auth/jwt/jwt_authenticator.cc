@@ -64,44 +64,82 @@ bool left_to_service(const jwt::AccountClaims& account, const std::string& user)
   return account.external.enabled() && !is_listed(account.external.auth_users, user);
 }
 
+// `permissions`: those of the user or its signing key; nothing: it has those of the account.
+LoginProof::Rights rights_in(const jwt::AccountClaims& account, const std::string& user,
+                             std::optional<Permissions> permissions, Protocol protocol,
+                             PermissionSets& sets) {
+  if (!permissions && account.default_permissions)
+    permissions = with_topic_rules(*account.default_permissions, protocol);
+  if (account.external.enabled()) {
+    if (!permissions) permissions.emplace();
+    Callout::keep_out(*permissions, !left_to_service(account, user));
+  }
+  return permissions ? sets.get(*permissions) : nullptr;
+}
+
+// The terms of all users that `key` signs. Null: it has none.
+const jwt::UserTerms* scope_of(const jwt::AccountClaims& account, const std::string& key) {
+  const auto found = account.signing_keys.find(key);
+  if (found == account.signing_keys.end()) return nullptr;
+  const std::optional<jwt::UserTerms>& terms = found->second;
+  return terms ? &*terms : nullptr;
+}
+
+// The terms that are checked only at the login.
+std::optional<jwt::UserTerms> without_permissions(const jwt::UserTerms* scope) {
+  if (scope == nullptr) return std::nullopt;
+  jwt::UserTerms rest = *scope;
+  rest.publish = SubjectPermissions();
+  rest.subscribe = SubjectPermissions();
+  rest.responses.reset();
+  return rest;
+}
+
 // A user's JWT is accepted for as long as his account says so.
 class JwtProof final : public LoginProof {
  public:
-  JwtProof(const jwt::ClaimAccounts& accounts, const jwt::ClaimAccounts::Account& account,
-           const jwt::UserClaims& user, std::string_view token, int64_t ends_ns)
+  // `user` has its terms filled in. `accounts` outlives the proof.
+  JwtProof(const jwt::ClaimAccounts& accounts, PermissionSets& sets,
+           const jwt::ClaimAccounts::Account& account, const jwt::UserClaims& user,
+           std::string_view token, int64_t ends_ns, Protocol protocol)
       : accounts_(accounts),
         account_(account->claims.subject),
         user_(user.claims.subject),
         name_(user.claims.name),
         facts_{std::string(user.terms.bearer ? "" : token), user.claims.issuer, user.claims.tags},
+        terms_(without_permissions(scope_of(*account, user.claims.issuer))),
+        rights_from_(account),
         issued_at_(user.claims.issued_at),
         ends_ns_(ends_ns),
+        protocol_(protocol),
         bearer_(user.terms.bearer),
-        has_defaults_(!user.terms.permissions()),
         asked_(left_to_service(*account, user_)) {
-    if (const auto key = account->signing_keys.find(facts_.issuer_key);
-        key != account->signing_keys.end())
-      terms_ = key->second;
-    if (has_defaults_) defaults_ = account->default_permissions;
+    if (const std::optional<Permissions> own = user.terms.permissions(); own && !terms_)
+      own_rights_ = sets.get(*own);
   }
 
   State now(int64_t unix_ns) const override {
     using proto::CloseReason;
+    const auto ended = [](std::string_view error, CloseReason reason, std::string_view why) {
+      return State{false, error, reason, 0, proto::err::kAuthExpired, why};
+    };
     const jwt::ClaimAccounts::Account account = accounts_.known(account_);
-    if (account == nullptr || !jwt::is_in_force(account->claims, unix_ns / kNsPerSecond))
-      return {false, proto::err::kAccountExpired, CloseReason::auth_expired, 0};
+    if (account == nullptr)
+      return ended(proto::err::kAccountExpired, CloseReason::auth_expired,
+                   "the account was deleted");
+    if (!jwt::is_in_force(account->claims, unix_ns / kNsPerSecond))
+      return ended(proto::err::kAccountExpired, CloseReason::auth_expired, {});
     if (jwt::is_revoked(account->revocations, user_, issued_at_))
-      return {false, proto::err::kAuthRevoked, CloseReason::auth_revoked, 0};
-    const std::optional<jwt::UserTerms>* terms = nullptr;
-    if (!accounts_.may_sign(*account, facts_.issuer_key, &terms) ||
-        (terms == nullptr ? std::nullopt : *terms) != terms_)
-      return {false, {}, CloseReason::auth_violation, 0};
-    // The service has not been asked yet, or the user has other rights. The client reconnects, and logs in again.
-    if ((!asked_ && left_to_service(*account, user_)) ||
-        (has_defaults_ && account->default_permissions != defaults_))
-      return {false, {}, CloseReason::client_closed, 0};
+      return ended(proto::err::kAuthRevoked, CloseReason::auth_revoked, {});
+    if (!accounts_.may_sign(*account, facts_.issuer_key))
+      return ended({}, CloseReason::auth_violation, "its signing key may not sign any more");
+    if (without_permissions(scope_of(*account, facts_.issuer_key)) != terms_)
+      return ended({}, CloseReason::auth_violation, "the terms of its signing key have changed");
+    if (!asked_ && left_to_service(*account, user_))
+      return ended({}, CloseReason::client_closed, "the auth callout has to be asked about it");
     if (bearer_ && account->disallow_bearer)
-      return {false, proto::err::kAuthorization, CloseReason::auth_violation, 0};
+      return ended(proto::err::kAuthorization, CloseReason::auth_violation,
+                   "the account allows no bearer tokens");
     const int64_t of_account = jwt::end_ns(account->claims.expires);
     const int64_t ends_ns = jwt::earlier_end(ends_ns_, of_account);
     return {true,
@@ -113,17 +151,53 @@ class JwtProof final : public LoginProof {
   bool holds_with(const Settings& settings) const override {
     return passes_pinned_accounts(settings, account_);
   }
+  bool has_new_rights(const Settings&, const Settings&) const override {
+    const jwt::ClaimAccounts::Account account = accounts_.known(account_);
+    if (account == nullptr || account == rights_from_) return false;
+    if (!gives_same_rights(*rights_from_, *account)) return true;
+    rights_from_ = account;  // frees the former JWT
+    return false;
+  }
+  Result<Rights> rights(const Settings& settings) const override {
+    if (jwt::ClaimAccounts::Account account = accounts_.known(account_))
+      rights_from_ = std::move(account);
+    const jwt::AccountClaims& account = *rights_from_;
+    // This JWT may be newer than the one that now() has seen.
+    if (without_permissions(scope_of(account, facts_.issuer_key)) != terms_)
+      return Error{Errc::denied, 0, "JwtProof", "the terms of its signing key have changed"};
+    std::optional<Permissions> permissions;
+    if (own_rights_) permissions = *own_rights_ ? (*own_rights_)->permissions() : Permissions();
+    if (const jwt::UserTerms* const scope = scope_of(account, facts_.issuer_key)) {
+      Result<jwt::UserTerms> terms = terms_of_scope(
+          *scope, {name_, user_, account.claims.name, account_, facts_.tags, account.claims.tags},
+          protocol_);
+      if (!terms) return terms.take_error();
+      permissions = terms.value().permissions();
+    }
+    return rights_in(account, user_, std::move(permissions), protocol_, *settings.sets);
+  }
   std::string_view user_name() const override { return name_; }
   const UserJwtFacts* jwt_facts() const override { return &facts_; }
 
  private:
+  bool gives_same_rights(const jwt::AccountClaims& was, const jwt::AccountClaims& now) const {
+    const jwt::UserTerms* const former = scope_of(was, facts_.issuer_key);
+    const jwt::UserTerms* const scope = scope_of(now, facts_.issuer_key);
+    return (former != nullptr && scope != nullptr ? *former == *scope : former == scope) &&
+           was.default_permissions == now.default_permissions &&
+           was.claims.name == now.claims.name && was.claims.tags == now.claims.tags &&
+           was.external.auth_users == now.external.auth_users;
+  }
+
   const jwt::ClaimAccounts& accounts_;
   const std::string account_, user_, name_;
   const UserJwtFacts facts_;
-  std::optional<Permissions> defaults_;  // of the account, if the user has them
-  std::optional<jwt::UserTerms> terms_;  // of all users of the signer
+  const std::optional<jwt::UserTerms> terms_;        // of all users of the signer
+  std::optional<Rights> own_rights_;                 // nothing: the user's JWT has no permissions
+  mutable jwt::ClaimAccounts::Account rights_from_;  // the JWT by which the client has its rights
   const int64_t issued_at_, ends_ns_;
-  const bool bearer_, has_defaults_, asked_;
+  const Protocol protocol_;
+  const bool bearer_, asked_;
 };
 
 }  // namespace
@@ -240,19 +314,14 @@ std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims u
   if (jwt::is_revoked(account->revocations, user.claims.subject, user.claims.issued_at))
     return "the user is revoked";
 
-  std::optional<Permissions> permissions = user.terms.permissions();
-  if (!permissions && account->default_permissions)
-    permissions = with_topic_rules(*account->default_permissions, request.way.protocol);
-  if (account->external.enabled()) {
-    if (!permissions) permissions.emplace();
-    Callout::keep_out(*permissions, !left_to_service(*account, user.claims.subject));
-  }
   grant.user = user.claims.subject;
   grant.identity = identity_of({}, user.claims.subject);
   grant.account = account->claims.subject;
-  if (permissions) grant.rights = broker_.permission_sets->get(*permissions);
-  grant.proof =
-      std::make_shared<JwtProof>(*claims_of(broker_), account, user, token, grant.expires_ns);
+  PermissionSets& sets = *broker_.permission_sets;
+  const Protocol protocol = request.way.protocol;
+  grant.rights = rights_in(*account, user.claims.subject, user.terms.permissions(), protocol, sets);
+  grant.proof = std::make_shared<JwtProof>(*claims_of(broker_), sets, account, user, token,
+                                           grant.expires_ns, protocol);
   grant.expires_ns = jwt::earlier_end(grant.expires_ns, jwt::end_ns(account->claims.expires));
   return {};
 }

@@ -25,7 +25,8 @@ bool NkeyAuthenticator::authenticate(const Settings& now,
   const Login login = now.login(request->way, {{}, {}, {}, request->connect.nkey});
   // An unknown key must not lead to no_auth_user. A listener that maps certificates has no such user.
   if (!login.known || login.user != request->connect.nkey) {
-    decision.deny();
+    const bool is_listed = now.users_of(request->way).find_key(request->connect.nkey) != nullptr;
+    decision.deny(std::string(is_listed ? login.refusal : "no user has this nkey"));
     return true;
   }
   LoginGrant grant = grant_of(login);

@@ -46,7 +46,7 @@ OperatorMode::OperatorMode(Broker& broker, std::unique_ptr<jwt::Resolver> resolv
     : broker_(broker),
       claims_(
           broker.options, std::move(resolver),
-          [this](const AccountOptions& account) { configure(account); },
+          [this](const std::string& name, const AccountOptions* now) { apply(name, now); },
           [&broker](const std::string& line) { broker.log.line(LogLevel::warning, line); }) {
   broker.operators = this;
   // on_accounts_changed() has posted its work to reactor 0 before.
@@ -63,16 +63,31 @@ OperatorMode::OperatorMode(Broker& broker, std::unique_ptr<jwt::Resolver> resolv
 
 OperatorMode::~OperatorMode() { broker_.operators = nullptr; }
 
-// On the resolver's thread.
-void OperatorMode::configure(AccountOptions account) {
-  add_default_domain(broker_.options, account);
-  if (account.name == broker_.settings()->system_account()) add_system_exports(account);
-  // A new account has no clients yet, so no login has to be checked again.
-  const bool known = broker_.accounts.options(account.name) != nullptr;
-  for (const std::string& line : broker_.accounts.configure({std::move(account)}))
-    broker_.log.line(LogLevel::warning, line);
-  if (broker_.owner != nullptr) broker_.owner->on_accounts_changed();
-  if (known) Logins::of(broker_).apply_account_change();
+// On the resolver's thread. `now` is null for an account that was deleted.
+void OperatorMode::apply(const std::string& name, const AccountOptions* now) {
+  Accounts& accounts = broker_.accounts;
+  const bool is_system = name == broker_.settings()->system_account();
+  // A new account has no clients yet, but the links of its importers announce their imports.
+  const bool has_clients = accounts.options(name) != nullptr || accounts.has_importers(name);
+  std::vector<Account*> removed;
+  std::vector<std::string> faults;
+  // The server's own services stay in the system account.
+  if (now == nullptr && !is_system) {
+    removed.push_back(&accounts.get(name));
+    faults = accounts.remove(removed);
+  } else {
+    AccountOptions account = now == nullptr ? AccountOptions{.name = name} : *now;
+    add_default_domain(broker_.options, account);
+    if (is_system) add_system_exports(account);
+    faults = accounts.configure({std::move(account)});
+  }
+  for (const std::string& line : faults) broker_.log.line(LogLevel::warning, line);
+  if (has_clients) Logins::of(broker_).apply_account_change();
+  if (broker_.owner == nullptr) return;
+  if (removed.empty())
+    broker_.owner->on_accounts_changed();
+  else
+    broker_.owner->on_accounts_removed(removed);
 }
 
 // An outbox has its stream before the first client comes. A resolver that is away holds up the start once, and not for long.

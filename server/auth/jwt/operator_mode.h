@@ -31,7 +31,7 @@ class OperatorMode final : public OperatorService {
   void await_jetstream_by(std::function<void(std::function<void()>)> wait) override;
 
  private:
-  void configure(AccountOptions account);
+  void apply(const std::string& name, const AccountOptions* now);
   void await_accounts_of_outboxes();
 
   Broker& broker_;

@@ -20,4 +20,9 @@ void RecentRefusals::add(const std::string& account, Error why, Clock::time_poin
   all_.insert_or_assign(account, Refusal{std::move(why), now + kLasts});
 }
 
+void RecentRefusals::forget(const std::string& account) {
+  const std::lock_guard lock(mutex_);
+  all_.erase(account);
+}
+
 }  // namespace pipit::jwt

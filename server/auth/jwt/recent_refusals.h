@@ -21,6 +21,7 @@ class RecentRefusals {
 
   std::optional<Error> find(const std::string& account, Clock::time_point now = Clock::now());
   void add(const std::string& account, Error why, Clock::time_point now = Clock::now());
+  void forget(const std::string& account);
 
  private:
   struct Refusal {

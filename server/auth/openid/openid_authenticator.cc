@@ -51,11 +51,37 @@ std::string signing_secret(const openid::OpenIdToken& token, const OpenIdProvide
   return {};
 }
 
-// Holds until the provider's settings change. Of its secrets only the one counts that has signed the token.
+bool has_claim_templates(const Permissions& permissions) {
+  bool found = false;
+  const ClientNames names;
+  (void)expand_templates(permissions, [&](std::string_view call, bool) {
+    found = found || !names.values(call);
+    return Result<std::vector<std::string>>(std::vector<std::string>{"x"});
+  });
+  return found;
+}
+
+// Only MQTT clients have an id.
+Result<Permissions> permissions_of_client(const Permissions& templates,
+                                          const OpenIdProvider& provider,
+                                          const openid::TokenClaims& claims, ClientNames names,
+                                          std::vector<std::string>& left_out) {
+  return openid::expand_permissions(
+      names.client_id.empty() ? templates : with_topic_rules(templates, Protocol::mqtt), claims,
+      left_out, names, provider.user);
+}
+
+// Holds until the provider's settings change. Of its secrets only the one counts that has signed the token. The claims are
+// not kept, so the default permissions of the account change in place only if they use none.
 class OpenIdProof : public LoginProof {
  public:
-  OpenIdProof(std::shared_ptr<const OpenIdAuthenticator::Terms> terms, int64_t expires_ns)
-      : terms_(std::move(terms)), expires_ns_(expires_ns) {}
+  OpenIdProof(std::shared_ptr<const OpenIdAuthenticator::Terms> terms, int64_t expires_ns,
+              ClientNames names)
+      : terms_(std::move(terms)), expires_ns_(expires_ns) {
+    if (terms_->provider.permissions == Permissions() && !has_claim_templates(terms_->permissions))
+      names_ = std::make_unique<const Names>(
+          Names{std::string(names.user), std::string(names.client_id)});
+  }
   State now(int64_t) const override {
     return {true, {}, proto::CloseReason::client_closed, expires_ns_};
   }
@@ -66,10 +92,30 @@ class OpenIdProof : public LoginProof {
              without_secrets(provider) == terms_->provider;
     };
     return std::ranges::any_of(now.options.authorization.openid, accepts) &&
-           permissions_for(terms_->provider, terms_->account, now) == terms_->permissions;
+           (templates_in(now) == terms_->permissions ||
+            (names_ != nullptr && !has_claim_templates(templates_in(now))));
+  }
+  bool has_new_rights(const Settings& before, const Settings& now) const override {
+    return names_ != nullptr && templates_in(before) != templates_in(now);
+  }
+  Result<Rights> rights(const Settings& now) const override {
+    if (names_ == nullptr) return Rights();
+    std::vector<std::string> left_out;
+    Result<Permissions> permissions = permissions_of_client(
+        templates_in(now), terms_->provider, {}, {names_->user, names_->client_id}, left_out);
+    if (!permissions) return permissions.take_error();
+    return now.sets->get(permissions.value());
   }
 
  private:
+  struct Names {
+    std::string user, client_id;
+  };
+  const Permissions& templates_in(const Settings& settings) const {
+    return permissions_for(terms_->provider, terms_->account, settings);
+  }
+
+  std::unique_ptr<const Names> names_;  // null: the rights do not change in place
   const std::shared_ptr<const OpenIdAuthenticator::Terms> terms_;
   const int64_t expires_ns_;
 };
@@ -78,8 +124,8 @@ class OpenIdProof : public LoginProof {
 class OpenIdProofWithData final : public OpenIdProof {
  public:
   OpenIdProofWithData(std::shared_ptr<const OpenIdAuthenticator::Terms> terms, int64_t expires_ns,
-                      std::string_view data)
-      : OpenIdProof(std::move(terms), expires_ns), data_(data) {}
+                      ClientNames names, std::string_view data)
+      : OpenIdProof(std::move(terms), expires_ns, names), data_(data) {}
   std::string_view presence_data() const override { return data_; }
 
  private:
@@ -265,11 +311,8 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
     return turned_away("there is no account " + proto::quoted(account.value()) + " for the token");
   std::vector<std::string> left_out;
   const Permissions& templates = permissions_for(provider, account.value(), now);
-  // Only MQTT clients have an id.
-  const Permissions rules =
-      login.client_id.empty() ? templates : with_topic_rules(templates, Protocol::mqtt);
-  auto permissions = openid::expand_permissions(rules, claims, left_out,
-                                                {user.value(), login.client_id}, provider.user);
+  auto permissions =
+      permissions_of_client(templates, provider, claims, {user.value(), login.client_id}, left_out);
   if (!permissions.ok()) return turned_away(permissions.take_error().text);
   const std::string data = openid::presence_data(claims, provider.presence_claims, left_out);
   for (const std::string& what : left_out)
@@ -284,9 +327,10 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   verdict.grant.expires_ns = openid::end_of_login_ns(claims, provider);
   const auto terms = shared({verdict.grant.account, without_secrets(provider), templates, secret});
   const int64_t expires_ns = verdict.grant.expires_ns;
-  verdict.grant.proof = data.empty()
-                            ? std::make_shared<const OpenIdProof>(terms, expires_ns)
-                            : std::make_shared<const OpenIdProofWithData>(terms, expires_ns, data);
+  const ClientNames names{verdict.grant.user, login.client_id};
+  verdict.grant.proof =
+      data.empty() ? std::make_shared<const OpenIdProof>(terms, expires_ns, names)
+                   : std::make_shared<const OpenIdProofWithData>(terms, expires_ns, names, data);
   return verdict;
 }
 

@@ -139,7 +139,7 @@ class PIPIT_API Server {
   // TLS session; everything else applies to them within one iteration of their event loop. For
   // clients in the process all new limits apply at once.
   Result<void> reload(Options options) noexcept;
-  // Does the same, and calls `done` on a reactor when the new options apply to every connection.
+  // Does the same, and calls `done` on a reactor when the new options apply to every connection and to JetStream.
   // `done` is not called after an error, or if the server stops first.
   Result<void> reload(Options options, Callback<void()> done) noexcept;
   // [any] For a program that could not read its new configuration: monitoring shows `why` until reload() succeeds.

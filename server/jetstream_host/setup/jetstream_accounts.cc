@@ -201,6 +201,16 @@ void change_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
   });
 }
 
+void end_jetstream_accounts(Broker& broker, js::JetStream& jetstream,
+                            const std::vector<Account*>& removed) {
+  jetstream.later([&broker, &jetstream, removed] {
+    for (const Account* const account : removed)
+      if (js::Manager* const manager = jetstream.find(account->name);
+          manager != nullptr && jetstream.disclaim(*manager))
+        end(broker, jetstream, *manager);
+  });
+}
+
 void await_jetstream_accounts(Broker& broker, const std::function<void()>& then) {
   if (broker.jetstream == nullptr) return then();
   after_account_changes(broker, *broker.jetstream,

@@ -1,6 +1,7 @@
 // Which accounts have JetStream, at the start and after each reload.
 #pragma once
 #include <functional>
+#include <vector>
 
 #include "jetstream/config/account_limits.h"
 #include "pipit/accounts.h"
@@ -8,6 +9,7 @@
 
 namespace pipit {
 
+struct Account;
 struct Broker;
 namespace js {
 class JetStream;
@@ -22,6 +24,9 @@ Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream);
 Result<void> open_configured_streams(Broker& broker, js::JetStream& jetstream);
 // [any thread] Those that have it now get it soon; others lose it, and their streams stay on the disk.
 void change_jetstream_accounts(Broker& broker, js::JetStream& jetstream);
+// [any thread] These lose it and their streams in memory, even if their names are defined again at once.
+void end_jetstream_accounts(Broker& broker, js::JetStream& jetstream,
+                            const std::vector<Account*>& removed);
 // [reactor 0] Calls `then` there when the accounts that change_jetstream_accounts() is just adding have their stored
 // streams, unless the server stops first.
 void await_jetstream_accounts(Broker& broker, const std::function<void()>& then);

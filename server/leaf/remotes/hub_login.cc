@@ -18,6 +18,7 @@ std::string say_hello(const Broker& broker, const Settings& settings, const Acco
   connect.jetstream = settings.tcp_info.jetstream;
   connect.account = account.name;
   connect.headers = connect.knows_senders = settings.tcp_info.headers;
+  connect.takes_new_rules = true;
   connect.deny_publish = remote.deny_imports;
   connect.isolate = remote.request_isolation;
   connect.is_hub = remote.hub;

@@ -81,6 +81,12 @@ void OutboundLeafLink::on_info(const proto::LeafInfo& info) {
     return log_in(std::exchange(connect_, {}));
   }
   if (!joined() && info.connect_info) join_hub(info);
+  if (!joined() || !info.has_new_rules) return;
+  const bool heard_answers = hears(events_.inbox + "1");
+  widen_rules(take_rules(info));
+  // An outbox that could get no answers begins with the next link.
+  if (!events_.inbox.empty() && heard_answers != hears(events_.inbox + "1"))
+    drop("the permissions at the hub have changed", proto::CloseReason::client_closed);
 }
 
 void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
@@ -88,11 +94,17 @@ void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
       first_info_.server_name.empty() ? first_info_.server_id : first_info_.server_name;
   was_accepted_ = true;
   events_.on_joined();
-  imports_ = info.import_rules;
-  exports_ = info.export_rules;
   int64_t max_payload = 0;
   for (const int64_t max : {first_info_.max_payload, info.max_payload, events_.max_payload})
     if (max > 0 && (max_payload == 0 || max < max_payload)) max_payload = max;
+  join({hub, first_info_.headers, max_payload, first_info_.knows_senders}, take_rules(info),
+       remote_.isolate || reactor_.settings().options.leafnodes.isolate);
+}
+
+LeafRules OutboundLeafLink::take_rules(const proto::LeafInfo& info) {
+  imports_ = info.import_rules;
+  exports_ = info.export_rules;
+  allow_forwarding({exports_.allow, exports_.deny});
   const bool shares_api = shares_api_with_hub(broker_.options, account().name);
   const auto rules_of = [&](const proto::LeafSubjects& of_hub,
                             const std::vector<std::string>& denied) {
@@ -104,12 +116,8 @@ void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
     if (!remote_.hub && !shares_api) keep_apis_apart(rules);
     return rules;
   };
-  join({hub, first_info_.headers, max_payload, first_info_.knows_senders},
-       LeafRules(rules_of(info.export_rules, remote_.deny_exports),
-                 rules_of(info.import_rules, remote_.deny_imports), false,
-                 hears(events_.inbox + "1") ? events_.inbox : "", remote_.outbox.subjects),
-       remote_.isolate || reactor_.settings().options.leafnodes.isolate);
-  allow_forwarding({info.export_rules.allow, info.export_rules.deny});
+  return {rules_of(exports_, remote_.deny_exports), rules_of(imports_, remote_.deny_imports), false,
+          hears(events_.inbox + "1") ? events_.inbox : "", remote_.outbox.subjects};
 }
 
 bool OutboundLeafLink::allows(const proto::LeafSubjects& rules, std::string_view subject) {

@@ -77,6 +77,8 @@ class OutboundLeafLink final : public LeafLink {
   void begin(std::string_view connect);
   void log_in(std::string_view connect);
   void join_hub(const proto::LeafInfo& info);
+  // Notes the rules of the hub, and returns them together with those of the remote.
+  LeafRules take_rules(const proto::LeafInfo& info);
 
   const LeafRemote remote_;
   const bool by_websocket_;

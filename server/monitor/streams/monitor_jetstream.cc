@@ -194,7 +194,9 @@ bool JetStreamReports::has(std::string_view account, std::string_view stream,
 }
 
 std::string JetStreamReports::refusal(std::string_view endpoint, bool in_system_account) const {
-  if (!js::Api::answers(endpoint)) return {};
+  // Pipit has no such purge. Silence would be taken for missing rights.
+  const bool is_purge = in_system_account && endpoint.starts_with("ACCOUNT.PURGE.");
+  if (!is_purge && !js::Api::answers(endpoint)) return {};
   // There it is told apart from what a server says of itself.
   const bool known = !in_system_account || endpoint == "INFO";
   return js::Api::refuse(known ? endpoint : "?", js::api_error(js::JsErr::not_enabled_for_account));

@@ -1,6 +1,7 @@
 #include "server/monitor/system/account_service.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "server/broker/reactor.h"
 #include "server/monitor/system/server_subscriber.h"
@@ -12,6 +13,13 @@ void AccountService::listen(std::string_view subject) {
   subscriber_->listen(account_, subject);
   heard_.push_back(subject);
   ++subscriptions_;
+}
+
+void AccountService::stop_listening() {
+  if (subscriber_ == nullptr) return;
+  for (const std::string_view subject : std::exchange(heard_, {}))
+    subscriber_->stop_listening(account_, subject);
+  subscriptions_ = 0;
 }
 
 void AccountService::publish_in(Account& account, std::string_view subject,

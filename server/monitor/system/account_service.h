@@ -30,6 +30,8 @@ class AccountService {
   const Account& account() const { return account_; }
   // The subscriber hears what is published to `subject`, a static text, from now on. Once is enough.
   void listen(std::string_view subject);
+  // Undoes all calls of listen().
+  void stop_listening();
   // Nothing, once the reactor closes. Not inside a delivery.
   void publish(std::string_view subject, std::string_view payload) {
     publish_in(account_, subject, payload);

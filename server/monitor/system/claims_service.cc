@@ -75,9 +75,14 @@ bool ClaimsService::receive(const js::HostMessage& message) {
                             body = std::string(message.payload)] {
     requests_.answer(subject, body, storage, [this, &reply](jwt::ClaimsRequests::Reply answer) {
       if (reply.empty()) return;
-      Logins::of(broker_).answers->post(
-          broker_.reactors[0]->mailbox(),
-          [this, reply, answer = std::move(answer)] { publish(reply, answer); });
+      const bool awaits = answer.confirms_change;
+      std::function<void()> send = [this, reply, answer = std::move(answer)] {
+        publish(reply, answer);
+      };
+      if (awaits)
+        broker_.owner->await_accounts(send);
+      else
+        Logins::of(broker_).answers->post(broker_.reactors[0]->mailbox(), std::move(send));
     });
   });
   return true;

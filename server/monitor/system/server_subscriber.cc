@@ -35,6 +35,10 @@ void ServerSubscriber::listen(Account& account, std::string_view subject) {
   account.interest.insert(subject, {}, {slot_, account.index, heard_since_, reactor_.index()});
 }
 
+void ServerSubscriber::stop_listening(Account& account, std::string_view subject) {
+  account.interest.remove(subject, {}, {slot_, account.index, heard_since_, reactor_.index()});
+}
+
 Delivered ServerSubscriber::deliver(const router::SubRef& ref, const proto::Message& message,
                                     const net::SlabRef&, uint64_t origin_cid) {
   if (closing_ || ref.generation != heard_since_ || proto::is_barred_from_api(message))

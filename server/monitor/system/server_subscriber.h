@@ -25,6 +25,7 @@ class ServerSubscriber final : public InternalEndpoint {
 
   // Messages for `subject` in `account` are offered to `take` from now on. Once is enough.
   void listen(Account& account, std::string_view subject);
+  void stop_listening(Account& account, std::string_view subject);
 
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message, const net::SlabRef&,

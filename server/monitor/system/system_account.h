@@ -2,6 +2,7 @@
 // tells the system account what happens. One for a server, on reactor 0.
 #pragma once
 #include <string_view>
+#include <vector>
 
 #include "server/broker/server_stamp.h"
 #include "server/monitor/system/client_events.h"
@@ -17,6 +18,7 @@ class SystemAccount {
 
   // At first before the reactors run, then after each reload.
   void take_settings();
+  void drop_accounts(const std::vector<Account*>& removed) { services_.close_doors(removed); }
   // The server goes: "LAMEDUCK" or "SHUTDOWN".
   void tell_end(std::string_view what) { events_.tell_end(what); }
 

@@ -104,17 +104,24 @@ void SystemServices::open_doors() {
   const std::set<std::string> with_jetstream =
       accounts_with_jetstream(settings->options, broker_.accounts);
   for (const Account* const account : broker_.accounts.all()) {
+    if (account->is_removed() && account != &system) continue;
     if (by_account_.size() <= account->index) by_account_.resize(account->index + 1);
     std::unique_ptr<AccountService>& responder = by_account_[account->index];
-    if (responder == nullptr) {
+    if (responder == nullptr)
       responder = std::make_unique<AccountService>(*broker_.reactors[0], subscriber_,
                                                    broker_.accounts.get(account->name));
-      responder->listen("$SYS.REQ.>");
-    }
+    responder->listen("$SYS.REQ.>");
     if (settings->options.jetstream.enabled && !with_jetstream.contains(account->name))
       responder->listen("$JS.API.>");
   }
   system_ = by_account_[system.index].get();
+}
+
+// The services stay, because requests that are being answered point to them.
+void SystemServices::close_doors(const std::vector<Account*>& removed) {
+  for (const Account* const account : removed)
+    if (account->index < by_account_.size() && by_account_[account->index] != nullptr)
+      by_account_[account->index]->stop_listening();
 }
 
 // $SYS.REQ.SERVER.PING[.X], $SYS.REQ.SERVER.<id>.X, $SYS.REQ.ACCOUNT.<account>.X, $SYS.REQ.USER.INFO.

@@ -40,6 +40,8 @@ class SystemServices {
 
   // At first, before the reactors run; then whenever a reload may have brought accounts.
   void open_doors();
+  // Ends the subscriptions in these accounts, until open_doors() finds them defined again.
+  void close_doors(const std::vector<Account*>& removed);
   // That of the system account.
   AccountService& system() { return *system_; }
 

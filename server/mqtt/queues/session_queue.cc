@@ -285,7 +285,9 @@ void SessionQueue::release_unsent(uint64_t seq) {
   const InflightMessage flight{seq, SendWindow::packet_id_of(seq), 2, true};
   device_.window().add(flight);
   open_->begin_write();
-  device_.endpoint().reactor().mailbox().post([open = open_, flight] {  // outside of the delivery
+  // Outside of the delivery, and perhaps after the device's end.
+  const auto owner = device_.mqtt_account().shared_from_this();
+  device_.endpoint().reactor().mailbox().post([open = open_, flight, owner] {
     open->release(flight);
     open->end_write();
   });

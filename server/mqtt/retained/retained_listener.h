@@ -1,11 +1,12 @@
 // RetainedListener: waits for the first retained message that a NATS client sets in an account that no MQTT client has used.
 // It keeps the message and loads the account, whose SessionCopier takes the later ones.
 //
-// One for the server, on the first reactor, which owns it. It knows the accounts of the start and of each reload.
+// One for the server, on the first reactor, which owns it.
 #pragma once
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "server/broker/internal_endpoint.h"
 
@@ -16,13 +17,15 @@ class Service;
 class RetainedListener final : public InternalEndpoint {
  public:
   // `service` outlives the reactor.
-  static void open(Reactor& reactor, Service& service);
+  static Origin open(Reactor& reactor, Service& service);
   RetainedListener(Reactor& reactor, uint32_t slot, uint64_t cid, Service& service);
+  // Forgets the accounts of `removed`, and listens in all that are new.
+  void follow_accounts(const std::vector<Account*>& removed);
 
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
-  void on_settings(const Settings&) override { listen_to_accounts(); }
+  void on_settings(const Settings&) override { follow_accounts({}); }
 
  private:
   struct Listening {
@@ -31,7 +34,6 @@ class RetainedListener final : public InternalEndpoint {
   };
 
   void on_close() override;
-  void listen_to_accounts();
   router::SubRef ref_of(const Account& account) const;
 
   Service& service_;

@@ -472,7 +472,7 @@ void create_stream(JsApiClient& api, std::string_view name, uint64_t first_seq,
 }
 
 void load_realm(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done) {
-  const auto load = [&realm, &reactor, done = std::move(done)] {
+  const auto load = [&realm, owner = realm.shared_from_this(), &reactor, done = std::move(done)] {
     if (!has_streams(reactor.broker(), realm.account().name)) return done(Loaded::in_memory);
     std::make_shared<Loader>(realm, reactor, done)->create(0);
   };

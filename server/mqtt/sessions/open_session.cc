@@ -268,7 +268,7 @@ void OpenSession::run_drop() {
 
 void OpenSession::end_write() {
   if (--writes_ > 0 || !has_ended_) return;
-  reactor_.mailbox().post([self = shared_from_this()] {
+  reactor_.mailbox().post([self = shared_from_this(), owner = realm_.shared_from_this()] {
     if (self->drop_waits_) return self->run_drop();
     self->give_back();
   });

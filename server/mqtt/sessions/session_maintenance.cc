@@ -36,10 +36,20 @@ void SessionMaintenance::begin(Reactor& reactor) {
   api_ = &realm_.open_api(reactor, [this] { api_ = nullptr; });
   api_->each_second([this] { tend(); });
   const std::lock_guard lock(mutex_);
-  collector_ = &SessionCopier::open(reactor, realm_, seats_, [this] {
-    const std::lock_guard closing(mutex_);
-    collector_ = nullptr;
-  });
+  collector_ =
+      &SessionCopier::open(reactor, realm_, seats_, [this, owner = realm_.shared_from_this()] {
+        const std::lock_guard closing(mutex_);
+        collector_ = nullptr;
+      });
+}
+
+void SessionMaintenance::end() {
+  if (api_ != nullptr) api_->close(proto::CloseReason::client_closed);
+  for (const std::string& what : failures_) broker_.incidents.set_failure(what, {});
+  std::unique_lock lock(mutex_);
+  SessionCopier* const copier = collector_;
+  lock.unlock();
+  if (copier != nullptr) copier->withdraw();
 }
 
 void SessionMaintenance::collect(std::string_view client_id, const QueueFilters& before,
@@ -91,7 +101,7 @@ void SessionMaintenance::finish_remake(std::string_view stream, const std::strin
   is_remaking_ = false;
   const std::string which =
       "MQTT: the stream " + std::string(stream) + " of account " + account_.name;
-  broker_.incidents.set_failure(which + " is gone", error);
+  broker_.incidents.set_failure(*failures_.insert(which + " is gone").first, error);
   if (!std::exchange(remake_failed_, !error.empty()) && remake_failed_)
     broker_.log.line(LogLevel::error,
                      which + " is gone, and cannot be made anew for now: " + error);
@@ -184,7 +194,7 @@ void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
     return;
   looks_ = true;
   manager->survey_consumers([this, manager, stream, full, began_ns = reactor_->now_ns(),
-                             home = reactor_,
+                             home = reactor_, owner = realm_.shared_from_this(),
                              most = full ? 0 : static_cast<uint64_t>(options.max_queued_messages),
                              stuck_at = reactor_->now() - options.ack_wait_ns](
                                 const js::Manager::ConsumerSurvey& survey) {
@@ -205,7 +215,8 @@ void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
       const std::vector<uint64_t> sizes = estimate_bytes(*stream, states);
       for (size_t i = 0; i < queues.size(); ++i) queues[i].bytes = sizes[i];
     }
-    home->mailbox().post([this, queues, full, began_ns] { shorten_all(queues, full, began_ns); });
+    home->mailbox().post(
+        [this, owner, queues, full, began_ns] { shorten_all(queues, full, began_ns); });
   });
 #endif
 }
@@ -324,30 +335,32 @@ void SessionMaintenance::tell_figures() {
   figures_ns_ = reactor_->now_ns() + kFiguresEveryNs;
   SnapshotRequest request;
   request.sums = true;
-  collect_snapshots(broker_, request, [this](const std::vector<ReactorSnapshot>& reactors) {
-    if (api_ == nullptr) return;
-    Traffic traffic;
-    uint64_t subscriptions = 0;
-    for (const ReactorSnapshot& each : reactors) {
-      if (account_.index < each.traffic_of_accounts.size())
-        traffic += each.traffic_of_accounts[account_.index];
-      subscriptions += each.open_subscriptions;
-    }
-    const Sessions::Counts sessions = realm_.sessions().counts();
-    const int64_t up_s = (reactor_->now() - broker_.started) / kNsPerSecond;
-    tell("version", std::string("pipit version ") + PIPIT_VERSION);
-    tell("uptime", std::to_string(up_s) + " seconds");
-    tell("clients/connected", std::to_string(sessions.connected));
-    tell("clients/disconnected", std::to_string(sessions.absent));
-    tell("clients/total", std::to_string(sessions.connected + sessions.absent));
-    tell("messages/received", std::to_string(traffic.in_msgs));
-    tell("messages/sent", std::to_string(traffic.out_msgs));
-    tell("bytes/received", std::to_string(traffic.in_bytes));
-    tell("bytes/sent", std::to_string(traffic.out_bytes));
-    tell("publish/messages/dropped", std::to_string(dropped()));
-    tell("retained messages/count", std::to_string(realm_.retained().size()));
-    tell("subscriptions/count", std::to_string(subscriptions));
-  });
+  collect_snapshots(
+      broker_, request,
+      [this, owner = realm_.shared_from_this()](const std::vector<ReactorSnapshot>& reactors) {
+        if (api_ == nullptr) return;
+        Traffic traffic;
+        uint64_t subscriptions = 0;
+        for (const ReactorSnapshot& each : reactors) {
+          if (account_.index < each.traffic_of_accounts.size())
+            traffic += each.traffic_of_accounts[account_.index];
+          subscriptions += each.open_subscriptions;
+        }
+        const Sessions::Counts sessions = realm_.sessions().counts();
+        const int64_t up_s = (reactor_->now() - broker_.started) / kNsPerSecond;
+        tell("version", std::string("pipit version ") + PIPIT_VERSION);
+        tell("uptime", std::to_string(up_s) + " seconds");
+        tell("clients/connected", std::to_string(sessions.connected));
+        tell("clients/disconnected", std::to_string(sessions.absent));
+        tell("clients/total", std::to_string(sessions.connected + sessions.absent));
+        tell("messages/received", std::to_string(traffic.in_msgs));
+        tell("messages/sent", std::to_string(traffic.out_msgs));
+        tell("bytes/received", std::to_string(traffic.in_bytes));
+        tell("bytes/sent", std::to_string(traffic.out_bytes));
+        tell("publish/messages/dropped", std::to_string(dropped()));
+        tell("retained messages/count", std::to_string(realm_.retained().size()));
+        tell("subscriptions/count", std::to_string(subscriptions));
+      });
 }
 
 // As retained messages, in memory only. Those who have subscribed hear of changes.

@@ -29,6 +29,8 @@ class SessionMaintenance {
 
   // [the first reactor] Once.
   void begin(Reactor& reactor);
+  // [the first reactor] The account was removed: closes its endpoints, and ends their interest.
+  void end();
   // [any thread, after begin()] As SessionCopier::change().
   void collect(std::string_view client_id, const QueueFilters& before, const QueueFilters& now,
                const Origin* device);
@@ -92,6 +94,7 @@ class SessionMaintenance {
   bool has_long_queues_ = false;            // at the latest look
   std::pair<uint64_t, int64_t> looked_at_;  // the last sequence and max_queued_messages then
   int64_t clock_offset_ns_ = 0;             // by which the stored wills are dated
+  std::set<std::string> failures_;          // as Incidents may know them
   bool had_surplus_ = false;
   bool is_remaking_ = false, remake_failed_ = false;
   bool awaits_saves_ = false;  // a stream was recreated, and some sessions may be outdated

@@ -20,7 +20,11 @@ bool WillMessage::is_allowed(Reactor& reactor, const Account& account, std::stri
       bans != nullptr &&
       !bans->login_refusal(account.name, identity.empty() ? user : identity, {}).empty())
     return false;
-  if (proof != nullptr) return proof->now(net::Loop::unix_ns()).holds && proof->holds_with(now);
+  if (proof != nullptr) {
+    if (!proof->now(net::Loop::unix_ns()).holds || !proof->holds_with(now)) return false;
+    const Result<LoginProof::Rights> rights = proof->rights(now);
+    return rights && (rights.value() == nullptr || rights.value()->may_publish(to));
+  }
   if (user.empty() || now.users.empty()) return true;
   const User* const author = now.users.find_login(user);
   if (author == nullptr || &reactor.broker().accounts.get(author->account) != &account)

@@ -129,6 +129,25 @@ void RoomTable::settle(Room& room) {
   map.erase(map.find(room.subject));
 }
 
+void RoomTable::drop(const Account& account) {
+  const std::lock_guard lock(mutex_);
+  const auto found = scopes_.find(account.index);
+  if (found == scopes_.end()) return;
+  Scope& scope = found->second;
+  for (auto at = scope.rooms.begin(); at != scope.rooms.end();) {
+    Room& room = at->second;
+    if (room.seats > 0) {
+      ++at;
+      continue;
+    }
+    users_ -= room.counted_users;
+    charge_.remove(room.counted_bytes);
+    due_.cancel(room);
+    at = scope.rooms.erase(at);
+  }
+  if (scope.rooms.empty() && scope.patterns.empty() && !scope.wake) scopes_.erase(found);
+}
+
 int64_t RoomTable::next_due_ns() const {
   const std::lock_guard lock(mutex_);
   return due_.next_deadline_ns();

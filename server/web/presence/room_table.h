@@ -62,6 +62,9 @@ class RoomTable {
   void restart(const Seat& seat);
   void unwatch(const Seat& seat);
 
+  // The account was removed: forgets its rooms without subscriptions, with the users whose grace still lasts.
+  void drop(const Account& account);
+
   // net::TimerHeap::kNever: nothing is left to report.
   int64_t next_due_ns() const;
   // Sends what is due. `caller` is the reactor of this thread.
