@@ -19,7 +19,8 @@ struct TlsSession::Impl {
   std::string fault;
 };
 
-Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions&, const PlaceOf&) {
+Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions&, const PlaceOf&,
+                                                           bool) {
   return Error{Errc::not_built, 0, "TlsContext::load", not_built("tls")};
 }
 Result<std::shared_ptr<const TlsContext>> TlsContext::load_client(const std::string&,

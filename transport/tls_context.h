@@ -27,9 +27,11 @@ class TlsContext {
   // What an error about a file begins with; `file` is the field of the options that names it.
   using PlaceOf = std::function<std::string(const std::string& file)>;
   // Reads the files that `options` names. Errc::not_built: this build has no TLS, or its library
-  // lacks what is asked for; else `text` says which file or field is wrong.
+  // lacks what is asked for; else `text` says which file or field is wrong. `for_devices`: the default
+  // cipher suites end with those of ECDHE and AES-CBC, which are all that some modems have.
   static Result<std::shared_ptr<const TlsContext>> load(const TlsOptions& options,
-                                                        const PlaceOf& place_of = {});
+                                                        const PlaceOf& place_of = {},
+                                                        bool for_devices = false);
   struct ClientOptions {
     // Certificates for the server, min_version, cipher_suites and curve_preferences, of which empty ones leave the
     // choice to the library, and pinned_certs, which are of the server. The rest has no meaning. OpenSSL sends the first

@@ -11,6 +11,7 @@
 #include "transport/platform/file.h"
 #include "transport/platform/random.h"
 #include "transport/platform/system_data.h"
+#include "transport/tls_issuers.h"
 #include "transport/tls_mbedtls.h"
 #include "transport/tls_names.h"
 
@@ -123,9 +124,55 @@ Result<std::unique_ptr<mbed::Pair>> load_pair(const TlsCertificate& files,
   return pair;
 }
 
-Result<void> set_suites(const TlsOptions& options, TlsContext::Impl& impl) {
+std::string_view der_of(const mbedtls_x509_crt& certificate) {
+  return {reinterpret_cast<const char*>(certificate.raw.p), certificate.raw.len};
+}
+
+// Skips a certificate that the library cannot read.
+void append_der(mbedtls_x509_crt* list, std::string_view der) {
+  (void)mbedtls_x509_crt_parse_der(list, reinterpret_cast<const unsigned char*>(der.data()),
+                                   der.size());
+}
+
+// Returns what is wrong with the file.
+std::string complete_chain(mbedtls_x509_crt* chain, const std::string& chain_file) {
+  if (chain_file.empty() || chain->next != nullptr) return {};
+  return parse_file(chain_file, [chain](const unsigned char* bytes, size_t size) {
+    for (const std::string& issuer :
+         issuers_of(der_of(*chain), certificates_in({reinterpret_cast<const char*>(bytes), size})))
+      append_der(chain, issuer);
+    return 0;
+  });
+}
+
+// The library trusts each certificate of its list. So an intermediate one stays only if a root of the list verifies it now.
+void keep_rooted(mbedtls_x509_crt* authorities) {
+  std::vector<std::string> all;
+  for (const mbedtls_x509_crt* each = authorities; each != nullptr; each = each->next)
+    all.emplace_back(der_of(*each));
+  mbedtls_x509_crt_free(authorities);
+  mbedtls_x509_crt_init(authorities);
+  mbed::Certificate roots;
+  for (const std::string& der : all)
+    if (is_root(der)) append_der(roots.get(), der);
+  for (const std::string& der : all) {
+    mbed::Certificate chain;
+    append_der(chain.get(), der);
+    for (const std::string& issuer : issuers_of(der, all)) append_der(chain.get(), issuer);
+    uint32_t faults = 0;
+    if (is_root(der) || mbedtls_x509_crt_verify(chain.get(), roots.get(), nullptr, nullptr, &faults,
+                                                nullptr, nullptr) == 0)
+      append_der(authorities, der);
+  }
+}
+
+Result<void> set_suites(const TlsOptions& options, TlsContext::Impl& impl,
+                        bool for_devices = false) {
   std::vector<std::string_view> names(options.cipher_suites.begin(), options.cipher_suites.end());
   if (names.empty()) names.assign(kSuites.begin(), kSuites.end());
+  if (options.cipher_suites.empty() && for_devices)
+    for (const std::string_view name : kDeviceSuites)
+      if (suite_id(name) != 0) names.push_back(name);
   // The suites of TLS 1.3 are no matter of choice, as in Go.
   if (mbed::kTls13) names.insert(names.begin(), kSuites13.begin(), kSuites13.end());
   for (const std::string_view name : names) {
@@ -276,7 +323,8 @@ TlsContext::TlsContext(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 TlsContext::~TlsContext() = default;
 
 Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions& options,
-                                                           const PlaceOf& place_of) {
+                                                           const PlaceOf& place_of,
+                                                           bool for_devices) {
   if (!mbed::prepare_library()) return wrong(library_name() + " cannot be initialised");
   auto impl = std::make_unique<Impl>();
   mbedtls_ssl_config* config = impl->config.get();
@@ -295,6 +343,10 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions& opt
     if (!pair.ok()) return pair.take_error();
     impl->pairs.push_back(std::move(pair).value());
     mbed::Pair& own = *impl->pairs.back();
+    if (const std::string fault = complete_chain(own.chain.get(), options.chain_file);
+        !fault.empty())
+      return wrong_file(place_of, options.chain_file,
+                        "TLS chain_file " + options.chain_file + ": " + fault);
     if (mbedtls_ssl_conf_own_cert(config, own.chain.get(), own.key.get()) != 0)
       return wrong("no memory for TLS");
   }
@@ -303,6 +355,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions& opt
   if (!options.ca_file.empty())
     if (const std::string fault = load_authorities(*impl, options.ca_file); !fault.empty())
       return wrong_file(place_of, options.ca_file, "TLS ca_file " + options.ca_file + ": " + fault);
+  if (options.verify_to_root && !options.ca_file.empty()) keep_rooted(impl->authorities.get());
   if (options.verify || options.verify_optional) {
     if (options.ca_file.empty()) return wrong("TLS 'verify' needs a 'ca_file'");
     mbedtls_ssl_conf_ca_chain(config, impl->authorities.get(), nullptr);
@@ -315,7 +368,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions& opt
   mbedtls_ssl_conf_authmode(config, !impl->verify           ? MBEDTLS_SSL_VERIFY_NONE
                                     : impl->verify_optional ? MBEDTLS_SSL_VERIFY_OPTIONAL
                                                             : MBEDTLS_SSL_VERIFY_REQUIRED);
-  PIPIT_TRY(set_suites(options, *impl));
+  PIPIT_TRY(set_suites(options, *impl, for_devices));
   PIPIT_TRY(set_groups(options, *impl));
   auto pins = pins_of(options.pinned_certs);
   if (!pins.ok()) return pins.take_error();

@@ -15,6 +15,11 @@ namespace pipit::net {
 inline constexpr std::array<std::string_view, 3> kHybridCurves = {
     "X25519MLKEM768", "SecP256r1MLKEM768", "SecP384r1MLKEM1024"};
 
+// Those with CBC that Go accepts by default.
+inline constexpr std::array<std::string_view, 4> kDeviceSuites = {
+    "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA", "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA",
+    "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA", "TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA"};
+
 // The shortest RSA key of a client's certificate, as in Go.
 inline constexpr int kMinClientRsaBits = 1024;
 

@@ -5,6 +5,7 @@
 
 #include "transport/platform/clock.h"
 #include "transport/platform/file.h"
+#include "transport/tls_issuers.h"
 #include "transport/tls_names.h"
 #include "transport/tls_openssl.h"
 #include "transport/tls_openssl_tickets.h"
@@ -29,7 +30,7 @@ constexpr std::array<Names, 6> kSuites = {{
     {"TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "ECDHE-ECDSA-AES256-GCM-SHA384"},
     {"TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384", "ECDHE-RSA-AES256-GCM-SHA384"},
 }};
-// Suites that are used only if the configuration lists them: older and slower ones.
+// Older names, and older and slower suites.
 constexpr std::array<Names, 6> kMoreSuites = {{
     {"TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305", "ECDHE-ECDSA-CHACHA20-POLY1305"},
     {"TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305", "ECDHE-RSA-CHACHA20-POLY1305"},
@@ -159,11 +160,28 @@ std::string curve_of(const EVP_PKEY* key) {
   return name;
 }
 
-Result<ossl::Pair> load_pair(const TlsCertificate& files, const TlsContext::PlaceOf& place_of) {
+// Appends the issuers of the certificate in `own`.
+Result<void> complete_chain(const Place& own, const Place& chain,
+                            std::vector<ossl::Ptr<X509>>& certificates) {
+  auto first = contents(own), others = contents(chain);
+  if (!first.ok()) return first.take_error();
+  if (!others.ok()) return others.take_error();
+  for (const std::string& der :
+       issuers_of(certificates_in(first.value()).front(), certificates_in(others.value())))
+    if (ossl::Ptr<X509> issuer = parse_certificate(der)) certificates.push_back(std::move(issuer));
+  return {};
+}
+
+Result<ossl::Pair> load_pair(const TlsCertificate& files, const TlsContext::PlaceOf& place_of,
+                             const std::string& chain_file = {}) {
   if (files.cert_file.empty()) return wrong("missing 'cert_file' in TLS configuration");
   if (files.key_file.empty()) return wrong("missing 'key_file' in TLS configuration");
-  auto certificates = load_certificates({place_of, files.cert_file, "TLS certificate"}, true);
+  const Place of_certificate{place_of, files.cert_file, "TLS certificate"};
+  auto certificates = load_certificates(of_certificate, true);
   if (!certificates.ok()) return certificates.take_error();
+  if (!chain_file.empty() && certificates.value().size() == 1)
+    PIPIT_TRY(complete_chain(of_certificate, {place_of, chain_file, "TLS chain_file"},
+                             certificates.value()));
   const Place of_key{place_of, files.key_file, "TLS key"};
   auto key = load_key(of_key);
   if (!key.ok()) return key.take_error();
@@ -290,7 +308,7 @@ std::string_view curve_of(std::string_view name) {
   return hybrid == kHybridCurves.end() ? std::string_view() : *hybrid;
 }
 
-Result<void> set_suites(const TlsOptions& options, SSL_CTX* context) {
+Result<void> set_suites(const TlsOptions& options, SSL_CTX* context, bool for_devices = false) {
   std::string before13, since13;
   const auto add = [](std::string& list, std::string_view name) {
     list.append(list.empty() ? "" : ":").append(name);
@@ -301,6 +319,8 @@ Result<void> set_suites(const TlsOptions& options, SSL_CTX* context) {
   }
   if (options.cipher_suites.empty())
     for (const Names& names : kSuites) add(before13, names.theirs);
+  if (options.cipher_suites.empty() && for_devices)
+    for (const std::string_view name : kDeviceSuites) add(before13, suite_of(name));
   // These are no matter of choice, as in Go.
   for (const std::string_view name : kSuites13) add(since13, name);
   bool set = lib.SSL_CTX_set_ciphersuites(context, since13.c_str()) == 1;
@@ -344,7 +364,7 @@ Result<void> set_authorities(const TlsOptions& options, const TlsContext::PlaceO
   X509_VERIFY_PARAM* const judging = lib.SSL_CTX_get0_param(context);
   lib.X509_VERIFY_PARAM_set_auth_level(judging, 1);  // no SHA-1, no RSA below 1024 bits
   // Whoever is listed is trusted, also one between others.
-  lib.X509_VERIFY_PARAM_set_flags(judging, X509_V_FLAG_PARTIAL_CHAIN);
+  if (!options.verify_to_root) lib.X509_VERIFY_PARAM_set_flags(judging, X509_V_FLAG_PARTIAL_CHAIN);
   lib.SSL_CTX_set_verify(context,
                          SSL_VERIFY_PEER | (options.verify ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
                          &judge_certificate);
@@ -416,7 +436,8 @@ TlsContext::TlsContext(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 TlsContext::~TlsContext() = default;
 
 Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions& options,
-                                                           const PlaceOf& place_of) {
+                                                           const PlaceOf& place_of,
+                                                           bool for_devices) {
   if (const std::string& fault = ossl::load_library(); !fault.empty()) return wrong(fault);
   auto impl = std::make_unique<Impl>();
   impl->context.reset(lib.SSL_CTX_new(lib.TLS_server_method()));
@@ -428,7 +449,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions& opt
 
   if (!options.enabled()) return wrong("missing 'cert_file' in TLS configuration");
   for (const TlsCertificate& files : options.certificates) {
-    auto pair = load_pair(files, place_of);
+    auto pair = load_pair(files, place_of, options.chain_file);
     if (!pair.ok()) return pair.take_error();
     impl->pairs.push_back(std::move(pair).value());
   }
@@ -439,7 +460,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions& opt
     return wrong("TLS certificate " + options.certificates.front().cert_file + ": " +
                  ossl::take_fault());
   PIPIT_TRY(set_authorities(options, place_of, context));
-  PIPIT_TRY(set_suites(options, context));
+  PIPIT_TRY(set_suites(options, context, for_devices));
   PIPIT_TRY(set_curves(options, options.verify || options.verify_optional, context));
   auto pins = pins_of(options.pinned_certs);
   if (!pins.ok()) return pins.take_error();

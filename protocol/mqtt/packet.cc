@@ -24,13 +24,13 @@ bool has_valid_flags(Packet type, uint8_t flags) {
 
 }  // namespace
 
-Framing read_frame(std::string_view bytes, Frame& out) {
+Framing read_frame(std::string_view bytes, Frame& out, Version version) {
   if (bytes.empty()) return Framing::need_more;
   const auto first = static_cast<uint8_t>(bytes[0]);
   if (first >> 4 == 0) return Framing::malformed;
   out.type = static_cast<Packet>(first >> 4);
   out.flags = first & 0x0f;
-  if (!has_valid_flags(out.type, out.flags)) return Framing::malformed;
+  if (version != Version::v31 && !has_valid_flags(out.type, out.flags)) return Framing::malformed;
   out.body_size = 0;
   for (size_t i = 0; i < kLengthBytes; ++i) {
     if (i + 1 >= bytes.size()) return Framing::need_more;

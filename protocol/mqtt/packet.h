@@ -75,8 +75,8 @@ struct Frame {
 enum class Framing : uint8_t { need_more, known, malformed };
 
 // Reads the fixed header at the front of `bytes`. The body may not have arrived yet. Malformed: a length of more than
-// four bytes, a type that does not exist, or flags that the type does not have.
-Framing read_frame(std::string_view bytes, Frame& out);
+// four bytes, a type that does not exist, or flags that the type does not have. Version 3.1 reserves no flags.
+Framing read_frame(std::string_view bytes, Frame& out, Version version = Version::v311);
 
 // Takes the fields of a packet one after another. After a fault every field is zero or empty.
 class Fields {

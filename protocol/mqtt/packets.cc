@@ -11,6 +11,7 @@ constexpr uint8_t kMaxQos = 2;
 // Bits of a CONNECT.
 constexpr uint8_t kReserved = 0x01, kCleanStart = 0x02, kHasWill = 0x04, kWillRetain = 0x20,
                   kHasPassword = 0x40, kHasUser = 0x80;
+constexpr uint8_t kWillBits = 0x38;  // its QoS and RETAIN
 
 Reason read_will(Fields& in, uint8_t flags, Version version, Will& out) {
   out.qos = flags >> 3 & 3;
@@ -65,10 +66,9 @@ Reason read_connect(std::string_view body, ConnectPacket& out) {
   out.has_will = (flags & kHasWill) != 0;
   out.has_user = (flags & kHasUser) != 0;
   out.has_password = (flags & kHasPassword) != 0;
-  if ((flags & kReserved) != 0) return Reason::malformed_packet;
-  // Without a will its bits are zero. Before version 5, a password needs a user name.
-  if (!out.has_will && (flags & 0x38) != 0) return Reason::malformed_packet;
-  if (out.has_password && !out.has_user && out.version != Version::v5)
+  // Version 3.1 ignores the bits that it does not use. Later ones want them to be zero.
+  const bool is_v31 = out.version == Version::v31;
+  if (!is_v31 && (flags & (out.has_will ? kReserved : kReserved | kWillBits)) != 0)
     return Reason::malformed_packet;
   out.keep_alive = in.two_bytes();
   if (out.version == Version::v5)
@@ -80,8 +80,13 @@ Reason read_connect(std::string_view body, ConnectPacket& out) {
   if (out.has_will)
     if (const Reason why = read_will(in, flags, out.version, out.will); why != Reason::success)
       return why;
+  // In version 3.1 the length of the packet takes precedence over these two flags.
+  if (is_v31 && in.at_end()) out.has_user = false;
   if (out.has_user) out.user = in.text();
+  if (is_v31 && in.at_end()) out.has_password = false;
   if (out.has_password) out.password = in.binary();
+  if (out.has_password && !out.has_user && out.version != Version::v5)
+    return Reason::malformed_packet;
   return in.ok() && in.at_end() ? Reason::success : Reason::malformed_packet;
 }
 
@@ -137,7 +142,7 @@ Reason read_subscribe(std::string_view body, Version version, SubscribePacket& o
       filter.retain_handling = options >> 4 & 3;
       if (filter.retain_handling > 2) return Reason::protocol_error;
       if ((options & 0xc0) != 0) return Reason::malformed_packet;
-    } else if ((options & 0xfc) != 0) {
+    } else if (version == Version::v311 && (options & 0xfc) != 0) {
       return Reason::malformed_packet;
     }
     out.filters.push_back(filter);

@@ -117,6 +117,8 @@ struct Broker {
   std::atomic<uint64_t> total_connections{0};
   std::atomic<int64_t> connections{0};  // open, past the handshake
   std::atomic<int64_t> surplus{0};      // of them to be closed, as a reload has lowered the limit
+  // MQTT clients in their TLS handshake, and before their CONNECT. They may take long, so they are not among `connections`.
+  std::atomic<int64_t> device_handshakes{0}, awaited_connects{0};
   std::atomic<bool> lame_duck{false};
   std::atomic<bool> memory_round{false};  // one is under way: see MemoryGuard
 

@@ -259,6 +259,9 @@ int64_t Settings::auth_timeout_ns(WayIn way) const {
     if (hub.login_timeout_ns > 0) return hub.login_timeout_ns;
     return kDefaultAuthTimeoutNs + (tls(way).enabled() ? tls(way).handshake_timeout_ns() : 0);
   }
+  // Also if that block has nothing else, and so leaves the logins to another one.
+  if (way.protocol == Protocol::mqtt && options.mqtt.authorization.timeout_ns > 0)
+    return options.mqtt.authorization.timeout_ns;
   if (const int64_t given = authorization(way).timeout_ns; given > 0) return given;
   const TlsOptions& own = tls(way);
   if (!own.enabled()) return kDefaultAuthTimeoutNs;

@@ -52,6 +52,8 @@ class MqttReader : private ConfigReader {
                    {"max_retained_messages", integer(o_.max_retained_messages, 0, kMostMqttKept)},
                    {"max_retained_bytes", integer(o_.max_retained_bytes, 0, kMostMqttKept)},
                    {"allow_system_topics", boolean(o_.allow_system_topics)},
+                   {"max_qos2_pending", integer(o_.max_qos2_pending, 0, kMaxPacketIds)},
+                   {"copy_per_subscription_id", boolean(o_.copy_per_subscription_id)},
                    {"sender_header", boolean(o_.sender_header)},
                    {"filter_subscriptions", boolean(o_.filter_subscriptions)}};
     table["mqtt_login"] = [this](const ConfigValue& value) {
@@ -69,6 +71,7 @@ class MqttReader : private ConfigReader {
     if (o_.host.empty()) o_.host = standard.host;
     if (o_.ack_wait_ns == 0) o_.ack_wait_ns = standard.ack_wait_ns;
     if (o_.max_ack_pending == 0) o_.max_ack_pending = standard.max_ack_pending;
+    if (o_.max_qos2_pending == 0) o_.max_qos2_pending = standard.max_qos2_pending;
     if (o_.js_api_timeout_ns == 0) o_.js_api_timeout_ns = standard.js_api_timeout_ns;
   }
 

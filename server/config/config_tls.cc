@@ -134,6 +134,8 @@ void TlsReader::block(const ConfigValue& v, bool client_port) {
                  {"ca_file", text(o_.ca_file)},
                  {"verify", [this](const ConfigValue& value) { verify(value); }},
                  {"verify_and_map", boolean(o_.verify_and_map)},
+                 {"verify_to_root", boolean(o_.verify_to_root)},
+                 {"chain_file", text(o_.chain_file)},
                  {"timeout", seconds(o_.timeout_ns)},
                  {"min_version", version(o_.min_version)},
                  {"cipher_suites", names(o_.cipher_suites, &net::tls_suite_fault)},

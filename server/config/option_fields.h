@@ -135,7 +135,9 @@ inline constexpr auto kTableFor<TlsOptions> = all<TlsOptions>(
     taken("ended_by_proxy", &TlsOptions::ended_by_proxy),
     taken("verify_optional", &TlsOptions::verify_optional),
     taken("verify_and_map", &TlsOptions::verify_and_map),
-    taken("connection_rate_limit", &TlsOptions::connection_rate_limit));
+    taken("connection_rate_limit", &TlsOptions::connection_rate_limit),
+    taken("chain_file", &TlsOptions::chain_file),
+    taken("verify_to_root", &TlsOptions::verify_to_root));
 
 template <>
 inline constexpr auto kTableFor<WebsocketOptions> = all<WebsocketOptions>(
@@ -367,7 +369,9 @@ inline constexpr auto kTableFor<MqttOptions> = all<MqttOptions>(
     taken("max_absent_sessions", &MqttOptions::max_absent_sessions),
     taken("filter_subscriptions", &MqttOptions::filter_subscriptions),
     taken("sender_header", &MqttOptions::sender_header),
-    refused("mqtt_login", &MqttOptions::mqtt_login));
+    refused("mqtt_login", &MqttOptions::mqtt_login),
+    taken("max_qos2_pending", &MqttOptions::max_qos2_pending),
+    taken("copy_per_subscription_id", &MqttOptions::copy_per_subscription_id));
 
 template <>
 inline constexpr auto kTableFor<ListenerOptions> = all<ListenerOptions>(

@@ -13,6 +13,7 @@
 #include "server/ingress/ingress.h"
 #include "server/ingress/refused_origin.h"
 #include "server/ingress/remote_endpoint.h"
+#include "server/ingress/slow_devices.h"
 #include "transport/proxy_stream.h"
 
 namespace pipit {
@@ -45,6 +46,7 @@ Handshake::~Handshake() {
   reactor_.timers().cancel(deadline_);
   if (client_ != nullptr) client_->handshake_ = nullptr;
   --ingress_.handshakes_;
+  if (device_since_ns_ >= 0) broker_.device_handshakes.fetch_sub(1, std::memory_order_relaxed);
 }
 
 void Handshake::start() {
@@ -63,6 +65,10 @@ void Handshake::start() {
   if (!awaits_proxy_header_) address_.enter(reactor_, host);
   if (tls_ == nullptr) return open_endpoint();
   if (refuse_flood()) return;
+  if (client_way_.protocol == Protocol::mqtt) {
+    device_since_ns_ = reactor_.now_ns();
+    broker_.device_handshakes.fetch_add(1, std::memory_order_relaxed);
+  }
   const TlsOptions& tls = now.tls(client_way_);
   if (!speaks_before_tls() && (allows_plain_ || tls.timeout_ns <= 0))
     arm(std::max(tls.handshake_timeout_ns(), now.auth_timeout_ns(client_way_)));
@@ -258,6 +264,8 @@ void Handshake::on_deadline() {
     arm(reactor_.settings().tls(client_way_).handshake_timeout_ns());
     return open_endpoint();
   }
+  if (waits_for_slow_device(reactor_, client_way_, LoginStep::tls_handshake, device_since_ns_))
+    return arm(reactor_.settings().auth_timeout_ns(client_way_));
   // An endpoint that may stay plain has deadlines of its own.
   if (client_ == nullptr || tls_due()) fail_tls("timeout");
 }

@@ -84,6 +84,7 @@ class Handshake final : public InternalEndpoint, private net::StreamHandler {
   Ingress& ingress_;
   WayIn client_way_;
   const uint64_t client_cid_;
+  int64_t device_since_ns_ = -1;  // when the TLS of an MQTT port began; negative: there is none
   // These three go to the endpoint.
   std::unique_ptr<net::ByteStream> stream_;
   std::unique_ptr<PeerInfo> peer_;

@@ -140,8 +140,12 @@ Result<void> Listeners::load_certificates(const Options& options) {
   for (size_t i = 0; i < all_.size(); ++i) {
     const TlsOptions& tls = all_[i].way() == kPageClient ? monitor : tls_of(options, all_[i].way());
     if (!tls.enabled()) continue;
+    const WayIn way = all_[i].way();
+    const bool for_devices = way.protocol == Protocol::mqtt ||
+                             (way.transport == Transport::websocket && way != kPageClient &&
+                              passes_websockets(options, Protocol::mqtt));
     auto context = net::TlsContext::load(
-        tls, [&options](const std::string& file) { return place_of(options, file); });
+        tls, [&options](const std::string& file) { return place_of(options, file); }, for_devices);
     if (!context.ok()) return context.take_error();
     loaded[i] = std::move(context).value();
     // A reload cannot switch TLS on, so this happens before the reactors run.

@@ -57,7 +57,7 @@ class RemoteEndpoint : public Endpoint, protected net::StreamHandler {
   void on_clock_step() final { admission_.on_clock_step(); }
   void turn_away() final { admission_.turn_away(); }
   void revoke_login(std::string_view notice) final { admission_.revoke_login(notice); }
-  bool close_as_surplus() final;
+  bool close_as_surplus() override;
 
  protected:
   RemoteEndpoint(Reactor& reactor, uint32_t slot, Accepted&& accepted);

@@ -19,6 +19,7 @@
 #include "server/config/leaf_url.h"
 #include "server/files/process_usage.h"
 #include "server/https/host_port.h"
+#include "server/ingress/slow_devices.h"
 #include "server/monitor/cpu_meter.h"
 #include "server/monitor/status_sources.h"
 #include "server/monitor/stream_reports.h"
@@ -266,10 +267,15 @@ void write_mqtt(DocumentWriter& w, const StatusSources& status, const Settings& 
     const mqtt::Figures now = status.mqtt->figures();
     w.field("host", mqtt.host).field("port", now.port);
     optional_field(w, "no_auth_user", mqtt.authorization.no_auth_user);
+    const auto longest = [&settings](LoginStep step, int64_t usual_ns) {
+      const bool is_slow = allows_slow_devices(settings, kMqttTcp, step);
+      return as_seconds(std::max(usual_ns, is_slow ? kSlowDeviceNs : 0));
+    };
     if (mqtt.authorization.required())
-      w.field("auth_timeout", as_seconds(settings.auth_timeout_ns(kMqttTcp)));
+      w.field("auth_timeout", longest(LoginStep::connect, settings.auth_timeout_ns(kMqttTcp)));
     optional_field(w, "tls_map", mqtt.tls.verify_and_map);
-    if (mqtt.tls.enabled()) w.field("tls_timeout", as_seconds(mqtt.tls.handshake_timeout_ns()));
+    if (mqtt.tls.enabled())
+      w.field("tls_timeout", longest(LoginStep::tls_handshake, mqtt.tls.handshake_timeout_ns()));
     optional_field(w, "js_domain", mqtt.js_domain);
     w.field("ack_wait", mqtt.ack_wait_ns).field("max_ack_pending", mqtt.max_ack_pending);
     write_certificate_end(w, status.listeners, kMqttTcp);

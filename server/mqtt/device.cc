@@ -24,6 +24,11 @@ size_t Device::bytes_ahead() const {
   return sizes::kMqttSentAhead.within(broker.memory.limit(), to_size(most), clients);
 }
 
+bool Device::gets_copy_per_id() const {
+  return version_ == Version::v5 &&
+         endpoint_.reactor().settings().options.mqtt.copy_per_subscription_id;
+}
+
 void Device::acknowledge(proto::mqtt::Packet type, uint16_t packet_id, Reason reason) {
   send_packet(acknowledgement(type, version_, packet_id, reason));
 }

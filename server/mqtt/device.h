@@ -42,6 +42,8 @@ class Device {
   JsApiClient& api() const;
   // The limit for the bytes of queued messages that wait for the socket, and for the copies of unacknowledged messages.
   size_t bytes_ahead() const;
+  // See MqttOptions::copy_per_subscription_id.
+  bool gets_copy_per_id() const;
 
   // Returns a callback that calls `then` unless the connection has closed. So `then` may refer to the connection, and
   // to parts that live as long as it does. Call the callback on the connection's reactor.

@@ -1,12 +1,28 @@
 #include "server/mqtt/granted_filters.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "protocol/subject.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/queues/queues.h"
 
 namespace pipit::mqtt {
+
+void merge_by_id(std::vector<Wanted>& copies) {
+  std::ranges::sort(copies, {}, &Wanted::id);
+  size_t kept = 0;
+  for (const Wanted each : copies) {
+    if (kept == 0 || copies[kept - 1].id != each.id) copies[kept++] = each;
+    Wanted& copy = copies[kept - 1];
+    copy.qos = std::max(copy.qos, each.qos);
+    copy.retain = copy.retain || each.retain;
+    copy.granted_qos = std::max(copy.granted_qos, each.granted_qos);
+  }
+  copies.resize(kept);
+  std::ranges::sort(copies, {},
+                    [](const Wanted& each) { return std::pair(each.granted_qos, each.id); });
+}
 
 void GrantedFilters::set(const SubscriptionRecord& sub, const Granted& granted) {
   if (granted_.size() <= sub.slot) granted_.resize(sub.slot + 1);
@@ -39,7 +55,7 @@ std::vector<SubscriptionRecord*> GrantedFilters::look_up(Endpoint& client,
 }
 
 bool GrantedFilters::match_queued(Endpoint& client, const Session& session, Sending& sending,
-                                  std::vector<uint32_t>& ids) const {
+                                  std::vector<uint32_t>& ids, std::vector<Wanted>* copies) const {
   const std::string_view subject = sending.message.subject, headers = sending.message.headers();
   const bool shared = sending.is_share;
   const uint8_t published = std::max<uint8_t>(qos_in(headers).value_or(1), 1);
@@ -59,15 +75,19 @@ bool GrantedFilters::match_queued(Endpoint& client, const Session& session, Send
     const std::string_view filter = record.sid().substr(0, record.sid().size() - granted.parent);
     const auto sub = session.subscriptions.find(filter);
     if (sub == session.subscriptions.end()) return;
+    Wanted wanted{granted.id, 0, granted.retain_as_published && is_marked_retained(headers),
+                  granted.qos};
     if (sub->by_queue && sending.stream_seq > sub->after_seq &&
         (missed_ns == 0 || missed_ns >= sub->since_ns)) {
       is_wanted = true;
-      sending.qos = std::max(sending.qos, std::min(published, granted.qos));
+      wanted.qos = std::min(published, granted.qos);
     } else if (sub->by_queue || shared) {
       return;
     }
     ++record.delivered;
-    sending.retain = sending.retain || (granted.retain_as_published && is_marked_retained(headers));
+    sending.qos = std::max(sending.qos, wanted.qos);
+    sending.retain = sending.retain || wanted.retain;
+    if (copies != nullptr) copies->push_back(wanted);
     if (granted.id != 0) ids.push_back(granted.id);
   });
   return is_wanted;

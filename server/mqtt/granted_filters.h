@@ -1,5 +1,5 @@
 // GrantedFilters: the options of an MQTT client's subscriptions, which the endpoint's records have no fields for. It also
-// finds the filters that match a message, because a client gets only one copy for all of them.
+// finds the filters that match a message, because a client usually gets one copy for all of them.
 //
 // `client` is always the endpoint that has the subscriptions. Used on the thread of its reactor.
 #pragma once
@@ -38,6 +38,25 @@ struct Granted {
   }
 };
 
+// What one subscription wants of a message.
+struct Wanted {
+  uint32_t id = 0;  // as in Granted
+  uint8_t qos = 0;
+  bool retain = false;
+  uint8_t granted_qos = 0;
+
+  // The result refers to this object.
+  Sending applied_to(Sending sending) const {
+    sending.qos = qos;
+    sending.retain = retain;
+    sending.subscription_ids = {&id, id == 0 ? size_t{0} : size_t{1}};
+    return sending;
+  }
+};
+// For MqttOptions::copy_per_subscription_id: leaves one entry for each identifier, and one for all subscriptions without
+// any. The highest granted QoS comes last, so all messages of a topic have their copies in the same order.
+void merge_by_id(std::vector<Wanted>& copies);
+
 class GrantedFilters {
  public:
   // Beyond this many subscriptions, none are compared one by one.
@@ -70,9 +89,9 @@ class GrantedFilters {
     for (SubscriptionRecord* const sub : look_up(client, subject)) visit(*sub);
   }
   // For a message from the queue of `session`: sets its QoS and RETAIN, and adds the subscription identifiers to `ids`.
-  // False: no subscription wants it. One may have ended since, or have begun later.
+  // False: no subscription wants it. One may have ended since, or have begun later. `copies` may be null.
   bool match_queued(Endpoint& client, const Session& session, Sending& sending,
-                    std::vector<uint32_t>& ids) const;
+                    std::vector<uint32_t>& ids, std::vector<Wanted>* copies = nullptr) const;
 
  private:
   static std::vector<SubscriptionRecord*> look_up(Endpoint& client, std::string_view subject);

@@ -67,13 +67,14 @@ void MessageOrder::hold(DueMessage message) {
 
 MessageOrder::Arrival MessageOrder::arrive(Sender sender, uint64_t key, int64_t stored_ns) {
   // A message of the backlog may have the same content as one that is expected.
-  if (sender == kNoSender || (backlog_ != 0 && stored_ns < backlog_ns_)) return {};
+  if (sender == kNoSender || (backlog_ != 0 && stored_ns < backlog_ns_))
+    return arrive_unexpected(stored_ns);
   const auto is_own = [&](Entries::iterator at) {
     return at != entries_.end() && at->first.first == sender;
   };
   auto found = entries_.lower_bound({sender, 0});
   while (is_own(found) && (found->second.held != nullptr || found->second.key != key)) ++found;
-  if (!is_own(found)) return {};
+  if (!is_own(found)) return arrive_unexpected(stored_ns);
   const uint64_t position = found->first.second;
 
   // Earlier messages of this sender that are still expected were lost.
@@ -90,6 +91,19 @@ MessageOrder::Arrival MessageOrder::arrive(Sender sender, uint64_t key, int64_t 
   else if (!holds_all())
     for (auto at = entries_.lower_bound({sender, 0}); is_own(at) && at->second.held != nullptr;)
       at = remove(at, taken);
+  arrival.after = in_order(taken);
+  return arrival;
+}
+
+// The message has no position, so its time says which retained messages may be older.
+MessageOrder::Arrival MessageOrder::arrive_unexpected(int64_t stored_ns) {
+  Taken taken;
+  for (auto at = entries_.begin(); at != entries_.end() && at->first.first == kNoSender &&
+                                   at->second.held->subscribed_ns <= stored_ns;)
+    at = remove(at, taken);
+  if (taken.empty()) return {};
+  Arrival arrival{in_order(taken), {}};
+  if (!holds_all()) take_free(taken);
   arrival.after = in_order(taken);
   return arrival;
 }

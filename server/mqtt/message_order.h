@@ -6,7 +6,7 @@
 //
 // Two things hold the live messages of all senders:
 //   - a backlog: messages in the queue that were not noted, such as those that the client has missed
-//   - held retained messages, which come after all that the queue had when the client subscribed
+//   - held retained messages, which come after all that the queue had when the client subscribed, and before what it got later
 //
 // An expected message may never come, for example if the store is full, and the end of a backlog is not marked. So the
 // owner finds out when the queue has sent all that it had at some position(), and calls release_until().
@@ -67,6 +67,7 @@ class MessageOrder {
   bool has(Sender sender) const;
   void add(Sender sender, Entry entry);
   Entries::iterator remove(Entries::iterator entry, Taken& taken);
+  Arrival arrive_unexpected(int64_t stored_ns);
   void take_until(uint64_t position, Taken& taken);
   void take_free(Taken& taken);
 

@@ -8,6 +8,7 @@
 #include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/ingress/slow_devices.h"
 #include "server/mqtt/service.h"
 
 namespace pipit::mqtt {
@@ -53,7 +54,9 @@ MqttConnection::~MqttConnection() { reactor_.timers().cancel(*this); }
 size_t MqttConnection::parse(std::string_view& bytes) {
   while (may_parse() && !bytes.empty()) {
     Frame frame;
-    const Framing framing = read_frame(bytes, frame);
+    // The version is not known before CONNECT, so on_connect() checks the flags of that packet.
+    const Framing framing =
+        read_frame(bytes, frame, state_ == State::expects_connect ? Version::v31 : version_);
     if (state_ == State::expects_connect) has_spoken_ = true;
     if (state_ == State::expects_connect && frame.type != Packet::connect) {
       fail(Reason::protocol_error,
@@ -99,7 +102,7 @@ void MqttConnection::handle(const Frame& frame, std::string_view body) {
     case Packet::publish:
       return on_publish(frame.flags, body);
     case Packet::connect:
-      if (state_ == State::expects_connect) return on_connect(body);
+      if (state_ == State::expects_connect) return on_connect(frame.flags, body);
       return fail(Reason::protocol_error, "a second CONNECT");
     case Packet::puback:
     case Packet::pubrec:
@@ -253,6 +256,9 @@ void MqttConnection::arm_timer() {
 
 void MqttConnection::reject(CloseReason reason, std::string_view error) {
   if (state_ == State::expects_connect) {
+    if (reason == CloseReason::auth_timeout &&
+        waits_for_slow_device(reactor_, way_, LoginStep::connect, stats_.start_ns))
+      return admission_.await_login();
     // A NATS client waits for the server to speak first.
     if (reason == CloseReason::auth_timeout)
       say(LogLevel::error, has_spoken_ ? std::string("no valid CONNECT in time")
@@ -281,6 +287,7 @@ void MqttConnection::reject(CloseReason reason, std::string_view error) {
 
 void MqttConnection::before_close() {
   reactor_.timers().cancel(*this);
+  (void)stop_awaiting_connect();
   if (queue_ == nullptr) window_.drop_messages();
   // A will cannot be published inside a delivery.
   sends_will_ = reactor_.delivery().busy();
@@ -332,11 +339,18 @@ void MqttConnection::save_anew() {
   mqtt_account_->sessions().confirm(details().name, mqtt_account_->queues().remakes());
 }
 
+bool MqttConnection::resize_window() {
+  const MqttOptions& options = reactor_.settings().options.mqtt;
+  const uint32_t of_qos2 =
+      options.max_qos2_pending != 0 ? options.max_qos2_pending : MqttOptions().max_qos2_pending;
+  return window_.resize(options.max_ack_pending, version_ == Version::v5 ? UINT32_MAX : of_qos2);
+}
+
 void MqttConnection::on_settings(const Settings& before) {
   const Settings& now = reactor_.settings();
   RemoteEndpoint::on_settings(before);
   if (state_ == State::open && !closing_) {
-    if (window_.resize(now.options.mqtt.max_ack_pending)) post([this] { send_waiting(); });
+    if (resize_window()) post([this] { send_waiting(); });
     if (now.options.mqtt.ack_wait_ns == before.options.mqtt.ack_wait_ns) return;
     if (tick_ns_ != 0) plan_tick();
     if (queue_ != nullptr) queue_->save_session(nullptr);

@@ -68,6 +68,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
   void flush() override;
   void on_settings(const Settings& before) override;
+  bool close_as_surplus() override { return !is_awaited_ && RemoteEndpoint::close_as_surplus(); }
 
  private:
   enum class State : uint8_t { expects_connect, logs_in, joins, open };
@@ -76,7 +77,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   size_t pending_bytes() const override;
 
   // RemoteEndpoint
-  void greet() override { admission_.await_login(); }
+  void greet() override;
   void on_logged_in(bool connected) override;
   void reject(proto::CloseReason reason, std::string_view error) override;
   void apply_rights(std::shared_ptr<const PermissionSet> rights) override;
@@ -120,9 +121,13 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   // Sets the time of the window's next tick, or none if nothing may have to be repeated.
   void plan_tick();
   void arm_timer();
+  // Applies the options. True if the window has grown.
+  bool resize_window();
 
   // mqtt_connection_login.cc
-  void on_connect(std::string_view body);
+  // Counts it among the connections. False: it is one too many.
+  bool stop_awaiting_connect();
+  void on_connect(uint8_t flags, std::string_view body);
   bool accept_will(const proto::mqtt::Will& will);
   bool name_client(const proto::mqtt::ConnectPacket& packet);
   void log_in(const proto::mqtt::ConnectPacket& packet);
@@ -155,6 +160,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   // mqtt_connection_subscribe.cc
   struct Subscribing;
   void on_subscribe(std::string_view body);
+  void plan_search(const Subscribing& subscribing);
   void finish_subscribe(const Subscribing& subscribing);
   void on_unsubscribe(std::string_view body);
   void end_moves(Subscribing& subscribing, const std::string& error);
@@ -170,11 +176,14 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   bool leave_denied_groups();
 
   // mqtt_connection_retained.cc
-  void begin_search(std::unique_ptr<RetainedSearch> search);
+  void begin_search();
   static void search_in_next_turn(Reactor& reactor, std::vector<Origin>& line);
   // Takes its work from `looks`. True: the search has ended, and `search_` is null.
   bool continue_search(size_t& looks);
-  void send_retained(const std::string& filter, std::vector<RetainedRef> found);
+  void send_found(const std::string& filter, std::vector<RetainedRef> found);
+  void send_retained(const std::string& filter, const RetainedMessage& retained);
+  // During a search that does not hold `live`. May be called inside a delivery.
+  void send_retained_before(const proto::Message& live);
   // During a search. False: the caller has to send the message.
   bool hold_live(const Sending& sending);
   void release_live();
@@ -216,6 +225,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   bool holds_session_ : 1 = false;  // as Sessions knows it, or waits for it
   bool is_named_here_ : 1 = false;  // its client id is the server's choice
   bool is_bridge_ : 1 = false;      // see ConnectPacket
+  bool is_awaited_ : 1 = false;     // it counts in Broker::awaited_connects
   bool has_spoken_ : 1 = false;     // it has sent a byte
   bool sends_will_ : 1 = false;     // it closes, and the will is due
   bool awaits_end_ : 1 = false;     // it has left, and closes the connection itself

@@ -37,7 +37,7 @@ bool is_imported(std::string_view headers, uint8_t qos) {
 
 }  // namespace
 
-// A client gets one copy for all its filters that match, with the highest QoS of them.
+// A client gets one copy for all its filters that match, with the highest QoS of them, or one for each identifier.
 Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Message& message,
                                   const net::SlabRef& slab, uint64_t origin_cid) {
   if (queue_ != nullptr && queue_->is_inbox(ref)) return queue_->deliver(message, slab);
@@ -63,16 +63,20 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
   sending.is_imported = ref.import != 0;
   sending.is_fresh = true;
   bool is_wanted = false, comes_by_queue = false, may_come_by_queue = false;
+  std::vector<Wanted> copies;
+  const bool splits = filters_.may_overlap() && gets_copy_per_id();
   const auto count = [&](const Granted& each) {
     const Way way = is_queued ? each.way : Way::live;
     comes_by_queue = comes_by_queue || way == Way::queue;
     may_come_by_queue = may_come_by_queue || way == Way::joins;
     if (way == Way::queue || (way == Way::joins && !each.shared)) return false;
     is_wanted = true;
-    if (way == Way::live) sending.qos = std::max(sending.qos, std::min(published, each.qos));
-    sending.retain =
-        sending.retain || (each.retain_as_published && (by_device || (origin_cid & kOfLink) != 0) &&
-                           is_marked_retained(message.headers()));
+    const Wanted copy{each.id, way == Way::live ? std::min(published, each.qos) : uint8_t{0},
+                      each.retain_as_published && (by_device || (origin_cid & kOfLink) != 0) &&
+                          is_marked_retained(message.headers())};
+    sending.qos = std::max(sending.qos, copy.qos);
+    sending.retain = sending.retain || copy.retain;
+    if (splits) copies.push_back(copy);
     return each.id != 0;
   };
   std::vector<uint32_t> ids;
@@ -89,6 +93,10 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
         ids.push_back(each.id);
     });
     sending.subscription_ids = ids;
+  }
+  if (search_ != nullptr && !search_->holds_live) [[unlikely]] {
+    send_retained_before(message);
+    if (closing_) return Delivered::no;
   }
   QueueOrder* const order = queue_ == nullptr ? nullptr : queue_->order();
   if (comes_by_queue || may_come_by_queue || order != nullptr || window_.has_waiting() ||
@@ -118,7 +126,16 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
     return result;
   }
   if (is_queued && !granted.shared && queue_ != nullptr) queue_->note_sent_live(message);
-  if (search_ == nullptr || !hold_live(sending)) send_in_order(sending);
+  const auto send_live = [this](const Sending& one) {
+    if (search_ == nullptr || !hold_live(one)) send_in_order(one);
+  };
+  if (copies.empty()) {
+    send_live(sending);
+  } else {
+    merge_by_id(copies);
+    for (const Wanted& copy : copies)
+      if (!closing_) send_live(copy.applied_to(sending));
+  }
   count_out(*sub, message.reply, message.body().size());
   return result;
 }
@@ -130,7 +147,7 @@ void MqttConnection::send_in_order(const Sending& sending) {
 
 void MqttConnection::send_or_wait(const Sending& sending) {
   // Stored messages follow the pace of the client, so that answers such as PINGRESP do not wait behind megabytes.
-  const bool is_stored = sending.is_state || sending.stream_seq != 0;
+  const bool is_stored = sending.is_state || sending.is_from_queue();
   if (window_.may_send(sending, releases()) && (!is_stored || !blocked_)) return transmit(sending);
   window_.keep(copy_to_keep(sending));
   reactor_.mark_dirty(*this);
@@ -144,6 +161,7 @@ void MqttConnection::transmit(const Sending& sending) {
     rights_.expect_answer(reply, reactor_);
   }
   uint16_t packet_id = sending.packet_id;
+  if (sending.copy_of_seq != 0 && packet_id == 0) queue_->note_copy_sent(sending.copy_of_seq);
   if (sending.qos > 0 && packet_id == 0)
     packet_id = window_.next_packet_id(sending.stream_seq, releases());
   if (!write_publish(sending, packet_id) || sending.qos == 0) {
@@ -211,7 +229,7 @@ bool MqttConnection::write_publish(const Sending& sending, uint16_t packet_id) {
   }
   if (version_ == Version::v5) {
     proto::mqtt::PropertyWriter properties;
-    append_properties(message.headers(), message.reply, now_ms, sending.stream_seq != 0,
+    append_properties(message.headers(), message.reply, now_ms, sending.is_from_queue(),
                       properties);
     for (const uint32_t id : sending.subscription_ids)
       properties.number(proto::mqtt::Property::subscription_id, id);

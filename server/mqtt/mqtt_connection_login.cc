@@ -9,6 +9,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/crypto/identity.h"
+#include "server/ingress/slow_devices.h"
 #include "server/mqtt/message_headers.h"
 #include "server/mqtt/mqtt_connection.h"
 #include "server/mqtt/service.h"
@@ -35,6 +36,26 @@ uint32_t largest_safe_packet(int64_t max_payload) {
 
 }  // namespace
 
+// Until its CONNECT, the client gives its place among the connections back, so that silent ones keep nobody out.
+void MqttConnection::greet() {
+  admission_.await_login();
+  const int64_t most = reactor_.settings().options.max_connections;
+  if (broker_.connections.load(std::memory_order_relaxed) > most) return;  // Admission refuses it
+  is_awaited_ = true;
+  broker_.connections.fetch_sub(1, std::memory_order_relaxed);
+  if (broker_.awaited_connects.fetch_add(1, std::memory_order_relaxed) >=
+      std::max(most, kMaxSlowDevices))
+    reject(CloseReason::max_connections, proto::err::kMaxConnections);
+}
+
+bool MqttConnection::stop_awaiting_connect() {
+  if (!is_awaited_) return true;
+  is_awaited_ = false;
+  broker_.awaited_connects.fetch_sub(1, std::memory_order_relaxed);
+  return broker_.connections.fetch_add(1, std::memory_order_relaxed) <
+         reactor_.settings().options.max_connections;
+}
+
 // CONNACK with an error, and the end.
 void MqttConnection::refuse(Reason why, std::string_view what, CloseReason reason) {
   if (closing_) return;
@@ -43,7 +64,7 @@ void MqttConnection::refuse(Reason why, std::string_view what, CloseReason reaso
   close(reason);
 }
 
-void MqttConnection::on_connect(std::string_view body) {
+void MqttConnection::on_connect(uint8_t flags, std::string_view body) {
   ConnectPacket packet;
   const Reason why = read_connect(body, packet);
   if (why == Reason::unsupported_version) {
@@ -54,6 +75,8 @@ void MqttConnection::on_connect(std::string_view body) {
     return refuse(why, "a version of MQTT that is not supported", CloseReason::bad_client_protocol);
   }
   if (why != Reason::success) return fail(why, "a CONNECT that is not valid");
+  if (flags != 0 && packet.version != Version::v31)
+    return fail(Reason::malformed_packet, "a fixed header that is not valid");
   version_ = packet.version;
   is_bridge_ = packet.is_bridge;
   keep_alive_s_ = packet.keep_alive;
@@ -134,6 +157,8 @@ void MqttConnection::log_in(const ConnectPacket& packet) {
     connect.user.clear();  // some clients send facts about themselves as the user name
   }
   state_ = State::logs_in;
+  if (!stop_awaiting_connect())
+    return reject(CloseReason::max_connections, proto::err::kMaxConnections);
   admission_.log_in(std::move(connect));
 }
 
@@ -229,7 +254,7 @@ proto::mqtt::PropertyWriter MqttConnection::connack_properties() {
 
 void MqttConnection::begin(bool resumes) {
   state_ = State::open;
-  (void)window_.resize(reactor_.settings().options.mqtt.max_ack_pending);
+  (void)resize_window();
   note(ConnectionEvent::Kind::authenticated);
   send(connack(version_, resumes, Reason::success, connack_properties()));
   if (queue_ != nullptr) resume();

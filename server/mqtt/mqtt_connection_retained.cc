@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "protocol/errors.h"
+#include "protocol/subject.h"
 #include "protocol/to_size.h"
 #include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/reactor.h"
@@ -21,13 +22,12 @@ namespace {
 // Counts of subjects that a search looks at. A short search ends while its packet is handled. The longer ones of a reactor
 // take turns, and share kLooksPerTurn.
 constexpr size_t kLooksAtOnce = 16, kLooksPerTurn = 1024;
-constexpr size_t kLooksOfAStep = 16;  // for its write to the socket
+constexpr size_t kLooksOfAStep = 16;      // for its write to the socket
+constexpr size_t kBytesOfSentAhead = 96;  // an entry without its subject
 
 }  // namespace
 
-void MqttConnection::begin_search(std::unique_ptr<RetainedSearch> search) {
-  search_ = std::move(search);
-  search_->holds_live = queue_ == nullptr;
+void MqttConnection::begin_search() {
   size_t looks = kLooksAtOnce + search_->parts.size();
   if (continue_search(looks)) return;
   pauses().pause(Pause::mqtt_retained);
@@ -72,7 +72,7 @@ bool MqttConnection::continue_search(size_t& looks) {
          ++i) {
       RetainedSearch::Part& part = search.parts[i];
       looks -= std::min(looks, part.found.size());
-      send_retained(part.filter, std::exchange(part.found, {}));
+      send_found(part.filter, std::exchange(part.found, {}));
     }
   }
   if (is_complete) {
@@ -83,13 +83,7 @@ bool MqttConnection::continue_search(size_t& looks) {
   return is_complete;
 }
 
-void MqttConnection::send_retained(const std::string& filter, std::vector<RetainedRef> found) {
-  // A reload may have removed the subscription since the search began.
-  const SubscriptionRecord* const sub = subscriptions_.find(filter);
-  if (sub == nullptr || closing_) return;
-  const Granted granted = filters_.of(*sub);
-  // A client may subscribe again and again without reading.
-  const auto most = to_size(reactor_.settings().options.max_pending);
+void MqttConnection::send_found(const std::string& filter, std::vector<RetainedRef> found) {
   for (RetainedRef& retained : found) {
     // The client may have got the newer message already.
     if (retained->is_outdated.load(std::memory_order_relaxed)) {
@@ -98,29 +92,62 @@ void MqttConnection::send_retained(const std::string& filter, std::vector<Retain
       if (now.empty()) continue;
       retained = now.front();
     }
-    const proto::Message& message = retained->held.message;
-    if (granted.leading_wildcard && message.subject.front() == '$') continue;
-    if (rights_.get() != nullptr && !rights_.get()->may_receive(message.subject, {})) continue;
-    if (search_->held_subjects.contains(message.subject)) continue;
-    Sending sending{message, retained->held.slab, std::min(granted.qos, retained->qos), true};
-    if (sending.qos == 2 && reactor_.settings().options.mqtt.reject_qos2_publish) {
-      log_refusal("a retained message with QoS 2 is not sent, because of reject_qos2_publish",
-                  LogLevel::warning);
-      continue;
-    }
-    if (granted.id != 0) sending.subscription_ids = {&granted.id, 1};
-    sending.is_state = true;
-    send_in_order(sending);
-    if (pending_bytes() > most)
-      return close_slow_consumer(*this, proto::CloseReason::slow_consumer_pending);
+    const std::string_view subject = retained->held.message.subject;
+    const auto ahead = search_->sent_ahead.find(subject);
+    if (!search_->held_subjects.contains(subject) &&
+        (ahead == search_->sent_ahead.end() || ahead->second != retained))
+      send_retained(filter, *retained);
   }
+}
+
+void MqttConnection::send_retained(const std::string& filter, const RetainedMessage& retained) {
+  // A reload may have removed the subscription since the search began.
+  const SubscriptionRecord* const sub = subscriptions_.find(filter);
+  if (sub == nullptr || closing_) return;
+  const Granted granted = filters_.of(*sub);
+  const Options& options = reactor_.settings().options;
+  const proto::Message& message = retained.held.message;
+  if (granted.leading_wildcard && message.subject.front() == '$') return;
+  if (rights_.get() != nullptr && !rights_.get()->may_receive(message.subject, {})) return;
+  Sending sending{message, retained.held.slab, std::min(granted.qos, retained.qos), true};
+  if (sending.qos == 2 && options.mqtt.reject_qos2_publish)
+    return log_refusal("a retained message with QoS 2 is not sent, because of reject_qos2_publish",
+                       LogLevel::warning);
+  if (granted.id != 0) sending.subscription_ids = {&granted.id, 1};
+  sending.is_state = true;
+  sending.subscribed_ns = search_->subscribed_ns;
+  send_in_order(sending);
+  // A client may subscribe again and again without reading.
+  if (pending_bytes() > to_size(options.max_pending))
+    close_slow_consumer(*this, proto::CloseReason::slow_consumer_pending);
+}
+
+void MqttConnection::send_retained_before(const proto::Message& live) {
+  RetainedSearch& search = *search_;
+  // A message with RETAIN has replaced the old value already.
+  if (search.sent == search.parts.size() || is_marked_retained(live.headers()) ||
+      proto::has_wildcard(live.subject))
+    return;
+  const std::vector<RetainedRef> now = mqtt_account_->retained().find(live.subject);
+  if (now.empty()) return;
+  const auto [ahead, is_new] = search.sent_ahead.try_emplace(std::string(live.subject));
+  if (std::exchange(ahead->second, now.front()) == now.front()) return;
+  if (is_new) search.bytes += kBytesOfSentAhead + live.subject.size();
+  // Without a session, the search has sent all that it has passed.
+  const bool is_passed = queue_ == nullptr && live.subject < search.next_subject;
+  for (size_t i = search.sent + is_passed; i < search.parts.size(); ++i)
+    if (proto::matches(search.parts[i].pattern, live.subject))
+      send_retained(search.parts[i].filter, *now.front());
 }
 
 bool MqttConnection::hold_live(const Sending& sending) {
   RetainedSearch& search = *search_;
-  // A client that keeps reading loses the order rather than its connection.
-  if (search.holds_live && search.bytes > bytes_ahead()) release_live();
-  if (!search.holds_live) return false;
+  // A client that keeps reading loses the order between topics rather than its connection.
+  if (search.holds_live && search.bytes > bytes_ahead()) {
+    release_live();
+    send_retained_before(sending.message);
+  }
+  if (!search.holds_live) return closing_;
   search.held.push_back(copy_to_keep(sending));
   search.bytes += search.held.back().weight();
   if (is_marked_retained(sending.message.headers()))
@@ -136,6 +163,7 @@ void MqttConnection::release_live() {
   for (const DueMessage& due : std::exchange(search.held, {})) {
     Sending sending = sending_of(due);
     sending.is_fresh = true;
+    send_retained_before(sending.message);
     if (!closing_) send_or_wait(sending);
   }
 }

@@ -76,6 +76,7 @@ void MqttConnection::on_subscribe(std::string_view body) {
     subscribing.filters.push_back(
         {std::string(requested.filter), reason, retained && !is_error(reason)});
   }
+  plan_search(subscribing);
   if (queue_ == nullptr) return finish_subscribe(subscribing);
   pauses().pause(Pause::mqtt_session);
   queue_->save_session(
@@ -154,8 +155,15 @@ void MqttConnection::finish_subscribe(const Subscribing& subscribing) {
   std::vector<Reason> reasons;
   reasons.reserve(subscribing.filters.size());
   for (const Subscribing::One& one : subscribing.filters) reasons.push_back(one.reason);
-  auto search = std::make_unique<RetainedSearch>();
-  search->suback = suback(Packet::suback, version_, subscribing.packet_id, reasons);
+  search_->suback = suback(Packet::suback, version_, subscribing.packet_id, reasons);
+  begin_search();
+}
+
+// Before the session is saved, because the new filters get messages meanwhile.
+void MqttConnection::plan_search(const Subscribing& subscribing) {
+  search_ = std::make_unique<RetainedSearch>();
+  search_->subscribed_ns = net::Loop::unix_ns();
+  search_->holds_live = queue_ == nullptr;
   for (const Subscribing::One& one : subscribing.filters) {
     const SubscriptionRecord* const sub = subscriptions_.find(one.filter);
     if (!one.retained || sub == nullptr || filters_.of(*sub).shared) continue;
@@ -166,9 +174,8 @@ void MqttConnection::finish_subscribe(const Subscribing& subscribing) {
     for (const std::string_view each :
          {has_parent ? parent_of(topics) : std::string_view(), topics})
       if (!each.empty())
-        search->parts.push_back({one.filter, proto::mqtt::pattern_of_filter(each)});
+        search_->parts.push_back({one.filter, proto::mqtt::pattern_of_filter(each)});
   }
-  begin_search(std::move(search));
 }
 
 Device::Reason MqttConnection::add_filter(const RequestedFilter& requested, uint32_t id, Way way) {

@@ -19,7 +19,10 @@ DueMessage due_of(const Sending& sending, bool copies) {
           sending.retain,
           sending.duplicate,
           sending.is_state,
-          sending.sender};
+          sending.sender,
+          false,
+          sending.copy_of_seq,
+          sending.subscribed_ns};
 }
 
 }  // namespace
@@ -27,7 +30,8 @@ DueMessage due_of(const Sending& sending, bool copies) {
 DueMessage copy_to_keep(const Sending& sending) {
   // A small message shares its slab with many others, which the limit for pending bytes does not count.
   const bool is_small = sending.message.body().size() <= kInlinePayloadMax;
-  return due_of(sending, sending.is_imported || (!sending.is_state && is_small));
+  return due_of(sending,
+                sending.is_imported || (!sending.is_state && sending.copy_of_seq == 0 && is_small));
 }
 
 DueMessage copy_to_repeat(const Sending& sending, uint16_t packet_id) {
@@ -38,17 +42,22 @@ DueMessage copy_to_repeat(const Sending& sending, uint16_t packet_id) {
 }
 
 Sending sending_of(const DueMessage& due) {
-  return {due.held.message,     due.held.slab,  due.qos,       due.retain,
-          due.subscription_ids, due.stream_seq, due.packet_id, due.duplicate,
-          due.is_state,         false,          due.sender};
+  Sending sending{due.held.message,     due.held.slab,  due.qos,       due.retain,
+                  due.subscription_ids, due.stream_seq, due.packet_id, due.duplicate,
+                  due.is_state,         false,          due.sender};
+  sending.copy_of_seq = due.copy_of_seq;
+  sending.subscribed_ns = due.subscribed_ns;
+  return sending;
 }
 
 // Each of the two ranges of packet ids has to suffice for the whole window.
-bool SendWindow::resize(uint32_t max_ack_pending) {
+bool SendWindow::resize(uint32_t max_ack_pending, uint32_t max_qos2_pending) {
   const auto most =
       static_cast<uint16_t>(std::clamp<uint32_t>(max_ack_pending, 1, kLastQueuedId - 2));
   const uint16_t before = std::exchange(size_, std::min(receive_maximum_, most));
-  return size_ > before;
+  const uint16_t qos2_before = std::exchange(
+      qos2_size_, static_cast<uint16_t>(std::min<uint32_t>(max_qos2_pending, UINT16_MAX)));
+  return size_ > before || qos2_size_ > qos2_before;
 }
 
 size_t SendWindow::room() const {
@@ -58,12 +67,12 @@ size_t SendWindow::room() const {
 
 // Only a live message with QoS 0 may pass those that wait. It passes none of its own sender, and no retained one: that may be older.
 bool SendWindow::may_overtake(const Sending& sending) const {
-  return sending.qos == 0 && sending.stream_seq == 0 && !sending.is_state &&
+  return sending.qos == 0 && !sending.is_from_queue() && !sending.is_state &&
          waiting_->states == 0 && !waiting_->of_senders.contains(sending.sender);
 }
 
-bool SendWindow::has_room(uint64_t stream_seq, Releases releases) const {
-  return flights_.size() < size_ &&
+bool SendWindow::has_room(uint8_t qos, uint64_t stream_seq, Releases releases) const {
+  return flights_.size() < size_ && (qos != 2 || qos2_flights_ < qos2_size_) &&
          (stream_seq == 0 || !is_in_use(packet_id_of(stream_seq), releases));
 }
 
@@ -122,6 +131,7 @@ std::optional<InflightMessage> SendWindow::remove(uint16_t packet_id) {
   note_answer(*found);
   const InflightMessage flight = *found;
   flights_.erase(found);
+  qos2_flights_ -= flight.qos == 2;
   return flight;
 }
 
@@ -179,7 +189,7 @@ void SendWindow::leave_to(Session& session) {
     if (due.stream_seq != 0 && due.qos == 2 && due.duplicate)
       session.make_unfinished().unanswered.push_back(
           {due.stream_seq, packet_id_of(due.stream_seq), 2});
-    if (due.stream_seq != 0 || due.qos == 0 ||
+    if (due.stream_seq != 0 || due.is_unsent_copy() || due.qos == 0 ||
         (session.make_unfinished().due.size() >= kMostDue && !due.duplicate))
       continue;
     if (!due.is_state) due.held = own_copy(due.held.message);

@@ -41,6 +41,11 @@ struct Sending {
   Sender sender = kNoSender;
   bool is_fresh = false;  // the client was connected at its publish, and has not delayed it
   bool is_share = false;  // the queue had it for a shared subscription
+  uint64_t copy_of_seq = 0;
+  int64_t subscribed_ns = 0;
+
+  // True if the message, or the one of which it is a further copy, has the headers of a queue.
+  bool is_from_queue() const { return stream_seq != 0 || copy_of_seq != 0; }
 };
 
 // For a message that has to wait.
@@ -61,8 +66,8 @@ class SendWindow {
 
   // The client's limit. It applies from the next resize() on.
   void set_receive_maximum(uint16_t messages) { receive_maximum_ = messages; }
-  // Applies the server's limit. True if the window has grown.
-  bool resize(uint32_t max_ack_pending);
+  // Applies the server's limits: for all messages, and for those with QoS 2. True if the window has grown.
+  bool resize(uint32_t max_ack_pending, uint32_t max_qos2_pending = UINT32_MAX);
   // How many messages may be unacknowledged.
   uint16_t size() const { return size_; }
   // How many more messages fit, after all that wait.
@@ -72,7 +77,7 @@ class SendWindow {
   // False: the caller has to keep() the message.
   bool may_send(const Sending& sending, Releases releases) const {
     return (waiting_ == nullptr || may_overtake(sending)) &&
-           (sending.qos == 0 || has_room(sending.stream_seq, releases));
+           (sending.qos == 0 || has_room(sending.qos, sending.stream_seq, releases));
   }
   void keep(DueMessage due);
   bool has_waiting() const { return waiting_ != nullptr; }
@@ -82,7 +87,7 @@ class SendWindow {
   bool may_pop(Releases releases) const {
     if (waiting_ == nullptr) return false;
     const DueMessage& next = waiting_->messages.front();
-    return next.qos == 0 || has_room(next.stream_seq, releases);
+    return next.qos == 0 || has_room(next.qos, next.stream_seq, releases);
   }
   // Removes the oldest one. Requires: has_waiting().
   DueMessage pop();
@@ -94,7 +99,10 @@ class SendWindow {
   uint16_t next_packet_id(uint64_t stream_seq, Releases releases);
   // Begins at another packet id, because the client may remember ids of messages that a restart has lost.
   void skip_packet_ids(int64_t now_ns);
-  void add(const InflightMessage& flight) { flights_.push_back(flight); }
+  void add(const InflightMessage& flight) {
+    flights_.push_back(flight);
+    qos2_flights_ += flight.qos == 2;
+  }
   // Null: there is none. Valid until the next add() or remove().
   InflightMessage* find(uint16_t packet_id);
   const InflightMessage* find_queued(uint64_t stream_seq) const;
@@ -129,13 +137,15 @@ class SendWindow {
   };
 
   bool may_overtake(const Sending& sending) const;
-  bool has_room(uint64_t stream_seq, Releases releases) const;
+  bool has_room(uint8_t qos, uint64_t stream_seq, Releases releases) const;
   bool is_in_use(uint16_t packet_id, Releases releases) const;
 
   std::vector<InflightMessage> flights_;  // the oldest first
   std::unique_ptr<Waiting> waiting_;      // null: nothing waits
   std::list<DueMessage> copies_;          // of the flights that have one, in their order
   size_t copied_bytes_ = 0;
+  uint32_t qos2_flights_ = 0;
+  uint16_t qos2_size_ = UINT16_MAX;
   uint8_t silent_ticks_ = 0;  // since the client's last answer
   uint16_t receive_maximum_ = UINT16_MAX;
   uint16_t size_ = 1;

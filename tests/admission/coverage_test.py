@@ -28,6 +28,8 @@ WITHOUT_RULE = {
     "server.max_control_line server.max_connect_line": "they limit the lines of the NATS protocol",
     "server.max_traced_msg_len": "it is about the log",
     "tls.verify_optional": "it refuses no client without a certificate",
+    "tls.verify_to_root": "it only narrows the authorities of tls.verify",
+    "mqtt.max_qos2_pending": "it only paces what a client is sent",
     "mqtt.max_ack_pending mqtt.max_queued_messages mqtt.max_retained_messages mqtt.max_retained_bytes "
     "mqtt.max_absent_sessions": "they limit what the server stores for MQTT",
 }

@@ -85,7 +85,7 @@ def case_sessions_end():
 
 
 def case_silent_connections():
-    with server() as home:
+    with server(more="authorization { timeout: 1 }") as home:
         for words in (b"", b"\x10", packet(0x10, b"\0\4MQTT\4")[:-2]):
             equal(device(home, raw=words).read(), None)
 

@@ -122,7 +122,7 @@ def case_a_queue_forgets_no_copy_while_a_kill_would_bring_the_message_back():
     def first_in(stream):
         return json.loads(program.request("$JS.API.STREAM.INFO." + stream).data)["state"]["first_seq"]
 
-    with Home(PATIENT) as home, home.program() as program:
+    with Home(PATIENT + ", max_qos2_pending: 200") as home, home.program() as program:
         lamp, hub = home.keeper("lamp"), home.keeper("hub")
         lamp.subscribe("x", qos=2)
         numbers = [number.to_bytes(2, "big") for number in range(1, 201)]

@@ -86,9 +86,11 @@ def case_clients_of_http_and_nats_on_the_port(port, server):
         urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{port}/", timeout=PATIENCE_S)
     server.wait_log("this port is for MQTT clients")
     # A NATS client waits for the server to speak first.
-    script = f'require("nats").connect({{ servers: "127.0.0.1:{port}", timeout: 60000 }}).catch(() => console.log("closed"))'
-    equal(run(node_with_mqtt_js(), "-e", script, cwd=Path(__file__).parent.parent / "interop"), b"closed\n")
-    server.wait_log("nothing came in time: this port is for MQTT clients")
+    with Home("authorization { timeout: 1 }") as home:
+        port = home.ready().port("MQTT clients")
+        script = f'require("nats").connect({{ servers: "127.0.0.1:{port}", timeout: 60000 }}).catch(() => console.log("closed"))'
+        equal(run(node_with_mqtt_js(), "-e", script, cwd=Path(__file__).parent.parent / "interop"), b"closed\n")
+        home.wait_log("nothing came in time: this port is for MQTT clients")
 
 
 def case_paho(port, _server):

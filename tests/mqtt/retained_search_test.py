@@ -5,9 +5,10 @@ retained_search_test.py PIPIT [CASE]
 """
 
 import sys
+from itertools import product
 
 from tests.mqtt.device import packet
-from tests.mqtt.home import MEMORY, Home, run_cases
+from tests.mqtt.home import MEMORY, STORE, Home, run_cases
 from tests.support.server_process import check, equal, wait_until
 
 SITES = 3000
@@ -70,6 +71,60 @@ def case_a_value_that_changes_meanwhile_never_goes_back():
             for topic in ALARMS:
                 values = [int(message.payload) for message in got if message.topic == topic]
                 equal((values, values[-1]), (sorted(values), value))
+
+
+def values_of(display, topic):
+    """Until the message "last"."""
+    found = []
+    while (message := display.next()).payload != b"last":
+        found.append(message)
+    return [message.payload for message in found + display.waiting() if message.topic == topic]
+
+
+def case_an_old_value_never_follows_a_newer_message():
+    filters = [*(f"site/+/fire{number}" for number in range(10)), "site/+/alarm"]
+    for store in (MEMORY, STORE):
+        with Home(top="reactors: 1, max_payload: 100KB, max_pending: 400KB", store=store) as home:
+            sensor = filled(home)
+            for number, (stays, qos, floods) in enumerate(product((False, True), (0, 1, 2), (False, True))):
+                display = home.keeper(f"display {number}") if stays else home.device()
+                display.subscribe("flood", "end", qos=qos)
+                asked = display.ask_to_subscribe(*filters, qos=qos)
+                for _ in range(4 * floods):  # more than can be held
+                    sensor.publish("flood", b"x" * 20_000)
+                for _ in range(10):
+                    sensor.publish(ALARMS[-1], "new", qos=qos)
+                    sensor.waiting()
+                display.granted(asked)
+                sensor.publish("end", "last", qos=qos)
+                values = values_of(display, ALARMS[-1])
+                equal((stays, qos, floods, values), (stays, qos, floods, [b"0"] + [b"new"] * (len(values) - 1)))
+                display.goodbye()
+
+
+def case_nor_does_it_while_it_waits_behind_a_backlog():
+    with Home(top="reactors: 1") as home:
+        home.api("STREAM.CREATE.alarms", {"name": "alarms", "subjects": ["alarm"]})
+        sensor = home.device()
+        sensor.publish("alarm", "old", qos=1, retain=True)
+        for leaves in (False, True):
+            display = home.keeper(f"display {leaves}", 5)
+            display.subscribe("log", qos=1)
+            display.goodbye()
+            for _ in range(5):
+                sensor.publish("log", "x", qos=1)
+            display = home.keeper(f"display {leaves}", 5, [(0x21, 1)])
+            display.subscribe("alarm", qos=1)
+            if leaves:
+                display.vanish()
+                sensor.publish("alarm", "new", qos=1)
+                display = home.keeper(f"display {leaves}", 5)
+            else:
+                with home.program() as program:
+                    program.request("alarm", "new")
+            sensor.publish("log", "last", qos=1)
+            equal(values_of(display, "alarm"), [b"old", b"new"])
+            display.goodbye()
 
 
 def case_too_many_live_messages_cost_the_order_and_nothing_else():

@@ -22,11 +22,11 @@ ROUNDS = 50  # of PING and PONG, in which what was on its way between threads ar
 
 
 class Gated(Home):
-    def __init__(self, store=STORE):
+    def __init__(self, store=STORE, mqtt=""):
         self.asked, self._asks = os.pipe()
         self.gate, self._path = tempfile.mkstemp(prefix="pipit-gate-")
         names = {"LD_PRELOAD": str(Path(sys.argv[2]).resolve()), "SYNC_GATE": self._path, "SYNC_GATE_ASKED": str(self._asks)}
-        super().__init__(top="reactors: 2", store=store, pass_fds=(self._asks,), env={**os.environ, **names})
+        super().__init__(mqtt, top="reactors: 2", store=store, pass_fds=(self._asks,), env={**os.environ, **names})
 
     def __exit__(self, *_):
         super().__exit__()
@@ -90,7 +90,7 @@ def case_a_retained_message_and_its_removal():
 
 
 def case_subscriptions_and_a_clean_start():
-    with Gated() as home:
+    with Gated(mqtt="authorization { timeout: 2 }") as home:
         lamp = home.keeper("lamp")
         for name, qos in (("live", 0), ("queued", 1), ("more", 1)):
             home.answers_after_the_sync(lamp, packet(0x82, b"\0\1" + text(name) + bytes([qos])), SUBACK)

@@ -342,6 +342,8 @@ rows(as_if_started, changed(MQTT, {"no_auth_user": "lamp", "authorization.users"
     {"user": "lamp", "permissions": {"subscribe": "a"}}]}), see.mqtt_rules, "mqtt.", filter_subscriptions=True)
 rows(as_if_started, MQTT, see.takes_qos2, "mqtt.", reject_qos2_publish=True)
 rows(as_if_started, MQTT, see.in_flight, "mqtt.", max_ack_pending=1)
+rows(as_if_started, MQTT, see.qos2_in_flight, "mqtt.", max_qos2_pending=1)
+rows(as_if_started, MQTT, see.copies, "mqtt.", copy_per_subscription_id=True)
 rows(happens, changed(MQTT, {"mqtt.ack_wait": NEVER}), see.sent_again, "mqtt.", ack_wait=SOON)
 rows(happens, MQTT, see.absent_sessions_end, "mqtt.", consumer_inactive_threshold=SOON, max_absent_sessions=1)
 rows(happens, MQTT, see.queue_is_cut, "mqtt.", max_queued_messages=2)
@@ -438,6 +440,7 @@ def tls_rows(at, under, base, connect, greeting):
         verify=True,
         verify_optional=Keys(verify="optional"),
     )
+    rows(accepted, having(), None, field, tls, chain_file=AUTHORITY.file, verify_to_root=True)
     users = [{"user": "CN=visitor"}]
     mapped = changed(having(verify=True, ca_file=AUTHORITY.file), {"authorization.users": users})
     if at == "leafnodes.":

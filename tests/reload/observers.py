@@ -258,6 +258,23 @@ def in_flight(server: ServerProcess) -> object:
         return len(reader.waiting())
 
 
+def qos2_in_flight(server: ServerProcess) -> object:
+    with closing(device(server)) as reader, closing(device(server)) as writer:
+        reader.subscribe("a", qos=2)
+        for _ in range(3):
+            writer.publish("a", qos=2)
+        reader.next(acknowledge=False)
+        return len(reader.waiting())
+
+
+def copies(server: ServerProcess) -> object:
+    with closing(Device(server.port("MQTT clients"), version=5)) as client:
+        for number, topic_filter in enumerate(("b", "b/#"), 1):
+            client.subscribe(topic_filter, properties=[(0x0B, number)])
+        client.publish("b")
+        return len(client.waiting())
+
+
 def sent_again(server: ServerProcess) -> None:
     with closing(device(server, "reader", clean=False)) as reader, closing(device(server)) as writer:
         reader.subscribe("a", qos=1)

@@ -333,6 +333,57 @@ TEST_CASE("suites: Pipit's order wins, a list is kept to, others are refused") {
   CHECK_FALSE(succeeds(loop, load(listed), with("ECDHE-ECDSA-AES128-GCM-SHA256")));
 }
 
+TEST_CASE("suites: for devices, those with CBC come last") {
+  TlsLoop loop;
+  TlsFiles files;
+  TlsOptions options = files.options();
+  options.certificates.push_back(files.write(issue({.issuer = &files.authority, .rsa = true})));
+  const auto context = TlsContext::load(options, {}, true).value();
+  for (const char* const suite : {"ECDHE-ECDSA-AES128-SHA", "ECDHE-RSA-AES128-SHA",
+                                  "ECDHE-ECDSA-AES256-SHA", "ECDHE-RSA-AES256-SHA"})
+    CHECK(succeeds(loop, context, {.max_version = TLS1_2_VERSION, .suites = suite}));
+  TlsPair both(loop, context,
+               {.max_version = TLS1_2_VERSION,
+                .suites = "ECDHE-ECDSA-AES128-SHA:ECDHE-RSA-AES256-GCM-SHA384"});
+  CHECK(succeeds(both));
+  CHECK(both.tls.cipher_suite == "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384");
+}
+
+TEST_CASE("chain_file completes the own chain, and verify_to_root trusts no loose intermediate") {
+  TlsLoop loop;
+  TlsFiles files;
+  const Issued root = issue({.name = "public root"});
+  const Issued upper = issue({.name = "upper", .issuer = &root, .authority = true});
+  const Issued lower = issue({.name = "lower", .issuer = &upper, .authority = true});
+  const Issued branch = issue({.name = "branch", .issuer = &files.authority, .authority = true});
+  const auto bundle = [&](const std::string& pem) {
+    return files.dir.write("bundle" + std::to_string(++files.count) + ".pem", pem).string();
+  };
+  TlsOptions options;
+  options.certificates = {files.write(issue({.issuer = &lower}))};
+  const Settings trusts_root{.authority = &root, .server_name = "localhost"};
+  CHECK_FALSE(succeeds(loop, load(options), trusts_root));
+  options.chain_file = bundle("-----BEGIN CERTIFICATE-----\nMIL/\n-----END CERTIFICATE-----\n");
+  CHECK_FALSE(succeeds(loop, load(options), trusts_root));
+  options.chain_file += ".gone";
+  CHECK(contains(TlsContext::load(options).error().text, "TLS chain_file"));
+  options.chain_file = bundle(upper.certificate_pem() + branch.certificate_pem() +
+                              files.authority.certificate_pem() + lower.certificate_pem());
+  CHECK(succeeds(loop, load(options), trusts_root));
+
+  options.verify = true;
+  options.ca_file = options.chain_file;
+  const Issued own = issue({.name = "own", .issuer = &branch});
+  const Issued stranger = issue({.name = "stranger", .issuer = &lower});
+  CHECK(succeeds(loop, load(options), {.own = &stranger}));
+  options.verify_to_root = true;
+  CHECK(succeeds(loop, load(options), {.own = &own}));
+  CHECK_FALSE(succeeds(loop, load(options), {.own = &stranger}));
+  CHECK_FALSE(succeeds(loop, load(options), {.own = &stranger, .intermediate = &lower}));
+  options.ca_file = bundle(lower.certificate_pem());
+  CHECK_FALSE(succeeds(loop, load(options), {.own = &stranger}));
+}
+
 TEST_CASE("RSA and ECDSA certificates, side by side and by name") {
   TlsLoop loop;
   TlsFiles files;

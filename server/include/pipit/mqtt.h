@@ -36,6 +36,7 @@ struct MqttLogin {
 struct MqttOptions {
   std::string host = "0.0.0.0";
   int port = 0;  // 0: MQTT is off; -1: any free port
+  // Where their timeouts are 0, a device has 30 s for the TLS handshake, and 30 s for its CONNECT.
   TlsOptions tls = {};
   Authorization authorization = {};  // replaces Options::authorization if required()
   // An unacknowledged message is sent again after this time, if the client is still connected.
@@ -65,6 +66,12 @@ struct MqttOptions {
   bool filter_subscriptions = false;
   bool sender_header = false;  // for all clients of this port: see User
   MqttLogin mqtt_login = {};   // for this port only, and not for WebSockets
+  // Of `max_ack_pending`, the messages with QoS 2 for a client of MQTT 3, which cannot name a limit
+  // of its own. A bridge of Mosquitto drops those beyond 20. 0: the default.
+  uint32_t max_qos2_pending = 20;
+  // A message that matches filters with different subscription identifiers is sent once for each
+  // identifier, as Node-RED needs it. Without this, one copy carries all identifiers.
+  bool copy_per_subscription_id = false;
 
   bool enabled() const { return port != 0; }
   bool operator==(const MqttOptions&) const = default;

@@ -45,6 +45,12 @@ struct TlsOptions {
   bool verify_and_map = false;
   // Handshakes that may begin in one second; further connections are closed. 0: no limit.
   int64_t connection_rate_limit = 0;
+  // A PEM file with certificates of authorities. A `cert_file` that has only one certificate is sent
+  // with its issuers from this file. It has no effect on which clients are trusted.
+  std::string chain_file = {};
+  // The certificate of a client has to lead to a self-signed one in `ca_file`. Without this, each
+  // certificate in that file is trusted, also an intermediate one.
+  bool verify_to_root = false;
 
   bool enabled() const { return !certificates.empty(); }
   int64_t handshake_timeout_ns() const { return timeout_ns > 0 ? timeout_ns : 2'000'000'000; }

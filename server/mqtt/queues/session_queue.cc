@@ -42,6 +42,7 @@ void SessionQueue::save_session(std::function<void(const std::string& queue_erro
         if (saved.is_other_queue) {
           close_queue();
           last_seq_ = 0;
+          if (session().unfinished != nullptr) session().unfinished->copied_seq = 0;
         }
         open_queue();
         if (then) then(saved.queue_error);
@@ -260,9 +261,13 @@ void SessionQueue::send(Sending sending) {
   // The client has it already. flush() acknowledges it to the queue.
   if (std::ranges::find(own.releases(), seq, &Release::stream_seq) != own.releases().end()) return;
   std::vector<uint32_t> ids;
-  bool is_wanted = device_.filters().match_queued(client, own, sending, ids) &&
-                   !was_sent_live(sending) &&
-                   (own.unfinished == nullptr || !own.had_before_import(seq, message.subject));
+  std::vector<Wanted> copies;
+  const bool splits = device_.filters().may_overlap() && device_.gets_copy_per_id();
+  bool is_wanted =
+      device_.filters().match_queued(client, own, sending, ids, splits ? &copies : nullptr) &&
+      !was_sent_live(sending) &&
+      (own.unfinished == nullptr || !own.had_before_import(seq, message.subject));
+  if (!is_wanted) copies.clear();
   // A message that was sent with QoS 2 ends with QoS 2, whatever has become of the subscription.
   if (own.unfinished != nullptr &&
       std::erase_if(own.unfinished->unanswered,
@@ -277,7 +282,31 @@ void SessionQueue::send(Sending sending) {
     return settle(seq);
   sending.subscription_ids = ids;
   client.stats().count_out(message.body().size());
-  device_.send_or_wait(sending);
+  if (copies.empty()) return device_.send_or_wait(sending);
+  merge_by_id(copies);
+  copies.back().qos = sending.qos;
+  send_further_copies(sending, std::span(copies).first(copies.size() - 1));
+  if (!client.closing()) device_.send_or_wait(copies.back().applied_to(sending));
+}
+
+// Only one copy can have the packet id that follows from the sequence. It is sent last, so the queue keeps the message until
+// the client has got all copies. The session repeats the others as it does retained messages.
+void SessionQueue::send_further_copies(Sending sending, std::span<const Wanted> copies) {
+  sending.copy_of_seq = std::exchange(sending.stream_seq, 0);
+  sending.duplicate = false;
+  if (const Unfinished* const rest = session().unfinished.get()) {
+    if (sending.copy_of_seq < rest->copied_seq) return;
+    if (sending.copy_of_seq == rest->copied_seq)
+      copies = copies.subspan(std::min(rest->copies_sent, copies.size()));
+  }
+  for (const Wanted& copy : copies)
+    if (!device_.endpoint().closing()) device_.send_or_wait(copy.applied_to(sending));
+}
+
+void SessionQueue::note_copy_sent(uint64_t seq) {
+  Unfinished& rest = session().make_unfinished();
+  if (std::exchange(rest.copied_seq, seq) != seq) rest.copies_sent = 0;
+  ++rest.copies_sent;
 }
 
 // The client may have this message with QoS 2, and must not get it again. PUBREL frees its packet id.

@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <unordered_set>
@@ -22,6 +23,7 @@
 
 #include "protocol/jetstream/puller.h"
 #include "server/mqtt/device.h"
+#include "server/mqtt/granted_filters.h"
 #include "server/mqtt/queues/queue_order.h"
 #include "server/mqtt/queues/queues.h"
 #include "server/mqtt/send_window.h"
@@ -56,6 +58,8 @@ class SessionQueue {
   Delivered deliver(const proto::Message& message, const net::SlabRef& slab);
   // The message needs no acknowledgement of the client, so the queue may forget it.
   void settle(uint64_t seq);
+  // A further copy of this message was sent for the first time.
+  void note_copy_sent(uint64_t seq);
   // Null: no live message has to wait for the queue.
   QueueOrder* order() const { return order_.get(); }
   // A message that was seen live will come from the queue.
@@ -107,6 +111,7 @@ class SessionQueue {
               int64_t stored_ns, bool duplicate);
   void repeat(const Sending& sending);
   void send(Sending sending);
+  void send_further_copies(Sending sending, std::span<const Wanted> copies);
   bool was_sent_live(const Sending& sending);
   void release_unsent(uint64_t seq);
   void forget_due(uint16_t packet_id);

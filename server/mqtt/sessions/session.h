@@ -93,10 +93,15 @@ struct DueMessage {
   bool is_state = false;  // from Retained, which shares its bytes among all who wait for it
   Sender sender = kNoSender;
   bool follows_queue = false;  // it waited for messages of the queue when its connection ended
+  // Not 0: it is a further copy of this message of the queue, for another subscription identifier.
+  uint64_t copy_of_seq = 0;
+  int64_t subscribed_ns = 0;  // with `is_state`: the Unix time of the SUBSCRIBE
 
+  // Such a copy shares the bytes of its message, and the queue makes it again for the next connection.
+  bool is_unsent_copy() const { return copy_of_seq != 0 && packet_id == 0; }
   // The memory that it counts for.
   size_t weight() const {
-    return sizeof(DueMessage) + (is_state ? 0 : held.message.payload.size());
+    return sizeof(DueMessage) + (is_state || is_unsent_copy() ? 0 : held.message.payload.size());
   }
 };
 
@@ -145,6 +150,10 @@ struct Unfinished {
   std::vector<InflightMessage> unanswered;  // from the queue with QoS 2, by an earlier connection
   // Unacknowledged messages that are not from the queue, such as retained ones, the oldest first. In memory only.
   std::vector<DueMessage> due;
+  // The latest message of the queue of which further copies were sent, and how many. Earlier messages have had all of
+  // theirs. In memory only.
+  uint64_t copied_seq = 0;
+  size_t copies_sent = 0;
   ReceivedPublishes received;
   // Consumers that nats-server has made for the subscriptions. Session::consumer takes their place.
   std::vector<std::string> inherited;

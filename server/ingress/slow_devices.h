@@ -1,0 +1,24 @@
+// The time that an MQTT client has before its login. A modem needs much longer than the usual timeouts allow. So each time
+// that one of them ends, it is started again, until kSlowDeviceNs have passed or the server has no room for slow clients.
+// Then a flood of silent connections holds no more than it would with the usual timeouts, and kMaxSlowDevices.
+//
+// Call these on the thread of the client's reactor.
+#pragma once
+#include <cstdint>
+
+#include "server/accounts/way_in.h"
+#include "server/broker/reactor.h"
+
+namespace pipit {
+
+inline constexpr int64_t kSlowDeviceNs = 30 * kNsPerSecond;
+inline constexpr int64_t kMaxSlowDevices = 1024;
+
+enum class LoginStep : uint8_t { tls_handshake, connect };
+
+// True if a client of this way may take kSlowDeviceNs for the step: it speaks MQTT, and the options name no timeout.
+bool allows_slow_devices(const Settings& now, WayIn way, LoginStep step);
+// True if the usual timeout of a step that began at `since_ns`, by the reactor's clock, may be started again.
+bool waits_for_slow_device(Reactor& reactor, WayIn way, LoginStep step, int64_t since_ns);
+
+}  // namespace pipit
