@@ -427,7 +427,7 @@ Other:
                                   directory DIR; exit code 0: all are there, 1: some not, 2: none
         --nats_config FILE        its configuration, for the key of an encrypted store
     import MOSQUITTO.CONF         print a configuration with its listeners, users and ACL file;
-                                  exit code 0: all is carried over, 1: not all, 2: nothing
+                                  exit code 0: done, 1: lines that affect devices are left out, 2: failed
     export DIR [DOMAIN]           rewrite the MQTT sessions in the backup DIR for a nats-server with that
                                   JetStream domain; exit code 0: done, 1: failed, 2: bad arguments
 

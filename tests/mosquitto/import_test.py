@@ -46,7 +46,7 @@ def case_the_rights_are_those_of_mosquitto():
     imported = Imported("listener 0 @/a\nallow_anonymous true\n" + FILES, passwd=passwords(*names), acl=acl)
     clients = [("a", name, client_id) for name in (*names[1:], None, "stranger") for client_id in ("one", "t.w o")]
     equal(imported.lost_rights([*clients, ("a", "lamp", "one", "wrong"), ("a", "(anonymous)")], topics), set())
-    equal((imported.status, imported.log), (0, ""))
+    equal((imported.status, list(imported.sections)), (0, ["Where Pipit differs"]))
 
 
 def case_what_permissions_cannot_express_allows_less():
@@ -106,7 +106,7 @@ def case_names_without_a_password_hold_on_their_listener_only():
     clients = [(socket, user, "", password, "lamp" if socket == "tls" else None)
                for socket in ("a", "open", "tls") for user in ("admin", "guest", "lamp") for password in ("x", None)]  # fmt: skip
     equal(imported.lost_rights(clients, ["x", "y", "z"]), set())
-    equal((imported.status, imported.log), (0, ""))
+    equal((imported.status, list(imported.sections)), (0, ["Where Pipit differs"]))
 
 
 def case_a_client_without_a_name_cannot_have_it_as_its_id():
@@ -124,7 +124,7 @@ def case_settings_and_included_files_also_as_windows_saves_them():
     equal(plain.named, ["conf.d/B.conf:2", "conf.d/B.conf:3", "mosquitto.conf:3"])
     check("secret" not in plain.log + plain.text, plain.log)
     for part in ('store_dir: "@/pipit"', "max_payload: 100000000", '"336h"', "max_queued_messages: 7", '"[::1]:1883"',
-                 'websocket  # clients connect to the path /mqtt\n    listen: "0.0.0.0:9001"', '["MQTT", "MQTT_WS"]'):  # fmt: skip
+                 'websocket\n    listen: "0.0.0.0:9001"', '["MQTT", "MQTT_WS"]'):  # fmt: skip
         check(part in plain.text, part, plain.text)
     with plain.pipit() as server:
         Device(server.port("MQTT clients"), user="ü", password="x")

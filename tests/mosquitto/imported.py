@@ -49,6 +49,9 @@ class Imported:
         self.status = done.returncode
         self.text, self.log = (each.replace(str(self.folder), "@") for each in (done.stdout, done.stderr))
         self.named = sorted(set(re.findall(r"^@/(\S+:\d+): ", self.log, re.MULTILINE)))
+        # The lines below each heading, by its first three words.
+        self.sections = {" ".join(lines[0].split()[:3]): lines[1:]
+                         for part in self.log.split("\n\n") if (lines := part.splitlines())}  # fmt: skip
 
     @contextmanager
     def pipit(self) -> Iterator[ServerProcess]:
@@ -58,19 +61,20 @@ class Imported:
             yield server.ready()
 
     def login(self, socket: str, user: str | None, client_id: str = "", password: str | None = "x",
-              certificate: str | None = None) -> Device | None:  # fmt: skip
-        """None if it is refused. `certificate`: "" is TLS without one."""
+              certificate: str | None = None, **more: Any) -> Device | None:  # fmt: skip
+        """None if it is refused. `certificate`: "" is TLS without one. `more` is for Device."""
         if not (self.folder / socket).exists():
             return None
         line = unix_socket(self.folder / socket)
         try:
             if certificate is not None:
                 line = certificates.client_tls(certificate).wrap_socket(line, server_hostname="localhost")
-            device = Device(line, client_id, user=user, password=None if user is None else password, expect=None)
+            device = Device(line, client_id, user=user, password=None if user is None else password, expect=None, **more)
             answer = device.read()
         except (ssl.SSLError, ConnectionError):
             answer = None
         if answer and answer[1][1] == 0:
+            device.session_present = bool(answer[1][0])
             return device
         line.close()
         return None
@@ -98,7 +102,9 @@ class Imported:
                 admin.publish(topic, qos=1)
             seen(admin)
             # The admin has its copies, so those of the device come before the answer to its PINGREQ.
-            found |= {(client, "read", message.topic) for message in device.waiting()} - {(client, "read", "end")}
+            # Its acknowledgements make room for the next ones.
+            while messages := device.waiting():
+                found |= {(client, "read", message.topic) for message in messages} - {(client, "read", "end")}
             device.goodbye()
         return found
 

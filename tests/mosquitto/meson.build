@@ -5,4 +5,8 @@ if get_option('mqtt').allowed()
     test('mosquitto, ' + name, python, args: [files(name + '_test.py'), pipit], env: python_env, suite: 'mqtt',
       protocol: 'tap', timeout: 200)
   endforeach
+  foreach name : ['devices'] + (get_option('websocket') and tls_found ? ['behaviour', 'modems', 'options'] : [])
+    test('mosquitto, ' + name, python, args: [files(name + '_test.py'), pipit], env: python_env, suite: 'mqtt',
+      protocol: 'tap', timeout: 200)
+  endforeach
 endif

@@ -26,6 +26,11 @@ size_t first_placeholder(std::string_view text) {
   return std::min(text.find("%u"), text.find("%c"));
 }
 
+bool has_placeholder_in_level(const std::string& topic) {
+  const std::string spread = replaced("/" + topic + "/", "/", "//");
+  return first_placeholder(replaced(replaced(spread, "/%u/", "/"), "/%c/", "/")) != kNowhere;
+}
+
 // Where the topic has text that permissions would read as a template or as an escape.
 size_t first_ambiguity(std::string_view topic, bool is_pattern) {
   for (size_t begin = 0, end = 0; begin < topic.size(); begin = end + 1) {
@@ -59,7 +64,8 @@ void add_rule(const AclFile::Rule& rule, const std::string& subject, Permissions
 
 }  // namespace
 
-AclFile::AclFile(const std::string& path, bool ids_are_names, SourceFiles& files) : files_(files) {
+AclFile::AclFile(const std::string& path, bool ids_are_names, bool whole_levels, SourceFiles& files)
+    : files_(files) {
   Section* section = &sections_[""];
   for (const SourceLine& line : files.read(path)) {
     const auto [key, rest] = split_word(line.text);
@@ -71,6 +77,12 @@ AclFile::AclFile(const std::string& path, bool ids_are_names, SourceFiles& files
       files.fail(line.place, "expected `user NAME`, `topic` or `pattern`");
     if (files.has_failed()) return;
   }
+  std::erase_if(patterns_, [&](const Rule& rule) {
+    if (!whole_levels || (!rule.reads && !rule.writes) || !has_placeholder_in_level(rule.topic))
+      return false;
+    files.warn(rule.place, "left out: for the plugin, %u and %c have to be a whole level");
+    return true;
+  });
   if (ids_are_names)
     for (Rule& rule : patterns_) rule.topic = replaced(rule.topic, "%c", "%u");
 }

@@ -16,7 +16,8 @@ namespace pipit::mosquitto {
 class AclFile {
  public:
   // `ids_are_names`: %c stands for the name of the user.
-  AclFile(const std::string& path, bool ids_are_names, SourceFiles& files);
+  // `whole_levels`: %u and %c stand for something only if they are a whole level, as in the plugin of Mosquitto 2.1.
+  AclFile(const std::string& path, bool ids_are_names, bool whole_levels, SourceFiles& files);
 
   struct Rule {
     std::string place, topic;

@@ -19,6 +19,8 @@ namespace pipit::mosquitto {
 namespace {
 
 constexpr int kExitIncomplete = 1, kExitNothingPrinted = 2;
+// Mosquitto has no limit. But a memory_limit needs room for two of the largest messages.
+constexpr int64_t kImportedMaxPayload = int64_t{8} << 20;
 
 // proto::quoted() has escapes that a configuration does not know.
 std::string config_string(std::string_view text) {
@@ -84,8 +86,11 @@ std::string listener_text(const Listener& listener, const std::string& between) 
   if (listener.cert_file.empty()) return out;
   out += between + "tls { cert_file: " + config_string(listener.cert_file) +
          ", key_file: " + config_string(listener.key_file);
+  if (!listener.ca_file.empty()) out += ", chain_file: " + config_string(listener.ca_file);
+  // Mosquitto does not trust an intermediate certificate that is in the file only for the chain.
   if (listener.require_certificate)
-    out += ", ca_file: " + config_string(listener.ca_file) + ", verify: true";
+    out += between + "  ca_file: " + config_string(listener.ca_file) +
+           ", verify: true, verify_to_root: true";
   if (!listener.min_tls_version.empty())
     out += ", min_version: " + config_string(listener.min_tls_version);
   return out + " }";
@@ -114,19 +119,25 @@ std::string listeners_text(const MosquittoConfig& config, std::vector<ImportedLi
         "\n  listen: \"127.0.0.1:-1\"  # any free port: without one, WebSocket listeners take no "
         "MQTT";
   }
-  out += "\n  filter_subscriptions: true\n";
+  out += "\n  filter_subscriptions: true\n  copy_per_subscription_id: true\n";
   if (config.max_queued_messages != 0)
     out += "  max_queued_messages: " + std::to_string(config.max_queued_messages) + "\n";
-  if (config.max_inflight_messages != 0)
-    out += "  max_ack_pending: " + std::to_string(config.max_inflight_messages) + "\n";
-  if (config.session_expiry_h != 0)
-    out += "  consumer_inactive_threshold: \"" + std::to_string(config.session_expiry_h) + "h\"\n";
+  const std::string in_flight =
+      std::to_string(config.max_inflight_messages != 0 ? config.max_inflight_messages
+                                                       : MqttOptions().max_ack_pending);
+  out += "  max_ack_pending: " + in_flight + "\n  max_qos2_pending: " + in_flight + "\n";
+  if (const int64_t expiry_s = config.session_expiry_s; expiry_s != 0)
+    out += "  consumer_inactive_threshold: \"" +
+           (expiry_s % 3600 == 0 ? std::to_string(expiry_s / 3600) + "h"
+                                 : std::to_string(expiry_s) + "s") +
+           "\"\n";
+  if (!config.retains) out += "  max_retained_messages: 0\n";
+  if (!config.has_qos2) out += "  reject_qos2_publish: true\n  downgrade_qos2_subscribe: true\n";
   out += "}\n";
   if (all.empty()) return out;
   out += "listeners: [\n";
   for (const auto& [listener, no_auth_user, login] : all) {
-    out += listener.websockets ? "  { protocol: websocket  # clients connect to the path /mqtt"
-                               : "  { protocol: mqtt";
+    out += listener.websockets ? "  { protocol: websocket" : "  { protocol: mqtt";
     out += listener_text(listener, "\n    ") + login_text(login, "\n    ");
     if (!no_auth_user.empty()) out += "\n    no_auth_user: " + config_string(no_auth_user);
     out += " }\n";
@@ -163,12 +174,14 @@ std::string config_text(const MosquittoConfig& config, const ImportedLogins& log
   std::string out =
       "listen: \"127.0.0.1:4222\"  # for NATS clients, which need a user of their own\n";
   if (config.max_payload == 0)
-    out += "max_payload: " + std::to_string(standard.max_payload) +
+    out += "max_payload: " + std::to_string(kImportedMaxPayload) +
            "  # bytes; Mosquitto has no limit\n";
   else
     out += "max_payload: " + std::to_string(config.max_payload) + "\n";
   if (2 * config.max_payload > standard.max_pending)
     out += "max_pending: " + std::to_string(2 * config.max_payload) + "\n";
+  if (config.max_connections != 0)
+    out += "max_connections: " + std::to_string(config.max_connections) + "\n";
   if (config.persistence)
     out += "jetstream { store_dir: " +
            config_string((system_path(config.persistence_location) / "pipit").string()) + " }\n";
@@ -185,18 +198,26 @@ void warn_of_faults(const std::string& text, SourceFiles& files) {
   for (const std::string& error : faults.errors) files.warn("correct this before the start", error);
 }
 
-}  // namespace
-
-bool names_config(const std::vector<std::string>& args) {
-  std::error_code ignored;
-  return !args.empty() && !std::filesystem::is_directory(system_path(args.front()), ignored) &&
-         (args.front().ends_with(".conf") ||
-          std::filesystem::exists(system_path(args.front()), ignored));
+void advise(const MosquittoConfig& config, const ImportedLogins& logins, SourceFiles& files) {
+  for (const ImportedListener& each : logins.listeners) {
+    const Security& security = each.listener.security;
+    if (!security.password_file.empty() || !security.acl_file.empty())
+      files.advise(
+          "Users and permissions are copied. Later changes to the password and ACL files have no "
+          "effect: edit the new configuration, or import again.");
+    if (!each.listener.cert_file.empty())
+      files.advise("A device needs TLS 1.2 or 1.3, and a cipher suite with ECDHE.");
+  }
+  if (config.persistence)
+    files.advise("Mosquitto's sessions and retained messages are not imported.");
+  if (config.max_payload == 0)
+    files.advise("A message may have 8 MiB, unless you raise max_payload.");
+  files.advise("A message that is too large closes the connection of its publisher.");
+  files.advise("A full queue loses its oldest messages, and not the new ones.");
 }
 
-int import_config(const std::vector<std::string>& args) {
+int import_files(const std::vector<std::string>& args, SourceFiles& files) {
   const std::string& path = args.front();
-  SourceFiles files(path);
   if (args.size() > 1) {
     files.fail(path, "the import of Mosquitto's configuration takes no further arguments");
     return kExitNothingPrinted;
@@ -208,10 +229,27 @@ int import_config(const std::vector<std::string>& args) {
   if (files.has_failed()) return kExitNothingPrinted;
   const std::string text = config_text(config, logins);
   warn_of_faults(text, files);
+  advise(config, logins, files);
   if (std::fputs(text.c_str(), stdout) < 0 || std::fflush(stdout) != 0)
     files.fail(path, "the configuration could not be written");
   if (files.has_failed()) return kExitNothingPrinted;
   return files.has_warned() ? kExitIncomplete : 0;
+}
+
+}  // namespace
+
+bool names_config(const std::vector<std::string>& args) {
+  std::error_code ignored;
+  return !args.empty() && !std::filesystem::is_directory(system_path(args.front()), ignored) &&
+         (args.front().ends_with(".conf") ||
+          std::filesystem::exists(system_path(args.front()), ignored));
+}
+
+int import_config(const std::vector<std::string>& args) {
+  SourceFiles files(args.front());
+  const int status = import_files(args, files);
+  files.report();
+  return status;
 }
 
 }  // namespace pipit::mosquitto

@@ -8,7 +8,7 @@ namespace pipit::mosquitto {
 
 // Whether the arguments after `import` name a configuration, and not the folder of a store.
 bool names_config(const std::vector<std::string>& args);
-// The exit code. 0: everything is carried over, 1: not everything, 2: no configuration is printed.
+// The exit code. 0: all lines that matter to devices are carried over, 1: not all, 2: no configuration is printed.
 int import_config(const std::vector<std::string>& args);
 
 }  // namespace pipit::mosquitto

@@ -76,7 +76,10 @@ class LoginImport {
   const AclFile* acl_of(const Listener& listener) {
     const std::string& path = listener.security.acl_file;
     if (path.empty()) return nullptr;
-    return &acls_.try_emplace(path, path, config_.username_as_client_id, files_).first->second;
+    return &acls_
+                .try_emplace(path, path, config_.username_as_client_id, config_.has_acl_plugin,
+                             files_)
+                .first->second;
   }
 
   // `theirs`: what Mosquitto calls the user.

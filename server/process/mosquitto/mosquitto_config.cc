@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <filesystem>
+#include <optional>
 #include <string_view>
 #include <system_error>
 #include <tuple>
@@ -12,52 +13,15 @@
 #include "protocol/quote.h"
 #include "server/files/file_path.h"
 #include "server/files/read_file.h"
+#include "server/process/mosquitto/left_out_options.h"
+#include "server/process/mosquitto/plugins.h"
 
 namespace pipit::mosquitto {
 namespace {
 
-// Options that are not carried over, and restrict nobody's rights. A name that ends in '*' is a prefix.
-struct LeftOut {
-  std::string_view keys, why;
-};
-constexpr LeftOut kLeftOut[] = {
-    {"connection address addresses topic bridge_* cleansession idle_timeout keepalive_interval "
-     "local_* notification* "
-     "remote_* restart_timeout round_robin start_type threshold try_private clientid username "
-     "password",
-     "Pipit opens no bridges. Let the other broker open it, or use leafnodes"},
-    {"log_* connection_messages websockets_log_level", "Pipit logs to stderr, or to its log_file"},
-    {"user pid_file", "that is up to the service that starts Pipit"},
-    {"autosave_* persistence_file", "Pipit has its own store, and writes it at once"},
-    {"max_connections", "Pipit has one max_connections for all listeners"},
-    {"ciphers* dhparamfile", "Pipit has its own cipher_suites"},
-    {"capath", "Pipit reads authorities from one ca_file"},
-    {"auth_opt_* plugin_opt_* auth_plugin_deny_special_chars", "Pipit has no plugins"},
-    {"psk_file", "Pipit has no pre-shared keys"},
-    {"allow_duplicate_messages allow_zero_length_clientid auto_id_prefix check_retain_source "
-     "http_dir "
-     "max_inflight_bytes max_keepalive max_qos max_queued_bytes max_topic_alias* memory_limit "
-     "queue_qos0_messages "
-     "retain_available retry_interval set_tcp_nodelay store_clean_interval sys_interval "
-     "upgrade_outgoing_qos "
-     "websockets_headers_size",
-     "Pipit has no such setting"},
-};
-constexpr std::string_view kObstacles =
-    "bind_interface crlfile mount_point psk_hint socket_domain tls_engine* tls_keyform";
-constexpr std::string_view kPlugins = "auth_plugin plugin plugin_load plugin_use global_plugin";
 constexpr std::string_view kAlsoIpv6 =
     "in Pipit 0.0.0.0 includes IPv6. To exclude it, name an address";
 constexpr int64_t kMaxMqttPayload = (1 << 28) - 1;
-
-bool is_one_of(std::string_view key, std::string_view keys) {
-  for (std::string_view one; !keys.empty();) {
-    std::tie(one, keys) = split_word(keys);
-    if (one.ends_with('*') ? key.starts_with(one.substr(0, one.size() - 1)) : key == one)
-      return true;
-  }
-  return false;
-}
 
 // Whether a line is written as in a configuration of nats-server: `key: value`, `key = value` or `key {`.
 bool has_separator(std::string_view line) {
@@ -68,7 +32,7 @@ bool has_separator(std::string_view line) {
 
 class MosquittoReader {
  public:
-  explicit MosquittoReader(SourceFiles& files) : files_(files) {}
+  explicit MosquittoReader(SourceFiles& files) : files_(files), plugins_(files) {}
 
   void read(const std::string& path, bool is_main) {
     for (const SourceLine& line : files_.read(path)) {
@@ -86,30 +50,85 @@ class MosquittoReader {
   }
 
   MosquittoConfig finish(const std::string& path) {
-    if (!opens_default_ && config_.listeners.empty()) {
+    const bool is_local = !opens_default_ && config_.listeners.empty();
+    if (is_local) {
       default_.place = path;
       default_.host = "127.0.0.1";
-      for (Security* const security : {&default_.security, &global_})
-        if (!security->allow_anonymous) security->allow_anonymous = security->password_file.empty();
-      opens_default_ = true;
     }
-    if (opens_default_) {
+    if (opens_default_ || is_local) {
       config_.listeners.insert(config_.listeners.begin(), default_);
     } else {
       for (const std::string& place : default_lines_)
         files_.warn(place, "left out: it stands before the first listener");
     }
+    std::erase_if(config_.listeners, [this](const Listener& listener) {
+      if (listener.http_api)
+        files_.note(listener.place,
+                    "this listener is left out: Pipit has its own monitoring, by the key `http`");
+      return listener.http_api;
+    });
     for (Listener& listener : config_.listeners) {
-      if (!per_listener_) listener.security = global_;
-      listener.security.is_unknown |= is_all_unknown_;
+      finish_security(listener, is_local);
+      note_unused_tls(listener);
     }
+    config_.persistence |= plugins_.has(Plugins::Kind::store);
+    config_.has_acl_plugin = plugins_.has(Plugins::Kind::acl_file);
+    if (!config_.persistence && !location_place_.empty())
+      files_.note(location_place_, "persistence_location is left out: persistence is off");
+    finish_limits();
     return std::move(config_);
   }
 
  private:
-  void warn(std::string_view why) {
-    files_.warn(line_->place, (std::string(key_) + " is left out: ").append(why));
+  void finish_security(Listener& listener, bool is_local) {
+    Security& all = listener.security;
+    const Security& own = listener.own_security;
+    if (!per_listener_) all = global_;
+    if (per_listener_)
+      all.plugins.insert(all.plugins.end(), global_.plugins.begin(), global_.plugins.end());
+    all.plugins.insert(all.plugins.end(), own.plugins.begin(), own.plugins.end());
+    if (own.allow_anonymous) all.allow_anonymous = own.allow_anonymous;
+    all.is_unknown = global_.is_unknown;
+    if (was_per_listener_ && !per_listener_ && (own.allow_anonymous || !all.plugins.empty())) {
+      all.is_unknown = true;
+      files_.warn(listener.place,
+                  "nobody can log in here: per_listener_settings is switched off again, which "
+                  "Mosquitto 2.1 ignores");
+    }
+    plugins_.apply(all);
+    if (is_local && !all.allow_anonymous) all.allow_anonymous = all.password_file.empty();
   }
+
+  void note_unused_tls(const Listener& listener) {
+    if (listener.cert_file.empty() &&
+        !(listener.ca_file.empty() && listener.min_tls_version.empty()))
+      files_.note(listener.place,
+                  "cafile and tls_version of this listener are left out: it has no certfile");
+  }
+
+  // Pipit has these limits for all listeners together.
+  void finish_limits() {
+    const std::vector<Listener>& all = config_.listeners;
+    int64_t sum = 0;
+    for (const Listener& listener : all) sum += listener.max_connections;
+    if (std::ranges::count(all, 0, &Listener::max_connections) == 0 &&
+        (config_.max_connections == 0 || sum < config_.max_connections))
+      config_.max_connections = std::min<int64_t>(sum, INT32_MAX);
+    config_.has_qos2 = std::ranges::count(all, 2, &Listener::max_qos) > 0;
+    for (const Listener& listener : all) {
+      if (listener.max_connections != 0 && all.size() > 1)
+        files_.warn(listener.place,
+                    "this listener has no max_connections of its own: Pipit has one for all");
+      if (const int64_t ours = config_.has_qos2 ? 2 : 1; listener.max_qos < ours)
+        files_.warn(listener.place,
+                    "in spite of max_qos, this listener allows QoS " + std::to_string(ours));
+    }
+  }
+
+  std::string left_out_line(std::string_view why) const {
+    return (std::string(key_) + " is left out: ").append(why);
+  }
+  void warn(std::string_view why) { files_.warn(line_->place, left_out_line(why)); }
   void refuse(std::string_view expected) {
     files_.fail(line_->place, (std::string(key_) + " needs ").append(expected));
   }
@@ -126,6 +145,9 @@ class MosquittoReader {
     refuse("a number from 0 to " + std::to_string(most));
     return 0;
   }
+
+  // 0: no limit, which Mosquitto writes as -1.
+  int64_t connections() { return word_.starts_with('-') ? 0 : number(word_, INT32_MAX); }
 
   std::string path() {
     if (value_.empty()) refuse("a path");
@@ -172,15 +194,20 @@ class MosquittoReader {
   void take_option() {
     const bool is_of_nats = has_separator(line_->text);
     if (!(key_ == "port" && is_of_nats) &&
-        (take_listener() || take_tls() || take_security() || take_limit()))
+        (take_listener() || take_tls() || take_security() || take_plugin() || take_limit()))
       return;
-    for (const LeftOut& row : kLeftOut)
-      if (is_one_of(key_, row.keys)) return warn(row.why);
-    files_.fail(line_->place,
-                is_of_nats
-                    ? "this is not how Mosquitto writes an option. A configuration of nats-server "
-                      "needs no import: start Pipit with -c and that file"
-                    : "the line begins with no option of Mosquitto 2.0; correct or remove it");
+    if (const std::optional<LeftOut> found = left_out(key_, word_)) {
+      if (found->effect == LeftOut::Effect::none)
+        return files_.note(line_->place, left_out_line(found->why));
+      if (found->effect == LeftOut::Effect::obstacle) current().obstacle = key_;
+      return warn(found->why);
+    }
+    files_.fail(
+        line_->place,
+        is_of_nats
+            ? "this is not how Mosquitto writes an option. A configuration of nats-server "
+              "needs no import: start Pipit with -c and that file"
+            : "the line begins with no option of Mosquitto 2.0 or 2.1; correct or remove it");
   }
 
   bool take_listener() {
@@ -200,14 +227,20 @@ class MosquittoReader {
       if (word_ == "0.0.0.0") files_.warn(line_->place, kAlsoIpv6);
       if (word_.empty() || default_.port == 0) refuse("an address, or a port above 0");
     } else if (key_ == "protocol") {
-      if (!is_one_of(word_, "mqtt websockets")) refuse("mqtt or websockets");
+      if (!is_one_of(word_, "mqtt websockets http_api")) refuse("mqtt, websockets or http_api");
+      current().http_api = word_ == "http_api";
       current().websockets = word_ == "websockets";
     } else if (key_ == "socket_domain" && word_ == "ipv4") {
       warn(kAlsoIpv6);
-    } else if (is_one_of(key_, kObstacles)) {
-      if (key_ == "tls_keyform" && word_ == "pem") return true;
-      current().obstacle = key_;
-      warn("Pipit has no such setting");
+    } else if (key_ == "accept_protocol_versions") {
+      // With fewer versions, it is an obstacle.
+      return std::ranges::all_of(std::string_view("345"), [this](char version) {
+        return value_.substr(0, value_.find('#')).find(version) != value_.npos;
+      });
+    } else if (key_ == "max_connections") {
+      if (const int64_t most = connections(); most != 0) current().max_connections = most;
+    } else if (key_ == "max_qos" || key_ == "maximum_qos") {
+      if (const int64_t most = number(word_, 2); most != 2) current().max_qos = most;
     } else {
       return false;
     }
@@ -239,17 +272,21 @@ class MosquittoReader {
 
   bool take_security() {
     if (key_ == "per_listener_settings") {
+      if (boolean() && !per_listener_ && has_security_)
+        refuse("to stand before all options about logins");
       per_listener_ = boolean();
-      if (per_listener_ && has_security_) refuse("to stand before all options about logins");
+      was_per_listener_ |= per_listener_;
     } else if (key_ == "allow_anonymous") {
       security().allow_anonymous = boolean();
+      if (per_listener_) current().own_security.allow_anonymous.reset();
+    } else if (key_ == "listener_allow_anonymous") {
+      current().own_security.allow_anonymous = boolean();
     } else if (key_ == "password_file" || key_ == "acl_file") {
       std::string& file = key_ == "acl_file" ? security().acl_file : security().password_file;
       if (!file.empty()) refuse("to be given only once");
       file = path();
-    } else if (is_one_of(key_, kPlugins) || key_ == "clientid_prefixes") {
-      const bool is_global = key_ == "global_plugin" || key_ == "clientid_prefixes";
-      (is_global ? is_all_unknown_ : security().is_unknown) = true;
+    } else if (key_ == "clientid_prefixes") {
+      global_.is_unknown = true;
       warn("Pipit cannot tell whom it lets in, so it lets in nobody there");
     } else if (key_ == "use_username_as_clientid") {
       if (!boolean()) return true;
@@ -261,11 +298,40 @@ class MosquittoReader {
     return true;
   }
 
+  bool take_plugin() {
+    if (key_ == "plugin" || key_ == "auth_plugin") {
+      security().plugins.push_back(plugins_.load(*line_, {}, value_));
+    } else if (key_ == "global_plugin") {
+      global_.plugins.push_back(plugins_.load(*line_, {}, value_));
+    } else if (key_ == "plugin_load") {
+      plugins_.load(*line_, word_, split_word(value_).second);
+    } else if (key_ == "plugin_use") {
+      const std::optional<size_t> plugin = plugins_.select(value_);
+      if (plugin && !config_.listeners.empty())
+        current().own_security.plugins.push_back(*plugin);
+      else
+        refuse("to follow a listener, and to name the plugin of an earlier plugin_load");
+    } else if (is_one_of(key_, "plugin_opt_* auth_opt_* auth_plugin_deny_special_chars")) {
+      plugins_.take_option(*line_);
+    } else {
+      return false;
+    }
+    return true;
+  }
+
   bool take_limit() {
-    if (key_ == "persistence") {
+    if (key_ == "persistence" || key_ == "retained_persistence") {
       config_.persistence = boolean();
     } else if (key_ == "persistence_location") {
       config_.persistence_location = value_;
+      location_place_ = line_->place;
+    } else if (key_ == "global_max_connections") {
+      config_.max_connections = connections();
+    } else if (key_ == "retain_available") {
+      config_.retains = boolean();
+      if (!config_.retains)
+        files_.warn(line_->place,
+                    "nothing is retained, but a client that asks for it is not disconnected");
     } else if (key_ == "message_size_limit" || key_ == "max_packet_size") {
       const int64_t size = std::min(number(word_, UINT32_MAX), kMaxMqttPayload);
       if (size != 0 && (config_.max_payload == 0 || size < config_.max_payload))
@@ -284,21 +350,24 @@ class MosquittoReader {
   }
 
   void take_expiry() {
-    constexpr std::string_view kUnits = "hdwmy";
-    constexpr int64_t kHours[] = {1, 24, 168, 720, 8760}, kCenturyH = 876000;
+    constexpr std::string_view kUnits = "shdwmy";
+    constexpr int64_t kDayS = 86400, kCenturyS = 36500 * kDayS;
+    constexpr int64_t kSeconds[] = {1, 3600, kDayS, 7 * kDayS, 30 * kDayS, 365 * kDayS};
     const size_t unit = word_.empty() ? kUnits.npos : kUnits.find(word_.back());
-    if (unit == kUnits.npos) return refuse("a number with h, d, w, m or y");
-    config_.session_expiry_h =
-        std::min(number(word_.substr(0, word_.size() - 1), INT32_MAX) * kHours[unit], kCenturyH);
+    if (unit == kUnits.npos) return refuse("a number with s, h, d, w, m or y");
+    config_.session_expiry_s =
+        std::min(number(word_.substr(0, word_.size() - 1), INT32_MAX) * kSeconds[unit], kCenturyS);
   }
 
   SourceFiles& files_;
+  Plugins plugins_;
   MosquittoConfig config_;
   Listener default_;
   Security global_;
   std::vector<std::string> default_lines_;  // the places of its options
-  bool opens_default_ = false, per_listener_ = false, has_security_ = false,
-       is_all_unknown_ = false;
+  std::string location_place_;
+  bool opens_default_ = false, per_listener_ = false, was_per_listener_ = false,
+       has_security_ = false;
   // The line at hand. `word_` is the first word of its value.
   const SourceLine* line_ = nullptr;
   std::string_view key_, value_, word_;
@@ -314,7 +383,8 @@ MosquittoConfig read_mosquitto_config(const std::string& path, SourceFiles& file
 
 bool is_mosquitto_config(const std::string& path) {
   constexpr std::string_view kUsual =
-      "listener bind_address allow_anonymous password_file acl_file per_listener_settings "
+      "listener bind_address allow_anonymous listener_allow_anonymous password_file acl_file "
+      "per_listener_settings "
       "persistence persistence_location log_dest log_type include_dir";
   constexpr size_t kMaxBytes = size_t{1} << 20;
   // A pipe cannot be read again.

@@ -1,5 +1,7 @@
-// What a mosquitto.conf and the files of its include_dir say, as Mosquitto 2 reads them.
+// What a mosquitto.conf and the files of its include_dir say, as Mosquitto 2.0 and 2.1 read them. What they do not say has
+// Mosquitto's default.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -13,33 +15,39 @@ namespace pipit::mosquitto {
 struct Security {
   std::optional<bool> allow_anonymous;
   std::string password_file, acl_file;  // empty: there is none
-  bool is_unknown = false;  // something decides that Pipit does not have, such as a plugin
+  bool is_unknown = false;      // something decides that Pipit does not have, such as a plugin
+  std::vector<size_t> plugins;  // numbers of Plugins, while the files are read
 };
 
 struct Listener {
   std::string place;
   int64_t port = 1883;  // 0: `host` is the path of a Unix socket
   std::string host;     // empty: all addresses
-  bool websockets = false;
+  bool websockets = false, http_api = false;
+  int64_t max_connections = 0, max_qos = 2;  // 0 connections: no limit
   std::string cert_file, key_file, ca_file, min_tls_version;
   bool require_certificate = false, identity_as_username = false, subject_as_username = false;
   bool username_as_client_id = false;  // then a client needs a name
   Security security;
-  std::string obstacle;  // an option without which it would allow more; empty: there is none
+  Security own_security;  // what the options of 2.1 say for it alone; `security` includes it
+  std::string obstacle;   // an option without which it would allow more; empty: there is none
 
   bool maps_certificates() const { return identity_as_username || subject_as_username; }
 };
 
 struct MosquittoConfig {
-  std::vector<Listener> listeners;     // at least one
+  std::vector<Listener> listeners;     // for MQTT
   bool username_as_client_id = false;  // on any of them
-  bool persistence = false;
+  bool has_acl_plugin = false;
+  bool persistence = false, retains = true;
   std::string persistence_location;
-  // 0: not set.
-  int64_t max_payload = 0, max_queued_messages = 0, max_inflight_messages = 0, session_expiry_h = 0;
+  bool has_qos2 = true;  // false: no listener allows it
+  // 0: no limit.
+  int64_t max_payload = 0, max_connections = 0, session_expiry_s = 0;
+  int64_t max_queued_messages = 1000, max_inflight_messages = 20;
 };
 
-// Warns of each line that has no place in the result. An unknown option or a wrong value fails: it may be a restriction.
+// Names each line that has no place in the result. An unknown option or a wrong value fails: it may be a restriction.
 MosquittoConfig read_mosquitto_config(const std::string& path, SourceFiles& files);
 // Whether the file has one of the usual options that only Mosquitto has, written as it does. Prints nothing.
 bool is_mosquitto_config(const std::string& path);

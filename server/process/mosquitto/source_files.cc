@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <system_error>
+#include <tuple>
 
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
@@ -27,6 +28,15 @@ bool is_plain_utf8(std::string_view text) {
 std::pair<std::string_view, std::string_view> split_word(std::string_view text) {
   const size_t end = std::min(text.find_first_of(" \t"), text.size());
   return {text.substr(0, end), proto::trimmed(text.substr(end))};
+}
+
+bool is_one_of(std::string_view key, std::string_view keys) {
+  for (std::string_view one; !keys.empty();) {
+    std::tie(one, keys) = split_word(keys);
+    if (one.ends_with('*') ? key.starts_with(one.substr(0, one.size() - 1)) : key == one)
+      return true;
+  }
+  return false;
 }
 
 std::vector<SourceLine> SourceFiles::read(const std::string& path) {
@@ -69,14 +79,27 @@ std::string SourceFiles::locate(const SourceLine& line, std::string_view path) {
   return beside.string();
 }
 
-void SourceFiles::warn(const std::string& place, std::string_view what) {
-  if (const auto [line, is_new] = printed_.insert((place + ": ").append(what)); is_new)
-    std::fprintf(stderr, "%s\n", line->c_str());
+void SourceFiles::add(Kind kind, const std::string& place, std::string_view what) {
+  if (const auto [line, is_new] = said_.insert((place.empty() ? "" : place + ": ").append(what));
+      is_new)
+    lines_[static_cast<size_t>(kind)].append(*line).append("\n");
 }
 
 void SourceFiles::fail(const std::string& place, std::string_view what) {
-  has_failed_ = true;
-  warn(place, std::string("error: ").append(what));
+  add(Kind::error, place, std::string("error: ").append(what));
+}
+
+// The most important come last, where a terminal shows them.
+void SourceFiles::report() const {
+  std::string out;
+  for (const auto& [kind, heading] :
+       {std::pair(Kind::harmless, "Lines that are left out, without effect on devices:\n"),
+        std::pair(Kind::advice, "Where Pipit differs from Mosquitto:\n"),
+        std::pair(Kind::change, "Lines that change something for devices:\n"),
+        std::pair(Kind::error, "")})
+    if (!lines_of(kind).empty())
+      out.append(out.empty() ? "" : "\n").append(heading).append(lines_of(kind));
+  std::fputs(out.c_str(), stderr);
 }
 
 }  // namespace pipit::mosquitto

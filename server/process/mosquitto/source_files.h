@@ -1,6 +1,8 @@
-// SourceFiles: reads the files of a Mosquitto as lines, and tells on stderr what becomes of them.
+// SourceFiles: reads the files of a Mosquitto as lines, and collects what the import has to say about them.
 #pragma once
+#include <array>
 #include <cstddef>
+#include <cstdint>
 #include <set>
 #include <string>
 #include <string_view>
@@ -17,6 +19,9 @@ struct SourceLine {
 // The first word of `text`, and the rest without blanks at its ends.
 std::pair<std::string_view, std::string_view> split_word(std::string_view text);
 
+// Whether `key` is one of the words of `keys`. A word that ends in '*' is a prefix.
+bool is_one_of(std::string_view key, std::string_view keys);
+
 class SourceFiles {
  public:
   explicit SourceFiles(std::string config_file) : config_file_(std::move(config_file)) {}
@@ -27,16 +32,28 @@ class SourceFiles {
   // the files may have been copied out of a container.
   std::string locate(const SourceLine& line, std::string_view path);
 
-  // Neither prints the text of the line, which may contain a password. A repeated warning is printed once.
-  void warn(const std::string& place, std::string_view what);
+  // None of these prints the text of a line, which may contain a password. A repeated remark is printed once.
+  // A line changes something for devices, because it cannot be carried over.
+  void warn(const std::string& place, std::string_view what) { add(Kind::change, place, what); }
+  // A line is left out, and no device notices it.
+  void note(const std::string& place, std::string_view what) { add(Kind::harmless, place, what); }
+  // Pipit differs from Mosquitto, whatever the lines say.
+  void advise(std::string_view what) { add(Kind::advice, {}, what); }
   void fail(const std::string& place, std::string_view what);
-  bool has_warned() const { return !printed_.empty(); }
-  bool has_failed() const { return has_failed_; }
+  bool has_warned() const { return !lines_of(Kind::change).empty(); }
+  bool has_failed() const { return !lines_of(Kind::error).empty(); }
+  // Prints all remarks on stderr, by their kinds.
+  void report() const;
 
  private:
+  enum class Kind : uint8_t { harmless, advice, change, error };
+
+  void add(Kind kind, const std::string& place, std::string_view what);
+  const std::string& lines_of(Kind kind) const { return lines_[static_cast<size_t>(kind)]; }
+
   const std::string config_file_;
-  std::set<std::string> printed_;
-  bool has_failed_ = false;
+  std::array<std::string, 4> lines_;  // by kind
+  std::set<std::string> said_;
 };
 
 }  // namespace pipit::mosquitto
