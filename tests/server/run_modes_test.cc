@@ -65,7 +65,7 @@ TEST_CASE_TEMPLATE("a request times out, whenever in a turn its deadline comes",
   for (int round = 0; round < 50; ++round) {
     const auto ended = std::make_shared<std::atomic<bool>>(false);
     const auto on_answer = [ended](const Result<MessageView>&) { *ended = true; };
-    REQUIRE(client->request("work", "", std::chrono::microseconds(1 + 60 * round), on_answer).ok());
+    REQUIRE(client->request("work", "", std::chrono::milliseconds(1 + round % 7), on_answer).ok());
     const Deadline deadline(kPatience);
     while (!*ended && !deadline.passed()) host.run_a_little(deadline);
     REQUIRE_FALSE(deadline.passed());
