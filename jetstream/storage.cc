@@ -38,10 +38,11 @@ Result<void> Storage::open_store() {
   if (!settings_.disk) options.disk_limit = &settings_.max->file;
   // Without a disk, a scratch file would only take more memory.
   if (settings_.folder == kNoDisk) options.build_bytes = ~size_t{0};
-  options.copies_definitions = settings_.folder != kNoDisk;
+  options.copies_definitions = options.shares_disk = settings_.folder != kNoDisk;
   options.on_unreadable = [damage = settings_.damage](const Error& error) {
     damage->add({.kind = DamageLog::Kind::unreadable, .detail = error.text});
   };
+  options.descriptors = settings_.descriptors;
   options.sync_always = settings_.sync_always;
   if (!settings_.sync_always) options.sync_interval_ns = settings_.sync_interval_ns;
   auto file = store::FileStore::open(*vfs_, clock_, *this, options);

@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "transport/descriptor_reserve.h"
 #include "transport/platform/error.h"
 #include "transport/platform/socket.h"
 
@@ -120,7 +121,10 @@ void TcpListener::accept_all() {
   for (int i = 0; i < kAcceptsPerTurn && fd_ >= 0 && !held_; ++i) {
     PeerAddress peer;
     const int fd = accept_connection(fd_, peer);
-    if (fd >= 0) {
+    if (fd >= 0 && DescriptorReserve::contains(fd)) {
+      close_socket(fd);
+      tell(EMFILE);
+    } else if (fd >= 0) {
       on_accept_(fd, std::move(peer));
     } else if (fd == -EAGAIN) {
       break;

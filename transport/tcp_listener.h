@@ -2,7 +2,8 @@
 //
 // At the limit of file descriptors (EMFILE, ENFILE) it gives up its spare descriptor to accept and
 // close the waiting connection, then takes the spare back; if that fails too it pauses for 100 ms.
-// It neither spins nor dies, and says so at most once a second.
+// It neither spins nor dies, and says so at most once a second. It also closes a connection
+// that has got a descriptor of a DescriptorReserve.
 #pragma once
 #include <functional>
 #include <span>

@@ -151,7 +151,14 @@ std::string Api::consumer_info_now(Stream& there, const StreamSetup& stream,
 
 ApiOutcome Api::find(const ApiCall& call, SetupRef& out) const {
   out = catalogue_.find(call.stream);
-  if (out != nullptr) return {};
+  if (out != nullptr) {
+    const bool needs_consumers =
+        !call.endpoint.starts_with("STREAM.") || call.endpoint.starts_with("STREAM.SNAPSHOT.");
+    if (const std::string fault = needs_consumers ? out->consumers->fault() : ""; !fault.empty())
+      return api_error(JsErr::stream_general,
+                       "the consumers of the stream cannot be read: " + fault);
+    return {};
+  }
   if (const auto* const there = catalogue_.find_set_aside(call.stream)) return there->error;
   return api_error(JsErr::stream_not_found);
 }

@@ -233,6 +233,7 @@ ApiOutcome Api::consumer_list(ApiCall& call) {
   for (const ConsumerRef& each : page_of(std::move(all), offset, kConsumerListLimit)) {
     ConsumerState state;
     if (!consumers_.look(stream, each, state)) continue;
+    if (state.fault) return stream_error(JsErr::stream_general, *state.fault);
     call.json.begin_object();
     write_consumer(call.json, settings_, *stream, state, clock_.wall_ns(), WithServer::no);
     call.json.end_object();
@@ -249,6 +250,7 @@ ApiOutcome Api::consumer_info(ApiCall& call) {
   if (ApiOutcome missing = find(call, stream, consumer)) return missing;
   ConsumerState state;
   if (!consumers_.look(stream, consumer, state)) return api_error(JsErr::consumer_not_found);
+  if (state.fault) return stream_error(JsErr::stream_general, *state.fault);
   write_consumer(call.json, settings_, *stream, state, clock_.wall_ns());
   return {};
 }

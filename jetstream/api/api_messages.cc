@@ -21,10 +21,8 @@ ApiOutcome Api::message_get(ApiCall& call) {
     settle(*stream);
     found = look_up(*stream, request);
   }
-  if (!found) {
-    if (found.error().code == Errc::invalid_argument) return api_error(JsErr::no_message_found);
-    return stream_error(JsErr::stream_general, found.error());
-  }
+  if (found.is_absent()) return api_error(JsErr::no_message_found);
+  if (!found.is_found()) return stream_error(JsErr::stream_general, found.error());
   const store::StoredMessage& message = found.value();
   proto::JsonWriter& json = call.json;
   json.key("message").begin_object();
@@ -53,14 +51,14 @@ ApiOutcome Api::message_delete(ApiCall& call) {
     return api_error(JsErr::msg_delete_failed, "stream store EOF");
   if ((request.seq < state.value().first_seq || state.value().messages == 0) && !memory)
     return api_error(JsErr::msg_delete_failed, "no message found");
-  commits_.begin();
-  const auto removed =
-      stream->store->remove(stream->id, {request.seq, request.seq}, !request.no_erase);
-  if (!removed && removed.error().code == Errc::invalid_argument)
+  const auto remove = [&] {
+    return stream->store->remove(stream->id, {request.seq, request.seq}, !request.no_erase)
+        .transform(&store::Receipt::ticket);
+  };
+  const auto safe = commits_.delete_and_wait(remove, stream->ack_when);
+  if (!safe && safe.error().code == Errc::invalid_argument)
     return api_error(JsErr::sequence_not_found, std::to_string(request.seq));
-  if (!removed) return stream_error(JsErr::msg_delete_failed, removed.error());
-  if (auto safe = commits_.wait(removed.value().ticket, stream->ack_when); !safe)
-    return stream_error(JsErr::msg_delete_failed, safe.error());
+  if (!safe) return stream_error(JsErr::msg_delete_failed, safe.error());
   consumers_.messages_went(stream, request.seq);
   if (const auto fault = request.no_erase ? std::nullopt : stream->store->erase_fault())
     return api_error(JsErr::msg_delete_failed,

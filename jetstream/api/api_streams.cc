@@ -106,7 +106,6 @@ ApiOutcome Api::stream_info(ApiCall& call) {
   catalogue_.homes().catch_up_with_acks(*stream);
   settle(*stream);
   StateDetails details;
-  details.deleted = request.deleted_details;
   uint64_t total = 0, offset = 0, limit = 0;
   if (!request.subjects_filter.empty()) {
     const auto list = [&](const SubjectPage::Visit& visit) {
@@ -129,9 +128,13 @@ ApiOutcome Api::stream_info(ApiCall& call) {
     if (ApiOutcome missing = find(call, stream)) return missing;
   }
   // This list has no pages, and a client would take a part of it for all.
-  if (details.deleted)
+  if (request.deleted_details) {
     if (const std::string lack = check_room_for_deleted(*stream); !lack.empty())
       return insufficient_memory(lack + "; ask without deleted_details");
+    auto deleted = list_deleted(*stream);
+    if (!deleted) return stream_error(JsErr::stream_general, deleted.error());
+    details.deleted = std::move(deleted).value();
+  }
   call.json.field("total", total).field("offset", offset).field("limit", limit);
   write_config_and_state(call.json, settings_, *stream, WithServer::yes, &details);
   if (!settings_.domain.empty()) call.json.field("domain", settings_.domain);
@@ -208,24 +211,25 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
   if (worker_ != nullptr && !call.reply.empty()) filter.pause = &pause;
   catalogue_.homes().catch_up(stream->name());
   const auto before = stream->store->state(stream->id);
-  commits_.begin();
-  const auto purged = stream->store->purge(stream->id, filter, request.seq, request.keep);
-  if (!purged) return stream_error(JsErr::purge_failed, purged.error());
-  if (stream->memory_store != nullptr) (void)stream->memory_store->forget_ids(stream->id);
-  const auto state = stream->store->state(stream->id);
-  // Where nothing went, something of this stream that is under way may have been first.
-  store::Ticket ticket = purged.value().seq > 0 ? purged.value().ticket
-                         : state                ? state.value().ticket
-                                                : 0;
-  // A sequence behind the end moves the end.
-  const bool all = request.filter.empty() || request.filter == ">";
-  if (request.seq > 0 && all && state && request.seq > state.value().last_seq + 1)
-    if (const auto skipped = stream->store->skip(stream->id, request.seq - 1, 0); skipped)
-      ticket = skipped.value().ticket;
-  if (auto safe = commits_.wait(ticket, stream->ack_when); !safe)
+  uint64_t count = 0;
+  const auto purge = [&]() -> Result<store::Ticket> {
+    const auto purged = stream->store->purge(stream->id, filter, request.seq, request.keep);
+    if (!purged) return purged.error();
+    count = purged.value().seq;
+    if (stream->memory_store != nullptr) (void)stream->memory_store->forget_ids(stream->id);
+    const auto state = stream->store->state(stream->id);
+    // A sequence behind the end moves the end.
+    const bool all = request.filter.empty() || request.filter == ">";
+    if (request.seq > 0 && all && state && request.seq > state.value().last_seq + 1)
+      if (const auto skipped = stream->store->skip(stream->id, request.seq - 1, 0); skipped)
+        return skipped.value().ticket;
+    // Where nothing went, something of this stream that is under way may have been first.
+    return count > 0 ? purged.value().ticket : state ? state.value().ticket : 0;
+  };
+  if (auto safe = commits_.delete_and_wait(purge, stream->ack_when); !safe)
     return stream_error(JsErr::purge_failed, safe.error());
   consumers_.purged(stream, request.filter, before ? before.value().committed_seq : 0);
-  call.json.field("success", true).field("purged", purged.value().seq);
+  call.json.field("success", true).field("purged", count);
   return {};
 }
 

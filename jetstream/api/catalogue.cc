@@ -261,12 +261,20 @@ std::optional<ApiError> Catalogue::create(StreamConfig config, int64_t now_ns, S
   setup->store = setup->config.storage == StorageKind::memory ? &stores_.memory : &stores_.file;
   commits_.begin();
   auto made = setup->store->create_stream(name, settings, setup->config.first_seq, setup->id);
+  // A failing disk may have kept the stream of an earlier attempt.
+  if (!made && made.error().code == Errc::invalid_argument && setup->memory_store == nullptr) {
+    for (const auto& [id, kept_as] : setup->store->streams())
+      if (kept_as == name && unmade_.contains(id) && setup->store->delete_stream(id))
+        setup->internal->drop(id);
+    made = setup->store->create_stream(name, settings, setup->config.first_seq, setup->id);
+  }
   if (!made) return stream_error(JsErr::stream_create, made.error());
-  if (auto safe = commits_.wait(made.value().ticket, setup->ack_when); !safe)
+  auto safe = commits_.wait(made.value().ticket, setup->ack_when);
+  if (safe) safe = open_internal(*setup);
+  if (!safe) {
+    if (setup->store->delete_stream(setup->id) && setup->memory_store == nullptr)
+      unmade_.insert(setup->id);
     return stream_error(JsErr::stream_create, safe.error());
-  if (auto opened = open_internal(*setup); !opened) {
-    (void)setup->store->delete_stream(setup->id);
-    return stream_error(JsErr::stream_create, opened.error());
   }
   const auto opened = std::make_shared<bool>(false);
   if (!homes_.run(homes_.of(setup->name()),
@@ -317,34 +325,48 @@ std::optional<ApiError> Catalogue::update(const StreamSetup& old, StreamConfig c
 
 std::optional<ApiError> Catalogue::remove(const StreamSetup& stream) {
   const std::string name = stream.name();
-  followers_->drop(stream);
+  const size_t home = homes_.of(name);
+  const SetupRef open = find(name);  // null: it is set aside
   job_streams_.remove(name);
-  // Nobody publishes to it any more; what was on its way is answered.
-  if (!homes_.run(homes_.of(name), [name](Shard& shard) { shard.close(name); }))
+  // Nobody publishes to it any more; what was on its way is answered. All else stays until the store has committed.
+  if (!homes_.run(home, [name](Shard& shard) {
+        if (Stream* const there = shard.find(name)) there->stop_listening();
+      }))
     return api_error(JsErr::stream_delete, "the server stops");
+  const AckWhen when = stream.ack_when == AckWhen::at_once ? AckWhen::at_once
+                       : settings_.sync_always             ? AckWhen::durable
+                                                           : AckWhen::written;
+  const Result<void> safe = commits_.delete_and_wait(
+      [&stream] {
+        return stream.store->delete_stream(stream.id).transform(&store::Receipt::ticket);
+      },
+      when);
+  // If only its sync has failed, the deletion has taken effect.
+  const auto state = stream.store->state_now(stream.id);
+  if (!safe && (state || state.error().code != Errc::invalid_argument)) {
+    if (open != nullptr) {
+      homes_.run(home, [open](Shard& shard) {
+        shard.update(open);
+        if (Stream* const there = shard.find_same(*open)) there->consumers().wake_all();
+      });
+      job_streams_.put(open);
+    }
+    return stream_error(JsErr::stream_delete, safe.error());
+  }
+  followers_->drop(stream);
+  homes_.run(home, [name](Shard& shard) { shard.close(name); });
   standing_.remove(name);
-  commits_.begin();
-  auto gone = stream.store->delete_stream(stream.id);
-  if (gone) stream.internal->drop(stream.id);
-  if (gone && (stream.config.mirror || !stream.config.sources.empty()))
-    SourceNotes(stream).keep_only({});
+  stream.internal->drop(stream.id);
+  if (stream.config.mirror || !stream.config.sources.empty()) SourceNotes(stream).keep_only({});
   {
     const std::lock_guard lock(mutex_);
     unlist(name);
-  }
-  followers_->rouse_all();  // those that followed it
-  if (!gone) return stream_error(JsErr::stream_delete, gone.error());
-  const AckWhen when = settings_.sync_always && stream.ack_when != AckWhen::at_once
-                           ? AckWhen::durable
-                           : AckWhen::written;
-  if (auto safe = commits_.wait(gone.value().ticket, when); !safe)
-    return stream_error(JsErr::stream_delete, safe.error());
-  set_aside_.erase(name);
-  {
-    const std::lock_guard lock(mutex_);
     unopened_.erase(name);
   }
+  followers_->rouse_all();  // those that followed it
+  set_aside_.erase(name);
   if (on_change) on_change(name, "delete");
+  if (!safe) return stream_error(JsErr::stream_delete, safe.error());
   return {};
 }
 

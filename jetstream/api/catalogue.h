@@ -9,6 +9,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -79,6 +80,7 @@ class Catalogue {
   // [worker] `config` is checked and complete. Nothing: done, and `out` is the stream as it is now.
   std::optional<ApiError> create(StreamConfig config, int64_t now_ns, SetupRef& out);
   std::optional<ApiError> update(const StreamSetup& old, StreamConfig config, SetupRef& out);
+  // If the store refuses the deletion, the stream goes on as it was.
   std::optional<ApiError> remove(const StreamSetup& stream);
 
   // [nobody else calls any more] Its account has no JetStream from now on. What is on the disk stays.
@@ -133,6 +135,8 @@ class Catalogue {
   Followers* followers_ = nullptr;
   StandingStreams standing_{stores_.reserved};
   std::map<std::string, SetAside, std::less<>> set_aside_;
+  // Their creation has failed, and their deletion may have failed too.
+  std::set<store::StreamId> unmade_;
   const std::shared_ptr<std::atomic<size_t>> consumers_ = std::make_shared<std::atomic<size_t>>(0);
   mutable std::mutex mutex_;                                  // of what follows
   std::map<std::string, std::string, std::less<>> unopened_;  // by name: why

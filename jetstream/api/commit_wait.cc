@@ -1,6 +1,7 @@
 #include "jetstream/api/commit_wait.h"
 
 #include <algorithm>
+#include <cerrno>
 
 namespace pipit::js {
 
@@ -46,6 +47,16 @@ Result<void> CommitWait::wait(store::Ticket ticket, AckWhen when, store::Ticket 
   if (const auto found = failure(ticket); found != failed_.end()) return found->error;
   if (stopped_) return Error{Errc::closed, 0, "JetStream", "the server stops"};
   return {};
+}
+
+Result<void> CommitWait::delete_and_wait(const std::function<Result<store::Ticket>()>& deletion,
+                                         AckWhen when) {
+  for (bool is_first = true;; is_first = false) {
+    begin();
+    const auto ticket = deletion();
+    Result<void> safe = ticket ? wait(ticket.value(), when) : ticket.error();
+    if (safe || !is_first || safe.error().sys_errno != ENOSPC) return safe;
+  }
 }
 
 void CommitWait::stop() {

@@ -36,6 +36,10 @@ class CommitWait {
   // The error of the store if the ticket failed; Errc::closed after stop(). Waits for `through` as
   // well, which may fail: what the store deletes because of `ticket`, and deletes later then.
   Result<void> wait(store::Ticket ticket, AckWhen when, store::Ticket through = 0);
+  // [worker] Calls `deletion`, which returns the ticket to wait for, and waits. On a full disk it fails if it follows a message in
+  // the same moment. Messages pause after that, so it is repeated once.
+  Result<void> delete_and_wait(const std::function<Result<store::Ticket>()>& deletion,
+                               AckWhen when);
   // [any thread] True if wait() for this ticket would return at once.
   bool is_over(store::Ticket ticket, AckWhen when) const {
     return when == AckWhen::at_once ||

@@ -117,6 +117,7 @@ std::optional<ApiError> ConsumerApi::create(const SetupRef& stream, ConsumerConf
     if (auto fault = update(stream, old, std::move(config))) return fault;
     const ConsumerRef now = stream->consumers->find(old->name());
     if (now == nullptr || !look(stream, now, out)) return api_error(JsErr::consumer_does_not_exist);
+    if (out.fault) return api_error(JsErr::consumer_store_failed, out.fault->text);
     return {};
   }
   if (request.action == ConsumerAction::update) return api_error(JsErr::consumer_does_not_exist);
@@ -201,10 +202,22 @@ std::optional<ApiError> ConsumerApi::pause(const SetupRef& stream, const Consume
 }
 
 std::optional<ApiError> ConsumerApi::remove(const SetupRef& stream, const ConsumerRef& consumer) {
-  return change(stream, [consumer](Consumers& consumers) {
-    const auto gone = consumers.remove(consumer->name());
+  // The store comes first, so that a deletion that fails changes nothing.
+  if (consumer->notes() != 0) {
+    const auto forget = [&] {
+      auto ticket = ConsumerLog(*stream->store, consumer->notes()).forget(consumer->name());
+      stream->store->write_out();
+      return ticket;
+    };
+    const auto safe = commits_.delete_and_wait(forget, stream->ack_when);
+    if (!safe) return api_error(JsErr::consumer_store_failed, safe.error().text);
+  }
+  const auto fault = change(stream, [consumer](Consumers& consumers) {
+    const auto gone = consumers.remove(consumer->name(), true);
     return gone ? *gone : Result<store::Ticket>(0);
   });
+  // The deletion is committed, even if the notes that the consumer has written since could not be removed.
+  return consumer->notes() != 0 ? std::nullopt : fault;
 }
 
 std::optional<ApiError> ConsumerApi::reset(const SetupRef& stream, const ConsumerRef& consumer,
@@ -219,8 +232,8 @@ std::optional<ApiError> ConsumerApi::reset(const SetupRef& stream, const Consume
       return api_error(JsErr::consumer_invalid_reset, "below start seq");
   } else if (config.deliver_policy == DeliverPolicy::by_start_time) {
     const auto first = stream->store->first_since(stream->id, config.opt_start_time->unix_ns());
-    if (first && seq < first.value())
-      return api_error(JsErr::consumer_invalid_reset, "below start time");
+    if (!first) return api_error(JsErr::consumer_store_failed, first.error().text);
+    if (seq < first.value()) return api_error(JsErr::consumer_invalid_reset, "below start time");
   } else if (config.deliver_policy != DeliverPolicy::all) {
     return api_error(JsErr::consumer_invalid_reset, "not allowed");
   }
@@ -301,7 +314,9 @@ bool ConsumerApi::look(const SetupRef& stream, const ConsumerRef& consumer, Cons
   if (!*report) return false;
   out.consumer = consumer;
   out.report = **report;
-  out.pending = count_pending(*stream, out.report);
+  const auto pending = count_pending(*stream, out.report);
+  out.pending = pending.value_or(0);
+  if (!pending) out.fault = pending.error();
   return true;
 }
 

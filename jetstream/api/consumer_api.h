@@ -27,7 +27,8 @@ namespace pipit::js {
 struct ConsumerState {
   ConsumerRef consumer;
   ConsumerReport report;
-  uint64_t pending = 0;  // messages that it has still to deliver
+  uint64_t pending = 0;             // messages that it has still to deliver
+  std::optional<Error> fault = {};  // why ConsumerApi::look() could not count them
 };
 
 struct StreamStats {
@@ -36,7 +37,7 @@ struct StreamStats {
 };
 
 // How many messages a consumer has still to deliver. Asks the store; any thread.
-uint64_t count_pending(const StreamSetup& stream, const ConsumerReport& report);
+Result<uint64_t> count_pending(const StreamSetup& stream, const ConsumerReport& report);
 
 class ConsumerApi {
  public:

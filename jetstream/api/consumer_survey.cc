@@ -52,10 +52,11 @@ void visit_consumers(Homes& homes, const std::vector<SetupRef>& streams, Read re
 
 }  // namespace
 
-uint64_t count_pending(const StreamSetup& stream, const ConsumerReport& report) {
+Result<uint64_t> count_pending(const StreamSetup& stream, const ConsumerReport& report) {
   PIPIT_ASSERT(report.filter != nullptr);
   const auto counted = report.filter->count(*stream.store, stream.id, report.next_seq);
-  return report.lasts + (counted ? counted.value().messages : 0);
+  if (!counted) return counted.error();
+  return report.lasts + counted.value().messages;
 }
 
 // As settle(), but waits for the reactors and for the disk once.
@@ -79,7 +80,12 @@ ConsumerApi::Survey ConsumerApi::look_at_all(const std::vector<SetupRef>& stream
   visit_consumers<ConsumerReport>(
       homes_, streams, &Consumers::report,
       [&](size_t stream, const ConsumerRef& consumer, ConsumerReport report) {
-        const uint64_t pending = count_pending(*streams[stream], report);
+        // A backlog that cannot be counted must not look empty, so it gets its upper bound.
+        const StreamSetup& setup = *streams[stream];
+        const auto state = setup.store->state_now(setup.id).value_or(store::StreamState());
+        const uint64_t most = state.last_seq + 1 - std::min(report.next_seq, state.last_seq + 1);
+        const uint64_t pending =
+            count_pending(setup, report).value_or(report.lasts + std::min(most, state.messages));
         survey[streams[stream]->name()].push_back({consumer, std::move(report), pending});
       });
   return survey;

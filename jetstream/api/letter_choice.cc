@@ -59,18 +59,19 @@ Result<ReplayOrder> choose_letters(const StreamSetup& receiver, const StreamSetu
       break;
     }
     const auto message = receiver.store->read(receiver.id, seq);
-    if (!message && message.error().code != Errc::invalid_argument) return message.error();
-    if (message) bytes += message.value().headers.size() + message.value().payload.size();
-    const auto fields = message ? letter::read(message.value().headers) : std::nullopt;
+    if (message.has_failed()) return message.error();
+    if (message.is_found())
+      bytes += message.value().headers.size() + message.value().payload.size();
+    const auto fields = message.is_found() ? letter::read(message.value().headers) : std::nullopt;
     const bool is_own = fields && fields->stream == origin.name() && fields->consumer == consumer;
     if (!is_own) {
-      if (request.seqs) ++(message ? order.skipped.foreign : order.skipped.missing);
+      if (request.seqs) ++(message.is_found() ? order.skipped.foreign : order.skipped.missing);
       continue;
     }
     const auto job = origin.store->read(origin.id, fields->seq);
-    if (!job && job.error().code != Errc::invalid_argument) return job.error();
+    if (job.has_failed()) return job.error();
     // In a stream that was created again or restored, another job may have this sequence.
-    const bool is_same = job && job.value().subject == message.value().subject &&
+    const bool is_same = job.is_found() && job.value().subject == message.value().subject &&
                          proto::format_unix_ns(job.value().ts_ns) == fields->time;
     order.letters.push_back(
         {seq, fields->seq, message.value().ts_ns, is_same ? job.value().subject : std::string()});

@@ -22,12 +22,11 @@ uint64_t count_deleted(const store::StreamState& state) {
   return state.messages > 0 ? state.last_seq - state.first_seq + 1 - state.messages : 0;
 }
 
-void write_deleted(proto::JsonWriter& json, const StreamSetup& stream) {
-  const auto ranges = stream.store->deleted(stream.id, kMostListed);
-  if (!ranges || ranges.value().empty()) return;
+void write_deleted(proto::JsonWriter& json, const std::vector<store::SequenceRange>& ranges) {
+  if (ranges.empty()) return;
   json.key("deleted").begin_array();
   size_t left = kMostListed;
-  for (const store::SequenceRange& range : ranges.value())
+  for (const store::SequenceRange& range : ranges)
     for (uint64_t seq = range.first; seq <= range.last && left > 0; ++seq, --left) json.value(seq);
   json.end_array();
 }
@@ -50,6 +49,12 @@ std::string check_room_for_deleted(const StreamSetup& stream) {
   return count <= max_listed(stream) ? std::string() : stream.owner->refuse(count * kBytesOfListed);
 }
 
+Result<std::vector<store::SequenceRange>> list_deleted(const StreamSetup& stream) {
+  const auto state = stream.store->state(stream.id);
+  if (!state || count_deleted(state.value()) == 0) return std::vector<store::SequenceRange>();
+  return stream.store->deleted(stream.id, kMostListed);
+}
+
 void write_state(proto::JsonWriter& json, const StreamSetup& stream, const StateDetails* details) {
   const auto found = stream.store->state(stream.id);
   const store::StreamState state = found ? found.value() : store::StreamState{};
@@ -69,7 +74,7 @@ void write_state(proto::JsonWriter& json, const StreamSetup& stream, const State
   }
   const uint64_t deleted = count_deleted(state);
   if (deleted > 0) json.field("num_deleted", deleted);
-  if (deleted > 0 && details != nullptr && details->deleted) write_deleted(json, stream);
+  if (deleted > 0 && details != nullptr) write_deleted(json, details->deleted);
   write_lost(json, stream);
   json.field("consumer_count", stream.consumers->count());
   json.end_object();

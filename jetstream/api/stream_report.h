@@ -22,7 +22,7 @@ struct Usage {
 void write_usage(proto::DocumentWriter& json, const Usage& usage);
 
 struct StateDetails {
-  bool deleted = false;                                    // every sequence that is gone
+  std::vector<store::SequenceRange> deleted;               // from list_deleted()
   std::vector<std::pair<std::string, uint64_t>> subjects;  // and how many messages each has
   // How many subjects there are. Nothing: write_state() counts them, which may read many files.
   std::optional<uint64_t> subject_count;
@@ -30,6 +30,7 @@ struct StateDetails {
 
 // Empty, or why `memory_limit` leaves no room for StateDetails::deleted now. That counts as a refusal.
 std::string check_room_for_deleted(const StreamSetup& stream);
+Result<std::vector<store::SequenceRange>> list_deleted(const StreamSetup& stream);
 
 // "state"
 void write_state(proto::JsonWriter& json, const StreamSetup& stream, const StateDetails* details);

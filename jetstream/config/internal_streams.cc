@@ -80,7 +80,7 @@ StreamId InternalStreams::find_loaded(const Key& key) {
   load();
   const auto found = known_.find(key);
   if (found == known_.end()) return 0;
-  if (store_.state(found->second)) return found->second;
+  if (store_.state_now(found->second)) return found->second;
   known_.erase(found);
   return 0;
 }

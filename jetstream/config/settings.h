@@ -54,6 +54,7 @@ struct Settings {
   bool sync_always = true;
   int64_t sync_interval_ns = 0;
   bool strict = true;
+  size_t descriptors = SIZE_MAX;  // the most files that the store may have open
   std::shared_ptr<StoreLimits> max = std::make_shared<StoreLimits>();  // of all accounts
   std::shared_ptr<MemoryUse> memory = std::make_shared<MemoryUse>();
   store::PageSource pages;  // for memory streams

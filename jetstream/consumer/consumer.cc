@@ -126,7 +126,7 @@ std::vector<uint64_t> Consumer::find_gone() {
     if (seq >= now.first_seq && !gaps) break;
     if (pending.is_replay) continue;
     const auto there = world_.recent().read(world_.stream(), seq);
-    if (!there && there.error().code == Errc::invalid_argument) gone.push_back(seq);
+    if (there.is_gone()) gone.push_back(seq);
   }
   return gone;
 }

@@ -109,7 +109,7 @@ Consumer::Stop Consumer::deliver() {
     }
     if (old > 0 && is_new) {
       const auto there = world_.recent().read(world_.stream(), message->seq, old--);
-      if (!there && there.error().code == Errc::invalid_argument) {
+      if (there.is_gone()) {
         feed_.pop_gone();
         continue;
       }
@@ -169,11 +169,11 @@ Consumer::Stop Consumer::next_again(uint64_t seq, MessageRef& message) {
     }
   }
   auto found = world_.recent().read(world_.stream(), seq);
-  if (found) {
+  if (found.is_found()) {
     message = std::move(found).value();
     return Stop::budget;
   }
-  if (found.error().code == Errc::invalid_argument) {
+  if (found.is_gone()) {
     state_.removed(seq);
     return Stop::budget;
   }

@@ -1,7 +1,6 @@
 #include "jetstream/consumer/consumer_log.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <map>
 #include <optional>
 #include <utility>
@@ -121,6 +120,11 @@ Result<store::Ticket> ConsumerLog::forget(std::string_view name) {
   return kept.value().ticket;
 }
 
+bool ConsumerLog::may_have(std::string_view name) {
+  const auto last = store_.find_last_match_now(id_, {name, {}});
+  return !last || last.value() != 0;
+}
+
 std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage) {
   struct Found {
     Remembered all;
@@ -136,25 +140,31 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage) {
       seen.fault = "the state of " + message.subject + " has an unknown form";
   };
   std::map<std::string, uint64_t, std::less<>> copied;  // sequences
-  for (const store::MessageCopy& copy : store_.copies(id_)) {
+  const auto copies = store_.copies(id_);
+  if (!copies) {
+    if (damage != nullptr) damage->unread = copies.error();
+    return {};
+  }
+  for (const store::MessageCopy& copy : copies.value()) {
     copied[copy.message.subject] = copy.message.seq;
     if (copy.is_needed) take_whole(copy.message);
     seen.used_copies = seen.used_copies || copy.is_needed;
   }
-  constexpr int kFaultsMost = 1000;
+  // The store drops a damaged record when it reads it, and makes a damaged index again.
+  constexpr int kDamageMost = 1000;
   int faults = 0;
   for (uint64_t seq = 0;;) {
     const auto message = store_.next(id_, {}, seq);
-    if (!message && message.error().code != Errc::io) break;
-    if (!message) {
-      // The store drops a damaged record when it reads it, but keeps one that it cannot read.
-      const bool is_bad_block = message.error().sys_errno == EIO && faults > 0;
-      if (!is_bad_block && ++faults < kFaultsMost) continue;
+    if (message.is_absent()) break;
+    if (!message.is_found()) {
+      const bool is_damage = message.error().code == Errc::io && message.error().sys_errno == 0;
+      if (!is_damage) {
+        if (damage != nullptr) damage->unread = message.error();
+        return {};
+      }
+      if (message.is_damaged() || ++faults < kDamageMost) continue;
       seen.fault = message.error().text;
-      const auto listed = store_.list(id_, {}, seq, 1);
-      if (!is_bad_block || !listed || listed.value().empty()) break;
-      seq = listed.value().front() + 1;
-      continue;
+      break;
     }
     faults = 0;
     seq = message.value().seq + 1;
@@ -184,7 +194,8 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage) {
   std::vector<Remembered> all;
   for (auto& [name, one] : found) {
     if (const auto copy = copied.extract(name); copy.empty() || copy.mapped() != one.whole)
-      if (const auto whole = store_.read(id_, one.whole)) store_.set_copy(id_, whole.value());
+      if (const auto whole = store_.read(id_, one.whole); whole.is_found())
+        store_.set_copy(id_, whole.value());
     one.all.whole = one.whole;
     all.push_back(std::move(one.all));
   }

@@ -6,6 +6,7 @@
 //
 // Calls do not wait for the disk; tickets are the store's. Any thread.
 #pragma once
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -47,6 +48,8 @@ class ConsumerLog {
                             bool awaited, std::string_view jobs = {});
   // It has gone. Somebody waits until that is on the disk.
   Result<store::Ticket> forget(std::string_view name);
+  // False if forget() has removed all notes of this consumer, and none has come since.
+  bool may_have(std::string_view name);
 
   struct Remembered {
     ConsumerConfig config;
@@ -58,11 +61,13 @@ class ConsumerLog {
     int64_t written_ns = 0;    // the latest timestamp of its notes
   };
   struct Damage {
+    std::optional<Error>
+        unread;  // the disk has failed, so nothing is known, and no consumer is returned
     bool used_copies =
         false;          // some consumers have only their copy left, until they are written again
     std::string fault;  // why a consumer may be missing or outdated; empty: none is
   };
-  // [start] By name. What cannot be read is left out. It also makes the second copies that are missing.
+  // [start] By name. What is damaged is left out. It also makes the second copies that are missing.
   std::vector<Remembered> recover(Damage* damage = nullptr);
 
  private:

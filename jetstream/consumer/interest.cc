@@ -15,8 +15,6 @@ constexpr size_t kLookedAtLeast = 512, kLookedAtMost = 4096, kAskedMost = 65'536
 constexpr uint64_t kShortGap = 16;
 constexpr size_t kFarBytesMost = 4u << 20;
 
-bool is_absent(const Error& error) { return error.code == Errc::invalid_argument; }
-
 void cover(std::optional<Interest::Range>& all, uint64_t first, uint64_t last) {
   all = {all ? std::min(all->first, first) : first, all ? std::max(all->last, last) : last, false};
 }
@@ -43,6 +41,14 @@ void Interest::add(Range range) {
   }
 }
 
+// When a read-only disk takes writes again, everything is examined anew.
+void Interest::remove(const StreamSetup& stream, Range range) {
+  const auto removed = stream.store->remove(stream.id, {range.first, range.last}, false);
+  if (!removed && removed.error().code != Errc::invalid_argument &&
+      !store::forbids_writes(removed.error()))
+    failed_.push_back(range);
+}
+
 size_t Interest::budget(uint64_t waiting) const {
   return std::min(std::clamp(to_size(waiting / 4), kLookedAtLeast, kLookedAtMost),
                   std::max<size_t>(kAskedMost / std::max<size_t>(asked_, 1), 1));
@@ -59,16 +65,16 @@ bool Interest::may_go(const StreamSetup& stream, uint64_t seq, std::string_view 
 void Interest::examine_near(const StreamSetup& stream, RecentMessages& recent, Range& range,
                             size_t& left) {
   store::SequenceRange gone{1, 0};
-  const auto remove = [&] {
-    if (gone.first <= gone.last) (void)stream.store->remove(stream.id, gone, false);
+  const auto remove = [&, is_acknowledged = range.is_acknowledged] {
+    if (gone.first <= gone.last) this->remove(stream, {gone.first, gone.last, is_acknowledged});
     gone = {1, 0};
   };
   for (uint64_t gap = 0; range.first <= range.last && left > 0; ++range.first, --left) {
     const uint64_t likely = std::min<uint64_t>(range.last - range.first, left - 1) + 1;
     const auto message = recent.read(stream, range.first, likely);
-    gap = message ? 0 : gap + 1;
-    if (!message && is_absent(message.error()) && gap < kShortGap && left > 1) continue;
-    if (!message) {
+    gap = message.is_found() ? 0 : gap + 1;
+    if (message.is_gone() && gap < kShortGap && left > 1) continue;
+    if (!message.is_found()) {
       far_.push_back(std::exchange(range, {1, 0, false}));
       --left;
       break;
@@ -85,6 +91,7 @@ void Interest::examine_near(const StreamSetup& stream, RecentMessages& recent, R
 
 bool Interest::run(const StreamSetup& stream, RecentMessages& recent) {
   if (uncommitted_) add(*std::exchange(uncommitted_, std::nullopt));
+  for (const Range& range : std::exchange(failed_, {})) add(range);
   if (stream.config.retention == Retention::limits) {
     ranges_.clear();
     sweep_.reset();
@@ -134,10 +141,10 @@ Interest::FarMessages Interest::read(const StreamSetup& stream, const FarRead& w
     for (; seq != listed.value().end() && *seq <= range.last && !is_full(); ++seq) {
       range.first = *seq + 1;
       auto message = stream.store->read(stream.id, *seq);
-      if (message) {
+      if (message.is_found()) {
         bytes += message.value().headers.size() + message.value().payload.size();
         found.messages.push_back({*seq, std::move(message.value().subject), range.is_acknowledged});
-      } else if (!is_absent(message.error())) {
+      } else if (message.has_failed()) {
         found.failed.push_back({*seq, *seq, range.is_acknowledged});
       }
     }
@@ -152,9 +159,9 @@ bool Interest::finish(const StreamSetup& stream, const FarMessages& found) {
   if (stream.config.retention == Retention::limits) return false;
   for (const FarMessages::Message& message : found.messages)
     if (may_go(stream, message.seq, message.subject, message.is_acknowledged))
-      (void)stream.store->remove(stream.id, {message.seq, message.seq}, false);
+      remove(stream, {message.seq, message.seq, message.is_acknowledged});
   for (const Range& range : found.rest) add(range);
-  for (const Range& range : found.failed) add(range);
+  failed_.insert(failed_.end(), found.failed.begin(), found.failed.end());
   return !found.rest.empty();
 }
 

@@ -52,6 +52,8 @@ class Interest {
   bool run(const StreamSetup& stream, RecentMessages& recent);
   // True: run() has to be called when more messages are committed.
   bool awaits_commit() const { return uncommitted_.has_value(); }
+  // True: the store has failed to read or to delete messages, and run() has to be called again after a while.
+  bool has_failed() const { return !failed_.empty(); }
 
   struct Range {
     uint64_t first = 0, last = 0;
@@ -80,6 +82,7 @@ class Interest {
 
  private:
   void add(Range range);
+  void remove(const StreamSetup& stream, Range range);
   void clip(Range& range, const store::StreamState& state);
   size_t budget(uint64_t waiting) const;
   bool may_go(const StreamSetup& stream, uint64_t seq, std::string_view subject,
@@ -92,7 +95,7 @@ class Interest {
   // Covers all long ranges. It has a budget of its own, so that acknowledged jobs do not wait for it.
   std::optional<Range> sweep_;
   std::optional<Range> uncommitted_;
-  std::vector<Range> far_;
+  std::vector<Range> far_, failed_;
 };
 
 }  // namespace pipit::js

@@ -35,7 +35,7 @@ bool Jobs::is_delayed(uint64_t seq, uint64_t deliveries) const {
 bool Jobs::may_be_held(uint64_t seq) const {
   if (held() == 0 || is_pending(seq)) return false;
   const auto job = world_.recent().read(world_.stream(), seq);
-  return job ? keys_->holds(seq, job.value()->subject) : job.error().code != Errc::invalid_argument;
+  return job.is_found() ? keys_->holds(seq, job.value()->subject) : job.has_failed();
 }
 
 // A job that was removed from its stream has no retry, so a NAK frees its key, too.

@@ -95,13 +95,13 @@ bool Jobs::load_now(KeyOrder::Due job, MessageRef& message) {
   }
   if (!job.is_replay) {
     auto held = world_.recent().read(world_.stream(), job.seq);
-    if (held) message = std::move(held.value());
-    return held || held.error().code == Errc::invalid_argument;
+    if (held.is_found()) message = std::move(held.value());
+    return !held.has_failed();
   }
   const SetupRef home = home_of(job.seq);
   if (!home) return true;
   auto letter = home->store->read_now(home->id, replay_of(job.seq)->letter);
-  if (!letter) return letter.error().code == Errc::invalid_argument;
+  if (!letter.is_found()) return letter.is_gone();
   message = as_job(job.seq, *keep(std::move(letter).value()));
   return true;
 }
@@ -154,8 +154,9 @@ void Jobs::learn_keys() {
     for (const Job& job : wanted) {
       const auto message = job.home ? job.home->store->read(job.home->id, job.letter)
                                     : stream.store->read(stream.id, job.seq);
-      if (!message && message.error().code != Errc::invalid_argument) break;
-      known.push_back({.seq = job.seq, .subject = message ? message.value().subject : ""});
+      if (message.has_failed()) break;
+      known.push_back(
+          {.seq = job.seq, .subject = message.is_found() ? message.value().subject : ""});
     }
     return [known = std::move(known)](Jobs& jobs) {
       jobs.settle();

@@ -11,8 +11,6 @@ constexpr size_t kNearBytes = 256 * 1024;
 constexpr size_t kLookedUpAtOnce = 256;
 constexpr uint64_t kNoMore = 0;  // in lasts_
 
-bool is_gone(const Error& error) { return error.code == Errc::invalid_argument; }
-
 }  // namespace
 
 MessageFeed::Step MessageFeed::step(const StreamSetup& stream, const ConsumerFilter& filter,
@@ -73,7 +71,7 @@ void MessageFeed::drop_lasts(const StreamSetup& stream, RecentMessages& recent) 
   for (size_t at = lasts_->at; at < end; ++at) {
     if (lasts_->seqs[at] == kNoMore) continue;
     const auto message = recent.read(stream, lasts_->seqs[at]);
-    if (!message && is_gone(message.error())) last_is_gone(lasts_->seqs[at]);
+    if (message.is_gone()) last_is_gone(lasts_->seqs[at]);
   }
 }
 
@@ -85,8 +83,8 @@ bool MessageFeed::count_near(const StreamSetup& stream, const ConsumerFilter& fi
   if (committed > counted_ + kNearSequences) return false;
   while (counted_ < committed) {
     const auto message = recent.read(stream, counted_ + 1, committed - counted_);
-    if (!message && !is_gone(message.error())) return false;
-    if (message && filter.takes(message.value()->subject)) ++pending_;
+    if (message.has_failed()) return false;
+    if (message.is_found() && filter.takes(message.value()->subject)) ++pending_;
     ++counted_;
   }
   return true;
@@ -131,8 +129,8 @@ MessageFeed::Step MessageFeed::read_lasts(const StreamSetup& stream, size_t most
     if (ahead_.size() >= most || looked == kNearSequences || bytes >= kNearBytes) break;
     if (lasts_->seqs[lasts_->at] == kNoMore) continue;
     const auto message = recent.read(stream, lasts_->seqs[lasts_->at], close_by(lasts_->at));
-    if (!message && !is_gone(message.error())) break;
-    if (message) {
+    if (message.has_failed()) break;
+    if (message.is_found()) {
       bytes += message.value()->payload.size();
       ahead_.push_back(message.value());
     } else {
@@ -163,9 +161,9 @@ MessageFeed::Step MessageFeed::read_near(const StreamSetup& stream, const Consum
     const uint64_t likely = std::min(
         {committed - next_ + 1, uint64_t{most} + 1 - ahead_.size(), kNearSequences - looked});
     auto message = recent.read(stream, next_, likely);
-    if (!message && !is_gone(message.error())) break;
-    missed_ = missed_ || !message;
-    if (!message || !filter.takes(message.value()->subject)) continue;
+    if (message.has_failed()) break;
+    missed_ = missed_ || message.is_gone();
+    if (message.is_gone() || !filter.takes(message.value()->subject)) continue;
     bytes += message.value()->payload.size();
     ahead_.push_back(std::move(message).value());
   }

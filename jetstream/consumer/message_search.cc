@@ -1,7 +1,6 @@
 #include "jetstream/consumer/message_search.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <string>
 
 #include "jetstream/config/memory_sizes.h"
@@ -18,11 +17,6 @@ constexpr size_t kSubjectsMost = 10'000'000;
 Result<uint64_t> last_of(const StreamSetup& stream, const store::SubjectFilter& filter) {
   return filter.literal.empty() ? stream.store->find_last_match(stream.id, filter)
                                 : stream.store->find_last(stream.id, filter.literal);
-}
-
-// The message is there, and can be read when the system has more files or memory to give.
-bool is_shortage(const Error& error) {
-  return error.sys_errno == EMFILE || error.sys_errno == ENFILE || error.sys_errno == ENOMEM;
 }
 
 }  // namespace
@@ -145,8 +139,8 @@ FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& sear
   size_t looked = 0;
   for (; looked < sequences.size() && found.bytes < max_bytes; ++looked) {
     auto message = stream.store->read(stream.id, sequences[looked]);
-    if (!message && is_shortage(message.error())) break;
-    if (!message) {  // it went meanwhile, or damage took it
+    if (message.has_failed()) break;
+    if (message.is_gone()) {
       found.missed = true;
       continue;
     }

@@ -36,9 +36,9 @@ class RecentMessages {
  public:
   static constexpr size_t kAheadMost = 64;
 
-  // Errc::invalid_argument: there is no such message. Errc::timeout: the disk may have to be waited
-  // for. `likely`: so many are about to be read from there on, this one included.
-  Result<MessageRef> read(const StreamSetup& stream, uint64_t seq, uint64_t likely = 1) {
+  // It fails with Errc::timeout where the disk may have to be waited for, and leaves damage to a read that may wait.
+  // `likely`: so many are about to be read from there on, this one included.
+  store::Lookup<MessageRef> read(const StreamSetup& stream, uint64_t seq, uint64_t likely = 1) {
     if (!kept_) kept_ = std::make_unique<Kept>();
     run_ = seq == next_ ? run_ + 1 : 0;
     next_ = seq + 1;
@@ -56,7 +56,7 @@ class RecentMessages {
       }
     }
     auto found = stream.store->read_now(stream.id, seq);
-    if (!found) return found.take_error();
+    if (!found.is_found()) return found.error();
     slot = keep(std::move(found).value());
     return slot;
   }
@@ -79,7 +79,7 @@ class RecentMessages {
       return nullptr;
     }
   };
-  static Result<MessageRef> in_block(const store::BlockRef& block, uint64_t seq) {
+  static store::Lookup<MessageRef> in_block(const store::BlockRef& block, uint64_t seq) {
     if (const store::MessageView* const found = block->find(seq)) return MessageRef(block, found);
     return Error{Errc::invalid_argument, 0, "store", {}};
   }

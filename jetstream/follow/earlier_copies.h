@@ -18,8 +18,8 @@
 
 namespace pipit::js {
 
-// The newest message of the stream below `seq`.
-std::optional<store::StoredMessage> message_before(const StreamSetup& stream, uint64_t seq);
+// The newest message of the stream below `seq`. It passes over damaged ones.
+store::Lookup<store::StoredMessage> message_before(const StreamSetup& stream, uint64_t seq);
 // The position that `message` proves, if it is a copy that the source with this source_key() has made.
 std::optional<SourceNotes::Note> position_of(const store::StoredMessage& message,
                                              std::string_view key);
@@ -39,8 +39,8 @@ class EarlierCopies {
   // [any thread, before the first find()] `key`: source_key().
   void add_source(const std::string& key);
   // The position_of() the source's newest copy, if its sequence is above `after`. A source asks before it copies anything.
-  std::optional<SourceNotes::Note> find(const StreamSetup& stream, std::string_view key,
-                                        uint64_t after);
+  Result<std::optional<SourceNotes::Note>> find(const StreamSetup& stream, std::string_view key,
+                                                uint64_t after);
 
  private:
   void examine(const store::StoredMessage& message);

@@ -83,6 +83,12 @@ bool Follower::rest() {
 
 bool Follower::step(const Progress::News& news) {
   is_idle_ = false;
+  // The store may have taken back the deletions of what was copied. A new beginning has the origin examine all of it again.
+  if (!news.failed.empty() && met_ && met_->config.retention != Retention::limits) {
+    met_.reset();
+    begun_ = false;
+    retry_at_ns_ = world_.clock.monotonic_ns() + kRetryNs;
+  }
   if (!started_.load(std::memory_order_relaxed) || stopped_ || !settled(news)) return false;
   // An import writes the positions after the messages, and its streams come one by one.
   if (!begun_ && world_.settings.is_importing()) return false;
@@ -101,13 +107,14 @@ bool Follower::step(const Progress::News& news) {
   met_ = origin;
   const auto work = std::make_shared<Work>();
   Copies& copies = work->copies;
-  read(*origin, copies);
+  const bool is_read = read(*origin, copies);
   see(copies.messages.size());
   at_rest(next_, copies.messages.size() + beyond_);
   tend_inherited(origin);
   prepare(copies);
   if (copies.messages.empty() && copies.skip_to == 0) {
     is_idle_ = at_end_;
+    if (is_read) set_refusal({});
     return false;
   }
   const uint64_t behind = copies.messages.empty() ? next_ : copies.messages.back().seq + 1;
@@ -129,7 +136,7 @@ bool Follower::step(const Progress::News& news) {
     refused(*outcome.refused);
     return false;
   }
-  set_refusal({});
+  if (is_read) set_refusal({});
   return under_way_ == 0 && (left > 0 || !at_end_);
 }
 
@@ -147,19 +154,12 @@ bool Follower::meet(const SetupRef& origin) {
   if (!state) return false;
   begun_ = can_begin();
   if (!begun_) return false;
-  const auto former = inherited_.find(world_.homes, origin, origin_);
-  // A restore has taken the consumer back in time, or put it ahead of other copies.
-  continues_ = former && former->fits && origin->restored_ns == 0 && inherited_.is_marked();
-  next_ = std::max(begin(*origin, state.value()), continues_ ? former->next : 0);
-  safe_next_ = next_;
-  from_ =
-      former || origin->config.retention == Retention::workqueue ? brought_from(*origin) : next_;
-  replaces_ = false;
-  leftover_.clear();
-  if (former)
-    succeed(*former, *origin, state.value());
-  else
-    inherited_.unmark();
+  if (const auto found = find_start(origin, state.value()); !found) {
+    begun_ = false;
+    met_.reset();
+    if (found.error().code != Errc::invalid_argument) refused(found.error());
+    return false;
+  }
   tell({});
   // A mirror's origin was made anew, perhaps. Its sequences are taken for those of the old one.
   if (next_ > std::max(state.value().last_seq + 1, source_.opt_start_seq))
@@ -171,18 +171,45 @@ bool Follower::meet(const SetupRef& origin) {
   return true;
 }
 
+Result<void> Follower::find_start(const SetupRef& origin, const store::StreamState& state) {
+  PIPIT_TRY(inherited_.load());
+  if (std::string fault = origin->consumers->fault(); !fault.empty())
+    return Error{Errc::io, 0, "follower", std::move(fault)};
+  const auto former = inherited_.find(world_.homes, origin, origin_);
+  // A restore has taken the consumer back in time, or put it ahead of other copies.
+  continues_ = former && former->fits && origin->restored_ns == 0 && inherited_.is_marked();
+  const auto first = begin(*origin, state);
+  if (!first) return first.error();
+  from_ = safe_next_ = next_ = std::max(first.value(), continues_ ? former->next : 0);
+  if (former || origin->config.retention == Retention::workqueue) {
+    const auto brought = brought_from(*origin);
+    if (!brought) return brought.error();
+    from_ = brought.value();
+  }
+  replaces_ = false;
+  leftover_.clear();
+  if (former) return succeed(*former, *origin, state);
+  inherited_.unmark();
+  return {};
+}
+
 // Decides whether nats-server's consumer may be deleted. Each message that it holds below next_ has to be copied.
-void Follower::succeed(const InheritedConsumer::Found& former, const StreamSetup& origin,
-                       const store::StreamState& state) {
+Result<void> Follower::succeed(const InheritedConsumer::Found& former, const StreamSetup& origin,
+                               const store::StreamState& state) {
   const auto own = stream_->store->state(stream_->id);
   const auto passed = message_before(origin, next_);
+  if (passed.has_failed()) return passed.error();
+  const auto configured = configured_start(source_, origin, state);
+  if (!configured) return configured.error();
   // nats-server has copied these and not acknowledged them yet, unless a mirror has its sequences from another life of the origin.
   if (continues_ && own && next_ <= state.last_seq + 1 &&
-      (!passed || passed->ts_ns <= own.value().last_ts_ns))
-    from_ = std::min(from_, std::max(former.next, configured_start(source_, origin, state)));
+      (!passed.is_found() || passed.value().ts_ns <= own.value().last_ts_ns))
+    from_ = std::min(from_, std::max(former.next, configured.value()));
   const auto held = origin.store->list(origin.id, origin_.filter(), former.next, 1);
-  replaces_ = former.fits && held && (held.value().empty() || held.value().front() >= from_);
+  if (!held) return held.error();
+  replaces_ = former.fits && (held.value().empty() || held.value().front() >= from_);
   if (!replaces_) leftover_ = inherited_.name();
+  return {};
 }
 
 // After the position is noted, and before publish_position() lets the origin delete what was copied.
@@ -203,7 +230,7 @@ bool Follower::can_begin() {
 
 // The jobs that were copied last before the server ended may still be in the queue. Their copies are the proof: from the
 // returned sequence to next_, each job that this follower wants has one.
-uint64_t Follower::brought_from(const StreamSetup& origin) const {
+Result<uint64_t> Follower::brought_from(const StreamSetup& origin) const {
   uint64_t from = next_;
   const auto own = stream_->store->state(stream_->id);
   const auto queue = origin.store->state(origin.id);
@@ -211,45 +238,54 @@ uint64_t Follower::brought_from(const StreamSetup& origin) const {
   if (!own || !queue || next_ > queue.value().committed_seq + 1) return from;
   const store::SubjectFilter filter = origin_.filter();
   uint64_t others = 0;  // messages that are no copy of a job in the queue
-  for (auto copy = message_before(*stream_, own.value().last_seq + 1);
-       copy && from > queue.value().first_seq && others < world_.note_every;
-       copy = message_before(*stream_, copy->seq)) {
-    const uint64_t copied = seq_at_origin(*copy);
+  for (uint64_t below = own.value().last_seq + 1;
+       from > queue.value().first_seq && others < world_.note_every;) {
+    const auto copy = message_before(*stream_, below);
+    if (copy.has_failed()) return copy.error();
+    if (!copy.is_found()) break;
+    below = copy.value().seq;
+    const uint64_t copied = seq_at_origin(copy.value());
     if (copied == 0 || copied >= from) {
       ++others;
       continue;
     }
     const auto job = origin.store->read(origin.id, copied);
-    if (!job) ++others;  // jobs are not deleted in their order
-    if (job ? !is_copy_of(*copy, job.value()) : job.error().code != Errc::invalid_argument) break;
+    if (job.has_failed()) return job.error();
+    if (job.is_gone()) ++others;  // jobs are not deleted in their order
+    if (job.is_found() && !is_copy_of(copy.value(), job.value())) break;
     const auto after = origin.store->list(origin.id, filter, copied + 1, 1);
-    if (!after || (!after.value().empty() && after.value().front() < from)) break;
+    if (!after) return after.error();
+    if (!after.value().empty() && after.value().front() < from) break;
     from = copied;
   }
   return from;
 }
 
-void Follower::read(const StreamSetup& origin, Copies& copies) {
+bool Follower::read(const StreamSetup& origin, Copies& copies) {
   const store::SubjectFilter filter = origin_.filter();
   size_t bytes = 0;
   uint64_t from = next_;
   at_end_ = false;
   const auto state = origin.store->state(origin.id);
-  if (!state) return;
+  if (!state) return false;
   const auto listed = origin.store->list(origin.id, filter, from, kBatchMessages);
-  if (!listed && listed.error().code == Errc::invalid_argument)
-    return;  // the origin went meanwhile
-  if (!listed) return refused(listed.error());
+  if (!listed) {
+    if (listed.error().code != Errc::invalid_argument)
+      refused(listed.error());  // else the origin went meanwhile
+    return false;
+  }
+  bool is_read = true;
   const std::vector<uint64_t>& sequences = listed.value();
   size_t done = 0;
   for (; done < sequences.size() && bytes < kBatchBytes; ++done) {
     auto message = origin.store->read(origin.id, sequences[done]);
-    if (!message && message.error().code != Errc::invalid_argument) {
+    if (message.has_failed()) {
+      is_read = false;
       refused(message.error());
       break;
     }
     from = sequences[done] + 1;
-    if (!message) continue;  // it went meanwhile
+    if (message.is_gone()) continue;
     bytes += message.value().subject.size() + message.value().headers.size() +
              message.value().payload.size();
     copies.messages.push_back(std::move(message).value());
@@ -261,6 +297,7 @@ void Follower::read(const StreamSetup& origin, Copies& copies) {
   const uint64_t last = state.value().last_seq;
   const uint64_t first = std::max(from, state.value().first_seq);
   beyond_ = at_end_ || first > last ? 0 : std::min(last - first + 1, state.value().messages);
+  return is_read;
 }
 
 // False: the stream is not there any more, or the server stops and the batch is the reactor's.

@@ -48,8 +48,9 @@ struct FollowReport {
   // What the import of an earlier release has left, and only the operator can mend:
   std::string leftover =
       {};  // the name of an InheritedConsumer that the origin still has; empty: none
-  bool may_repeat = false;   // the position is lost, and the origin was not reached yet
-  std::string refusal = {};  // why the stream did not store the latest messages; empty: it did
+  bool may_repeat = false;  // the position is lost, and the origin was not reached yet
+  std::string refusal =
+      {};  // why the latest messages could not be read or stored; empty: they were
 };
 
 class Follower : public std::enable_shared_from_this<Follower> {
@@ -91,9 +92,9 @@ class Follower : public std::enable_shared_from_this<Follower> {
 
  protected:
   // Where to begin with this life of the origin: its first sequence to read.
-  virtual uint64_t begin(const StreamSetup& origin, const store::StreamState& state) = 0;
-  // The same for an origin on another server. `anew`: the origin was deleted and created again.
-  virtual RemoteOrigin::Start begin_remote(bool anew) = 0;
+  virtual Result<uint64_t> begin(const StreamSetup& origin, const store::StreamState& state) = 0;
+  // The same for an origin on another server. `anew`: the origin was deleted and created again; then it does not fail.
+  virtual Result<RemoteOrigin::Start> begin_remote(bool anew) = 0;
   virtual void opened_remote(const RemoteOrigin::Opened& opened) = 0;
   // The origin's sequence of a message of the stream; 0: it was not brought from there.
   virtual uint64_t seq_at_origin(const store::StoredMessage& message) const = 0;
@@ -132,11 +133,13 @@ class Follower : public std::enable_shared_from_this<Follower> {
   bool hand_over_remote(std::vector<store::StoredMessage>& messages);
   bool meet(const SetupRef& origin);
   bool can_begin();
-  void succeed(const InheritedConsumer::Found& former, const StreamSetup& origin,
-               const store::StreamState& state);
+  Result<void> find_start(const SetupRef& origin, const store::StreamState& state);
+  Result<void> succeed(const InheritedConsumer::Found& former, const StreamSetup& origin,
+                       const store::StreamState& state);
   void tend_inherited(const SetupRef& origin);
-  uint64_t brought_from(const StreamSetup& origin) const;
-  void read(const StreamSetup& origin, Copies& copies);
+  Result<uint64_t> brought_from(const StreamSetup& origin) const;
+  // False: the disk has failed.
+  bool read(const StreamSetup& origin, Copies& copies);
   bool deliver(const std::shared_ptr<Work>& work);
   void refused(const Error& error);
   void set_refusal(const std::string& why);

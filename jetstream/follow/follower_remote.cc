@@ -12,14 +12,20 @@ bool Follower::step_remote() {
   if (!begun_) {
     if (!can_begin()) return false;
     left_.clear();
-    remote_->begin(begin_remote(false));
+    const auto loaded = remote_->inherited().load();
+    auto start = loaded ? begin_remote(false) : loaded.error();
+    if (!start) {
+      refused(start.error());
+      return false;
+    }
+    remote_->begin(std::move(start).value());
     begun_ = true;
   }
   // A new consumer has to wait for left_: a mirror would skip it, and a source note it for another life of the origin.
   const bool is_open =
       !left_.empty() ||
       remote_->tend([this](const RemoteOrigin::Opened& opened) { opened_remote(opened); },
-                    [this] { return begin_remote(true); });
+                    [this] { return begin_remote(true).value(); });
   if (is_open && left_.empty()) {
     remote_->stored();
     remote_->read(left_, kBatchMessages, kBatchBytes);
@@ -29,6 +35,7 @@ bool Follower::step_remote() {
   if (is_open) {
     see(left_.size());
     if (left_.empty()) {
+      set_refusal({});
       remote_->stored();
       at_rest(remote_->next(), beyond_);
     }

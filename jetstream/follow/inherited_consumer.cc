@@ -26,12 +26,23 @@ bool shares_origin(const StreamSetup& stream, const StreamSource& source) {
 
 }  // namespace
 
+Result<void> InheritedConsumer::load() const {
+  const auto note = SourceNotes(stream_).find(SourceNotes::key_of_mark(source_));
+  if (!note) return note.error();
+  mark_ = note.value() ? note.value()->next : 0;
+  return {};
+}
+
+uint64_t InheritedConsumer::mark_value() const {
+  (void)load();
+  return mark_;
+}
+
 std::string InheritedConsumer::name() const {
   std::string id = proto::short_hash(stream_.name() + ' ' + settings_.account +
                                      (settings_.domain.empty() ? "" : " ") + settings_.domain);
   if (stream_.config.mirror) return "JS_MIRROR_" + id;
-  const auto note = SourceNotes(stream_).find(SourceNotes::key_of_mark(source_));
-  if (note && note->next > 0 ? note->next > 1 : shares_origin(stream_, source_))
+  if (const uint64_t mark = mark_value(); mark > 0 ? mark > 1 : shares_origin(stream_, source_))
     id += ' ' + source_key(source_);
   return "JS_SRC_" + proto::short_hash(id);
 }
@@ -46,10 +57,7 @@ void InheritedConsumer::unmark() const {
   if (is_marked()) SourceNotes(stream_).write(SourceNotes::key_of_mark(source_), {});
 }
 
-bool InheritedConsumer::is_marked() const {
-  const auto note = SourceNotes(stream_).find(SourceNotes::key_of_mark(source_));
-  return note && note->next > 0;
-}
+bool InheritedConsumer::is_marked() const { return mark_value() > 0; }
 
 std::optional<InheritedConsumer::Found> InheritedConsumer::find(Homes& homes,
                                                                 const SetupRef& origin,

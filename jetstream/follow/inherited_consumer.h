@@ -24,6 +24,8 @@ class InheritedConsumer {
   InheritedConsumer(const Settings& settings, const StreamSetup& stream, const StreamSource& source)
       : settings_(settings), stream_(stream), source_(source) {}
 
+  // Reads the mark. If the disk fails later, the other calls go by what was read last.
+  Result<void> load() const;
   // The consumer need not exist, and another server's may have the same name.
   std::string name() const;
   void mark() const;
@@ -40,9 +42,12 @@ class InheritedConsumer {
   void remove(Homes& homes, const SetupRef& origin) const;
 
  private:
+  uint64_t mark_value() const;
+
   const Settings& settings_;
   const StreamSetup& stream_;
   const StreamSource& source_;
+  mutable uint64_t mark_ = 0;  // as it was read last; 0: there is none
 };
 
 }  // namespace pipit::js

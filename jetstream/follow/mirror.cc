@@ -23,37 +23,39 @@ uint64_t asked_start(const store::StreamState& origin, uint64_t wanted) {
   return std::max(wanted, origin.first_seq);
 }
 
-uint64_t configured_start(const StreamSource& source, const StreamSetup& origin,
-                          const store::StreamState& state) {
+Result<uint64_t> configured_start(const StreamSource& source, const StreamSetup& origin,
+                                  const store::StreamState& state) {
   if (source.opt_start_seq > 0) return asked_start(state, source.opt_start_seq);
   if (!source.opt_start_time) return clamped_start(state, 0);
   const auto since = origin.store->first_since(origin.id, source.opt_start_time->unix_ns());
-  return clamped_start(state, since ? since.value() : 0);
+  if (!since) return since;
+  return clamped_start(state, since.value());
 }
 
-uint64_t Mirror::begin(const StreamSetup& origin, const store::StreamState& state) {
+Result<uint64_t> Mirror::begin(const StreamSetup& origin, const store::StreamState& state) {
   const auto found = stream_->store->state(stream_->id);
   const store::StreamState own = found ? found.value() : store::StreamState();
   last_seq_ = own.last_seq;
   const bool unused = own.messages == 0 && own.last_seq == 0;
-  const uint64_t start = unused ? configured_start(source_, origin, state)
-                                : std::max(own.last_seq + 1, state.first_seq);
-  skip_to_ = start - 1 > last_seq_ ? start - 1 : 0;
+  auto start = unused ? configured_start(source_, origin, state)
+                      : Result<uint64_t>(std::max(own.last_seq + 1, state.first_seq));
+  if (start) skip_to_ = start.value() - 1 > last_seq_ ? start.value() - 1 : 0;
   return start;
 }
 
-RemoteOrigin::Start Mirror::begin_remote(bool /*anew*/) {
+Result<RemoteOrigin::Start> Mirror::begin_remote(bool anew) {
   const auto found = stream_->store->state(stream_->id);
   const store::StreamState own = found ? found.value() : store::StreamState();
   last_seq_ = own.last_seq;
   skip_to_ = 0;
   const auto note = notes_.find(kMirrorNote);
-  noted_consumer_ns_ = note ? note->last_read.consumer_ns : 0;
+  if (!note && !anew) return note.error();
+  if (note) noted_consumer_ns_ = note.value() ? note.value()->last_read.consumer_ns : 0;
   if (own.messages == 0 && own.last_seq == 0)
-    return {source_.opt_start_seq, source_.opt_start_time};
-  return {.seq = own.last_seq + 1,
-          .has_copied = true,
-          .last_read = {own.last_ts_ns, noted_consumer_ns_}};
+    return RemoteOrigin::Start{source_.opt_start_seq, source_.opt_start_time};
+  return RemoteOrigin::Start{.seq = own.last_seq + 1,
+                             .has_copied = true,
+                             .last_read = {own.last_ts_ns, noted_consumer_ns_}};
 }
 
 void Mirror::opened_remote(const RemoteOrigin::Opened& opened) {

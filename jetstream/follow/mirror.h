@@ -12,8 +12,8 @@ class Mirror final : public Follower {
       : Follower(world, stream, *stream->config.mirror) {}
 
  private:
-  uint64_t begin(const StreamSetup& origin, const store::StreamState& state) override;
-  RemoteOrigin::Start begin_remote(bool anew) override;
+  Result<uint64_t> begin(const StreamSetup& origin, const store::StreamState& state) override;
+  Result<RemoteOrigin::Start> begin_remote(bool anew) override;
   void opened_remote(const RemoteOrigin::Opened& opened) override;
   uint64_t seq_at_origin(const store::StoredMessage& message) const override { return message.seq; }
   bool is_copy_of(const store::StoredMessage& copy,
@@ -39,7 +39,7 @@ uint64_t clamped_start(const store::StreamState& origin, uint64_t wanted);
 // ... if that sequence was asked for, which the origin may not have reached yet.
 uint64_t asked_start(const store::StreamState& origin, uint64_t wanted);
 // ... and where its configuration says to begin with an origin.
-uint64_t configured_start(const StreamSource& source, const StreamSetup& origin,
-                          const store::StreamState& state);
+Result<uint64_t> configured_start(const StreamSource& source, const StreamSetup& origin,
+                                  const store::StreamState& state);
 
 }  // namespace pipit::js

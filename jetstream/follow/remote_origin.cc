@@ -386,11 +386,13 @@ void RemoteOrigin::report(const ApiError& error) {
 }
 
 // For a message with a sequence that was passed: whether it was copied, or stays at the origin although it is acknowledged.
-bool RemoteOrigin::may_discard(const store::StoredMessage& message) const {
+Result<bool> RemoteOrigin::may_discard(const store::StoredMessage& message) const {
   if (!acknowledges_ || kept_ == Kept::by_limits) return true;
-  if (is_mirror_)
-    if (const auto copy = stream_.store->read(stream_.id, message.seq))
-      return copy.value().ts_ns == message.ts_ns;
+  if (is_mirror_) {
+    const auto copy = stream_.store->read(stream_.id, message.seq);
+    if (copy.has_failed()) return copy.error();
+    if (copy.is_found()) return copy.value().ts_ns == message.ts_ns;
+  }
   // Another consumer of the same name may have wider filters.
   return message.ts_ns <= start_.last_read.message_ns &&
          consumer_ns_ == start_.last_read.consumer_ns;
@@ -436,7 +438,11 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
     // A consumer that replaces an idle one has the same subject, and its count fits, too.
     if (is_passed && source_.consumer && consumed_ == 0 && pending_ == 0)
       return reopen("its consumer may be another one");
-    if (is_passed && !may_discard(arrival->message)) return keep_at_origin(arrival->message.seq);
+    if (is_passed) {
+      const auto is_copied = may_discard(arrival->message);
+      if (!is_copied) return reopen("the disk cannot read the copy of a message that comes again");
+      if (!is_copied.value()) return keep_at_origin(arrival->message.seq);
+    }
     consumed_ = arrival->consumer_seq;
     consumed_seq_ = arrival->message.seq;
     pending_ = arrival->pending;

@@ -70,6 +70,7 @@ class RemoteOrigin {
   uint64_t pending() const { return pending_; }  // messages behind the last one that was read
   uint64_t next() const { return last_ + 1; }    // the first sequence that was not read yet
   LastRead last_read() const { return start_.last_read; }
+  const InheritedConsumer& inherited() const { return inherited_; }
   const std::string& leftover() const { return leftover_; }  // as in FollowReport
 
  private:
@@ -89,7 +90,7 @@ class RemoteOrigin {
   void reopen(const char* why);
   bool is_lost();
   void look_for_leftover(int64_t now_ns);
-  bool may_discard(const store::StoredMessage& message) const;
+  Result<bool> may_discard(const store::StoredMessage& message) const;
   void keep_at_origin(uint64_t seq);
   void report(const ApiError& error);
   void log(Settings::Say level, const std::string& text) const;

@@ -29,7 +29,7 @@ class Resumptions {
 
   // `id` is not 0, and differs from those of earlier calls.
   void add(uint64_t last_seq, int64_t id) const;
-  std::optional<Unchecked> unchecked() const;
+  Result<std::optional<Unchecked>> unchecked() const;
   // Has no effect on what was added after that id.
   void mark_checked(int64_t id) const;
 

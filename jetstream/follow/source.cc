@@ -35,18 +35,25 @@ bool Source::is_copy_of(const store::StoredMessage& copy,
 }
 
 // By the newest copy after the note, or else by the note. Nothing: this source has never begun.
-std::optional<Source::Note> Source::find_position() const {
-  const std::optional<Note> note = notes_.find(key_);
+Result<std::optional<Source::Note>> Source::find_position() const {
+  auto stored = notes_.find(key_);
+  if (!stored) return stored;
+  const std::optional<Note>& note = stored.value();
   const uint64_t noted = note ? note->stream_seq : 0;
   std::optional<Note> copy;
   for (uint64_t below = copies_end_; !copy && below > noted + 1;) {
     const auto message = message_before(*stream_, below);
-    if (!message || message->seq <= noted) break;
-    copy = position_of(*message, key_);
-    below = message->seq;
+    if (message.has_failed()) return message.error();
+    if (!message.is_found() || message.value().seq <= noted) break;
+    copy = position_of(message.value(), key_);
+    below = message.value().seq;
   }
-  if (copies_end_ == 0) copy = earlier_->find(*stream_, key_, noted);
-  if (!copy) return note;
+  if (copies_end_ == 0) {
+    auto earlier = earlier_->find(*stream_, key_, noted);
+    if (!earlier) return earlier;
+    copy = std::move(earlier).value();
+  }
+  if (!copy) return stored;
   if (note) copy->last_read.consumer_ns = note->last_read.consumer_ns;
   return copy;
 }
@@ -69,21 +76,29 @@ void Source::at_rest(uint64_t next, uint64_t /*lag*/) {
   notes_.write(key_, *noted_);
 }
 
-uint64_t Source::begin(const StreamSetup& origin, const store::StreamState& state) {
-  const bool has_begun = !identity_.empty();
+Result<uint64_t> Source::begin(const StreamSetup& origin, const store::StreamState& state) {
+  auto configured = configured_start(source_, origin, state);
+  if (!configured) return configured;
+  const auto found = find_position();
+  if (!found) return found.error();
+  const std::optional<Note>& position = found.value();
+  uint64_t start = configured.value();
+  // With an earlier life of the origin. An attempt with this life may have failed, and is repeated.
+  const bool has_begun = !identity_.empty() && identity_ != stream_identity(origin.life_ns());
+  if (!position && !has_begun && !continues_ && start_.seq == 0 && since_ns() != 0) {
+    auto first = origin.store->first_since(origin.id, since_ns());
+    if (!first) return first;
+    start = clamped_start(state, first.value());
+  }
   identity_ = stream_identity(origin.life_ns());
   created_ns_ = origin.created_ns;
   is_restored_ = origin.restored_ns != 0;
   noted_.reset();
   copied_ = 0;
-  const uint64_t start = configured_start(source_, origin, state);
-  const std::optional<Note> position = find_position();
-  if (!position) {
-    if (has_begun || continues_ || start_.seq > 0 || since_ns() == 0) return start;
-    const auto first = origin.store->first_since(origin.id, since_ns());
-    return clamped_start(state, first ? first.value() : 0);
-  }
+  if (!position) return start;
   // Before 2.14, an update after a restart gives nats-server's stream a later time of creation. Older messages disprove it.
+  if (position->identity.empty() && state.messages > 0 && state.first_ts_ns == 0)
+    return Error{Errc::io, 0, "source", "the disk cannot read the first message of the origin"};
   const int64_t life_ns = is_restored_ || state.messages == 0
                               ? origin.life_ns()
                               : std::min(origin.life_ns(), state.first_ts_ns);
@@ -101,16 +116,19 @@ uint64_t Source::begin(const StreamSetup& origin, const store::StreamState& stat
 }
 
 // The first sequence from `next` on of which the stream has no copy. So a restore of both streams repeats nothing.
-uint64_t Source::skip_copies(const StreamSetup& origin, uint64_t next) {
+Result<uint64_t> Source::skip_copies(const StreamSetup& origin, uint64_t next) {
   const store::SubjectFilter filter = origin_.filter();
   auto original = origin.store->next(origin.id, filter, next);
-  for (auto copy = stream_->store->next(stream_->id, {}, 0); copy && original;
+  auto copy = stream_->store->next(stream_->id, {}, 0);
+  for (; copy.is_found() && original.is_found();
        copy = stream_->store->next(stream_->id, {}, copy.value().seq + 1)) {
     if (!is_copy_of(copy.value(), original.value())) continue;
     copied_ = original.value().seq;
     next = copied_ + 1;
     original = origin.store->next(origin.id, filter, next);
   }
+  if (copy.is_undecided()) return copy.error();
+  if (original.is_undecided()) return original.error();
   return next;
 }
 
@@ -121,13 +139,15 @@ int64_t Source::since_ns() const {
   return std::max(start_.unix_ns, before_.last_ts_ns);
 }
 
-RemoteOrigin::Start Source::begin_remote(bool anew) {
+Result<RemoteOrigin::Start> Source::begin_remote(bool anew) {
   identity_.clear();
   noted_.reset();
   copied_ = 0;
   RemoteOrigin::Start start{source_.opt_start_seq, source_.opt_start_time};
   if (anew) return start;
-  const std::optional<Note> position = find_position();
+  const auto found = find_position();
+  if (!found) return found.error();
+  const std::optional<Note>& position = found.value();
   if (!position) {
     if (since_ns() > 0) start.time = proto::timestamp_utc(since_ns());
     // Earlier releases have imported an emptied stream without its last time.
@@ -140,10 +160,12 @@ RemoteOrigin::Start Source::begin_remote(bool anew) {
   start.has_copied = copied_ > 0;
   identity_ = position->identity;
   // Earlier releases have kept the identity only in the copies.
-  if (identity_.empty() && copied_ > 0)
-    if (const auto copy = message_before(*stream_, position->stream_seq + 1);
-        copy && seq_at_origin(*copy) == copied_)
-      identity_ = source_identity(source_header_of(*copy));
+  if (identity_.empty() && copied_ > 0) {
+    const auto copy = message_before(*stream_, position->stream_seq + 1);
+    if (copy.has_failed()) return copy.error();
+    if (copy.is_found() && seq_at_origin(copy.value()) == copied_)
+      identity_ = source_identity(source_header_of(copy.value()));
+  }
   start.identity = identity_;
   start.last_read = position->last_read;
   // A position that was read from a copy has no time. Then the identity alone is the proof.

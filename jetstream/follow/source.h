@@ -18,8 +18,8 @@ class Source final : public Follower {
  private:
   using Note = SourceNotes::Note;
 
-  uint64_t begin(const StreamSetup& origin, const store::StreamState& state) override;
-  RemoteOrigin::Start begin_remote(bool anew) override;
+  Result<uint64_t> begin(const StreamSetup& origin, const store::StreamState& state) override;
+  Result<RemoteOrigin::Start> begin_remote(bool anew) override;
   void opened_remote(const RemoteOrigin::Opened& opened) override;
   uint64_t seq_at_origin(const store::StoredMessage& message) const override;
   bool is_copy_of(const store::StoredMessage& copy,
@@ -28,8 +28,8 @@ class Source final : public Follower {
   CopyOutcome hand_over(Stream& stream, const Copies& copies) const override;
   void taken(const CopyOutcome& outcome) override;
   void at_rest(uint64_t next, uint64_t lag) override;
-  std::optional<Note> find_position() const;
-  uint64_t skip_copies(const StreamSetup& origin, uint64_t next);
+  Result<std::optional<Note>> find_position() const;
+  Result<uint64_t> skip_copies(const StreamSetup& origin, uint64_t next);
   int64_t since_ns() const;
   void log_new_life(bool is_restored) const;
 

@@ -23,6 +23,28 @@ bool take_number(std::string_view& text, Number& number) {
   return true;
 }
 
+// The notes of earlier releases end after two or after four numbers.
+std::optional<SourceNotes::Note> read_note(const store::StoredMessage& message) {
+  std::string_view text = message.payload;
+  SourceNotes::Note note;
+  if (!take_number(text, note.stream_seq) || !take_number(text, note.next)) return std::nullopt;
+  note.copied = note.next - 1;
+  if (!take_number(text, note.origin_ns)) {
+    note.origin_ns = message.ts_ns;
+    return note;
+  }
+  if (!take_number(text, note.copied) || !take_number(text, note.start.seq) ||
+      !take_number(text, note.start.unix_ns)) {
+    if (note.origin_ns != 0) note.identity = stream_identity(note.origin_ns);
+    return note;
+  }
+  note.identity = text.substr(0, text.find(' '));
+  text.remove_prefix(std::min(note.identity.size() + 1, text.size()));
+  if (take_number(text, note.last_read.message_ns))
+    (void)take_number(text, note.last_read.consumer_ns);
+  return note;
+}
+
 }  // namespace
 
 // On the disk all streams share one internal stream. In memory each has its own, which ends with it.
@@ -38,30 +60,12 @@ std::string SourceNotes::subject_of(std::string_view key) const {
   return std::to_string(stream_.id) + ' ' + std::string(key);
 }
 
-// The notes of earlier releases end after two or after four numbers.
-std::optional<SourceNotes::Note> SourceNotes::find(std::string_view key) const {
+Result<std::optional<SourceNotes::Note>> SourceNotes::find(std::string_view key) const {
   const store::StreamId notes = key.size() > kKeyMax ? 0 : find_notes();
-  if (notes == 0) return std::nullopt;
+  if (notes == 0) return std::optional<Note>();
   const auto message = stream_.store->last(notes, subject_of(key));
-  if (!message) return std::nullopt;
-  std::string_view text = message.value().payload;
-  Note note;
-  if (!take_number(text, note.stream_seq) || !take_number(text, note.next)) return std::nullopt;
-  note.copied = note.next - 1;
-  if (!take_number(text, note.origin_ns)) {
-    note.origin_ns = message.value().ts_ns;
-    return note;
-  }
-  if (!take_number(text, note.copied) || !take_number(text, note.start.seq) ||
-      !take_number(text, note.start.unix_ns)) {
-    if (note.origin_ns != 0) note.identity = stream_identity(note.origin_ns);
-    return note;
-  }
-  note.identity = text.substr(0, text.find(' '));
-  text.remove_prefix(std::min(note.identity.size() + 1, text.size()));
-  if (take_number(text, note.last_read.message_ns))
-    (void)take_number(text, note.last_read.consumer_ns);
-  return note;
+  if (message.has_failed()) return message.error();
+  return message.is_found() ? read_note(message.value()) : std::nullopt;
 }
 
 void SourceNotes::write(std::string_view key, const Note& note) const {

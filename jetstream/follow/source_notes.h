@@ -39,7 +39,7 @@ class SourceNotes {
   // Of the note in which InheritedConsumer keeps its mark. No stream's name has a '*'.
   static std::string key_of_mark(const StreamSource& source) { return "* " + source_key(source); }
   // `key`: source_key().
-  std::optional<Note> find(std::string_view key) const;
+  Result<std::optional<Note>> find(std::string_view key) const;
   void write(std::string_view key, const Note& note) const;
   // Deletes the notes of all other sources.
   void keep_only(const std::vector<StreamSource>& sources) const;

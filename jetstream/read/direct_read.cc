@@ -179,8 +179,8 @@ class BatchRead final : public SeriesRead {
       }
       seq_ = listed_[at_] + 1;
       auto found = snapshot().read(listed_[at_++]);
-      if (!found && found.error().code == Errc::invalid_argument) continue;  // it was erased
-      if (!found) return found.take_error();
+      if (found.is_absent()) continue;  // it was erased
+      if (!found.is_found()) return found.error();
       // Who wants no headers is told at the end what there was to begin with, as by nats-server.
       if (!request_.no_headers && place_.pending > 0) --place_.pending;
       add(answers, found.value(), !request_.no_headers);
@@ -283,12 +283,12 @@ class MultiRead final : public SeriesRead {
     while (at_ < sequences_.size()) {
       auto found = snapshot().read(sequences_[at_++]);
       --place_.pending;
-      if (found) {
+      if (found.is_found()) {
         add(answers, found.value(), true);
         return true;
       }
       // Erased since it was found: its subject has no message up to there any more.
-      if (found.error().code != Errc::invalid_argument) return found.take_error();
+      if (!found.is_absent()) return found.error();
     }
     return false;
   }
@@ -317,9 +317,9 @@ std::unique_ptr<DirectRead> direct_read(SetupRef stream, MessageGetRequest reque
   return std::make_unique<SingleRead>(std::move(stream), std::move(request));
 }
 
-DirectAnswer direct_answer(const StreamSetup& stream, Result<store::StoredMessage> found,
+DirectAnswer direct_answer(const StreamSetup& stream, store::Lookup<store::StoredMessage> found,
                            bool no_headers) {
-  if (!found) return failure(found.error());
+  if (!found.is_found()) return failure(found.error());
   DirectAnswer answer;
   if (!no_headers) append_direct_headers(answer.headers, stream.name(), found.value(), nullptr);
   answer.payload = std::move(found.value().payload);

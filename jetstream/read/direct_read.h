@@ -31,7 +31,7 @@ std::unique_ptr<DirectRead> direct_read(SetupRef stream, MessageGetRequest reque
                                         DirectCharge charge = nullptr);
 
 // A message, or why there is none.
-DirectAnswer direct_answer(const StreamSetup& stream, Result<store::StoredMessage> found,
+DirectAnswer direct_answer(const StreamSetup& stream, store::Lookup<store::StoredMessage> found,
                            bool no_headers);
 
 }  // namespace pipit::js

@@ -83,10 +83,8 @@ class HistoryRead::Work {
 
   Result<void> add(uint64_t seq, HistoryBatch& batch) {
     auto found = snapshot_->read(seq);
-    // After a failed read the store counts a damaged message as lost.
-    if (!found) found = stream_.store->read(stream_.id, seq);
-    if (!found && found.error().code == Errc::invalid_argument) return {};
-    if (!found) return found.take_error();
+    if (found.has_failed()) return found.error();
+    if (found.is_gone()) return {};
     const store::StoredMessage& message = batch.messages.emplace_back(std::move(found).value());
     bytes_ += message.subject.size() + message.headers.size() + message.payload.size();
     return {};

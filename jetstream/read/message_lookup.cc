@@ -27,7 +27,8 @@ Result<uint64_t> first_of(const StreamSetup& stream, const MessageGetRequest& re
   return stream.store->first_since(stream.id, request.start_time->wrapped_unix_ns());
 }
 
-Result<store::StoredMessage> look_up(const StreamSetup& stream, const MessageGetRequest& request) {
+store::Lookup<store::StoredMessage> look_up(const StreamSetup& stream,
+                                            const MessageGetRequest& request) {
   PIPIT_ASSERT(is_lookup(request));
   if (const std::string& last = request.last_by_subject; !last.empty())
     return proto::has_wildcard(last) ? stream.store->last_match(stream.id, filter_of(last))
@@ -40,8 +41,8 @@ Result<store::StoredMessage> look_up(const StreamSetup& stream, const MessageGet
   return stream.store->read(stream.id, from.value());
 }
 
-Result<store::StoredMessage> look_up_now(const StreamSetup& stream,
-                                         const MessageGetRequest& request) {
+store::Lookup<store::StoredMessage> look_up_now(const StreamSetup& stream,
+                                                const MessageGetRequest& request) {
   if (names_sequence(request)) return stream.store->read_now(stream.id, request.seq);
   if (!request.last_by_subject.empty() && !proto::has_wildcard(request.last_by_subject))
     return stream.store->last_now(stream.id, request.last_by_subject);
@@ -49,14 +50,13 @@ Result<store::StoredMessage> look_up_now(const StreamSetup& stream,
 }
 
 bool is_latest(const StreamSetup& stream, const MessageGetRequest& request,
-               const Result<store::StoredMessage>& found) {
-  const bool missing = !found && found.error().code == Errc::invalid_argument;
-  if (names_sequence(request)) return !missing;
-  if (!found && !missing) return false;
+               const store::Lookup<store::StoredMessage>& found) {
+  if (names_sequence(request)) return !found.is_absent();
+  if (found.is_undecided()) return false;
   const std::string& subject = request.last_by_subject;
   if (subject.empty() || proto::has_wildcard(subject)) return false;
   const auto last = stream.store->find_last(stream.id, subject);
-  return last && last.value() == (found ? found.value().seq : 0);
+  return last && last.value() == (found.is_found() ? found.value().seq : 0);
 }
 
 uint64_t selection_hash(const StreamSetup& stream, const std::vector<std::string>& filters) {

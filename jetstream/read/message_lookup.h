@@ -14,17 +14,18 @@ namespace pipit::js {
 bool is_lookup(const MessageGetRequest& request);
 // Where `seq` or `start_time` says to begin.
 Result<uint64_t> first_of(const StreamSetup& stream, const MessageGetRequest& request);
-// Requires: is_lookup(). Errc::invalid_argument: there is none.
-Result<store::StoredMessage> look_up(const StreamSetup& stream, const MessageGetRequest& request);
+// Requires: is_lookup().
+store::Lookup<store::StoredMessage> look_up(const StreamSetup& stream,
+                                            const MessageGetRequest& request);
 
 // For whoever must not wait: Errc::timeout, it may have to wait for the disk.
-Result<store::StoredMessage> look_up_now(const StreamSetup& stream,
-                                         const MessageGetRequest& request);
+store::Lookup<store::StoredMessage> look_up_now(const StreamSetup& stream,
+                                                const MessageGetRequest& request);
 
 // Would it be the same with all that is under way in the stream? `found` is what either of these has
 // answered. No, if that is not known.
 bool is_latest(const StreamSetup& stream, const MessageGetRequest& request,
-               const Result<store::StoredMessage>& found);
+               const store::Lookup<store::StoredMessage>& found);
 
 // Stands for the messages that `filters` select in this stream: see Settings::Range.
 uint64_t selection_hash(const StreamSetup& stream, const std::vector<std::string>& filters);

@@ -41,7 +41,8 @@ Result<bool> has_ended(const StreamSetup& setup, std::string_view subject, uint6
   if (!newest) return newest.error();
   if (newest.value() <= seq) return newest.value() < seq;
   const auto last = setup.store->last(setup.id, subject);
-  return last && last.value().seq > seq &&
+  if (last.is_undecided()) return last.error();
+  return last.is_found() && last.value().seq > seq &&
          PublishHeaders(last.value().headers)[Header::scheduler].empty();
 }
 
@@ -95,11 +96,13 @@ uint64_t Schedules::replaced(const StreamSetup& setup, std::string_view subject)
   return schedule ? schedule.value() : 0;
 }
 
-void Schedules::replay(const StreamSetup& setup, const store::MessageView& message,
+bool Schedules::replay(const StreamSetup& setup, const store::MessageView& message,
                        int64_t now_ns) {
   // A schedule that was published meanwhile has rolled up its subject, and an older message does not affect it.
+  bool is_known = true;
   const auto affects = [&](std::string_view subject) {
     const auto oldest = setup.store->find_first(setup.id, subject);
+    is_known = is_known && oldest.ok();
     return oldest && oldest.value() != 0 && oldest.value() <= message.seq;
   };
   const PublishHeaders asks(message.headers);
@@ -109,7 +112,7 @@ void Schedules::replay(const StreamSetup& setup, const store::MessageView& messa
   if (pattern.empty()) {
     const bool has_any = next_ns_ != 0;
     if (has_any && scheduler.empty() && affects(message.subject)) replaced(setup, message.subject);
-    return;
+    return is_known;
   }
   const proto::TimeZone* zone = nullptr;
   if (asks.has(Header::schedule_time_zone))
@@ -117,6 +120,7 @@ void Schedules::replay(const StreamSetup& setup, const store::MessageView& messa
   const auto next = next_schedule(pattern, zone, message.ts_ns, now_ns);
   if (next && proto::is_valid_literal(asks[Header::schedule_target]) && affects(message.subject))
     stored(setup, message.subject, message.seq, next->at_ns);
+  return is_known;
 }
 
 // If the store cannot answer, the message is kept.
@@ -128,13 +132,14 @@ bool Schedules::is_active(const StreamSetup& setup, uint64_t seq, std::string_vi
   if (schedule && schedule.value() != seq) return false;
   // The entry of a deleted schedule stays until it is due, and another schedule may send to its subject.
   const auto message = setup.store->read_now(setup.id, seq);
-  return !message || !PublishHeaders(message.value().headers)[Header::schedule].empty();
+  return !message.is_found() || !PublishHeaders(message.value().headers)[Header::schedule].empty();
 }
 
 void Schedules::look_again(const StreamSetup& setup, int64_t at_ns) {
   next_ns_ = at_ns;
   const auto last = setup.store->find_last_match(setup.id, {});
-  last_seq_ = last ? last.value() : 0;
+  const auto state = setup.store->state_now(setup.id);
+  last_seq_ = last ? last.value() : state ? state.value().last_seq : 0;
 }
 
 // A crash, or a disk that fails, may have cut the log behind a message that a schedule has sent. It
@@ -142,7 +147,8 @@ void Schedules::look_again(const StreamSetup& setup, int64_t at_ns) {
 bool Schedules::finish_last(const StreamSetup& setup) {
   if (last_seq_ == 0) return true;
   const auto last = setup.store->read(setup.id, last_seq_);
-  const PublishHeaders says(last ? last.value().headers : std::string_view());
+  if (last.has_failed()) return false;
+  const PublishHeaders says(last.is_found() ? last.value().headers : std::string_view());
   const std::string_view subject = says[Header::scheduler], next = says[Header::schedule_next];
   // A copy speaks of the schedules of its origin.
   if (!subject.empty() && says[Header::stream_source].empty()) {
@@ -152,7 +158,9 @@ bool Schedules::finish_last(const StreamSetup& setup) {
       return false;
     if (next == "purge") {
       if (!setup.store->purge(setup.id, {subject, {}}, last_seq_, 0)) return false;
-    } else if (const auto kept = setup.store->last(setup.schedules, subject)) {
+    } else if (const auto kept = setup.store->last(setup.schedules, subject); kept.has_failed()) {
+      return false;
+    } else if (kept.is_found()) {
       const Entry entry = Entry::of(kept.value());
       std::string fault;
       const auto due = proto::parse_rfc3339(next, fault);
@@ -168,7 +176,10 @@ bool Schedules::finish_last(const StreamSetup& setup) {
 bool Schedules::note_waiting(const StreamSetup& setup) {
   for (const Entry& entry : std::exchange(waiting_, {})) {
     const auto ended = has_ended(setup, entry.subject, entry.seq);
-    if (!ended || !ended.value()) stored(setup, entry.subject, entry.seq, entry.due_ns);
+    if (!ended)
+      waiting_.push_back(entry);
+    else if (!ended.value())
+      stored(setup, entry.subject, entry.seq, entry.due_ns);
   }
   return waiting_.empty();
 }
@@ -183,15 +194,17 @@ void Schedules::run(const StreamSetup& setup, int64_t now_ns, Sink& sink) {
   bool all = due.ok() && noted;
   std::vector<Entry> entries;
   for (const store::Due& each : due ? due.value() : std::vector<store::Due>()) {
+    // The store has not taken the newer entry that replaces this one.
+    if (std::ranges::find(waiting_, each.subject, &Entry::subject) != waiting_.end()) continue;
     const auto kept = setup.store->read(setup.schedules, each.seq);
-    if (kept) {
+    if (kept.is_found()) {
       entries.push_back(Entry::of(kept.value()));
-    } else if (kept.error().code == Errc::io) {
-      // Damaged: it is due, and whose it is the index says.
+    } else if (kept.is_damaged()) {
+      // It is due, and whose it is the index says.
       const auto oldest = setup.store->find_first(setup.id, each.subject);
       entries.push_back({each.seq, each.subject, oldest ? oldest.value() : 0, now_ns});
     } else {
-      all = false;  // under way
+      all = false;  // under way, or the disk has failed
     }
   }
   // Schedules that are due together run in the order in which they were published.
@@ -209,19 +222,16 @@ void Schedules::run(const StreamSetup& setup, int64_t now_ns, Sink& sink) {
 // False: to be tried again.
 bool Schedules::fire(const StreamSetup& setup, const Entry& entry, int64_t now_ns, Sink& sink) {
   const auto done = [&] {
-    (void)setup.store->remove(setup.schedules, {entry.at, entry.at}, false);
+    const auto removed = setup.store->remove(setup.schedules, {entry.at, entry.at}, false);
     sink.ended(entry.seq);
-    return true;
+    return removed || removed.error().code == Errc::invalid_argument;
   };
   const auto ended = has_ended(setup, entry.subject, entry.seq);
   if (ended && ended.value()) return done();
   const auto state = setup.store->state(setup.id);
   if (!ended || !state || state.value().committed_seq < entry.seq) return false;
   const auto schedule = setup.store->read(setup.id, entry.seq);
-  if (!schedule) {
-    const Errc why = schedule.error().code;
-    return (why == Errc::io || why == Errc::invalid_argument) && done();
-  }
+  if (!schedule.is_found()) return schedule.is_gone() && done();
   const PublishHeaders asks(schedule.value().headers);
   const proto::TimeZone* zone = nullptr;
   if (asks.has(Header::schedule_time_zone)) {
@@ -253,8 +263,10 @@ Schedules::Sent Schedules::send(const StreamSetup& setup, const store::StoredMes
                                 std::string_view next, Sink& sink, size_t& bytes) {
   const PublishHeaders asks(schedule.headers);
   std::string headers = schedule.headers, payload = schedule.payload;
-  if (const std::string_view source = asks[Header::schedule_source]; !source.empty())
-    if (auto last = setup.store->last(setup.id, source)) {
+  if (const std::string_view source = asks[Header::schedule_source]; !source.empty()) {
+    auto last = setup.store->last(setup.id, source);
+    if (last.is_undecided()) return Sent::later;
+    if (last.is_found()) {
       headers = std::move(last.value().headers);
       payload = std::move(last.value().payload);
       // The author of the source has not sent it to the target.
@@ -262,6 +274,7 @@ Schedules::Sent Schedules::send(const StreamSetup& setup, const store::StoredMes
       if (const auto sender = proto::header_value(schedule.headers, proto::kSenderHeader))
         proto::append_header(headers, proto::kSenderHeader, *sender);
     }
+  }
   for (const std::string_view prefix : {"Nats-Schedule", "Nats-Expected-", "Pipit-Schedule-"})
     proto::remove_headers_beginning(headers, prefix);
   // The last message of a subject may have come from another stream, this one has not.

@@ -61,8 +61,9 @@ class Schedules {
   // schedule; 0: there was none.
   uint64_t replaced(const StreamSetup& setup, std::string_view subject);
   // Starts or ends schedules for a message that the stream has stored without acting on it: one from a backup, or a copy.
-  // Call it for each such message in the order of their sequences, and run() only after the last one.
-  void replay(const StreamSetup& setup, const store::MessageView& message, int64_t now_ns);
+  // Call it for each such message in the order of their sequences, and run() only after the last one. False: the disk has
+  // failed, so call it again for this message.
+  bool replay(const StreamSetup& setup, const store::MessageView& message, int64_t now_ns);
   // True if the message `seq` on `subject` is a schedule that has still to run.
   bool is_active(const StreamSetup& setup, uint64_t seq, std::string_view subject) const;
   // At the start, after a change of the stream, and when the store took back what was under way.

@@ -71,6 +71,15 @@ class ConsumerList {
   // True if a counted consumer with another name than `except` may want a message that matches `filter`.
   bool has_overlap(std::string_view filter, std::string_view except);
   size_t count_of_owner(std::string_view owner) const;
+  // Why the stored consumers could not be read yet, so that the list says nothing about them; empty: it is complete.
+  std::string fault() const {
+    const std::lock_guard lock(mutex_);
+    return fault_;
+  }
+  void set_fault(std::string why) {
+    const std::lock_guard lock(mutex_);
+    fault_ = std::move(why);
+  }
 
  private:
   void add_filters(const ConsumerSetup& consumer);
@@ -87,6 +96,7 @@ class ConsumerList {
 
   mutable std::mutex mutex_;
   std::vector<ConsumerRef> all_;
+  std::string fault_;
   std::shared_ptr<std::atomic<size_t>> total_;
   // The filters of counted consumers. Made by the first has_overlap(), so only work queues have it.
   std::optional<std::multimap<std::string, const ConsumerSetup*>> by_filter_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "jetstream/store/bad_blocks.h"
 #include "jetstream/store/checkpoint.h"
 #include "jetstream/store/definition_copies.h"
 #include "jetstream/store/disk_vfs.h"
@@ -329,6 +330,29 @@ class Checker {
   bool changed_ = false;
 };
 
+struct LossListener final : StoreListener {
+  void written(Ticket) override {}
+  void durable(Ticket) override {}
+  void failed(Ticket, Ticket, const Error&) override {}
+  void lost(StreamId stream, SequenceRange range) override { losses.emplace_back(stream, range); }
+  std::vector<std::pair<StreamId, SequenceRange>> losses;
+};
+
+// Starts and closes the store, which settles its active segment. Adds a finding for each loss that this has found.
+Result<void> recover_once(Vfs& vfs, std::vector<Finding>& findings) {
+  SystemClock clock;
+  LossListener listener;
+  auto store = FileStore::open(vfs, clock, listener, {});
+  if (!store) return store.take_error();
+  PIPIT_TRY(store.value()->close());
+  for (const auto& [id, name] : store.value()->streams())
+    for (const auto& [stream, range] : listener.losses)
+      if (stream == id)
+        findings.push_back({Finding::Kind::loss, "the active segment",
+                            "stream " + name + ": cannot read message " + span_of(range), true});
+  return {};
+}
+
 }  // namespace
 
 bool CheckReport::sound() const {
@@ -341,18 +365,39 @@ Result<CheckReport> check(Vfs& vfs, bool repair, const MakeDefinition& make) {
   Checker checker(vfs, repair, make);
   auto first = checker.run();
   if (!first || !repair || !checker.needs_recovery()) return first;
-  SystemClock clock;
-  NoListener nobody;
-  if (auto store = FileStore::open(vfs, clock, nobody, {}); store)
-    PIPIT_TRY(store.value()->close());
-  else
-    return store.take_error();
+  PIPIT_TRY(recover_once(vfs, first.value().findings));
   auto second = Checker(vfs, repair, make).run();
   if (!second) return second;
   std::vector<Finding>& earlier = first.value().findings;
   for (Finding& finding : earlier) finding.repaired = finding.kind != Finding::Kind::note;
   second.value().findings.insert(second.value().findings.begin(), earlier.begin(), earlier.end());
   return second;
+}
+
+Result<CheckReport> give_up_and_repair(Vfs& vfs, const std::function<void()>& pause,
+                                       const MakeDefinition& make) {
+  auto names = vfs.list();
+  if (!names) return names.take_error();
+  std::ranges::sort(names.value());
+  std::vector<Finding> findings;
+  for (const std::string& name : names.value()) {
+    const bool has_data =
+        name.ends_with(".seg") || name.ends_with(".idx") || name == DefinitionCopies::kName;
+    if (!has_data || name.starts_with(kPlacePrefix)) continue;
+    const auto ranges = give_up_bad_blocks(vfs, name, pause);
+    if (!ranges) return ranges.error();
+    for (const ByteRange range : ranges.value())
+      findings.push_back({Finding::Kind::loss, name,
+                          "the disk cannot read the bytes " +
+                              span_of({range.begin, range.end - 1}) + ", which are given up",
+                          true});
+  }
+  if (!findings.empty()) PIPIT_TRY(recover_once(vfs, findings));
+  auto report = check(vfs, true, make);
+  if (report)
+    report.value().findings.insert(report.value().findings.begin(), findings.begin(),
+                                   findings.end());
+  return report;
 }
 
 }  // namespace pipit::js::store

@@ -3,6 +3,7 @@
 // messages that cannot be read as lost, and puts segments without a readable message aside. A stream without a
 // definition gets one (lost_definitions.h). It never guesses, and no good record goes.
 #pragma once
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -32,5 +33,10 @@ struct CheckReport {
 // Errc::io: there is no checkpoint to go by, and nothing was changed; Errc::not_built: it is of a
 // later version. `vfs`: the directory of a store. Without `make`, a stream whose definition is nowhere stays without one.
 Result<CheckReport> check(Vfs& vfs, bool repair, const MakeDefinition& make = {});
+
+// A repair that first gives up the blocks that the disk keeps failing to read (bad_blocks.h), which check() answers with the
+// disk's error. The report names them, and the messages that are lost with them. `pause` waits between the attempts.
+Result<CheckReport> give_up_and_repair(Vfs& vfs, const std::function<void()>& pause,
+                                       const MakeDefinition& make = {});
 
 }  // namespace pipit::js::store

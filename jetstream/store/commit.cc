@@ -33,9 +33,10 @@ void FileStore::tell(Batch& batch) {
 FileStore::Batch& FileStore::batch_for(size_t size, bool message, bool more_comes) {
   const Segment& active = state_.active();
   const uint64_t room = active.capacity - (message ? kept_for_removals(active.capacity) : 0);
-  const bool fits = !must_roll_ && records_ < options_.segment_records &&
-                    active.index_bytes < options_.index_bytes &&
-                    active.end + kBatchHeader + size <= room;
+  const bool fits =
+      !must_roll_ && !(message && health_.is_on_reserve() && &active == written_to_.get()) &&
+      records_ < options_.segment_records && active.index_bytes < options_.index_bytes &&
+      active.end + kBatchHeader + size <= room;
   if (fits && !pending_.empty() && !pending_.back().in_flight &&
       pending_.back().bytes.size() + size <= options_.batch_bytes) {
     Batch& batch = pending_.back();
@@ -104,14 +105,14 @@ uint64_t FileStore::planned_bytes() const {
 
 uint64_t FileStore::next_capacity() {
   const auto free = vfs_.free_bytes();
-  if (free && free.value() >= tight_.until_free) tight_ = {};
+  const uint64_t limit = health_.capacity_limit(free.value_or(0));
   // What is left of any segment fits into `room` (disk_reserve.h).
   const uint64_t share = free ? free.value() / 16 : options_.segment_bytes;
-  return std::min(planned_bytes(), std::max(kSmallestSegment, std::min(share, tight_.capacity)));
+  return std::min(planned_bytes(), std::max(kSmallestSegment, std::min(share, limit)));
 }
 
 bool FileStore::tighten(uint64_t capacity) {
-  if (const auto free = vfs_.free_bytes()) tight_ = {capacity / 4, free.value() + capacity};
+  if (const auto free = vfs_.free_bytes()) health_.tighten(capacity, free.value());
   return next_capacity() < capacity;
 }
 
@@ -128,7 +129,7 @@ int64_t FileStore::dead_at() const {
       if (int64_t& until = segment->ids_until_ns; until != 0)
         until = std::min(later(until, std::max<int64_t>(step, 0)), later(now, longest));
   }
-  return full_ ? kNeverExpires : now;
+  return health_.is_full() ? kNeverExpires : now;
 }
 
 // The caller writes such a batch itself. That saves two thread switches: 31 instead of 57 us of CPU for a single publish.
@@ -179,9 +180,11 @@ bool FileStore::take_turn() {
   batch.in_flight = true;
   lock.unlock();
   std::optional<WriteFailure> failure = write_batch(batch);
+  // Before another program takes what the batch has left of it.
+  if (batch.on_reserve) reserve_.restore();
   const bool tight = !failure && batch.begins && cuts_segments();
   lock.lock();
-  const bool was_read_only = is_read_only();
+  const bool was_read_only = health_.is_read_only();
   if (failure) {
     const Ticket from = (failure->poisons ? durable_ : written_) + 1, through = next_ticket_ - 1;
     fail_all(*failure);
@@ -204,6 +207,7 @@ bool FileStore::take_turn() {
   lock.unlock();
 
   if (roomy) shrink(*roomy);
+  if (roomy && done.on_reserve) reserve_.restore();
   if (index_now) write_an_index();
   if (!done.given_up.empty()) give_up(done.given_up);
   if (!done.definitions.empty()) definitions_.add(done.definitions);
@@ -237,34 +241,47 @@ std::optional<WriteFailure> FileStore::write_batch(Batch& batch) {
                            .count = batch.count,
                            .stream = batch.last_stream,
                            .last_seq = batch.last_seq};
-  if (auto failure = log_.write({*batch.segment, batch.file, batch.offset, batch.bytes, header,
-                                 batch.wants_sync || !batch.erases.empty()}))
-    return failure;
+  const LogWriter::Write write{*batch.segment, batch.file,
+                               batch.offset,   batch.bytes,
+                               header,         batch.wants_sync || !batch.erases.empty()};
+  auto failure = log_.write(write);
+  // btrfs needs new blocks even for a write inside an allocated file.
+  if (failure && !failure->poisons && takes_reserve(batch, failure->error))
+    failure = log_.write(write);
+  if (failure) return failure;
   // The deletions are on the disk and stand. What cannot be overwritten now is, before a checkpoint
   // forgets which bodies they were.
   if (!batch.erases.empty()) erase(batch.erases, *batch.segment, batch.offset + batch.bytes.size());
   return {};
 }
 
+// True: the batch has found the disk full, and may try again because the reserve was freed for it.
+bool FileStore::takes_reserve(Batch& batch, const Error& error) {
+  if (error.sys_errno != ENOSPC || !batch.makes_room || batch.spares_reserve || !reserve_.use())
+    return false;
+  batch.on_reserve = true;
+  return true;
+}
+
 std::optional<WriteFailure> FileStore::begin_segment(Batch& batch) {
   if (log_.has_unsynced())
     if (auto synced = log_.sync(); !synced) return WriteFailure{synced.take_error(), true, false};
   definitions_.release();
-  if (auto erased = files_.erase(unfinished_); !erased)
-    return WriteFailure{erased.take_error(), false, false};
-  unfinished_.clear();
-  if (auto kept = keep_poisoned_index(*batch.segment); !kept)
-    return WriteFailure{kept.take_error(), false, false};
-  // The room for a copy of the larger segment has to be there before its messages are.
-  if (batch.grows) reserve_.replenish(false);
-  auto created = log_.create_file(*batch.segment);
-  const auto takes_reserve = [&](const auto& result) {
-    if (result || result.error().sys_errno != ENOSPC || !batch.makes_room || !reserve_.use())
-      return false;
-    batch.on_reserve = true;
-    return true;
+  const auto prepare = [&]() -> Result<void> {
+    PIPIT_TRY(files_.erase(unfinished_));
+    unfinished_.clear();
+    return keep_poisoned_index(*batch.segment);
   };
-  if (takes_reserve(created)) created = log_.create_file(*batch.segment);
+  auto prepared = prepare();
+  if (!prepared && takes_reserve(batch, prepared.error())) prepared = prepare();
+  if (!prepared) return WriteFailure{prepared.take_error(), false, false};
+  // Messages get only the space that is left when the store can make room again.
+  if (!batch.makes_room) reserve_.restore();
+  // The room for a copy of the larger segment has to be there before its messages are.
+  if (batch.grows && !batch.on_reserve) reserve_.replenish(false);
+  auto created = log_.create_file(*batch.segment);
+  while (!created && takes_reserve(batch, created.error()))
+    created = log_.create_file(*batch.segment);
   if (!created) {
     (void)vfs_.remove(SegmentFiles::data_name(batch.segment->id));
     return WriteFailure{created.take_error(), false, false};
@@ -273,11 +290,11 @@ std::optional<WriteFailure> FileStore::begin_segment(Batch& batch) {
   checkpoint_bytes_.store(checkpoint.body.size(), std::memory_order_relaxed);
   bool replaces = false;
   auto saved = save_checkpoint(vfs_, checkpoint, &replaces);
-  if (takes_reserve(saved)) saved = save_checkpoint(vfs_, checkpoint, &replaces);
+  while (!saved && takes_reserve(batch, saved.error()))
+    saved = save_checkpoint(vfs_, checkpoint, &replaces);
   // A file that stayed would take the little space there is, and so would that of the next attempt.
   if (!saved && !replaces) (void)vfs_.remove(SegmentFiles::data_name(batch.segment->id));
   if (!saved) return WriteFailure{saved.take_error(), false, replaces};
-  if (batch.on_reserve) reserve_.restore();  // with what the segment has left of it
   batch.file = std::move(created).value();
   return {};
 }
@@ -307,12 +324,14 @@ void FileStore::commit(Batch& batch) {
   for (const auto& [stream, seq] : batch.touched)
     stream->committed_seq = std::max(stream->committed_seq, seq);
   state_.let_go(batch.undo);
+  health_.committed({batch.begins, batch.makes_room, batch.on_reserve,
+                     std::max(batch.first_bytes, batch.bytes.size())});
   if (batch.begins) {
     // In front of the one that has begun; later ones may have been planned already.
     const auto begun = std::find(state_.segments.begin(), state_.segments.end(), batch.segment);
     if (begun != state_.segments.begin()) unindexed_.push_back(*std::prev(begun));
     if (!batch.given_up.empty()) forget(batch.given_up);
-    half_begun_ = full_ = cannot_rewrite_ = false;
+    half_begun_ = cannot_rewrite_ = false;
     written_to_ = batch.segment;
     weigh_folder();
     report_indexes();
@@ -326,12 +345,6 @@ void FileStore::commit(Batch& batch) {
     reserve_.plan_room(largest, total, merged);
   }
   committed_end_ = batch.offset + batch.bytes.size();
-  if (displaced_) return;  // a deletion: what is new is not admitted
-  blocked_until_ns_ = 0;
-  // A deletion finds room where a message does not.
-  if (!batch.makes_room || (batch.begins && !batch.on_reserve)) failing_ = false;
-  if (!batch.makes_room && std::max(batch.first_bytes, batch.bytes.size()) >= no_room_.bytes)
-    no_room_ = {};
 }
 
 void FileStore::forget(const std::vector<std::shared_ptr<Segment>>& segments) {
@@ -348,14 +361,13 @@ void FileStore::forget(const std::vector<std::shared_ptr<Segment>>& segments) {
 
 void FileStore::fail_all(const WriteFailure& failure) {
   ++taken_back_;
-  if (failure.error.sys_errno != ENOSPC) {
-    no_room_ = {};
-  } else if (!pending_.empty() && pending_.front().begins) {
+  size_t refused_bytes = 0;
+  if (failure.error.sys_errno == ENOSPC && !pending_.empty() && pending_.front().begins) {
     const Batch& first = pending_.front();
     (void)tighten(first.segment->capacity);
-    if (!first.makes_room && first.first_bytes > 0)
-      no_room_ = {first.first_bytes, clock_.monotonic_ns() + options_.no_room_ns};
+    if (!first.makes_room) refused_bytes = first.first_bytes;
   }
+  health_.failed(failure.error, refused_bytes);
   for (; !pending_.empty(); pending_.pop_back()) {
     Batch& batch = pending_.back();
     state_.take_back(batch.undo);
@@ -375,11 +387,7 @@ void FileStore::fail_all(const WriteFailure& failure) {
     log_.forget_unsynced();
   }
   if (failure.half_begun) half_begun_ = true;
-  if (failure.error.sys_errno == ENOSPC) full_ = true;
   must_roll_ = half_begun_ || state_.active().poisoned;
-  blocked_until_ns_ = clock_.monotonic_ns() + options_.retry_ns;
-  if (!displaced_) blocked_by_ = failure.error;
-  failing_ = true;
   waits_for_space_ = false;  // publishers have to learn of the failure
 }
 

@@ -32,12 +32,13 @@ Result<Receipt> FileStore::put_definition(Record& record) {
   return receipt;
 }
 
-std::vector<MessageCopy> FileStore::copies(StreamId id) {
+Result<std::vector<MessageCopy>> FileStore::copies(StreamId id) {
   std::vector<MessageCopy> all;
   for (StoredMessage& message : definitions_.messages(id)) {
     const auto original = read(id, message.seq);
-    bool is_needed = !original && original.error().code == Errc::io;
-    if (!original && !is_needed) {
+    if (original.has_failed() && original.error().sys_errno != 0) return original.error();
+    bool is_needed = original.is_undecided();
+    if (original.is_absent()) {
       while (find_missing()) {
       }
       const std::lock_guard lock(mutex_);

@@ -57,7 +57,7 @@ void FileStore::weigh_folder() {
   const uint64_t base = std::max(needed, limit_of(options_));
   const uint64_t beyond = taken - std::min(taken, base), segment = segment_bytes();
   is_near_disk_limit_ = beyond > base / 10 + kSlackBytes;
-  waits_for_space_ = beyond > base / 6 + 2 * kSlackBytes && !failing_ &&
+  waits_for_space_ = beyond > base / 6 + 2 * kSlackBytes && !health_.is_failing() &&
                      (dead_bytes_ >= segment || !cannot_rewrite_);
   behind_bytes_ = to_size(std::min<uint64_t>(options_.behind_bytes, 2 * segment));
 }

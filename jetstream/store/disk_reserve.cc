@@ -8,8 +8,8 @@ namespace {
 
 constexpr const char *kReserveName = "reserve", *kRoomName = "room", *kSpareName = "spare";
 // XFS wants 192 KiB free for each new file, whatever is in it, and a checkpoint is a new file.
-constexpr uint64_t kReserveLeast = 192u << 10;
-constexpr uint64_t kReserveShare = 32;  // of a segment
+constexpr uint64_t kNewFileBytes = 192u << 10;
+constexpr uint64_t kSmallestStep = 16u << 10;
 constexpr uint64_t kTightSegments = 4;  // fewer fit into what is free
 constexpr uint64_t kRoomSegments = 64;  // the same: the disk may be full before long
 constexpr uint64_t kRoomLeast = 256u << 10;
@@ -32,9 +32,28 @@ bool DiskReserve::keep(const char* name, uint64_t size) {
   return false;
 }
 
-uint64_t DiskReserve::reserve_bytes() const {
-  return std::max(kReserveLeast, sizes_.segment() / kReserveShare) + 2 * sizes_.checkpoint();
+// True if the file has `size` bytes now. Else it has got what the disk has.
+bool DiskReserve::grow_towards(const char* name, uint64_t size) {
+  uint64_t has = size_of_file(vfs_, name);
+  for (uint64_t step = size; has < size && step >= kSmallestStep;) {
+    const uint64_t next = std::min(size, has + step);
+    step = next - has;
+    if (keep(name, next))
+      has = next;
+    else
+      step /= 2;
+  }
+  return has + kSmallestStep > size;
 }
+
+// A deletion may need two segments with their checkpoints: one for its record, and one that releases what it has deleted.
+uint64_t DiskReserve::reserve_bytes() const {
+  const uint64_t files =
+      sizes_.is_shared ? std::min(sizes_.largest_segment / 32, 4 * kNewFileBytes) : 0;
+  return std::max(kNewFileBytes, files) + 2 * sizes_.checkpoint();
+}
+
+uint64_t DiskReserve::spared_bytes() const { return size_of_file(vfs_, kReserveName) / 2; }
 
 void DiskReserve::shorten_to(const std::string& name, uint64_t size) {
   if (size_of_file(vfs_, name) <= size) return;
@@ -44,7 +63,6 @@ void DiskReserve::shorten_to(const std::string& name, uint64_t size) {
 // Only at the start: later another thread may just be using these files.
 void DiskReserve::shorten() {
   if (sizes_.segment() == sizes_.largest_segment || is_tight()) return;
-  shorten_to(kReserveName, reserve_bytes());
   shorten_to(kRoomName, sizes_.segment());
 }
 
@@ -55,32 +73,50 @@ void DiskReserve::replenish(bool at_start) {
   const auto grow = [&](const char* name, uint64_t size) {
     if (at_start || size_of_file(vfs_, name) < size) keep(name, size);
   };
-  if (free.value() > 8 * kReserveLeast)
-    grow(kReserveName, std::clamp(free.value() / 8, kReserveLeast, reserve_bytes()));
+  if (const std::lock_guard lock(lending_); !is_lent_) {
+    const uint64_t has = size_of_file(vfs_, kReserveName);
+    const uint64_t share = (free.value() + has + stored_) / 4;
+    const uint64_t wanted =
+        std::max(has, share < 2 * kNewFileBytes ? 0 : std::min(share, reserve_bytes()));
+    if (at_start && has > 0) keep(kReserveName, has);
+    reserve_wanted_ = std::max(reserve_wanted_.load(), wanted);
+    is_reserve_short_ = has < reserve_wanted_ && !grow_towards(kReserveName, reserve_wanted_);
+  }
   // A little larger than the segments that are begun from now on; see FileStore::next_capacity().
   const uint64_t room = std::min(sizes_.segment(), free.value() / 12);
-  if (free.value() < kRoomSegments * sizes_.largest_segment && room >= kReserveLeast)
+  if (free.value() < kRoomSegments * sizes_.largest_segment && room >= kNewFileBytes)
     grow(kRoomName, room);
 }
 
 bool DiskReserve::use() {
-  if (!free_file(vfs_, kReserveName)) return false;
-  reserve_used_ = true;
-  return true;
+  {
+    const std::lock_guard lock(lending_);
+    is_lent_ = true;
+  }
+  const bool has_reserve = size_of_file(vfs_, kReserveName) > 0;
+  const uint64_t room = has_reserve ? 0 : room_bytes();
+  if ((has_reserve || room > 0) && free_file(vfs_, has_reserve ? kReserveName : kRoomName)) {
+    is_reserve_short_ = true;
+    room_owed_ = std::max(room_owed_, room);
+    return true;
+  }
+  const std::lock_guard lock(lending_);
+  is_lent_ = false;
+  return false;
 }
 
-// If less than the whole reserve is free, the next call adds to it.
 void DiskReserve::restore() {
-  const uint64_t wanted = reserve_bytes();
-  for (uint64_t size = wanted; reserve_used_ && size >= kReserveLeast; size /= 2) {
-    if (!keep(kReserveName, size)) continue;
-    if (size == wanted) reserve_used_ = false;
-    return;
-  }
+  const std::lock_guard lock(lending_);
+  is_lent_ = false;
+  if (is_reserve_short_) is_reserve_short_ = !grow_towards(kReserveName, reserve_wanted_);
+  if (room_owed_ > 0 &&
+      grow_towards(kRoomName, std::min(room_owed_, std::max(room_wanted_.load(), kRoomLeast))))
+    room_owed_ = 0;
 }
 
 // A copy of what is left of any segment fits into it, and one of several small segments together.
 void DiskReserve::plan_room(uint64_t largest, uint64_t total, uint64_t merged) {
+  stored_ = total;
   const uint64_t usual = std::max({largest, total / kRoomShare, kRoomLeast});
   room_wanted_ = std::max(merged, std::min(usual, sizes_.largest_segment));
 }
@@ -97,18 +133,21 @@ Result<std::shared_ptr<File>> DiskReserve::open_copy(const std::string& name, ui
   Result<void> allocated = file ? file.value()->allocate(size) : Result<void>(file.error());
   if (allocated || allocated.error().sys_errno != ENOSPC) return file;
   (void)vfs_.remove(name);
-  if (!vfs_.rename(kRoomName, name)) return allocated.error();
-  // XFS wants free space even to allocate what a file has already.
-  if (size_of_file(vfs_, name) >= size) return vfs_.open(name, Vfs::Mode::existing);
-  (void)vfs_.rename(name, kRoomName);
-  return allocated.error();
+  if (const uint64_t room = room_bytes(); room >= size) {
+    PIPIT_TRY(vfs_.rename(kRoomName, name));
+    room_owed_ = std::max(room_owed_, room);
+    return vfs_.open(name, Vfs::Mode::existing);
+  }
+  if (size > spared_bytes() || !use()) return allocated.error();
+  file = vfs_.open(name, Vfs::Mode::create);
+  allocated = file ? file.value()->allocate(size) : Result<void>(file.error());
+  restore();
+  return allocated ? file : allocated.error();
 }
 
 Result<void> DiskReserve::finish_copy(File& file, uint64_t size) {
-  const auto had = file.size();
   PIPIT_TRY(file.truncate(size));
   restore();
-  if (had && had.value() > size && room_bytes() == 0) keep(kRoomName, had.value() - size);
   return {};
 }
 
@@ -156,16 +195,12 @@ void DiskReserve::recycle(const std::vector<std::string>& names) {
     most = size;
   };
   cut(wanted);
-  restore();
-  if (reserve_used_ && !room.empty()) {
-    cut(most - std::min(most, reserve_bytes()));
-    restore();
-  }
+  if (is_reserve_short_ && !room.empty()) cut(most - std::min(most, reserve_bytes()));
   if (!room.empty() && vfs_.rename(room, kRoomName)) is_room_wiped_ = false;
   // Small files together make a large one. Some file systems only give their space back with the next sync.
-  if (most >= wanted || !vfs_.sync_names()) return;
-  for (uint64_t size = wanted; size > most && !keep(kRoomName, size);)
-    size -= std::min(size, kRoomLeast / 2);
+  if (most < wanted) room_owed_ = wanted;
+  if (most < wanted || is_reserve_short_) (void)vfs_.sync_names();
+  restore();
 }
 
 }  // namespace pipit::js::store

@@ -4,9 +4,11 @@
 //   room      for the copy of what is left of a segment, when a part of it was deleted
 //   spare     a released segment, over which the next new one is written
 //
-// Messages that are published never get any of the first two.
+// Messages that are published never get any of the first two: what was taken from them is restored before the next segment
+// for messages begins. A start or a stop takes nothing from them either.
 //
-// Segments, `reserve` and `room` begin small, and grow with the store.
+// `reserve` has 768 KiB and two checkpoints, or a quarter of a smaller disk. Segments and `room` begin small, and grow with
+// the store.
 // A new segment is at most a sixteenth of the free space, and `room` grows to the size of merged segments, so a copy of
 // any segment fits there. If a quota leaves less than the file system reports, segments shrink, down to 64 KiB. Under a
 // limit, or while less than 128 MiB are free, each sealed segment is cut to its last record. A segment without messages
@@ -22,6 +24,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
@@ -38,6 +41,7 @@ class DiskReserve {
     bool has_limit = false;             // FileStoreOptions::disk_limit is set
     std::function<uint64_t()> segment;  // of new segments, now
     std::function<uint64_t()> checkpoint;
+    bool is_shared = true;  // FileStoreOptions::shares_disk
   };
   // `vfs` outlives this.
   DiskReserve(Vfs& vfs, Sizes sizes) : vfs_(vfs), sizes_(std::move(sizes)) {}
@@ -49,12 +53,15 @@ class DiskReserve {
   void plan_room(uint64_t largest, uint64_t total, uint64_t merged);
   // Makes `reserve` and `room` as large as the free space allows.
   void replenish(bool at_start);
-  // [start] Shortens both files of a store that was written with larger segments.
+  // [start] Shortens `room` in a store that was written with larger segments.
   void shorten();
 
-  // [turn] Frees the space of `reserve`. False: there is none.
+  // The size of a copy that may take the space of `reserve`, where there is no `room`.
+  uint64_t spared_bytes() const;
+
+  // [turn] Frees the space of `reserve`, or else that of `room`. False: there is none. Call restore() afterwards.
   bool use();
-  // [turn] Takes that space back. Call it right after space has become free, before a publisher takes it.
+  // [turn] Takes back what is missing of both files, as far as it is free. Costs nothing if they are whole.
   void restore();
   // [turn] Opens the file for a copy that makes room. It is `room` itself, if the disk has no other space.
   Result<std::shared_ptr<File>> open_copy(const std::string& name, uint64_t size);
@@ -69,13 +76,19 @@ class DiskReserve {
 
  private:
   bool keep(const char* name, uint64_t size);
+  bool grow_towards(const char* name, uint64_t size);
   uint64_t reserve_bytes() const;
   void shorten_to(const std::string& name, uint64_t size);
 
   Vfs& vfs_;
   const Sizes sizes_;
   std::atomic<uint64_t> room_wanted_{0};
-  bool reserve_used_ = false;  // and not restored yet
+  std::atomic<uint64_t> stored_{0};  // bytes of all segments
+  std::atomic<uint64_t> reserve_wanted_{0};
+  std::atomic<bool> is_reserve_short_{false};
+  std::mutex lending_;      // of `is_lent_`, and held while replenish() enlarges `reserve`
+  bool is_lent_ = false;    // from use() until restore()
+  uint64_t room_owed_ = 0;  // the size that `room` had before it was used; 0: it has that again
   bool is_room_wiped_ = false;
 };
 

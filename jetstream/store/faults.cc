@@ -23,8 +23,7 @@ bool forbids_new_files(Vfs& vfs) {
 
 std::optional<Error> FileStore::fault() {
   const std::lock_guard lock(mutex_);
-  if (!failing_ && !is_short_of_room()) return {};
-  return blocked_by_;
+  return health_.fault();
 }
 
 // Files that are open are written to wherever they are now, so no write fails when the directory is removed.
@@ -36,7 +35,7 @@ void FileStore::check_place() {
   {
     const std::lock_guard lock(mutex_);
     active.push_back(SegmentFiles::data_name(written_to_->id));
-    was_displaced = displaced_;
+    was_displaced = health_.is_displaced();
   }
   const Result<void> place = vfs_.check_place(active);
   if (place && !was_displaced) return keep_checkpoint();
@@ -44,8 +43,7 @@ void FileStore::check_place() {
   if (place) {
     {
       const std::lock_guard lock(mutex_);
-      displaced_ = failing_ = false;
-      blocked_until_ns_ = 0;
+      health_.put_back();
     }
     return listener_->displaced(nullptr);
   }
@@ -56,7 +54,7 @@ void FileStore::check_place() {
     const std::lock_guard lock(mutex_);
     through = next_ticket_ - 1;
     fail_all({why, false, false});
-    displaced_ = true;
+    health_.displace();
   }
   written_ = std::max(written_, through);
   listener_->displaced(&why);
@@ -71,7 +69,7 @@ void FileStore::keep_checkpoint() {
 
 void FileStore::renew_checkpoint() {
   const std::lock_guard lock(mutex_);
-  if (failing_ || !pending_.empty()) return;
+  if (health_.is_failing() || !pending_.empty()) return;
   must_roll_ = true;  // which writes both
   batch_for(0, false);
 }
@@ -82,10 +80,6 @@ void FileStore::note_unreadable(const Error& error) const {
   const bool is_shortage = number == EMFILE || number == ENFILE || number == ENOMEM;
   if (error.code == Errc::io && number != 0 && !is_shortage && options_.on_unreadable)
     options_.on_unreadable(error);
-}
-
-bool FileStore::is_short_of_room() const {
-  return no_room_.bytes > 0 && clock_.monotonic_ns() < no_room_.until_ns;
 }
 
 // True if a file of `size` bytes can be written, and leaves `besides` bytes free. The reserve is not for this.
@@ -111,14 +105,13 @@ bool FileStore::try_again() {
   bool failing = false, was_read_only = false;
   {
     const std::lock_guard lock(mutex_);
-    const bool is_short = is_short_of_room();
-    if (!failing_ && !is_short) return false;
-    if (displaced_ || clock_.monotonic_ns() < blocked_until_ns_) return false;
-    failing = failing_;
-    was_read_only = is_read_only();
+    const size_t missing = health_.missing_bytes();
+    if (!health_.fault() || health_.is_displaced() || health_.is_pausing()) return false;
+    failing = health_.is_failing();
+    was_read_only = health_.is_read_only();
     taken_back = taken_back_;
     usual = next_capacity();
-    wanted = is_short ? std::max(usual, capacity_for(no_room_.bytes)) : usual;
+    wanted = missing > 0 ? std::max(usual, capacity_for(missing)) : usual;
   }
   // Segments are small on a disk that is nearly full, so one may fit although the refused message does not.
   const bool has_room = probe(wanted, usual);
@@ -126,8 +119,8 @@ bool FileStore::try_again() {
   // A disk that was read-only may be full now. Only a batch finds that out, and until then no deletion could make room.
   if (!fits && (!was_read_only || forbids_new_files(vfs_))) return false;
   const std::lock_guard lock(mutex_);
-  if (has_room && taken_back == taken_back_) no_room_ = {};
-  if (!failing_ || displaced_ || !pending_.empty()) return false;
+  if (has_room && taken_back == taken_back_) health_.found_room();
+  if (!health_.is_failing() || health_.is_displaced() || !pending_.empty()) return false;
   must_roll_ = true;
   batch_for(0, false).makes_room = false;
   return true;

@@ -283,7 +283,7 @@ class FileSnapshot::Survey {
   std::string text_;
 };
 
-Result<StoredMessage> FileSnapshot::read(uint64_t seq) {
+Lookup<StoredMessage> FileSnapshot::read(uint64_t seq) {
   const auto held = part_at(seq);
   if (seq > through_ || held == parts_.end() || held->part.first_seq > seq)
     return no_such_message();
@@ -299,9 +299,14 @@ Result<StoredMessage> FileSnapshot::read(uint64_t seq) {
     if (!resume) return resume.take_error();
   }
   if (found.empty()) return no_such_message();
-  if (auto file = store_.files_.data(*part.segment)) {
-    auto message = store_.files_.read(*file.value(), part.segment->format, found.front());
-    if (message) return message;
+  auto file = store_.files_.data(*part.segment);
+  auto message = file ? store_.files_.read(*file.value(), part.segment->format, found.front())
+                      : Result<StoredMessage>(file.take_error());
+  if (message) return std::move(message).value();
+  // The store must not be asked then: it may have deleted the message since, and would call it absent.
+  if (message.error().sys_errno != 0) {
+    store_.note_unreadable(message.error());
+    return message.take_error();
   }
   // Erased since, or damaged: the store knows which, and notes what is lost.
   return store_.read(id_, seq);
@@ -428,7 +433,7 @@ Result<uint64_t> FileSnapshot::newest_match(const SubjectFilter& filter, uint64_
   }
 }
 
-Result<StoredMessage> FileSnapshot::last_match(const SubjectFilter& filter) {
+Lookup<StoredMessage> FileSnapshot::last_match(const SubjectFilter& filter) {
   constexpr uint64_t kNearEnd = 64;  // messages, among which a wide filter has one
   for (uint64_t through = through_;;) {
     auto near = list_range(filter, {through - std::min(through, kNearEnd - 1), through}, kNearEnd);
@@ -438,7 +443,7 @@ Result<StoredMessage> FileSnapshot::last_match(const SubjectFilter& filter) {
     if (!newest) return newest.take_error();
     if (newest.value() == 0) return no_such_message();
     auto message = read(newest.value());
-    if (message || message.error().code != Errc::invalid_argument) return message;
+    if (!message.is_absent()) return message;
     through = newest.value() - 1;  // erased meanwhile
   }
 }
@@ -494,7 +499,7 @@ Result<std::unique_ptr<Snapshot>> FileStore::snapshot(StreamId id) {
   return std::unique_ptr<Snapshot>(std::make_unique<FileSnapshot>(std::move(snapshot).value()));
 }
 
-Result<StoredMessage> FileStore::last_match(StreamId id, const SubjectFilter& filter) {
+Lookup<StoredMessage> FileStore::last_match(StreamId id, const SubjectFilter& filter) {
   auto snapshot = take_snapshot(id);
   if (!snapshot) return snapshot.take_error();
   return snapshot.value().last_match(filter);

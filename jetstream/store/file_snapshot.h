@@ -25,7 +25,7 @@ class FileSnapshot final : public Snapshot {
   FileSnapshot(FileStore& store, const Stream& stream, uint64_t from = 0);
 
   uint64_t through() const override { return through_; }
-  Result<StoredMessage> read(uint64_t seq) override;
+  Lookup<StoredMessage> read(uint64_t seq) override;
   Result<std::vector<uint64_t>> list_range(const SubjectFilter& filter, SequenceRange range,
                                            size_t most) override;
   Result<uint64_t> count(const SubjectFilter& filter, uint64_t from) override;
@@ -38,7 +38,7 @@ class FileSnapshot final : public Snapshot {
   bool is_live() const;
   Result<std::vector<uint64_t>> last_each(const SubjectFilter& filter, uint64_t through,
                                           size_t limit) override;
-  Result<StoredMessage> last_match(const SubjectFilter& filter);
+  Lookup<StoredMessage> last_match(const SubjectFilter& filter);
   // Its sequence alone, up to `through`; 0: none.
   Result<uint64_t> newest_match(const SubjectFilter& filter, uint64_t through, View view);
   Result<void> subjects(const SubjectFilter& filter,

@@ -8,6 +8,13 @@
 #include "server/buffers/budget/limit_sizes.h"
 
 namespace pipit::js::store {
+namespace {
+
+// The notes of a consumer come together with its deletions, so a few messages may get into the reserve with these, once.
+constexpr size_t kMessagesOnReserveBytes = 16U << 10;
+
+}  // namespace
+
 FileStore::FileStore(Vfs& vfs, Clock& clock, StoreListener& listener,
                      const FileStoreOptions& options)
     : vfs_(vfs),
@@ -15,7 +22,8 @@ FileStore::FileStore(Vfs& vfs, Clock& clock, StoreListener& listener,
       listener_(&listener),
       options_(within_memory_limit(options)),
       filters_{options_.filter_bytes},
-      files_(vfs, options_.cache_bytes, options_.build_bytes, options_.verify),
+      files_(vfs, options_.cache_bytes, options_.build_bytes, options_.verify,
+             options_.descriptors),
       messages_(options_.message_cache_bytes),
       state_([this](const Part& part, StreamId stream, Patience patience) {
         return files_.index(part.segment, part.count, stream, patience);
@@ -30,14 +38,13 @@ FileStore::~FileStore() = default;
 
 Result<Stream*> FileStore::stream_of(StreamId id) {
   Stream* const stream = state_.find(id);
-  if (!stream) return no_such_stream();
-  return stream;
+  if (stream != nullptr) [[likely]]
+    return stream;
+  return state_.dropping.contains(id) ? being_deleted() : no_such_stream();
 }
 
 Result<void> FileStore::admit(size_t bytes) {
-  if (blocked_until_ns_ != 0 &&
-      (displaced_ || is_read_only() || clock_.monotonic_ns() < blocked_until_ns_))
-    return blocked_by_;
+  if (health_.refuses_changes()) return health_.cause();
   uint64_t most = options_.pending_bytes;
   // Below the limit, the server keeps it by pausing publishers.
   if (options_.memory->pressure.load(std::memory_order_relaxed) == MemoryPressure::at_limit)
@@ -199,7 +206,6 @@ Result<StreamState> FileStore::state_of(StreamId id, Patience patience) {
   state.last_ts_ns = stream.last_ts_ns;
   state.ticket = stream.last_ticket;
   auto first = state_.first(stream, patience);
-  if (!first && patience == Patience::wait) return first.take_error();
   if (!first) {
     const Part& part =
         **std::ranges::find_if(stream.parts, [](const auto& each) { return each->live > 0; });
@@ -339,11 +345,15 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
     if (one > kMaxRecord) return refused("message too large");
     size += to_size(one);
   }
-  PIPIT_TRY(admit(size));
+  const bool is_deletion = messages.front().copy == NewMessage::Copy::drop;
+  if (!is_deletion || health_.is_read_only()) PIPIT_TRY(admit(size));
   if (refuses_parts_) [[unlikely]]
     PIPIT_TRY(admit_part(stream, messages.front()));
   // One batch, so that no part of them is ever written without the others.
-  Batch& batch = batch_for(size, true, messages.front().more_comes);
+  Batch& batch = batch_for(size, !is_deletion, messages.front().more_comes);
+  if (!is_deletion && batch.begins &&
+      (health_.is_on_reserve() || batch.bytes.size() + size > kMessagesOnReserveBytes))
+    batch.spares_reserve = true;
   const Mark mark{batch, state_.streams.at(id), next_ticket_, records_};
   const bool group = messages.size() > 1;
   const uint64_t first = place ? place->seq : stream.last_seq + 1;
@@ -362,8 +372,10 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
         record.packed_total = static_cast<uint32_t>(record.headers.size() + record.payload.size());
         record.headers = record.payload = {};
       }
-      record.group_first = group ? first : 0;
-      record.group_last = group ? last : 0;
+      if (group || messages[i].needs_earlier) {
+        record.group_first = first;
+        record.group_last = last;
+      }
       auto put = this->put(record, {}, &batch, verdict.value().again, patience);
       if (!put) return put.take_error();
       receipt = put.value();

@@ -61,6 +61,7 @@
 #include "jetstream/store/subject_merge.h"
 #include "jetstream/store/token_index.h"
 #include "jetstream/store/vfs.h"
+#include "jetstream/store/write_health.h"
 #include "server/buffers/budget/memory_owner.h"
 #include "server/buffers/budget/memory_tally.h"
 #include "server/buffers/budget/memory_use.h"
@@ -98,7 +99,9 @@ struct FileStoreOptions {
   // The most that streams may hold, in bytes as they count them; it may be raised at any time. The size of the folder
   // follows from it (disk_limit.cc). Null: no limit.
   const std::atomic<int64_t>* disk_limit = nullptr;
-  bool copies_definitions = true;  // off only where the files are in memory
+  size_t descriptors = SegmentFiles::kDescriptorsMost;  // about the most files that it has open
+  bool shares_disk = true;                              // with other programs, which may fill it
+  bool copies_definitions = true;                       // off only where the files are in memory
   // [any thread, perhaps under the store's lock] Called when the disk answers a read of stored data with an error. The messages
   // do not count as lost, because the error may pass.
   std::function<void(const Error&)> on_unreadable = {};
@@ -144,7 +147,7 @@ class FileStore final : public Store {
   Result<void> count_bytes(StreamId id, std::atomic<uint64_t>* of_owner) override;
   bool holds_more(uint64_t bytes) override;
   Result<std::vector<SequenceRange>> lost(StreamId id) override;
-  std::vector<MessageCopy> copies(StreamId id) override;
+  Result<std::vector<MessageCopy>> copies(StreamId id) override;
   void set_copy(StreamId id, const StoredMessage& message) override;
   Result<uint64_t> subject_count(StreamId id) override;
   Result<Receipt> append(StreamId id, const NewMessage& message) override;
@@ -167,15 +170,15 @@ class FileStore final : public Store {
   Result<Receipt> roll_up_more(StreamId id, const SubjectFilter& filter, uint64_t seq,
                                uint64_t& from, Patience patience) override;
   Result<std::unique_ptr<Snapshot>> snapshot(StreamId id) override;
-  Result<StoredMessage> read(StreamId id, uint64_t seq) override;
-  Result<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) override;
+  Lookup<StoredMessage> read(StreamId id, uint64_t seq) override;
+  Lookup<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) override;
   Result<std::vector<uint64_t>> list(StreamId id, const SubjectFilter& filter, uint64_t seq,
                                      size_t most) override;
-  Result<StoredMessage> last(StreamId id, std::string_view subject) override;
-  Result<StoredMessage> read_now(StreamId id, uint64_t seq) override;
-  Result<StoredMessage> last_now(StreamId id, std::string_view subject) override;
+  Lookup<StoredMessage> last(StreamId id, std::string_view subject) override;
+  Lookup<StoredMessage> read_now(StreamId id, uint64_t seq) override;
+  Lookup<StoredMessage> last_now(StreamId id, std::string_view subject) override;
   BlockRef read_ahead(StreamId id, uint64_t seq, size_t most) override;
-  Result<StoredMessage> last_match(StreamId id, const SubjectFilter& filter) override;
+  Lookup<StoredMessage> last_match(StreamId id, const SubjectFilter& filter) override;
   Result<Counted> count(StreamId id, const SubjectFilter& filter, uint64_t from) override;
   Result<Counted> count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
                               const Counted& before, Patience patience) override;
@@ -259,7 +262,8 @@ class FileStore final : public Store {
     std::string definitions;  // entries for DefinitionCopies
     bool in_flight = false, wants_sync = false;
     bool makes_room = false;           // it deletes something, or ends the life of deleted segments
-    bool on_reserve = false;           // its segment was begun in the space of the file `reserve`
+    bool on_reserve = false;           // it has needed the space of the file `reserve`
+    bool spares_reserve = false;       // it may not have that space, because of its messages
     bool told = false;                 // on_pending() was called for it
     std::shared_ptr<Segment> segment;  // where it is written
     // If it begins the segment:
@@ -335,7 +339,7 @@ class FileStore final : public Store {
   // The newest message of a subject up to `through`, or the n-th newest; 0: none.
   Result<uint64_t> newest(StreamId id, std::string_view subject, uint64_t through, View view,
                           uint64_t n = 1);
-  Result<StoredMessage> last_by_sequence(StreamId id, std::string_view subject);
+  Lookup<StoredMessage> last_by_sequence(StreamId id, std::string_view subject);
   // The newest message of a range that the filter takes; 0: there is none. Looks at `most` messages;
   // nothing: it would take more to find out.
   Result<std::optional<uint64_t>> look_back(StreamId id, const SubjectFilter& filter,
@@ -354,12 +358,12 @@ class FileStore final : public Store {
                                 Patience patience = Patience::wait);
   Result<uint64_t> keep_from(StreamId id, const SubjectFilter& filter, uint64_t through,
                              uint64_t keep, std::optional<uint64_t> matching);
-  Result<StoredMessage> fetch(std::unique_lock<FairMutex> lock, StreamId id,
+  Lookup<StoredMessage> fetch(std::unique_lock<FairMutex> lock, StreamId id,
                               const State::Place& place);
 
   // quick_read.cc
   using FindPlace = std::function<Result<std::optional<State::Place>>(const Stream&)>;
-  Result<StoredMessage> quick_read(StreamId id, const FindPlace& find);
+  Lookup<StoredMessage> quick_read(StreamId id, const FindPlace& find);
 
   // file_snapshot.cc: takes the lock.
   friend class FileSnapshot;
@@ -382,6 +386,7 @@ class FileStore final : public Store {
   bool tighten(uint64_t capacity);
   std::optional<WriteFailure> write_batch(Batch& batch);
   std::optional<WriteFailure> begin_segment(Batch& batch);
+  bool takes_reserve(Batch& batch, const Error& error);
   Result<void> keep_poisoned_index(const Segment& next);
   void commit(Batch& batch);
   void forget(const std::vector<std::shared_ptr<Segment>>& segments);
@@ -451,9 +456,6 @@ class FileStore final : public Store {
   // faults.cc
   void keep_checkpoint();
   void renew_checkpoint();
-  bool is_short_of_room() const;  // with the lock
-  // With the lock. Then changes are refused at once, until try_again() has found the disk writable.
-  bool is_read_only() const { return blocked_until_ns_ != 0 && forbids_writes(blocked_by_); }
   void note_unreadable(const Error& error) const;
   bool probe(uint64_t size, uint64_t besides);
   bool try_again();
@@ -480,7 +482,7 @@ class FileStore final : public Store {
   DiskReserve reserve_{
       vfs_,
       {options_.segment_bytes, options_.disk_limit != nullptr, [this] { return planned_bytes(); },
-       [this] { return checkpoint_bytes_.load(); }}};
+       [this] { return checkpoint_bytes_.load(); }, options_.shares_disk}};
   DefinitionCopies definitions_{vfs_};
 
   FairMutex mutex_;
@@ -518,22 +520,7 @@ class FileStore final : public Store {
   uint64_t taken_back_ = 0;                  // how often all that was under way was
   bool must_roll_ = false;
   bool half_begun_ = false;  // I3: nothing may follow in the active segment
-  bool full_ = false;        // the disk, when a segment was last to be begun
-  // A quota may leave less room than the file system tells: then the next segment is smaller, until
-  // that tells of as much more as was missing.
-  struct {
-    uint64_t capacity = ~uint64_t{0};
-    uint64_t until_free = 0;
-  } tight_;
-  bool failing_ = false;    // the last write failed, or displaced_ is true
-  bool displaced_ = false;  // the files are not where the next start looks for them
-  int64_t blocked_until_ns_ = 0;
-  Error blocked_by_;
-  // The latest message for which no segment could be begun on a full disk.
-  struct {
-    size_t bytes = 0;  // 0: there is none, or there is room for it now
-    int64_t until_ns = 0;
-  } no_room_;
+  WriteHealth health_{clock_, options_.retry_ns, options_.no_room_ns};
   std::vector<std::pair<StreamId, SequenceRange>> lost_;  // to be told
   std::vector<std::shared_ptr<Segment>> unindexed_;       // sealed, their index still in memory
   struct {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cstddef>
 #include <cstring>
 #include <utility>
@@ -34,6 +35,20 @@ IndexLayout raw_layout(uint32_t version, uint32_t parts) {
 }
 
 Error damaged() { return {Errc::io, 0, "index", "the index of a segment is damaged"}; }
+
+// True if an index is made again after this error: it is damaged, or has a bad block. A new index lacks the ids of deleted
+// messages, so no passing failure may cause one.
+bool needs_new_index(const Error& error) { return error.sys_errno == 0 || error.sys_errno == EIO; }
+
+Result<size_t> read_index_block(File& file, std::span<std::byte> into, uint64_t at,
+                                Patience patience) {
+  for (int attempt = 1;; ++attempt) {
+    auto count = read_all(file, into, at, patience);
+    if (count || patience == Patience::now || count.error().sys_errno != EIO ||
+        attempt == kReadAttempts)
+      return count;
+  }
+}
 
 }  // namespace
 
@@ -385,7 +400,7 @@ class IndexFile::DiskIndex final : public Index {
   }
   Result<void> read(IndexTable table, uint64_t from, void* into, size_t size) {
     auto done = file_->read(*contents_, part().tables_at[table] + from, into, size, patience_);
-    if (done || patience_ == Patience::now) return done;
+    if (done || patience_ == Patience::now || !needs_new_index(done.error())) return done;
     auto renewed = file_->renew(contents_);
     if (!renewed) return renewed.take_error();
     // Who holds numbers of entries and rows goes on only if they still name the same; who is told
@@ -409,8 +424,8 @@ Result<std::shared_ptr<IndexFile>> IndexFile::open(std::shared_ptr<File> file, u
       new IndexFile(std::move(file), segment, key, cache, data_end, std::move(rebuild)));
   auto contents = index->read_parts({}, patience);
   // Sound perhaps, but of another end: a power cut brought back an older truth of the segment.
-  if (!contents && patience == Patience::now) return contents.take_error();
-  if (!contents) contents = index->renew(nullptr);
+  if (!contents && patience == Patience::wait && needs_new_index(contents.error()))
+    contents = index->renew(nullptr);
   if (!contents) return contents.take_error();
   index->contents_ = std::move(contents).value();
   return index;
@@ -425,6 +440,7 @@ Result<IndexFile::SharedContents> IndexFile::read_parts(std::string renewed, Pat
   Contents contents;
   contents.renewed = std::move(renewed);
   auto there = file_->size();
+  for (int attempt = 1; !there && attempt < kReadAttempts; ++attempt) there = file_->size();
   if (!there) return there.take_error();
   const uint64_t most = contents.renewed.empty() ? there.value() : contents.renewed.size();
   IndexHeader header;
@@ -504,7 +520,7 @@ Result<void> IndexFile::read(const Contents& contents, uint64_t from, void* into
       std::memcpy(out, contents.renewed.data() + at + start, part);
     } else if (!cache_.read({segment_, number, contents.content}, start, {out, part})) {
       std::byte fresh[BlockCache::kBlock] = {};
-      auto n = read_all(*file_, fresh, at, patience);
+      auto n = read_index_block(*file_, fresh, at, patience);
       if (!n) return n.take_error();
       // The first block says which index this is; the others have to be of the same.
       uint32_t content = contents.content;

@@ -71,7 +71,7 @@ std::vector<MemorySnapshot::Gone> MemorySnapshot::removed(const SubjectFilter& f
   return found;
 }
 
-Result<StoredMessage> MemorySnapshot::read(uint64_t seq) {
+Lookup<StoredMessage> MemorySnapshot::read(uint64_t seq) {
   if (seq > through_) return no_such_message();
   {
     const std::lock_guard lock(guarded_->mutex);

@@ -21,7 +21,7 @@ class MemorySnapshot final : public Snapshot {
 
   uint64_t through() const override { return through_; }
   uint64_t removals() const { return removals_; }  // that the stream had had before
-  Result<StoredMessage> read(uint64_t seq) override;
+  Lookup<StoredMessage> read(uint64_t seq) override;
   Result<std::vector<uint64_t>> list_range(const SubjectFilter& filter, SequenceRange range,
                                            size_t most) override;
   Result<uint64_t> count(const SubjectFilter& filter, uint64_t from) override;

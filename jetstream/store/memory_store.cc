@@ -259,7 +259,7 @@ Result<std::unique_ptr<Snapshot>> MemoryStore::snapshot(StreamId id) {
   return std::unique_ptr<Snapshot>(std::make_unique<MemorySnapshot>(std::move(found).value()));
 }
 
-Result<StoredMessage> MemoryStore::read(StreamId id, uint64_t seq) {
+Lookup<StoredMessage> MemoryStore::read(StreamId id, uint64_t seq) {
   auto stream = hold(id);
   if (!stream) return stream.take_error();
   const auto found = stream.value()->messages.find(seq);
@@ -267,9 +267,9 @@ Result<StoredMessage> MemoryStore::read(StreamId id, uint64_t seq) {
   return stream.value()->stored(found);
 }
 
-Result<StoredMessage> MemoryStore::next(StreamId id, const SubjectFilter& filter, uint64_t seq) {
+Lookup<StoredMessage> MemoryStore::next(StreamId id, const SubjectFilter& filter, uint64_t seq) {
   MemoryStream::Listing listing{seq, ~uint64_t{0}, 1};
-  Result<StoredMessage> next = no_such_message();
+  Lookup<StoredMessage> next = no_such_message();
   PIPIT_TRY(ask(id, [&](MemoryStream& stream) {
     const bool more = stream.list_more(filter, listing);
     if (!listing.found.empty()) next = stream.stored(stream.messages.find(listing.found.front()));
@@ -286,7 +286,7 @@ Result<std::vector<uint64_t>> MemoryStore::list(StreamId id, const SubjectFilter
   return std::move(listing.found);
 }
 
-Result<StoredMessage> MemoryStore::last(StreamId id, std::string_view subject) {
+Lookup<StoredMessage> MemoryStore::last(StreamId id, std::string_view subject) {
   auto stream = hold(id);
   if (!stream) return stream.take_error();
   const auto* const chain = stream.value()->find(subject);
@@ -294,13 +294,13 @@ Result<StoredMessage> MemoryStore::last(StreamId id, std::string_view subject) {
   return stream.value()->stored(stream.value()->messages.find(chain->last));
 }
 
-Result<StoredMessage> MemoryStore::last_match(StreamId id, const SubjectFilter& filter) {
+Lookup<StoredMessage> MemoryStore::last_match(StreamId id, const SubjectFilter& filter) {
   for (;;) {
     const auto newest = find_last_match(id, filter);
     if (!newest) return newest.error();
     if (newest.value() == 0) return no_such_message();
     // Else it went meanwhile.
-    if (auto message = read(id, newest.value())) return message;
+    if (auto message = read(id, newest.value()); message.is_found()) return message;
   }
 }
 

@@ -52,16 +52,16 @@ class MemoryStore final : public Store {
   Result<Receipt> roll_up_more(StreamId id, const SubjectFilter& filter, uint64_t seq,
                                uint64_t& from, Patience patience) override;
   Result<std::unique_ptr<Snapshot>> snapshot(StreamId id) override;
-  Result<StoredMessage> read(StreamId id, uint64_t seq) override;
-  Result<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) override;
+  Lookup<StoredMessage> read(StreamId id, uint64_t seq) override;
+  Lookup<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) override;
   Result<std::vector<uint64_t>> list(StreamId id, const SubjectFilter& filter, uint64_t seq,
                                      size_t most) override;
-  Result<StoredMessage> last(StreamId id, std::string_view subject) override;
-  Result<StoredMessage> read_now(StreamId id, uint64_t seq) override { return read(id, seq); }
-  Result<StoredMessage> last_now(StreamId id, std::string_view subject) override {
+  Lookup<StoredMessage> last(StreamId id, std::string_view subject) override;
+  Lookup<StoredMessage> read_now(StreamId id, uint64_t seq) override { return read(id, seq); }
+  Lookup<StoredMessage> last_now(StreamId id, std::string_view subject) override {
     return last(id, subject);
   }
-  Result<StoredMessage> last_match(StreamId id, const SubjectFilter& filter) override;
+  Lookup<StoredMessage> last_match(StreamId id, const SubjectFilter& filter) override;
   Result<Counted> count(StreamId id, const SubjectFilter& filter, uint64_t from) override;
   Result<Counted> count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
                               const Counted& before, Patience patience) override;

@@ -127,7 +127,8 @@ void FileStore::report_parts() {
   const uint64_t limit = options_.memory->limit;
   const bool is_full = limit != 0 && bytes > limit / 4 &&
                        !part_charge_.owner()->may_grow(state_.streams.size() * kBytesOfPart);
-  waits_for_merge_ = is_full && !failing_ && !cannot_rewrite_ && !choose_merge().empty();
+  waits_for_merge_ =
+      is_full && !health_.is_failing() && !cannot_rewrite_ && !choose_merge().empty();
   refuses_parts_ = is_full && !waits_for_merge_;
   if (waits_for_merge_) moved_ = 0;  // so StoreThread does not pause before the next merge
 }
@@ -160,7 +161,7 @@ void FileStore::free_empty_parts() {
         stream == nullptr || stream->parts.empty() || stream->parts.back()->live == 0)
       unused += index->bytes();
   const bool is_idle = clock_.monotonic_ns() >= idle_at_ns_;
-  if (unused < kWorthRolling + (is_idle ? 0 : 2 * options_.index_bytes) || failing_ ||
+  if (unused < kWorthRolling + (is_idle ? 0 : 2 * options_.index_bytes) || health_.is_failing() ||
       reserve_.is_tight())
     return;
   must_roll_ = true;

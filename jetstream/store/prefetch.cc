@@ -19,10 +19,10 @@ Result<uint64_t> FileStore::find_last_match_now(StreamId id, const SubjectFilter
     return last;
   }
   const std::lock_guard lock(mutex_);
-  const Stream* const stream = state_.find(id);
-  if (stream == nullptr) return no_such_stream();
-  const auto last =
-      state_.nth_newest(*stream, filter.literal, ~uint64_t{0}, 1, View::under_way, Patience::now);
+  auto stream = stream_of(id);
+  if (!stream) return stream.take_error();
+  const auto last = state_.nth_newest(*stream.value(), filter.literal, ~uint64_t{0}, 1,
+                                      View::under_way, Patience::now);
   if (!last) return too_slow();
   return last.value() ? last.value()->index.seq : uint64_t{0};
 }
@@ -36,9 +36,9 @@ Result<uint64_t> FileStore::find_id_now(StreamId id, std::string_view message_id
 
 Result<std::vector<Due>> FileStore::due_now(StreamId id, int64_t now_ns, size_t limit) {
   const std::lock_guard lock(mutex_);
-  Stream* const stream = state_.find(id);
-  if (stream == nullptr) return no_such_stream();
-  auto due = state_.due(*stream, now_ns, limit, Patience::now);
+  auto stream = stream_of(id);
+  if (!stream) return stream.take_error();
+  auto due = state_.due(*stream.value(), now_ns, limit, Patience::now);
   if (!due) return too_slow();
   return due;
 }

@@ -14,7 +14,7 @@ constexpr uint32_t kReadAtOnceBytes = 64 * 1024;
 
 }  // namespace
 
-Result<StoredMessage> FileStore::quick_read(StreamId id, const FindPlace& find) {
+Lookup<StoredMessage> FileStore::quick_read(StreamId id, const FindPlace& find) {
   std::unique_lock lock(mutex_);
   auto stream = stream_of(id);
   if (!stream) return stream.take_error();
@@ -42,20 +42,20 @@ Result<StoredMessage> FileStore::quick_read(StreamId id, const FindPlace& find) 
     // Not if it may have been erased meanwhile.
     if (messages_.clears() == clears) messages_.keep(id, message.value());
   }
-  return message;
+  return std::move(message).value();
 }
 
-Result<StoredMessage> FileStore::read_now(StreamId id, uint64_t seq) {
+Lookup<StoredMessage> FileStore::read_now(StreamId id, uint64_t seq) {
   return quick_read(id, [&](const Stream& stream) -> Result<std::optional<State::Place>> {
     if (seq > stream.committed_seq) return std::optional<State::Place>();
     return state_.locate(stream, seq, View::committed, Patience::now);
   });
 }
 
-Result<StoredMessage> FileStore::last_now(StreamId id, std::string_view subject) {
+Lookup<StoredMessage> FileStore::last_now(StreamId id, std::string_view subject) {
   auto message =
       quick_read(id, [&](const Stream& stream) { return state_.likely_last(stream, subject); });
-  if (message && message.value().subject != subject)
+  if (message.is_found() && message.value().subject != subject)
     return too_slow();  // two subjects have one hash
   return message;
 }

@@ -99,44 +99,47 @@ Result<uint64_t> FileStore::search(StreamId id, const SubjectFilter& filter, Seq
   return from;
 }
 
-Result<StoredMessage> FileStore::fetch(std::unique_lock<FairMutex> lock, StreamId id,
+Lookup<StoredMessage> FileStore::fetch(std::unique_lock<FairMutex> lock, StreamId id,
                                        const State::Place& place) {
   for (State::Place at = place;;) {
     const uint64_t seq = at.index.seq;
     const std::shared_ptr<Segment> segment = at.part->segment;
     lock.unlock();
     auto file = files_.data(*segment);
-    Result<StoredMessage> message = file ? files_.read(*file.value(), segment->format, at.index)
-                                         : Result<StoredMessage>(file.take_error());
-    if (message) return message;
+    auto message = file ? files_.read(*file.value(), segment->format, at.index)
+                        : Result<StoredMessage>(file.take_error());
+    if (message) return std::move(message).value();
     // Deleted or moved meanwhile, or it really cannot be read.
     lock.lock();
-    Stream* const stream = state_.find(id);
-    if (!stream) return no_such_stream();
+    auto found = stream_of(id);
+    if (!found) return found.take_error();
+    Stream* const stream = found.value();
     auto again = state_.locate(*stream, seq, View::committed);
     if (!again) return again.take_error();
     if (!again.value()) return no_such_message();
-    if (again.value()->part->segment == at.part->segment) {
-      // Its deletion is under way, and may have overwritten it already.
-      if (at.part->gone.contains(seq)) return no_such_message();
-      if (message.error().sys_errno == 0) {
-        const SequenceRange range{seq, seq};
-        auto removed = state_.remove(*stream, range, nullptr);
-        if (removed) {
-          state_.lose(*stream, range);
-          at.part->segment->damaged = true;
-          lost_.emplace_back(id, range);
-          if (on_pending) on_pending();
-        }
-      }
-      note_unreadable(message.error());
-      return message;
+    if (again.value()->part->segment != at.part->segment) {
+      at = *again.value();
+      continue;
     }
-    at = *again.value();
+    if (message.error().sys_errno != 0) {
+      Error named = message.error();
+      named.text += ", for message " + std::to_string(seq) + " of stream " + stream->name;
+      note_unreadable(named);
+      return message.take_error();
+    }
+    // Its deletion is under way, and may have overwritten it already.
+    if (at.part->gone.contains(seq)) return no_such_message();
+    const SequenceRange range{seq, seq};
+    PIPIT_TRY(state_.remove(*stream, range, nullptr));
+    state_.lose(*stream, range);
+    at.part->segment->damaged = true;
+    lost_.emplace_back(id, range);
+    if (on_pending) on_pending();
+    return Lookup<StoredMessage>::damaged(message.take_error());
   }
 }
 
-Result<StoredMessage> FileStore::read(StreamId id, uint64_t seq) {
+Lookup<StoredMessage> FileStore::read(StreamId id, uint64_t seq) {
   for (Patience patience = Patience::now;; patience = Patience::wait) {
     std::unique_lock lock(mutex_);
     auto stream = stream_of(id);
@@ -153,7 +156,7 @@ Result<StoredMessage> FileStore::read(StreamId id, uint64_t seq) {
   }
 }
 
-Result<StoredMessage> FileStore::next(StreamId id, const SubjectFilter& filter, uint64_t seq) {
+Lookup<StoredMessage> FileStore::next(StreamId id, const SubjectFilter& filter, uint64_t seq) {
   for (uint64_t from = seq;;) {
     auto through = committed(id);
     if (!through) return through.take_error();
@@ -173,7 +176,7 @@ Result<StoredMessage> FileStore::next(StreamId id, const SubjectFilter& filter, 
     if (!place) return place.take_error();
     if (!place.value()) continue;  // it went meanwhile
     auto message = fetch(std::move(lock), id, *place.value());
-    if (message || message.error().code != Errc::invalid_argument) return message;
+    if (!message.is_absent()) return message;
   }
 }
 
@@ -246,7 +249,7 @@ Result<uint64_t> FileStore::newest(StreamId id, std::string_view subject, uint64
 }
 
 // Reads one block of the index, and the record.
-Result<StoredMessage> FileStore::last(StreamId id, std::string_view subject) {
+Lookup<StoredMessage> FileStore::last(StreamId id, std::string_view subject) {
   auto through = committed(id);
   if (!through) return through.take_error();
   std::shared_ptr<Segment> segment;
@@ -264,13 +267,13 @@ Result<StoredMessage> FileStore::last(StreamId id, std::string_view subject) {
   if (!entry) return next(id, {subject, {}}, through.value() + 1);
   if (auto file = files_.data(*segment)) {
     auto message = files_.read(*file.value(), segment->format, *entry);
-    if (message && message.value().subject == subject) return message;
+    if (message && message.value().subject == subject) return std::move(message).value();
   }
   return last_by_sequence(id, subject);
 }
 
 // For a record that was moved, erased or damaged, and for subjects with equal hashes.
-Result<StoredMessage> FileStore::last_by_sequence(StreamId id, std::string_view subject) {
+Lookup<StoredMessage> FileStore::last_by_sequence(StreamId id, std::string_view subject) {
   for (uint64_t tried = 0;;) {
     auto through = committed(id);
     if (!through) return through.take_error();
@@ -279,8 +282,7 @@ Result<StoredMessage> FileStore::last_by_sequence(StreamId id, std::string_view 
     // What was replaced while it was looked for has its successor behind what was looked at.
     if (seq.value() == 0) return next(id, {subject, {}}, through.value() + 1);
     auto message = read(id, seq.value());
-    if (message || message.error().code != Errc::invalid_argument || seq.value() == tried)
-      return message;
+    if (!message.is_absent() || seq.value() == tried) return message;
     tried = seq.value();  // it went meanwhile
   }
 }

@@ -176,7 +176,8 @@ Result<void> FileStore::recover() {
   }
   const auto begin = [this]() -> Batch {
     const std::lock_guard lock(mutex_);
-    batch_for(0, false);
+    // Else each start on a full disk would use up some of the reserve.
+    batch_for(0, false).makes_room = false;
     Batch batch = std::move(pending_.front());
     pending_.pop_front();
     return batch;
@@ -187,7 +188,7 @@ Result<void> FileStore::recover() {
     const uint64_t capacity = batch.segment->capacity;
     pending_.push_front(std::move(batch));
     fail_all(*failure);
-    if (is_read_only() || next_capacity() >= capacity) return {};
+    if (health_.is_read_only() || next_capacity() >= capacity) return {};
     batch = begin();
   }
   {

@@ -11,6 +11,9 @@ namespace pipit::js::store {
 inline Error refused(const char* why) { return {Errc::exhausted, 0, "store", why}; }
 inline Error refused_for_subject() { return refused("maximum messages per subject exceeded"); }
 inline Error no_such_stream() { return {Errc::invalid_argument, 0, "store", "stream not found"}; }
+inline Error being_deleted() {
+  return {Errc::slow_consumer, 0, "store", "the stream is being deleted"};
+}
 inline Error no_such_message() { return {Errc::invalid_argument, 0, "store", "no message found"}; }
 inline Error too_slow() {
   return {Errc::timeout, 0, "store", "it would have to wait for the disk"};

@@ -73,7 +73,7 @@ Result<Receipt> FileStore::remove(StreamId id, SequenceRange range, bool erase) 
   if (found.empty()) return no_such_message();
   const std::lock_guard lock(mutex_);
   // Consumers would repeat their deletions after each failure, without an end.
-  if (is_read_only()) return blocked_by_;
+  if (health_.is_read_only()) return health_.cause();
   auto stream = stream_of(id);
   if (!stream) return stream.take_error();
   auto first = state_.next_match(*stream.value(), {}, range.first, range.last);
@@ -144,7 +144,7 @@ Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filte
     if (!stream) return stream.take_error();
     // Earlier pieces may be there again, and the last ticket would not say so; or the message is
     // gone for which they go.
-    if (taken_back_ != taken_back) return blocked_by_;
+    if (taken_back_ != taken_back) return health_.cause();
     auto put = put_removals(*stream.value(), ranges, false, reached, patience);
     if (!put) return put;
     receipt.seq += put.value().seq;

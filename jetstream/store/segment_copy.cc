@@ -91,8 +91,12 @@ Result<void> SegmentCopy::write_records(File* file) {
 Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, BatchWriter& writer) {
   Target& target = targets[id];
   const std::shared_ptr<Segment>& source = from.part->segment;
+  const auto cannot_read = [&](const Error& error) {
+    unreadable = source;
+    return error;
+  };
   auto opened = files_.index(source, from.part->count, id);
-  if (!opened) return opened.take_error();
+  if (!opened) return cannot_read(opened.error());
   Index& index = *opened.value();
   if (index.size() < from.part->count)  // find_missing() comes first
     return Error{Errc::io, 0, "store", "messages of a segment are missing"};
@@ -102,7 +106,7 @@ Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, BatchWr
   std::vector<IndexEntry> entries;
   for (uint32_t next = 0; next < index.size(); next += kCopiedAtOnce) {
     entries.resize(std::min(kCopiedAtOnce, index.size() - next));
-    PIPIT_TRY(index.entries(next, entries));
+    if (const auto read = index.entries(next, entries); !read) return cannot_read(read.error());
     std::erase_if(entries,
                   [&from](const IndexEntry& entry) { return from.gone.contains(entry.seq); });
     uint64_t read_end = 0;
@@ -115,7 +119,7 @@ Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, BatchWr
       }
       const auto parsed =
           bytes.record_at(entry.offset, source->format, verify_, most_record_bytes(entry));
-      if (bytes.has_failed()) return bytes.status();
+      if (bytes.has_failed()) return cannot_read(bytes.status().error());
       if (!parsed || !parsed->body_good) {
         damaged.emplace_back(id, entry.seq);
         continue;

@@ -65,6 +65,7 @@ class SegmentCopy {
   std::shared_ptr<Segment> segment;
   bool makes_room = false;                             // on a disk that is full, or nearly
   std::vector<std::pair<StreamId, uint64_t>> damaged;  // messages that could not be copied
+  std::shared_ptr<Segment> unreadable;  // the source that write_records() could not read
 
  private:
   class BatchWriter;

@@ -61,7 +61,7 @@ std::shared_ptr<SegmentFiles::Open> SegmentFiles::open(uint64_t id) {
     open_.splice(open_.begin(), open_, found);
     return open_.front();
   }
-  if (open_.size() >= kOpenMax) open_.pop_back();  // who reads just now holds on to the file
+  if (open_.size() >= open_max_) open_.pop_back();  // who reads just now holds on to the file
   open_.push_front(std::shared_ptr<Open>(new Open{id, {}, {}, {}, {}}));
   return open_.front();
 }

@@ -3,6 +3,7 @@
 // Any thread may call anything, with the store's lock or without; who only needs what is open or in
 // the cache never waits for a disk that another one reads.
 #pragma once
+#include <algorithm>
 #include <atomic>
 #include <functional>
 #include <list>
@@ -26,12 +27,22 @@ struct Erase {
 
 class SegmentFiles {
  public:
-  static constexpr size_t kOpenMax = 64;
+  static constexpr size_t kOpenMax = 64;  // segments, each with two descriptors
+  // The store's other files, and those that it opens for a moment.
+  static constexpr size_t kOtherDescriptors = 16;
+  static constexpr size_t kDescriptorsMost = 2 * kOpenMax + kOtherDescriptors;
   static constexpr const char* kDamagedSuffix = ".damaged";  // of a released segment with damage
 
   // The sizes are those of FileStoreOptions.
-  SegmentFiles(Vfs& vfs, size_t cache_bytes, size_t build_bytes, bool verify)
-      : vfs_(vfs), cache_(cache_bytes), build_bytes_(build_bytes), verify_(verify) {}
+  SegmentFiles(Vfs& vfs, size_t cache_bytes, size_t build_bytes, bool verify,
+               size_t descriptors = kDescriptorsMost)
+      : vfs_(vfs),
+        cache_(cache_bytes),
+        build_bytes_(build_bytes),
+        verify_(verify),
+        open_max_(
+            (std::clamp(descriptors, kOtherDescriptors + 2, kDescriptorsMost) - kOtherDescriptors) /
+            2) {}
 
   Result<std::shared_ptr<File>> data(const Segment& segment);
   // Of a sealed segment, in which the stream had `count` messages. One that was made again may have
@@ -86,6 +97,7 @@ class SegmentFiles {
   BlockCache cache_;
   const size_t build_bytes_;
   const bool verify_;
+  const size_t open_max_;
   std::mutex rebuilding_;                  // only one index at a time is made again
   std::mutex mutex_;                       // of what is below
   std::list<std::shared_ptr<Open>> open_;  // the latest used first

@@ -1,6 +1,7 @@
 #include "jetstream/store/segment_scan.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "jetstream/store/record_formats.h"
 #include "protocol/to_size.h"
@@ -171,25 +172,36 @@ SegmentSurvey survey(FileWindow& bytes, const SegmentFormat& format, uint32_t sy
     uint32_t batch = 0;
   };
   std::map<GroupName, Group> groups;  // that are not complete
+  // Groups of one message (NewMessage::needs_earlier) after a hole, with the batch in which the latest hole ends.
+  std::map<GroupName, uint32_t> after_hole;
+  std::optional<uint32_t> hole;
+  bool is_in_hole = false;
   SegmentSurvey seen;
   seen.synced = synced;
   SegmentScan scan(bytes, format, verify);
   for (SegmentScan::Found found; (found = scan.next()) != SegmentScan::Found::end;) {
     if (found == SegmentScan::Found::batch)
       seen.synced = std::max(seen.synced, scan.batch().synced);
-    if (found != SegmentScan::Found::record || !scan.parsed().body_good) continue;
+    const bool is_record = found == SegmentScan::Found::record;
+    if (found == SegmentScan::Found::damage) is_in_hole = true;
+    if (!is_record) continue;
     const Record& record = scan.parsed().record;
+    if (std::exchange(is_in_hole, false) || !scan.parsed().body_good) hole = record.batch;
+    if (!scan.parsed().body_good) continue;
     if (record.kind == RecordKind::remove && record.erases)
       for (size_t at = 0; at + 16 <= record.payload.size(); at += 16)
         seen.erased[record.stream].push_back({get<uint64_t>(record.payload.data() + at),
                                               get<uint64_t>(record.payload.data() + at + 8)});
     if (record.group_last == 0) continue;
+    if (hole && record.group_first == record.group_last) after_hole[group_of(record)] = *hole;
     Group& group = groups[group_of(record)];
     group.last = record.group_last;
     group.batch = record.batch;
     group.found.insert(record.seq);
     if (group.found.size() == group.last - record.group_first + 1) groups.erase(group_of(record));
   }
+  for (const auto& [name, batch] : after_hole)
+    if (batch > seen.synced) seen.torn.insert(name);
   for (const auto& [name, group] : groups) {
     if (group.batch <= seen.synced) continue;
     uint64_t seq = name.second;

@@ -37,11 +37,12 @@ struct Segment {
   uint64_t index_bytes = 0;       // about what its index takes in memory; 0: not known
   uint32_t live = 0;              // messages
   int64_t ids_until_ns = 0;       // until then it is kept for the ids of what was deleted
-  uint32_t erased = 0;            // bodies overwritten since it was opened
-  bool sorted = false;            // stream by stream
-  bool poisoned = false;          // a sync of it failed: to be written again elsewhere
-  bool damaged = false;           // some of it is not what was written
-  bool being_indexed = false;     // somebody writes its index just now
+  int64_t copy_at_ns = 0;      // monotonic; a copy could not read it, and none begins before then
+  uint32_t erased = 0;         // bodies overwritten since it was opened
+  bool sorted = false;         // stream by stream
+  bool poisoned = false;       // a sync of it failed: to be written again elsewhere
+  bool damaged = false;        // some of it is not what was written
+  bool being_indexed = false;  // somebody writes its index just now
   // Whoever reads it without the store's lock, for longer than one question, keeps a copy of this.
   std::shared_ptr<const bool> hold = std::make_shared<bool>(true);
   LiveParts live_parts;  // until its index is written; also of streams that were deleted

@@ -18,6 +18,8 @@
 //          Errc::slow_consumer if too much waits for the disk. A failed batch takes back all that
 //          was under way: failed() names the tickets, none of which took effect. Their sequences
 //          are handed out again; nobody has ever seen them.
+//          Only Errc::invalid_argument, or the sequence 0, says that something does not exist.
+//          After any other error the answer is not known: see lookup_result.h.
 #pragma once
 #include <pipit/result.h>
 
@@ -32,6 +34,7 @@
 #include <string_view>
 #include <vector>
 
+#include "jetstream/store/lookup_result.h"
 #include "jetstream/store/message_block.h"
 #include "jetstream/store/vfs.h"
 
@@ -85,6 +88,8 @@ struct NewMessage {
   std::string_view id;     // for find_id(); empty: none
   // The caller deletes the older messages of this subject next, so max_msgs_per_subject does not apply.
   bool rollup = false;
+  // It counts on records that were appended before it. Recovery drops it if a power cut has left a hole before it.
+  bool needs_earlier = false;
   bool more_comes = false;     // who appends it calls write_out() soon, perhaps after others
   bool awaited = false;        // somebody waits until it is durable(), though its stream is `async`
   bool beyond_limits = false;  // stored although memory is short, or discard_new would refuse it
@@ -94,7 +99,8 @@ struct NewMessage {
   // max_msgs_per_subject would remove. 0, or one that is gone: none.
   uint64_t replaces = 0;
   // For a message that defines something, and is appended alone. With `keep`, a store on a disk has a second copy of it until
-  // the next such message of its subject; see Store::copies(). `drop` ends that copy. Erasure does not reach copies.
+  // the next such message of its subject; see Store::copies(). `drop` ends that copy, and is stored on a full disk as a deletion is.
+  // Erasure does not reach copies.
   enum class Copy : uint8_t { none, keep, drop };
   Copy copy = Copy::none;
   // `now`: if the stream's limits would have to read the disk, the append changes nothing and returns Errc::timeout. See
@@ -110,7 +116,7 @@ struct StoredMessage {
 
 struct MessageCopy {
   StoredMessage message;   // without time and headers
-  bool is_needed = false;  // the original was not deleted, and is lost or cannot be read
+  bool is_needed = false;  // the original was not deleted, and damage has taken it
 };
 
 struct Due {
@@ -187,7 +193,7 @@ class Snapshot {
   // whoever lists here, and then follows the stream from through() + 1 on, misses nothing either.
   virtual uint64_t through() const = 0;
   // These answer as those of Store.
-  virtual Result<StoredMessage> read(uint64_t seq) = 0;
+  virtual Lookup<StoredMessage> read(uint64_t seq) = 0;
   Result<std::vector<uint64_t>> list(const SubjectFilter& filter, uint64_t seq, size_t most) {
     return list_range(filter, {seq, through()}, most);
   }
@@ -208,10 +214,12 @@ class Store {
                                         uint64_t first_seq, StreamId& id) = 0;
   // Lower limits remove messages at once; with discard_new, only that for each subject.
   virtual Result<Receipt> update_stream(StreamId id, const StreamSettings& settings) = 0;
+  // Until the deletion is committed, calls about the stream return Errc::slow_consumer, because it may yet come back.
   virtual Result<Receipt> delete_stream(StreamId id) = 0;
   virtual std::vector<std::pair<StreamId, std::string>> streams() = 0;
   virtual Result<StreamSettings> settings(StreamId id) = 0;
-  virtual Result<StreamState> state(StreamId id) = 0;  // cheap, but may read the disk
+  // Cheap, but may read the disk. If that fails, it answers as state_now().
+  virtual Result<StreamState> state(StreamId id) = 0;
   // state() without a wait. If only the disk knows the first message, `first_ts_ns` is 0, and `first_seq` may be too low by
   // sequences that have no message.
   virtual Result<StreamState> state_now(StreamId id) { return state(id); }
@@ -225,7 +233,9 @@ class Store {
   virtual Result<std::vector<SequenceRange>> lost(StreamId id) = 0;
   // The second copies of the stream's messages; see NewMessage::copy. A crash or an earlier release may have left some missing or
   // outdated, so the caller compares them with the messages, and corrects them with set_copy().
-  virtual std::vector<MessageCopy> copies([[maybe_unused]] StreamId id) { return {}; }
+  virtual Result<std::vector<MessageCopy>> copies([[maybe_unused]] StreamId id) {
+    return std::vector<MessageCopy>();
+  }
   // Makes a stored message the copy of its subject. An empty payload drops that copy.
   virtual void set_copy([[maybe_unused]] StreamId id,
                         [[maybe_unused]] const StoredMessage& message) {}
@@ -278,21 +288,20 @@ class Store {
   // Each of these questions is answered as of one moment during the call; only a snapshot answers
   // several as of the same. A message that one of them named may be replaced before it is read.
   virtual Result<std::unique_ptr<Snapshot>> snapshot(StreamId id) = 0;
-  // Errc::invalid_argument: no such message (any more). Errc::io: it is there and cannot be read.
-  virtual Result<StoredMessage> read(StreamId id, uint64_t seq) = 0;
+  virtual Lookup<StoredMessage> read(StreamId id, uint64_t seq) = 0;
   // The first message from `seq` on that the filter takes.
-  virtual Result<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) = 0;
+  virtual Lookup<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) = 0;
   // The sequences of the first messages from `seq` on that the filter takes, at most `most`: whoever
   // reads many has the subjects looked through once for all of them. What is replaced during the call
   // may be missing; its successor lies behind the `committed_seq` that state() told before.
   virtual Result<std::vector<uint64_t>> list(StreamId id, const SubjectFilter& filter, uint64_t seq,
                                              size_t most) = 0;
   // The newest message of a subject.
-  virtual Result<StoredMessage> last(StreamId id, std::string_view subject) = 0;
+  virtual Lookup<StoredMessage> last(StreamId id, std::string_view subject) = 0;
   // read() and last() for whoever must not wait: Errc::timeout where the disk or much reading would
   // be needed.
-  virtual Result<StoredMessage> read_now(StreamId id, uint64_t seq) = 0;
-  virtual Result<StoredMessage> last_now(StreamId id, std::string_view subject) = 0;
+  virtual Lookup<StoredMessage> read_now(StreamId id, uint64_t seq) = 0;
+  virtual Lookup<StoredMessage> last_now(StreamId id, std::string_view subject) = 0;
   // ... and for whoever reads one after another: the messages from `seq` on, of all subjects, `most` at
   // most, as far as they can be had together, at once. Null: ask for each.
   virtual BlockRef read_ahead([[maybe_unused]] StreamId id, [[maybe_unused]] uint64_t seq,
@@ -301,7 +310,7 @@ class Store {
   }
   // The newest message that the filter takes. Like the next two it may look at every subject that
   // the stream has.
-  virtual Result<StoredMessage> last_match(StreamId id, const SubjectFilter& filter) = 0;
+  virtual Lookup<StoredMessage> last_match(StreamId id, const SubjectFilter& filter) = 0;
   // How many messages the filter takes from `from` on.
   virtual Result<Counted> count(StreamId id, const SubjectFilter& filter, uint64_t from) = 0;
   // The same answer, for callers that have counted before with the same filter: `before` is what this or count() returned

@@ -14,6 +14,7 @@ namespace {
 // Small segments that become one. Where a process dies again and again, each life leaves one, and
 // the next has to come to an end with some of them.
 constexpr size_t kTogetherMost = 64;
+constexpr int64_t kRestAfterFailedCopyNs = 10'000'000'000;
 
 }  // namespace
 
@@ -66,18 +67,22 @@ bool FileStore::roll_for_space() {
   const bool tight = reserve_.is_tight();
   const uint64_t enough = tight ? kWorthRolling : (is_near_disk_limit_ ? 1 : 4) * segment_bytes();
   const std::lock_guard lock(mutex_);
-  if (displaced_) return false;
+  if (health_.is_displaced()) return false;
   uint64_t dead = 0;
   const int64_t now = dead_at();
   for (const auto& segment : state_.segments)
     if (segment->may_go(now) && segment != state_.segments.back())
       dead +=
           (tight || is_near_disk_limit_) && is_roomy(*segment) ? segment->end : segment->capacity;
+  // Most of a small store is in its active segment, which has to be sealed before it is released or copied.
+  if (const Segment& active = state_.active();
+      health_.is_full() && active.end - active.kept_bytes() >= kWorthRolling)
+    dead += active.end - active.kept_bytes();
   const auto begins = [](const Batch& batch) { return batch.begins; };
   if (dead == 0 || std::any_of(pending_.begin(), pending_.end(), begins)) return false;
   // Publishers who try again and again would keep a full disk blocked, and this is what ends it.
-  if (!full_ && clock_.monotonic_ns() < blocked_until_ns_) return false;
-  if (dead < enough && (tight || !full_)) return false;
+  if (!health_.is_full() && health_.is_pausing()) return false;
+  if (dead < enough && (tight || !health_.is_full())) return false;
   must_roll_ = true;
   batch_for(0, false);
   return true;
@@ -87,7 +92,8 @@ bool FileStore::rewrite_some() {
   {
     // Another copy would only add to the folder while its sources wait for a checkpoint.
     const std::lock_guard lock(mutex_);
-    if (is_near_disk_limit_ && dead_bytes_ >= segment_bytes() && !failing_) return false;
+    if (is_near_disk_limit_ && dead_bytes_ >= segment_bytes() && !health_.is_failing())
+      return false;
   }
   auto rewrite = choose_rewrite();
   const Result<void> copied = rewrite ? copy(*rewrite) : Result<void>();
@@ -96,6 +102,9 @@ bool FileStore::rewrite_some() {
   {
     const std::lock_guard lock(mutex_);
     cannot_rewrite_ = !is_copied;
+    // A bad block must not keep the other segments from their turn.
+    if (!copied && copied.error().sys_errno == EIO && rewrite->unreadable)
+      rewrite->unreadable->copy_at_ns = clock_.monotonic_ns() + kRestAfterFailedCopyNs;
   }
   if (rewrite && !(is_copied && adopt(*rewrite))) drop_copy(*rewrite);
   if (!is_copied) return false;
@@ -169,7 +178,8 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   const uint64_t most = tight && free ? std::min(free.value() / 2, kept_room) : ~uint64_t{0};
   // The copy has headers of its own, too.
   const uint64_t room =
-      tight && free ? std::max(kept_room, free.value() / 2) / 16 * 15 : ~uint64_t{0};
+      tight && free ? std::max({kept_room, reserve_.spared_bytes(), free.value() / 2}) / 16 * 15
+                    : ~uint64_t{0};
   const std::lock_guard lock(mutex_);
   // A stream whose deletion is taken back wants its parts where they were, with their ids.
   if (!state_.dropping.empty()) return {};
@@ -204,8 +214,9 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
                              index_bytes(segment) <= 2 * options_.index_bytes;
     return segment.poisoned || segment.live_bytes < segment.counted / 2 || interleaved;
   };
-  const auto is_usable = [&](const std::shared_ptr<Segment>& segment) {
-    return !segment->is_dead(now) &&
+  const auto is_usable = [&, monotonic_ns =
+                                 clock_.monotonic_ns()](const std::shared_ptr<Segment>& segment) {
+    return !segment->is_dead(now) && segment->copy_at_ns <= monotonic_ns &&
            std::find(unindexed_.begin(), unindexed_.end(), segment) == unindexed_.end();
   };
   // Where space is short, whatever gives most of it comes first.
@@ -382,14 +393,17 @@ bool FileStore::adopt(SegmentCopy& rewrite) {
 Result<void> FileStore::close() {
   const auto failed = [this]() -> Result<void> {
     const std::lock_guard lock(mutex_);
-    if (clock_.monotonic_ns() < blocked_until_ns_) return blocked_by_;
+    if (health_.is_pausing()) return health_.cause();
     return {};
   };
   while (turn()) PIPIT_TRY(failed());
   {
     const std::lock_guard lock(mutex_);
     must_roll_ = true;
-    batch_for(0, false).wants_sync = true;
+    Batch& last = batch_for(0, false);
+    last.wants_sync = true;
+    // The next start can do without it, and a deletion cannot do without the reserve.
+    last.makes_room = false;
   }
   while (turn()) PIPIT_TRY(failed());
   while (write_an_index()) {

@@ -85,6 +85,9 @@ Result<void> write_all(File& file, std::span<const std::byte> bytes, uint64_t of
 Result<void> wipe_file(File& file, uint64_t offset);
 uint64_t size_of_file(Vfs& vfs, std::string_view name);  // 0 also if it cannot be opened
 
+// One failed read says nothing about a block. After this many answers of EIO in a row it is taken for a bad one.
+inline constexpr int kReadAttempts = 3;
+
 // True if the error says that the disk, or a file, may be read and not written.
 bool forbids_writes(const Error& error);
 

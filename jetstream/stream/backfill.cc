@@ -43,7 +43,11 @@ struct Backfill::Piece {
       next = seq + 1;
       if (seq > through) return;
       auto message = setup.store->read(setup.id, seq);
-      if (!message) continue;  // deleted meanwhile, or damaged
+      if (message.has_failed()) {
+        next = seq;
+        return;
+      }
+      if (message.is_gone()) continue;
       store::StoredMessage& each = message.value();
       bytes += each.subject.size() + each.headers.size() + each.payload.size();
       messages.push_back({seq, each.ts_ns, std::move(each.subject), std::move(each.headers), {}});
@@ -83,16 +87,18 @@ store::StreamId Backfill::find(const StreamSetup& setup) {
 
 void Backfill::look_again(const StreamSetup& setup, store::StreamId entries) {
   entries_ = entries;
+  knows_marks_ = true;
   // An update that has failed leaves its marks behind.
   const auto find_mark = [&](std::string_view subject, bool is_enabled) -> uint64_t {
     const auto found = setup.store->find_last(entries_, subject);
+    knows_marks_ = knows_marks_ && found.ok();
     return is_enabled && found ? found.value() : 0;
   };
   const Marks marks{find_mark(kTtlMark, setup.config.allow_msg_ttl),
                     find_mark(kScheduleMark, setup.schedules != 0)};
   const uint64_t failures = shard_.progress().failures();
   next_ns_ = 1;
-  if (marks == marks_ && failures == failures_) return;
+  if (!knows_marks_ || (marks == marks_ && failures == failures_)) return;
   const auto state = setup.store->state(setup.id);
   marks_ = marks;
   failures_ = failures;
@@ -105,6 +111,11 @@ void Backfill::look_again(const StreamSetup& setup, store::StreamId entries) {
 bool Backfill::run(const SetupRef& setup, int64_t now_ns, Schedules& schedules,
                    const Expiry::Append& append) {
   if ((next_ns_ == 0 || next_ns_ > now_ns) && (piece_ == nullptr || !piece_->is_read)) return false;
+  if (!knows_marks_) look_again(*setup, entries_);
+  if (!knows_marks_) {
+    next_ns_ = now_ns + kBackfillRestNs;
+    return false;
+  }
   const int64_t scan_ns = marks_ == Marks{} ? 0 : scan(setup, now_ns, schedules, append);
   next_ns_ = expire(*setup, now_ns, append);
   if (scan_ns != 0 && (next_ns_ == 0 || scan_ns < next_ns_)) next_ns_ = scan_ns;
@@ -122,9 +133,10 @@ int64_t Backfill::scan(const SetupRef& setup, int64_t now_ns, Schedules& schedul
     for (const store::StoredMessage& message : piece->messages) {
       from_ = message.seq;
       if (marks_.ttls != 0 && !apply_ttl(*setup, message, now_ns, append)) return later_ns;
-      if (marks_.schedules != 0)
-        schedules.replay(*setup, {from_, message.ts_ns, message.subject, message.headers, {}},
-                         system_ns);
+      if (marks_.schedules != 0 &&
+          !schedules.replay(*setup, {from_, message.ts_ns, message.subject, message.headers, {}},
+                            system_ns))
+        return later_ns;
       // Schedules that clients publish meanwhile need not wait, if the stream had none before.
       if (marks_.schedules != 0 && PublishHeaders(message.headers).has(PublishHeader::schedule))
         has_schedules_ = true;
@@ -177,7 +189,9 @@ int64_t Backfill::expire(const StreamSetup& setup, int64_t now_ns,
   if (!state || !due) return later_ns;
   for (const store::Due& each : due.value()) {
     if (each.seq > state.value().committed_seq) return later_ns;
-    if (const auto entry = setup.store->read(entries_, each.seq)) {
+    const auto entry = setup.store->read(entries_, each.seq);
+    if (entry.has_failed()) return later_ns;
+    if (entry.is_found()) {
       const std::string& text = entry.value().payload;
       store::Due message{0, each.subject};
       std::from_chars(text.data(), text.data() + text.size(), message.seq);

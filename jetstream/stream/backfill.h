@@ -35,7 +35,9 @@ class Backfill {
   // When to run(); 0: nothing is planned. It makes the shard tend the stream when a piece is read.
   int64_t next_ns() const { return next_ns_; }
   // True while schedules must not run, because a message that is still to be read may end one.
-  bool holds_schedules() const { return marks_.schedules != 0 && has_schedules_; }
+  bool holds_schedules() const {
+    return !knows_marks_ || (marks_.schedules != 0 && has_schedules_);
+  }
   bool is_finished() const { return next_ns_ == 0 && piece_ == nullptr; }
 
  private:
@@ -62,6 +64,7 @@ class Backfill {
   std::shared_ptr<Piece> piece_;     // is being read, or waits for run()
   int64_t next_ns_ = 0;
   bool has_schedules_ = false;
+  bool knows_marks_ = true;  // false: the disk has failed when look_again() asked for them
 };
 
 }  // namespace pipit::js

@@ -99,45 +99,6 @@ bool Consumers::is_bound(const ConsumerRules& push) {
          shard_.host()->has_literal_interest(push.deliver_subject, push.deliver_group);
 }
 
-std::vector<ConsumerLog::Remembered> Consumers::recover(store::StreamId notes) {
-  ConsumerLog::Damage damage;
-  auto all = ConsumerLog(*stream().store, notes).recover(&damage);
-  if (damage.used_copies) look_again();
-  if (!damage.fault.empty())
-    settings().damage->add({DamageLog::Kind::consumer, notes, settings().account, stream().name(),
-                            0, std::move(damage.fault)});
-  return all;
-}
-
-void Consumers::open() {
-  const StreamSetup& stream = stream_.setup();
-  const store::StreamId notes =
-      stream.internal == nullptr ? 0 : stream.internal->find(stream.id, ConsumerLog::kKind);
-  if (notes == 0) return;
-  const auto state = stream.store->state(stream.id);
-  uint64_t farthest = 0;
-  for (ConsumerLog::Remembered& each : recover(notes)) {
-    // Damage may have taken the end of the stream.
-    if (state && each.state.delivered().consumer > 0) each.state.roll_back(state.value().last_seq);
-    if (state && state.value().first_seq > 0) each.state.forget({0, state.value().first_seq - 1});
-    // If the clock was set back since the last run, waits continue from the latest note.
-    const int64_t ahead_ns = std::max<int64_t>(each.written_ns - date_ns(), 0);
-    each.state.use_clock(clock(), ahead_ns);
-    const uint64_t next = each.state.delivered().stream + 1;
-    auto one = std::make_shared<Consumer>(
-        *this, stream.consumers->make(each.config, each.created_ns, notes), std::move(each.state),
-        MessageFeed(next));
-    one->is_kept_at(each.whole, each.proven_from);
-    one->restore_jobs(each.jobs, ahead_ns);
-    wake(*one);
-    insert(std::move(one));
-    farthest = std::max(farthest, next - 1);
-  }
-  want_gaps();
-  // A crash may have come between an acknowledgement and what follows from it.
-  done({1, farthest});
-}
-
 void Consumers::open(const RestoredConsumers& restored) {
   uint64_t farthest = 0;
   for (const auto& [setup, state] : restored) {
@@ -177,11 +138,13 @@ void Consumers::remove_filters(Consumer& consumer) {
 }
 
 bool Consumers::wants(std::string_view subject) const {
-  return filters_.find(subject, [subject](const Consumer& each) { return each.takes(subject); }) ||
+  return is_unread_ ||
+         filters_.find(subject, [subject](const Consumer& each) { return each.takes(subject); }) ||
          shard_.need_of_followers(stream(), UINT64_MAX, subject) != Interest::Need::none;
 }
 
 Interest::Need Consumers::need(uint64_t seq, std::string_view subject) const {
+  if (is_unread_) return Interest::Need::waiting;
   Interest::Need need = Interest::Need::none;
   filters_.find(subject, [&](const Consumer& each) {
     need = std::max(need, each.need(seq, subject));
@@ -208,6 +171,7 @@ void Consumers::consumed(uint64_t seq) {
 bool Consumers::clean_up() {
   if (far_reads_ == kFarReadsAtOnce) return false;
   const bool more = interest_.run(stream(), recent_);
+  if (interest_.has_failed()) retry_later();
   Interest::FarRead rest = interest_.take_far();
   if (rest.ranges.empty()) return more;
   ++far_reads_;
@@ -225,6 +189,13 @@ void Consumers::finish_far_read(const Interest::FarMessages& found) {
   const bool has_waited = far_reads_ > 0 && far_reads_-- == kFarReadsAtOnce;
   if (interest_.finish(stream(), found) || (has_waited && found.failed.empty()))
     shard_.deliver_soon(stream_);
+  if (interest_.has_failed()) retry_later();
+}
+
+void Consumers::retry_later() {
+  constexpr int64_t kRetryNs = 1'000'000'000;
+  if (!retry_at_) retry_at_ = now() + kRetryNs;
+  shard_.tend_at(stream_, retry_at_);
 }
 
 // What they all listen to.
@@ -295,6 +266,7 @@ Result<store::Ticket> Consumers::save(Consumer& consumer, Consumer::Save what) {
 }
 
 Result<store::Ticket> Consumers::add(ConsumerRef consumer, const ConsumerStart& start) {
+  if (is_unread_) return Error{Errc::io, 0, "consumer", stream().consumers->fault()};
   DeliveryState state(consumer->rules().ack_policy, start.told_seq);
   auto one =
       std::make_shared<Consumer>(*this, std::move(consumer), std::move(state), MessageFeed(start));
@@ -379,7 +351,7 @@ void Consumers::narrow(std::string_view name,
   if (takes_less) stream_changed();
 }
 
-std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name) {
+std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name, bool is_forgotten) {
   const auto found = all_.find(name);
   if (found == all_.end()) return {};
   const Shared gone = std::move(found->second);
@@ -396,9 +368,10 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name) {
   listen();
   stream_changed();
   Result<store::Ticket> forgotten = store::Ticket{0};
-  if (gone->setup().notes() != 0) {
+  if (ConsumerLog notes(*stream().store, gone->setup().notes());
+      gone->setup().notes() != 0 && (!is_forgotten || notes.may_have(gone->name()))) {
     shard_.write_out(*stream().store);
-    forgotten = ConsumerLog(*stream().store, gone->setup().notes()).forget(gone->name());
+    forgotten = notes.forget(gone->name());
   }
   gone->abandon_letters();
   return forgotten;
@@ -542,8 +515,8 @@ void Consumers::wake_matching() {
   size_t bytes = 0;
   for (; examined_ < committed && cost <= cost_of_all && !selective_.empty(); ++examined_) {
     const auto message = recent_.read(stream(), examined_ + 1, committed - examined_);
-    if (!message && message.error().code != Errc::invalid_argument) break;
-    if (!message) continue;
+    if (message.has_failed()) break;
+    if (message.is_gone()) continue;
     const std::string_view subject = message.value()->subject;
     bytes += message.value()->headers.size() + message.value()->payload.size();
     filters_.find(subject, [&](Consumer& each) {
@@ -577,6 +550,10 @@ bool Consumers::run() {
   if (shard_.host() == nullptr) return false;
   const Instant now = this->now();
   if (look_at_ && look_at_ <= now) look_for_gone();
+  if (retry_at_ && retry_at_ <= now) {
+    retry_at_ = {};
+    if (is_unread_) recover_again();
+  }
   while (Consumer* const consumer = timers_.pop_due(now.ns()))
     if (!std::exchange(consumer->is_awake(), true)) awake_.push_back(consumer);
   const bool lost = std::exchange(lost_, false);

@@ -40,7 +40,8 @@ class Consumers final : public Receiver, public Consumer::World {
   Consumers(Shard& shard, Stream& stream);
   ~Consumers() override;
 
-  // Brings back those that the store remembers. [start]
+  // Brings back those that the store remembers. [start] If the disk fails, it tries again on another thread. Until then the stream
+  // keeps all messages, and ConsumerList::fault() says why.
   void open();
   // The same with those of a backup. The store remembers them already, if it is to.
   void open(const RestoredConsumers& restored);
@@ -61,8 +62,8 @@ class Consumers final : public Receiver, public Consumer::World {
   void narrow(std::string_view name, const std::optional<std::vector<std::string>>& removed,
               const std::vector<std::string>& added);
   Result<store::Ticket> reset(std::string_view name, uint64_t seq, const ConsumerStart& start);
-  // Nothing: there is none of that name.
-  std::optional<Result<store::Ticket>> remove(std::string_view name);
+  // Nothing: there is none of that name. `is_forgotten`: the caller has committed ConsumerLog::forget() for it.
+  std::optional<Result<store::Ticket>> remove(std::string_view name, bool is_forgotten = false);
   // Gives these letters of its receiver back to a consumer.
   Result<store::Ticket> replay(std::string_view name, ReplayOrder& order);
   // The entries of a receiver of dead letters have changed, or it is about to be deleted.
@@ -110,12 +111,15 @@ class Consumers final : public Receiver, public Consumer::World {
   void clock_was_set();
   // The store took back what was under way.
   void look_again() { lost_ = true; }
+  // The deletion of the stream has failed. Meanwhile the store has answered no question about it.
+  void wake_all();
 
   // [Stream, late in a turn] Delivers, and writes down what has changed. True: there is more to do.
   bool run();
   // When run() is wanted at the latest; none: not before something happens.
   Instant next_at() const {
-    return earlier(Instant(timers_.next_ns()), earlier(look_at_, gaps_.next_at));
+    return earlier(Instant(timers_.next_ns()),
+                   earlier(earlier(look_at_, retry_at_), gaps_.next_at));
   }
 
  private:
@@ -159,7 +163,11 @@ class Consumers final : public Receiver, public Consumer::World {
   bool clean_up();
   void finish_far_read(const Interest::FarMessages& found);
   Consumer* find(std::string_view name) const;
-  std::vector<ConsumerLog::Remembered> recover(store::StreamId notes);
+  // consumers_recovery.cc
+  struct Recovered;
+  void take_recovered(Recovered& recovered);
+  void recover_again();
+  void retry_later();
   void insert(Shared consumer);
   Result<store::Ticket> save(Consumer& consumer, Consumer::Save what);
   void look_for_gone();
@@ -196,7 +204,9 @@ class Consumers final : public Receiver, public Consumer::World {
   Interest interest_;
   std::vector<Host::Subscription> subscriptions_;
   bool lost_ = false;
-  uint8_t far_reads_ = 0;  // of clean_up(), on another thread
+  bool is_unread_ = false;  // the stored consumers are not known yet
+  Instant retry_at_;        // when to repeat what the disk has failed
+  uint8_t far_reads_ = 0;   // of clean_up(), on another thread
 };
 
 }  // namespace pipit::js

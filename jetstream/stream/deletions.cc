@@ -31,7 +31,7 @@ bool is_deletion_beyond_limits(const StreamSetup& stream, const Publish& publish
   if (!newest || newest.value() == 0) return false;
   if (marker) return true;
   const auto old = stream.store->read(stream.id, newest.value());
-  return old &&
+  return old.is_found() &&
          size <= counted_size(stream, publish.subject, old.value().headers, old.value().payload);
 }
 

@@ -113,7 +113,7 @@ bool DirectGet::answer(const HostMessage& message, bool any_under_way) {
   if (single) {
     auto found = look_up_now(*setup_, request);
     if (any_under_way && !is_latest(*setup_, request, found)) return false;
-    if (found || found.error().code == Errc::invalid_argument) {
+    if (!found.is_undecided()) {
       const DirectAnswer answer = direct_answer(*setup_, std::move(found), request.no_headers);
       shard_.host()->publish({message.reply, {}, answer.headers, answer.payload});
       return true;

@@ -6,6 +6,7 @@
 #include "jetstream/formats/message_ttl.h"
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/stream/outbox_age.h"
+#include "jetstream/stream/rollup_notes.h"
 #include "protocol/go_duration.h"
 #include "protocol/headers.h"
 
@@ -56,13 +57,17 @@ bool is_marker(std::string_view headers) {
 
 // Is it the only message of its subject, and none that a client takes for a marker already? Older
 // ones that were removed a moment ago do not count, though readers may still have them.
-bool wants_marker(const StreamSetup& setup, const store::Due& due) {
+Result<bool> wants_marker(const StreamSetup& setup, const store::Due& due) {
+  if (setup.config.subject_delete_marker_ttl_ns <= 0) return false;
   const auto newest = setup.store->find_last(setup.id, due.subject);
-  if (!newest || newest.value() != due.seq) return false;
+  if (!newest) return newest.error();
+  if (newest.value() != due.seq) return false;
   const auto oldest = setup.store->find_first(setup.id, due.subject);
-  if (!oldest || oldest.value() != due.seq) return false;
+  if (!oldest) return oldest.error();
+  if (oldest.value() != due.seq) return false;
   const auto message = setup.store->read(setup.id, due.seq);
-  return message && !is_marker(message.value().headers);
+  if (message.has_failed()) return message.error();
+  return message.is_found() && !is_marker(message.value().headers);
 }
 
 // One by one, as what is the last of its subject depends on what went before.
@@ -72,14 +77,17 @@ Outcome replace_due(const StreamSetup& setup, int64_t now_ns, const Expiry::Appe
   const auto state = setup.store->state_now(setup.id);
   if (!state) return {false, false};
   bool early = false;  // some cannot be read yet
+  std::vector<std::string_view>
+      held;  // subjects with a message that has to stay, and with it the newer ones
   for (const store::Due& each : due.value()) {
     if (each.seq > state.value().committed_seq) {
       early = true;
       continue;
     }
-    if (!expire_message(setup, each, append)) return {false, false};
+    if (std::ranges::find(held, each.subject) == held.end() && !expire_message(setup, each, append))
+      held.push_back(each.subject);
   }
-  return {true, due.value().size() == kPerTurnRead && !early};
+  return {held.empty(), due.value().size() == kPerTurnRead && !early};
 }
 
 }  // namespace
@@ -90,7 +98,9 @@ bool heeds_ttl(const StreamConfig& config, int64_t ttl_ns) {
 
 // A marker comes with a rollup, which takes the message away. If the stream has no room for the marker, the message makes some.
 bool expire_message(const StreamSetup& setup, const store::Due& due, const Expiry::Append& append) {
-  const bool marker = setup.config.subject_delete_marker_ttl_ns > 0 && wants_marker(setup, due);
+  const auto wanted = wants_marker(setup, due);
+  if (!wanted) return false;
+  const bool marker = wanted.value();
   const std::string headers = marker ? marker_headers(setup.config) : std::string();
   if (marker && append(due.subject, headers)) return true;
   const auto removed = setup.store->remove(setup.id, {due.seq, due.seq}, false);
@@ -132,16 +142,18 @@ bool look_up_due(const StreamSetup& setup, int64_t now_ns, store::Patience patie
   if (!markers) return true;
   for (const store::Due& each : due.value()) {
     if (waits)
-      wants_marker(setup, each);
+      (void)wants_marker(setup, each);
     else if (const auto last = setup.store->last_now(setup.id, each.subject);
-             !last && last.error().code == Errc::timeout)
+             last.has_failed() && last.error().code == Errc::timeout)
       return false;
   }
   return true;
 }
 
 void expire_all(const StreamSetup& setup, int64_t now_ns) {
-  if (setup.config.subject_delete_marker_ttl_ns > 0 || OutboxAge::has_steps(setup)) return;
+  if (setup.config.subject_delete_marker_ttl_ns > 0 || OutboxAge::has_steps(setup) ||
+      RollupNotes::exist(setup))
+    return;
   constexpr size_t kAtOnce = 64 * 1024;
   while (remove_due(setup, now_ns, kAtOnce).more) {
   }

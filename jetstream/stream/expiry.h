@@ -62,7 +62,7 @@ bool expire_message(const StreamSetup& setup, const store::Due& due, const Expir
 bool look_up_due(const StreamSetup& setup, int64_t now_ns, store::Patience patience);
 
 // Before the stream opens: everything that ran out while nobody looked. A stream with delete
-// markers, and an outbox with messages from before a step of the clock, keep it for their first turn.
+// markers or with notes of rollups, and an outbox with messages from before a step of the clock, keep it for their first turn.
 void expire_all(const StreamSetup& setup, int64_t now_ns);
 
 }  // namespace pipit::js

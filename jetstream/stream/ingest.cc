@@ -8,6 +8,7 @@
 #include "jetstream/stream/batch_checks.h"
 #include "jetstream/stream/deletions.h"
 #include "jetstream/stream/expiry.h"
+#include "jetstream/stream/stream.h"
 #include "protocol/ascii.h"
 #include "protocol/go_duration.h"
 #include "protocol/header_edit.h"
@@ -33,6 +34,12 @@ Verdict refused(JsErr error, std::initializer_list<std::string_view> values = {}
   return refused(api_error(error, values));
 }
 
+Verdict undecided(const Error& error) {
+  Verdict verdict = refused(store_error(error));
+  verdict.is_undecided = true;
+  return verdict;
+}
+
 Verdict wrong_last_sequence(uint64_t actual) {
   return refused(JsErr::wrong_last_sequence, {std::to_string(actual)});
 }
@@ -43,11 +50,9 @@ uint64_t last_seq_of(const StreamSetup& setup) {
 }
 
 // Of a subject, which may be a pattern.
-uint64_t last_seq_on(const StreamSetup& setup, std::string_view subject) {
-  const auto last = proto::has_wildcard(subject)
-                        ? setup.store->find_last_match(setup.id, filter_of(subject))
-                        : setup.store->find_last(setup.id, subject);
-  return last ? last.value() : 0;
+Result<uint64_t> last_seq_on(const StreamSetup& setup, std::string_view subject) {
+  return proto::has_wildcard(subject) ? setup.store->find_last_match(setup.id, filter_of(subject))
+                                      : setup.store->find_last(setup.id, subject);
 }
 
 void read_headers(Publish& publish) {
@@ -68,9 +73,10 @@ Verdict check_last_subject_seq(const StreamSetup& setup, const Publish& publish)
   const PublishHeaders& asks = publish.asks;
   const std::string_view other = asks[Header::expected_last_subject_seq_subject];
   if (!asks[Header::expected_last_subject_seq].empty()) {
-    const uint64_t actual = last_seq_on(setup, other.empty() ? publish.subject : other);
-    if (asks.number(Header::expected_last_subject_seq) != actual)
-      return wrong_last_sequence(actual);
+    const auto actual = last_seq_on(setup, other.empty() ? publish.subject : other);
+    if (!actual) return undecided(actual.error());
+    if (asks.number(Header::expected_last_subject_seq) != actual.value())
+      return wrong_last_sequence(actual.value());
   } else if (!other.empty()) {
     return refused(JsErr::missing_last_subject_sequence);
   }
@@ -182,6 +188,11 @@ Verdict check_size(const StreamConfig& config, const Publish& publish) {
 // The last steps for publishes and for copies.
 Verdict finish_checks(const StreamSetup& setup, Publish& publish) {
   if (Verdict verdict = apply_ttl(setup.config, publish); is_refused(verdict)) return verdict;
+  if (setup.republish) {
+    const auto last = setup.store->find_last(setup.id, publish.subject);
+    if (!last) return undecided(last.error());
+    publish.last_on_subject = last.value();
+  }
   publish.beyond_limits = is_deletion_beyond_limits(setup, publish);
   Verdict verdict;
   // The stream finds out whether a consumer is interested. A schedule is needed until it has run.
@@ -250,7 +261,9 @@ Verdict Ingest::check_headers(const StreamSetup& setup, Publish& publish, uint64
 Verdict Ingest::check_last_id(const StreamSetup& setup, const Publish& publish, uint64_t failures) {
   const std::string_view expected = publish.asks[Header::expected_last_msg_id];
   if (expected.empty()) return {};
-  const std::string_view key = last_id(setup, failures);
+  const auto known = last_id(setup, failures);
+  if (!known) return undecided(known.error());
+  const std::string_view key = known.value();
   const size_t end = key.find('\n');
   const std::string_view last = end == key.npos ? key : key.substr(end + 1);
   const std::string_view last_sender = end == key.npos ? std::string_view() : key.substr(0, end);
@@ -271,10 +284,12 @@ Verdict Ingest::check_schedules(const StreamSetup& setup, Publish& publish) {
   const auto find_zone = [&](std::string_view name) { return zones_.find(name, now_ns); };
   if (auto fault = check_schedule(asks, publish.subject, setup.config, find_zone, now_ns, request))
     return refused(std::move(*fault));
-  if (!request.purges.empty())
-    if (const auto last = setup.store->last(setup.id, request.purges);
-        last && PublishHeaders(last.value().headers)[Header::schedule].empty())
+  if (!request.purges.empty()) {
+    const auto last = setup.store->last(setup.id, request.purges);
+    if (last.is_undecided()) return undecided(last.error());
+    if (last.is_found() && PublishHeaders(last.value().headers)[Header::schedule].empty())
       return refused(JsErr::schedules_scheduler_invalid);
+  }
   if (request.add_rollup) {
     publish.own_headers = publish.headers;
     proto::append_header(publish.own_headers, "Nats-Rollup", "sub");
@@ -292,11 +307,16 @@ Verdict Ingest::find_duplicate(const StreamSetup& setup, const Publish& publish)
   if (setup.config.retention == Retention::interest)
     verdict.seq = skipped_.find(publish.id, since_ns);
   if (verdict.seq == 0) {
-    verdict.seq = find_stored_id(setup, publish, since_ns);
+    auto found = find_stored_id(setup, publish, since_ns);
     // An id from before the clock was set back lies in the future, and its window ends by the clock as it was.
-    if (verdict.seq != 0 && set_back_ns != 0 &&
-        find_stored_id(setup, publish, publish.ts_ns + kClockStepNs) == verdict.seq)
-      verdict.seq = find_stored_id(setup, publish, since_ns + set_back_ns);
+    if (found && found.value() != 0 && set_back_ns != 0) {
+      const auto future = find_stored_id(setup, publish, publish.ts_ns + kClockStepNs);
+      if (!future) return undecided(future.error());
+      if (future.value() == found.value())
+        found = find_stored_id(setup, publish, since_ns + set_back_ns);
+    }
+    if (!found) return undecided(found.error());
+    verdict.seq = found.value();
   }
   if (verdict.seq > 0) verdict.kind = Verdict::Kind::duplicate;
   return verdict;
@@ -304,24 +324,25 @@ Verdict Ingest::find_duplicate(const StreamSetup& setup, const Publish& publish)
 
 // The store compares hashes, which a sender can make equal to another's, and earlier versions have stored ids without their
 // senders. So the stored message confirms who has sent it.
-uint64_t Ingest::find_stored_id(const StreamSetup& setup, const Publish& publish,
-                                int64_t since_ns) {
-  const auto find = [&](std::string_view key) {
-    const auto found = setup.store->find_id(setup.id, key, since_ns);
-    return found ? found.value() : 0;
-  };
-  const auto is_of_sender = [&](uint64_t seq, bool if_gone) {
+Result<uint64_t> Ingest::find_stored_id(const StreamSetup& setup, const Publish& publish,
+                                        int64_t since_ns) {
+  const auto if_of_sender = [&](uint64_t seq, bool if_gone) -> Result<uint64_t> {
     const auto stored = setup.store->read(setup.id, seq);
-    if (!stored) return if_gone;
-    return proto::sender_in(stored.value().headers) == proto::sender_in(publish.headers);
+    if (stored.has_failed()) return stored.error();
+    if (!stored.is_found()) return if_gone && stored.is_absent() ? seq : 0;
+    return proto::sender_in(stored.value().headers) == proto::sender_in(publish.headers) ? seq : 0;
   };
   if (!inherited_seq_) inherited_seq_ = last_seq_of(setup);
   const std::string_view id = publish.asks[Header::msg_id];
   const bool has_sender = id.size() != publish.id.size();
-  if (const uint64_t seq = find(publish.id); seq != 0)
-    return (!has_sender && seq > *inherited_seq_) || is_of_sender(seq, true) ? seq : 0;
-  const uint64_t seq = has_sender && *inherited_seq_ != 0 ? find(id) : 0;
-  return seq != 0 && seq <= *inherited_seq_ && is_of_sender(seq, false) ? seq : 0;
+  auto found = setup.store->find_id(setup.id, publish.id, since_ns);
+  if (!found) return found;
+  if (const uint64_t seq = found.value(); seq != 0)
+    return !has_sender && seq > *inherited_seq_ ? found : if_of_sender(seq, true);
+  if (!has_sender || *inherited_seq_ == 0) return found;
+  found = setup.store->find_id(setup.id, id, since_ns);
+  if (!found || found.value() == 0) return found;
+  return found.value() <= *inherited_seq_ ? if_of_sender(found.value(), false) : uint64_t{0};
 }
 
 // The body becomes the counter's new value. One that comes from another stream has that one's total
@@ -389,17 +410,18 @@ Verdict Ingest::check_copy(const StreamSetup& setup, Publish& publish, Copy copy
 }
 
 // After a start, or when messages under way were taken back: that of the last message there is.
-const std::string& Ingest::last_id(const StreamSetup& setup, uint64_t failures) {
-  if (last_id_at_ == failures) return last_id_;
-  last_id_.clear();
+Result<std::string_view> Ingest::last_id(const StreamSetup& setup, uint64_t failures) {
+  if (last_id_at_ == failures) return std::string_view(last_id_);
   const auto message = setup.store->read(setup.id, last_seq_of(setup));
-  if (message) {
+  if (message.has_failed()) return message.error();
+  last_id_.clear();
+  if (message.is_found()) {
     const PublishHeaders headers(message.value().headers);
     std::string own;
     last_id_.assign(id_key(message.value().headers, headers[Header::msg_id], own));
   }
   last_id_at_ = failures;
-  return last_id_;
+  return std::string_view(last_id_);
 }
 
 }  // namespace pipit::js

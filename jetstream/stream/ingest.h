@@ -44,7 +44,10 @@ struct Publish {
   std::optional<CounterState> counter;                // what it brings about
   std::string extra;                                  // of the ack's JSON, from a comma on
   bool is_synced = false;                             // as in store::NewMessage
-  uint64_t replaces = 0;                              // as in store::NewMessage
+  uint64_t last_on_subject =
+      0;  // the newest message of its subject; only a stream that republishes looks it up
+  bool has_note = false;  // RollupNotes knows of it
+  uint64_t replaces = 0;  // as in store::NewMessage
   bool in_batch = false;  // of one of either kind, whose headers are checked in another order
   // For messages that are stored together: the effects of the earlier ones. Null: this one is stored alone.
   const BatchSoFar* batch = nullptr;
@@ -53,6 +56,8 @@ struct Publish {
   bool may_roll_up_later = false;
   bool is_cold = false;         // a result: it was not stored, because that needs the disk
   bool rolls_up_later = false;  // a result: it was stored, and its rollup has more to remove
+  std::optional<ApiError>
+      unfinished;  // a result: it was stored, and why its rollup is finished only later
 };
 
 struct Verdict {
@@ -65,6 +70,8 @@ struct Verdict {
   Kind kind = Kind::store;
   uint64_t seq = 0;  // of the first one, of a duplicate
   ApiError error;    // if it was refused
+  bool is_undecided =
+      false;  // it was refused because the store has failed to answer, and may pass later
 };
 
 class Ingest {
@@ -107,9 +114,10 @@ class Ingest {
   Verdict check_counter(const StreamSetup& setup, Publish& publish, uint64_t failures);
   Verdict check_schedules(const StreamSetup& setup, Publish& publish);
   Verdict find_duplicate(const StreamSetup& setup, const Publish& publish);
-  uint64_t find_stored_id(const StreamSetup& setup, const Publish& publish, int64_t since_ns);
+  Result<uint64_t> find_stored_id(const StreamSetup& setup, const Publish& publish,
+                                  int64_t since_ns);
   Verdict check_last_id(const StreamSetup& setup, const Publish& publish, uint64_t failures);
-  const std::string& last_id(const StreamSetup& setup, uint64_t failures);
+  Result<std::string_view> last_id(const StreamSetup& setup, uint64_t failures);
 
   JsClock& clock_;
   TimeZones& zones_;

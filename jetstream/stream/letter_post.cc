@@ -99,9 +99,9 @@ Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order,
   }
   const StreamSetup& home = order.old_home ? *order.old_home : origin;
   auto job = home.store->read(home.id, order.old_home ? item.old_letter : death.seq);
-  if (!job && job.error().code != Errc::invalid_argument) return job.take_error();
+  if (job.has_failed()) return job.error();
   // An old letter that cannot be deleted stays the only one of its job.
-  if (!job || (order.old_home && keeps_letters(home))) {
+  if (job.is_gone() || (order.old_home && keeps_letters(home))) {
     item.fate = Fate::gone;
     return {};
   }
@@ -121,8 +121,7 @@ Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order,
 
 // Without a wait for the disk, so false may be wrong.
 bool is_deleted(const StreamSetup& home, uint64_t seq) {
-  const auto message = home.store->read_now(home.id, seq);
-  return !message && message.error().code == Errc::invalid_argument;
+  return home.store->read_now(home.id, seq).is_gone();
 }
 
 void write_letters(const StreamSetup& origin, LetterOrder& order) {
@@ -198,8 +197,16 @@ void Stream::store_letters(const LetterOrderRef& order, const std::function<void
         item.letter = {};
         continue;
       }
+      const auto last = setup_->republish
+                            ? setup_->store->find_last(setup_->id, item.letter.subject)
+                            : Result<uint64_t>(0);
+      if (!last) {
+        order->refusal = last.error().text;
+        break;
+      }
       if (replaces) spare_bytes -= growth;
       Publish& publish = publishes.emplace_back();
+      publish.last_on_subject = last.value();
       publish.subject = item.letter.subject;
       publish.headers = item.letter.headers;
       publish.payload = item.letter.payload;

@@ -29,7 +29,7 @@ class PublishLookups {
   void read(uint64_t seq) {
     if (seq == 0) return;
     const auto message = waits_ ? store_.read(id_, seq) : store_.read_now(id_, seq);
-    if (!message) note(message.error());
+    if (message.has_failed()) note(message.error());
   }
   bool were_quick() const { return were_quick_; }
 

@@ -29,15 +29,26 @@ void fit_shifts(std::vector<Expiry::Shift>& shifts, const store::StreamState& st
 }  // namespace
 
 OutboxAge::OutboxAge(const StreamSetup& setup, JsClock& clock)
-    : clock_(clock), stepped_ns_(clock.stepped_ns()), shifts_(load(setup)) {}
+    : clock_(clock), stepped_ns_(clock.stepped_ns()) {
+  (void)load(setup);
+}
 
-OutboxAge::Shifts OutboxAge::load(const StreamSetup& setup) {
+bool OutboxAge::load(const StreamSetup& setup) {
+  if (is_loaded_) return true;
+  auto shifts = read(setup);
+  is_loaded_ = shifts.ok();
+  if (is_loaded_) shifts_ = std::move(shifts).value();
+  return is_loaded_;
+}
+
+Result<OutboxAge::Shifts> OutboxAge::read(const StreamSetup& setup) {
   Shifts shifts;
   const store::StreamId notes = notes_of_steps(setup);
   if (notes == 0) return shifts;
   const auto latest = setup.store->last(notes, kStepsKind);
   const auto state = setup.store->state(setup.id);
-  if (!latest || !state) return shifts;
+  if (latest.is_undecided()) return latest.error();
+  if (latest.is_absent() || !state) return shifts;
   for (VarintReader reader(latest.value().payload); reader.ok() && !reader.at_end();)
     shifts.push_back({.through = reader.number(), .ns = reader.signed_number()});
   fit_shifts(shifts, state.value());
@@ -48,7 +59,7 @@ int64_t OutboxAge::date_ns(const StreamSetup& setup) {
   // Another thread may find a step between the two calls, so the date counts only if no step follows it.
   for (;;) {
     const int64_t date_ns = clock_.wall_ns(), stepped_ns = clock_.stepped_ns();
-    if (stepped_ns == stepped_ns_) return date_ns;
+    if (stepped_ns == stepped_ns_ || !load(setup)) return date_ns;
     note(setup, stepped_ns - std::exchange(stepped_ns_, stepped_ns));
   }
 }

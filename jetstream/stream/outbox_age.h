@@ -24,7 +24,12 @@ class OutboxAge {
   // Continues from what the store remembers. `clock` outlives this.
   OutboxAge(const StreamSetup& setup, JsClock& clock);
   // [start] True if the stream has messages from before a step, whose timestamps do not tell their age.
-  static bool has_steps(const StreamSetup& setup) { return !load(setup).empty(); }
+  static bool has_steps(const StreamSetup& setup) {
+    const auto shifts = read(setup);
+    return !shifts || !shifts.value().empty();
+  }
+  // False: the disk has not yet given out what the store remembers, so no message may expire.
+  bool load(const StreamSetup& setup);
 
   // The date, after all steps up to it were noted. Each new message needs it as its timestamp.
   int64_t date_ns(const StreamSetup& setup);
@@ -36,13 +41,13 @@ class OutboxAge {
  private:
   using Shifts = std::vector<Expiry::Shift>;
 
-  static Shifts load(const StreamSetup& setup);
+  static Result<Shifts> read(const StreamSetup& setup);
   void note(const StreamSetup& setup, int64_t step_ns);
 
   JsClock& clock_;
   int64_t stepped_ns_;  // JsClock::stepped_ns() as of the latest note()
   Shifts shifts_;       // by their sequences
-  bool has_changed_ = false;
+  bool is_loaded_ = false, has_changed_ = false;
   uint64_t saved_seq_ = 0;  // of the latest note of this run; a failing disk may take it back
 };
 

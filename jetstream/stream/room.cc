@@ -47,8 +47,8 @@ uint64_t kept_free_by(const StreamSetup& stream) {
 bool replaces_as_much(const StreamSetup& stream, const store::NewMessage& message) {
   if (stream.config.max_msgs_per_subject != 1) return false;
   const auto old = stream.store->last(stream.id, message.subject);
-  return old && message.headers.size() + message.payload.size() <=
-                    old.value().headers.size() + old.value().payload.size();
+  return old.is_found() && message.headers.size() + message.payload.size() <=
+                               old.value().headers.size() + old.value().payload.size();
 }
 
 }  // namespace

@@ -140,11 +140,7 @@ void Shard::tend() {
   const Instant now = clock_.now();
   follow_clock();
   if (std::exchange(failures_, failures) != failures)
-    for (const auto& [name, stream] : streams_) {
-      stream->look_again(now + kTendAgainNs);
-      stream->consumers().look_again();
-      tend_at(*stream, now + kTendAgainNs);
-    }
+    for (const auto& [name, stream] : streams_) stream->store_failed(now + kTendAgainNs);
   // Who wants to go on at once does so in the next turn.
   std::vector<Stream*> due;
   while (Stream* const stream = timers_.pop_due(now.ns())) {

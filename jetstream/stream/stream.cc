@@ -57,6 +57,7 @@ bool Stream::open(const RestoredConsumers* restored) {
     return false;
   }
   direct_.follow(setup_);
+  rollup_notes_.open(*setup_);
   if (restored != nullptr)
     consumers_.open(*restored);
   else
@@ -131,14 +132,18 @@ Instant Stream::instant_of(int64_t date_ns) const {
   return shard_.clock().offset().instant_of(date_ns);
 }
 
+void Stream::stop_listening() {
+  listen({});
+  direct_.follow(nullptr);
+}
+
 void Stream::close() {
   end_deferred();
   tell_dropped();
   batches_.clear();
   fast_.clear();
   consumers_.close();
-  listen({});
-  direct_.follow(nullptr);
+  stop_listening();
 }
 
 bool Stream::receive(const HostMessage& message) {
@@ -208,10 +213,10 @@ Schedules::Sent Stream::append(Publish& publish) {
   const Verdict verdict = ingest_.check(*setup_, publish, failures);
   if (verdict.kind == Verdict::Kind::refused) {
     // The messages of an outbox reach the hub in no other way.
-    if (publish.reply.empty() && setup_->config.metadata.contains(kOutboxKey))
+    if (publish.reply.empty() && (is_outbox() || (verdict.is_undecided && !publish.by_stream)))
       dropped(verdict.error);
     refuse(publish.reply, verdict.error);
-    return Schedules::Sent::refused;
+    return verdict.is_undecided ? Schedules::Sent::later : Schedules::Sent::refused;
   }
   if (verdict.kind == Verdict::Kind::duplicate) {
     // The first one may still be under way; what was appended last is not safe before it.
@@ -250,8 +255,11 @@ Schedules::Sent Stream::append(Publish& publish) {
 Result<store::Receipt> Stream::put(Publish& publish, const Verdict& verdict, uint64_t failures,
                                    StoredPlace& place) {
   if (outbox_age_ != nullptr) publish.ts_ns = outbox_age_->date_ns(*setup_);
-  place = {0, last_on(publish.subject), publish.ts_ns};
+  place = {0, publish.last_on_subject, publish.ts_ns};
   const bool kept = is_kept(verdict, publish.subject);
+  publish.has_note = RollupNotes::is_needed(*setup_, publish, true);
+  if (publish.has_note) [[unlikely]]
+    PIPIT_TRY(note_rollups(1));
   auto appended =
       kept ? setup_->store->append(setup_->id, new_message(publish)) : skip(publish.ts_ns);
   if (!appended) return appended;
@@ -275,6 +283,7 @@ store::NewMessage Stream::new_message(const Publish& publish) const {
   message.id = publish.id;
   message.expires_ns = publish.expires_ns;
   message.rollup = publish.rollup != Publish::Rollup::none;
+  message.needs_earlier = publish.has_note;
   message.beyond_limits = publish.beyond_limits;
   message.more_comes = true;
   message.synced = publish.is_synced;
@@ -289,7 +298,28 @@ std::optional<JsErr> Stream::find_full(const Publish& publish) const {
   return find_limit_reached(*setup_, {&message, 1});
 }
 
-bool Stream::roll_up(const Publish& publish, store::Receipt& receipt) {
+Result<void> Stream::note_rollups(uint64_t count, uint64_t first_seq) {
+  const auto state = setup_->store->state_now(setup_->id);
+  if (!state) return state.error();
+  if (first_seq == 0) first_seq = state.value().last_seq + 1;
+  PIPIT_TRY(rollup_notes_.write(*setup_, {first_seq, first_seq + count - 1}));
+  shard_.tend_at(*this, rollup_notes_.next_at());
+  return {};
+}
+
+void Stream::count_deletion(Publish& publish, const Result<store::Receipt>& deleted,
+                            store::Receipt& receipt) {
+  // If it has removed no message, its ticket may belong to another stream, which is synced much later.
+  if (deleted && deleted.value().seq > 0)
+    receipt.through = std::max(receipt.through, deleted.value().ticket);
+  // Otherwise the store has taken the message back, which its own ticket reports.
+  const bool is_stored = deleted || deleted.error().code != Errc::invalid_argument;
+  if (!publish.has_note || !is_stored || rollup_notes_.count(deleted)) return;
+  publish.unfinished = store_error(deleted.error());
+  shard_.tend_at(*this, rollup_notes_.next_at());
+}
+
+bool Stream::roll_up(Publish& publish, store::Receipt& receipt) {
   store::SubjectFilter filter;
   // A subject with wildcards is stored as it is, and replaces all that it matches.
   if (publish.rollup == Publish::Rollup::subject) filter = filter_of(publish.subject);
@@ -300,14 +330,13 @@ bool Stream::roll_up(const Publish& publish, store::Receipt& receipt) {
   const auto purged = in_pieces ? setup_->store->roll_up_more(setup_->id, filter, receipt.seq, from,
                                                               store::Patience::now)
                                 : setup_->store->roll_up(setup_->id, filter, receipt.seq);
-  // If the rollup removed no message, its ticket may belong to another stream, which is synced much later.
-  if (purged && purged.value().seq > 0)
-    receipt.through = std::max(receipt.through, purged.value().ticket);
-  return !in_pieces || (purged ? from >= receipt.seq : purged.error().code != Errc::timeout);
+  if (!purged && in_pieces && purged.error().code == Errc::timeout) return false;
+  count_deletion(publish, purged, receipt);
+  return !in_pieces || !purged || from >= receipt.seq;
 }
 
 // What comes of a message that was appended.
-bool Stream::follow_up(const Publish& publish, store::Receipt& receipt) {
+bool Stream::follow_up(Publish& publish, store::Receipt& receipt) {
   const bool is_rolled_up = publish.rollup == Publish::Rollup::none || roll_up(publish, receipt);
   // A dead letter is no marker, whatever headers its job had.
   if (publish.beyond_limits && !(setup_->receives_letters && letter::read(publish.headers)))
@@ -373,14 +402,7 @@ Result<store::Receipt> Stream::skip(int64_t ts_ns, uint64_t count) {
   return setup_->store->skip(setup_->id, state.value().last_seq + count, ts_ns);
 }
 
-// Only a republish wants to know.
-uint64_t Stream::last_on(std::string_view subject) {
-  if (!setup_->republish) return 0;
-  const auto last = setup_->store->find_last(setup_->id, subject);
-  return last ? last.value() : 0;
-}
-
-void Stream::mind_schedules(const Publish& publish, store::Receipt& receipt) {
+void Stream::mind_schedules(Publish& publish, store::Receipt& receipt) {
   const ScheduleRequest& request = publish.schedule;
   if (request.due) {
     const int64_t at_ns = request.due->at_ns;
@@ -391,9 +413,8 @@ void Stream::mind_schedules(const Publish& publish, store::Receipt& receipt) {
     if (const uint64_t schedule = schedules_.replaced(*setup_, publish.subject)) ended(schedule);
   }
   if (request.purges.empty()) return;
-  const auto purged = setup_->store->roll_up(setup_->id, {request.purges, {}}, receipt.seq);
-  if (purged && purged.value().seq > 0)
-    receipt.through = std::max(receipt.through, purged.value().ticket);
+  count_deletion(publish, setup_->store->roll_up(setup_->id, {request.purges, {}}, receipt.seq),
+                 receipt);
 }
 
 bool Stream::may_run(const proto::Permit& permit, std::string_view source) {
@@ -427,6 +448,18 @@ void Stream::look_again(Instant at) {
   }
   if (setup_->schedules != 0)
     schedules_.look_again(*setup_, clock.system_ns() + std::max<int64_t>(at - now, 0));
+}
+
+void Stream::store_failed(Instant at) {
+  look_again(at);
+  consumers_.look_again();
+  rollup_notes_.look_again(*setup_);
+  shard_.tend_at(*this, at);
+}
+
+void Stream::rolled_up() {
+  expect_removals();
+  shard_.tend_at(*this, Instant::past());
 }
 
 void Stream::deliver() {
@@ -501,6 +534,10 @@ Expiry::Append Stream::marker_appender() {
 }
 
 void Stream::expire(int64_t date_ns, store::Patience patience) {
+  constexpr int64_t kLookAgainNs = 100'000'000;
+  if (rolls_up() || rollup_notes_.has_unfinished() ||
+      (outbox_age_ != nullptr && !outbox_age_->load(*setup_)))
+    return expiry_.look_again(date_ns + kLookAgainNs);
   Expiry::Shift shift;
   if (outbox_age_ != nullptr) {
     date_ns = outbox_age_->date_ns(*setup_);
@@ -519,6 +556,7 @@ Instant Stream::tend(Instant now) {
   const int64_t date_ns = shard_.clock().offset().date_of(now);
   const auto is_due = [now](Instant at) { return at && at <= now; };
   if (is_due(consumers_.next_at())) shard_.deliver_soon(*this);
+  if (!rolls_up()) rollup_notes_.tend(setup_, now);
   if (is_due(instant_of(expiry_.next_ns()))) expire(date_ns, store::Patience::now);
   if (backfill_ != nullptr && backfill_->run(setup_, date_ns, schedules_, marker_appender())) {
     expect_removals();
@@ -540,11 +578,14 @@ Instant Stream::tend(Instant now) {
        {instant_of(expiry_.next_ns()), tell_dropped_at_, Instant(batches_.next_ns()),
         Instant(fast_.next_ns()), excess_markers_.next_at(), forget_ids_at_})
     next = earlier(next, at);
+  if (!rolls_up()) next = earlier(next, rollup_notes_.next_at());
   if (consumers_.next_at() > now) next = earlier(next, consumers_.next_at());
   if (backfill_ != nullptr) next = earlier(next, instant_of(backfill_->next_ns()));
   if (outbox_age_ != nullptr && !outbox_age_->save(*setup_))
     next = earlier(next, now + kSaveStepsAgainNs);
-  if (setup_->schedules == 0 || (backfill_ != nullptr && backfill_->holds_schedules())) return next;
+  if (setup_->schedules == 0 || rollup_notes_.has_unfinished() ||
+      (backfill_ != nullptr && backfill_->holds_schedules()))
+    return next;
   const int64_t system_ns = shard_.clock().system_ns();
   if (schedules_.next_ns() != 0 && schedules_.next_ns() <= system_ns)
     schedules_.run(*setup_, system_ns, *this);
@@ -581,7 +622,10 @@ void Stream::wait_and_republish(const Publish& publish, const store::Receipt& re
 
 // Answers, and publishes again, when `receipt` is safe.
 void Stream::wait(const Publish& publish, const store::Receipt& receipt, AckTexts texts) {
-  texts.reply = publish.reply;
+  if (publish.unfinished) [[unlikely]]
+    refuse(publish.reply, *publish.unfinished);
+  else
+    texts.reply = publish.reply;
   texts.extra = publish.extra;
   if (texts.reply.empty() && texts.subject.empty()) return;
   wait(pending_ack(publish, receipt), texts);

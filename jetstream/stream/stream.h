@@ -32,6 +32,7 @@
 #include "jetstream/stream/fast_batches.h"
 #include "jetstream/stream/ingest.h"
 #include "jetstream/stream/republish.h"
+#include "jetstream/stream/rollup_notes.h"
 #include "protocol/instant.h"
 #include "protocol/jetstream/api_errors.h"
 
@@ -51,6 +52,8 @@ class Stream final : public Receiver, private Schedules::Sink {
   // `restored`: its consumers come from a backup; null: from the store.
   bool open(const RestoredConsumers* restored = nullptr);
   void update(SetupRef setup);
+  // Takes no more publishes and gets, until update().
+  void stop_listening();
   void close();
   // [Shard] Does all that is deferred, and defers nothing from now on.
   void server_stops();
@@ -107,7 +110,9 @@ class Stream final : public Receiver, private Schedules::Sink {
   // [Shard] Does what is due by now; when it wants to be asked again. None: when something else happens.
   Instant tend(Instant now);
   // [Shard] The store took back what was under way: all that was planned is looked at again.
-  void look_again(Instant at);
+  void store_failed(Instant at);
+  // [RollupNotes] A worker has deleted messages, or has failed to.
+  void rolled_up();
   // [Shard] Plans dates anew, and corrects the waits that the store has as dates.
   void clock_was_set();
 
@@ -162,7 +167,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   // Where a message was stored; `seq` 0: its sequence is taken, it is not kept.
   Result<store::Receipt> put(Publish& publish, const Verdict& verdict, uint64_t failures,
                              StoredPlace& place);
-  void mind_schedules(const Publish& publish, store::Receipt& receipt);
+  void mind_schedules(Publish& publish, store::Receipt& receipt);
   bool may_run(const proto::Permit& permit, std::string_view source) override;
   int64_t charge(const proto::Permit& permit, size_t bytes) override;
   // For the stream's own messages.
@@ -176,7 +181,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   // A message of a source, on its way into the store with others (stream_copies.cc).
   struct Grouped {
     static constexpr uint64_t kInGroup = uint64_t{1} << 63;
-    const Publish* publish;
+    Publish* publish;
     size_t through;  // how much of the batch is done with it
     bool kept;
     uint64_t last_on_subject;  // a sequence, or kInGroup and which one of the group
@@ -191,10 +196,13 @@ class Stream final : public Receiver, private Schedules::Sink {
   // The limit of the server or the account that refuses this one message.
   std::optional<JsErr> find_full(const Publish& publish) const;
   // These two return false if the rollup has more to remove, which needs Publish::may_roll_up_later.
-  bool follow_up(const Publish& publish, store::Receipt& receipt);
-  bool roll_up(const Publish& publish, store::Receipt& receipt);
+  bool follow_up(Publish& publish, store::Receipt& receipt);
+  bool roll_up(Publish& publish, store::Receipt& receipt);
+  // Call it before `count` messages are appended, if one of them needs a note. `first_seq` 0: they follow the last one.
+  Result<void> note_rollups(uint64_t count, uint64_t first_seq = 0);
+  void count_deletion(Publish& publish, const Result<store::Receipt>& deleted,
+                      store::Receipt& receipt);
   Result<store::Receipt> skip(int64_t ts_ns, uint64_t count = 1);
-  uint64_t last_on(std::string_view subject);
   // What of a message is published again; the texts view into it.
   struct Again {
     std::string subject, headers;
@@ -207,6 +215,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   PendingAck pending_ack(const Publish& publish, const store::Receipt& receipt) const;
   void wait(PendingAck ack, const AckTexts& texts);
   void plan();
+  void look_again(Instant at);
   void expect_messages(store::Ticket ticket);
   void expect_removals();
   void have_arrived(store::Ticket ticket);
@@ -242,6 +251,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   Expiry expiry_;
   std::unique_ptr<OutboxAge> outbox_age_;  // null: it is not the stream of an outbox
   ExcessMarkers excess_markers_;
+  RollupNotes rollup_notes_{shard_};
   Schedules schedules_;
   std::unique_ptr<Backfill> backfill_;  // null: it has nothing to do
   AtomicBatches batches_;

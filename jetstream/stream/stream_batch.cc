@@ -76,11 +76,16 @@ void Stream::commit(const Publish& last, std::string_view id,
       return refuse(last.reply, api_error(JsErr::atomic_duplicate_id));
     if (const auto fault = so_far.after(publish)) return refuse(last.reply, *fault);
     kept = kept || is_kept(verdict, publish.subject);
+    publish.has_note = RollupNotes::is_needed(*setup_, publish, messages.size() == 1);
     news.push_back(new_message(publish));
   }
   const std::vector<uint64_t> before = kept ? lasts_of(batch, last_seq) : std::vector<uint64_t>();
   std::optional<JsErr> full;
-  const auto appended = kept ? append_all(news, full) : skip(last.ts_ns, batch.size());
+  const Result<void> noted =
+      std::ranges::any_of(batch, &Publish::has_note) ? note_rollups(batch.size()) : Result<void>();
+  const auto appended = !noted ? Result<store::Receipt>(noted.error())
+                        : kept ? append_all(news, full)
+                               : skip(last.ts_ns, batch.size());
   if (full) return refuse(last.reply, api_error(*full));
   if (!appended) {
     if (appended.error().code == Errc::slow_consumer)
@@ -100,6 +105,8 @@ void Stream::commit(const Publish& last, std::string_view id,
     ingest_.counted(batch[i], one.seq);
     if (!kept) ingest_.skipped(batch[i], one.seq);
     follow_up(batch[i], one);
+    if (batch[i].unfinished && i + 1 < batch.size())
+      batch.back().unfinished = std::exchange(batch[i].unfinished, {});
     if (kept) consumers_.done({one.seq, one.seq});  // unless it is for somebody
     receipt.through = std::max(receipt.through, one.through);
     one.through = receipt.through;
@@ -118,7 +125,7 @@ std::vector<uint64_t> Stream::lasts_of(const std::vector<Publish>& batch, uint64
   std::vector<uint64_t> lasts;
   for (const Publish& publish : batch) {
     const auto [found, first] = newest.try_emplace(publish.subject, 0);
-    lasts.push_back(first ? last_on(publish.subject) : found->second);
+    lasts.push_back(first ? publish.last_on_subject : found->second);
     found->second = last_seq + lasts.size();
   }
   return lasts;

@@ -73,8 +73,11 @@ CopyOutcome Stream::mirror(const Copies& copies) {
       outcome.refused = refusal(verdict);
     else if (const auto full = find_full(publish))
       outcome.refused = limit_error(*full);
+    publish.has_note = !outcome.refused && RollupNotes::is_needed(*setup_, publish, true);
+    if (publish.has_note)
+      if (const auto noted = note_rollups(1, message.seq); !noted) outcome.refused = noted.error();
     if (outcome.refused) break;
-    const StoredPlace place{message.seq, last_on(publish.subject), publish.ts_ns};
+    const StoredPlace place{message.seq, publish.last_on_subject, publish.ts_ns};
     const bool kept = is_kept(verdict, publish.subject);
     const auto appended =
         kept ? store.append_at(setup_->id, outcome.last_seq, message.seq, new_message(publish))
@@ -148,12 +151,15 @@ uint64_t Stream::last_before(const std::vector<Grouped>& group) {
   const std::string_view subject = group.back().publish->subject;
   for (size_t i = group.size() - 1; i-- > 0;)
     if (group[i].kept && group[i].publish->subject == subject) return Grouped::kInGroup | i;
-  return last_on(subject);
+  return group.back().publish->last_on_subject;
 }
 
 void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOutcome& outcome) {
   std::vector<store::NewMessage> messages;
+  bool needs_note = false;
   for (const Grouped& each : group) {
+    each.publish->has_note = RollupNotes::is_needed(*setup_, *each.publish, group.size() == 1);
+    needs_note = needs_note || each.publish->has_note;
     if (each.kept) {
       messages.push_back(new_message(*each.publish));
       continue;
@@ -162,7 +168,8 @@ void Stream::append_group(std::vector<Grouped>& group, uint64_t failures, CopyOu
     gap.ts_ns = each.publish->ts_ns;
     gap.more_comes = gap.absent = true;
   }
-  const auto append = [&] {
+  const auto append = [&]() -> Result<store::Receipt> {
+    if (needs_note) PIPIT_TRY(note_rollups(group.size()));
     std::optional<JsErr> full;
     return std::ranges::any_of(group, &Grouped::kept)
                ? append_all(messages, full)

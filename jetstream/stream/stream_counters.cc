@@ -37,7 +37,7 @@ StreamCounters::Found StreamCounters::find(const StreamSetup& stream, std::strin
       return Found::yes;
     }
   const auto last = stream.store->read(stream.id, newest.value());
-  if (!last) return Found::not_yet;
+  if (!last.is_found()) return Found::not_yet;
   auto value = read_counter(last.value().payload);
   if (!value) return Found::broken;
   out.value = std::move(*value);

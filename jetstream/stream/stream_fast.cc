@@ -60,6 +60,7 @@ void Stream::store_fast(Publish& publish, FastBatch& batch, const FastReply& sai
     fast_.taken_back(batch);
     return too_many(publish.reply);
   }
+  if (publish.unfinished) return refuse_fast(batch, said, reply, *publish.unfinished);
   Again again;
   republish(publish, place, again);
   PendingAck ack = pending_ack(publish, appended.value());

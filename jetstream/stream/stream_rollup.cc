@@ -1,7 +1,7 @@
 // Stream: a rollup that has many messages to remove, or has to read the disk for it. Its message is committed first. Then a
 // worker removes the older ones in pieces, and the publisher gets its acknowledgement when that is committed, too. Until then
 // the stream defers publishes, gets, pulls and questions about its state, and its consumers rest, so they see the rollup at one
-// point. A crash before the acknowledgement may leave the message and some of the older ones.
+// point. After a crash or a failure, RollupNotes finishes it.
 #include <algorithm>
 #include <functional>
 #include <memory>
@@ -35,27 +35,36 @@ void Stream::continue_rollup(const Error* fault) {
   const auto resume = [this, life = std::weak_ptr<LongRollup>(rollup_)] {
     if (!life.expired()) resume_soon();
   };
-  std::function<void()> await_commit = [this, life = std::weak_ptr<LongRollup>(rollup_), resume] {
+  const auto await_commit = [this, life = std::weak_ptr<LongRollup>(rollup_),
+                             resume](const Result<store::Receipt>& deleted) {
     if (life.expired()) return;
+    if (!deleted) rollup_->unfinished = deleted.error();
     expect_removals();
     shard_.when_settled(setup_->ack_when, latest_ticket(), resume);
   };
   shard_.reader().read(shard_.home(), [setup = setup_, pattern = rollup_->pattern,
                                        seq = rollup_->seq, from = uint64_t{0},
-                                       then = std::move(await_commit)]() mutable {
-    // If the store fails, the older messages stay, as after a short rollup.
-    const bool goes_on =
-        setup->store->roll_up_more(setup->id, filter_of(pattern), seq, from, store::Patience::wait)
-            .ok();
-    return goes_on && from < seq ? std::function<void()>() : then;
+                                       await_commit]() mutable {
+    const auto deleted =
+        setup->store->roll_up_more(setup->id, filter_of(pattern), seq, from, store::Patience::wait);
+    return deleted && from < seq
+               ? std::function<void()>()
+               : std::function<void()>([await_commit, deleted] { await_commit(deleted); });
   });
 }
 
 void Stream::end_rollup() {
   const std::shared_ptr<const LongRollup> rollup = std::exchange(rollup_, nullptr);
-  if (stops_ && !rollup->fault)
-    (void)setup_->store->roll_up(setup_->id, filter_of(rollup->pattern), rollup->seq).ok();
   Publish publish;
+  publish.has_note = true;
+  store::Receipt receipt{rollup->seq, rollup->uncommitted, rollup->uncommitted};
+  if (rollup->unfinished)
+    count_deletion(publish, *rollup->unfinished, receipt);
+  else if (stops_ && !rollup->fault)
+    count_deletion(publish,
+                   setup_->store->roll_up(setup_->id, filter_of(rollup->pattern), rollup->seq),
+                   receipt);
+  receipt.through = std::max(receipt.through, latest_ticket());
   publish.subject = rollup->message.subject;
   publish.reply = rollup->message.reply;
   publish.headers = rollup->message.headers;
@@ -63,9 +72,8 @@ void Stream::end_rollup() {
   if (rollup->fault)
     refuse(publish.reply, store_error(*rollup->fault));
   else
-    wait_and_republish(
-        publish, {rollup->seq, rollup->uncommitted, std::max(rollup->uncommitted, latest_ticket())},
-        rollup->place);
+    wait_and_republish(publish, receipt, rollup->place);
+  if (!closed_) shard_.tend_at(*this, rollup_notes_.next_at());
   // Now, because the next deferred publish may be a long rollup again.
   if (!closed_) deliver();
 }

@@ -26,8 +26,8 @@ Result<void> write_messages(store::Snapshot& messages, archive::EntryWriter& ent
     for (const uint64_t seq : listed.value()) {
       const auto message = messages.read(seq);
       // Erased, or lost to damage, since the moment of the snapshot.
-      if (!message && message.error().code == Errc::invalid_argument) continue;
-      if (!message) return message.error();
+      if (message.is_absent()) continue;
+      if (!message.is_found()) return message.error();
       const store::StoredMessage& one = message.value();
       PIPIT_TRY(entries.write(one.subject, one.ts_ns, one.seq, one.headers, one.payload));
     }
@@ -55,8 +55,9 @@ Result<ArchivedState> state_of_snapshot(store::Snapshot& messages, const store::
   if (!first) return first.error();
   if (first.value().empty()) return state;
   state.first_seq = first.value().front();
-  if (const auto message = messages.read(state.first_seq))
-    state.first_ts_ns = message.value().ts_ns;
+  const auto message = messages.read(state.first_seq);
+  if (message.has_failed()) return message.error();
+  if (message.is_found()) state.first_ts_ns = message.value().ts_ns;
   return state;
 }
 

@@ -79,9 +79,10 @@ Result<void> NewStream::message(const ArchivedMessage& message) {
   const auto appended = stream_->store->append_at(stream_->id, last_seq_, message.seq, stored);
   if (!appended) return appended.error();
   last_seq_ = message.seq;
-  if (stream_->schedules != 0)
-    schedules_.replay(*stream_, {message.seq, message.ts_ns, message.subject, message.headers, {}},
-                      now_ns_);
+  if (stream_->schedules != 0 &&
+      !schedules_.replay(
+          *stream_, {message.seq, message.ts_ns, message.subject, message.headers, {}}, now_ns_))
+    return Error{Errc::io, 0, "restore", "the disk cannot read what was restored"};
   return {};
 }
 

@@ -6,6 +6,7 @@
 
 #include "server/files/control_groups.h"
 #include "server/files/read_file.h"
+#include "transport/descriptor_reserve.h"
 #include "transport/platform/file.h"
 #include "transport/platform/socket.h"
 
@@ -24,7 +25,7 @@ int lack_of_descriptors() {
   const int fd = net::open_spare_descriptor();
   if (fd < 0) return fd == -EMFILE || fd == -ENFILE ? -fd : 0;
   net::close_socket(fd);
-  return 0;
+  return net::DescriptorReserve::contains(fd) ? EMFILE : 0;
 }
 
 std::optional<uint64_t> open_files_by_kernel() {

@@ -111,19 +111,22 @@ bool takes_all_messages(const Broker& broker, const Account& account, std::strin
 }
 
 void look_at_queued_ids(const Broker& broker, const Account& account,
-                        std::function<void(const HasQueuedId&)> look, std::function<void()> then) {
+                        std::function<void(const HasQueuedId&)> look,
+                        std::function<void(const std::string& fault)> then) {
   js::Manager* const manager = manager_of(broker, account);
   Reactor* const first = broker.reactors[0];
-  if (manager == nullptr) return void(first->mailbox().post(std::move(then)));
+  if (manager == nullptr) return void(first->mailbox().post([then] { then({}); }));
   manager->run_on_worker([manager, first, look = std::move(look), then = std::move(then)] {
     std::vector<js::SetupRef> streams = manager->catalogue().all();
     std::erase_if(streams, [](const js::SetupRef& stream) {
       return stream->name() != kQueueStream && !stream->config.metadata.contains(js::kOutboxKey);
     });
-    look([&streams](std::string_view headers, std::string_view id, int64_t since_unix_ns) {
+    std::string fault;
+    look([&streams, &fault](std::string_view headers, std::string_view id, int64_t since_unix_ns) {
       const auto has_key = [&](std::string_view key) {
         return std::ranges::any_of(streams, [&](const js::SetupRef& stream) {
           const auto seq = stream->store->find_id(stream->id, key, since_unix_ns);
+          if (!seq && seq.error().code != Errc::invalid_argument) fault = seq.error().text;
           return seq && seq.value() != 0;
         });
       };
@@ -131,8 +134,14 @@ void look_at_queued_ids(const Broker& broker, const Account& account,
       std::string own;
       return has_key(js::id_key(headers, id, own)) || (!own.empty() && has_key(id));
     });
-    first->mailbox().post(then);
+    first->mailbox().post([then, fault] { then(fault); });
   });
+}
+
+std::string fault_of_queues(const Broker& broker, const Account& account) {
+  const js::Manager* const manager = manager_of(broker, account);
+  const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr;
+  return stream ? stream->consumers->fault() : std::string();
 }
 
 bool has_stored_sessions(const Broker& broker, const Account& account) {
@@ -144,7 +153,7 @@ bool has_stored_sessions(const Broker& broker, const Account& account) {
     return !subject.ends_with(Records::kProgressToken);
   };
   const auto found = stream->store->list(stream->id, filter, 1, 1);
-  return found && !found.value().empty();
+  return !found || !found.value().empty();  // after a failed read, the load finds out
 }
 
 std::vector<UserStream> user_streams(const Broker& broker, const Account& account) {
@@ -192,7 +201,8 @@ bool look_here(Reactor&, const Account&, const std::vector<std::string>&,
 std::vector<std::string> queue_names(const Broker&, const Account&) { return {}; }
 bool takes_all_messages(const Broker&, const Account&, std::string_view) { return false; }
 void look_at_queued_ids(const Broker&, const Account&, std::function<void(const HasQueuedId&)>,
-                        std::function<void()>) {}
+                        std::function<void(const std::string&)>) {}
+std::string fault_of_queues(const Broker&, const Account&) { return {}; }
 bool has_stored_sessions(const Broker&, const Account&) { return false; }
 std::vector<UserStream> user_streams(const Broker&, const Account&) { return {}; }
 bool StreamSubjects::take(const Broker&, const Account&, const proto::Message&, int64_t) {

@@ -43,9 +43,12 @@ bool takes_all_messages(const Broker& broker, const Account& account, std::strin
 using HasQueuedId =
     std::function<bool(std::string_view headers, std::string_view id, int64_t since_unix_ns)>;
 // This reads the disk. So it calls `look` on the thread of JetStream's API, and `then` on the first reactor, unless the server
-// stops.
+// stops. `fault` is not empty if the disk has failed, so that `look` may have missed ids.
 void look_at_queued_ids(const Broker& broker, const Account& account,
-                        std::function<void(const HasQueuedId&)> look, std::function<void()> then);
+                        std::function<void(const HasQueuedId&)> look,
+                        std::function<void(const std::string& fault)> then);
+// Why the consumers of the queues could not be read from the disk yet; empty: they are known.
+std::string fault_of_queues(const Broker& broker, const Account& account);
 // [may wait for the disk] Whether $MQTT_sess has the record of a session.
 bool has_stored_sessions(const Broker& broker, const Account& account);
 

@@ -12,6 +12,7 @@
 #include "server/monitor/streams/jetstream_reports.h"
 #include "server/parts/takeover.h"
 #include "server/server_part.h"
+#include "transport/descriptor_reserve.h"
 
 namespace pipit {
 namespace {
@@ -64,9 +65,11 @@ class JetStreamPart final : public ServerPart {
   Result<void> open() {
     if (!broker_.options.jetstream.enabled)
       return check_configured_streams(broker_.settings()->options, nullptr);
-    auto opened = open_jetstream(broker_);
+    auto opened = open_jetstream(
+        broker_, descriptors_.emplace(js::store::SegmentFiles::kDescriptorsMost).size());
     if (!opened) return opened.take_error();
     jetstream_ = std::move(opened).value();
+    if (jetstream_->settings().folder == kNoDisk) descriptors_.reset();
     broker_.jetstream = jetstream_.get();
 #if PIPIT_MONITOR
     if (broker_.parts.has(PartId::monitor))
@@ -90,6 +93,7 @@ class JetStreamPart final : public ServerPart {
 
   PartContext& context_;
   Broker& broker_;
+  std::optional<net::DescriptorReserve> descriptors_;  // for the files of the store
   std::mutex mutex_;  // of jetstream_, once the reactors run, except on their threads
   std::unique_ptr<js::JetStream> jetstream_;
 #if PIPIT_MONITOR

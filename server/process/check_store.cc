@@ -1,7 +1,10 @@
 #include "server/process/check_store.h"
 
+#include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <string_view>
+#include <thread>
 
 #include "jetstream/api/catalogue.h"
 #include "jetstream/storage.h"
@@ -33,11 +36,13 @@ int check_store(const std::string& program, const std::vector<std::string>& args
   namespace store = js::store;
   constexpr int kUnchecked = 2;
   std::string folder, account = "$G";
-  bool repair = false;
+  bool repair = false, gives_up = false;
   for (size_t i = 0; i < args.size(); ++i) {
     const std::string& arg = args[i];
     if (arg == "--repair")
       repair = true;
+    else if (arg == "--give-up-unreadable")
+      gives_up = true;
     else if (arg == "--account" && i + 1 < args.size() && !args[i + 1].empty())
       account = args[++i];
     else if (folder.empty())
@@ -45,8 +50,9 @@ int check_store(const std::string& program, const std::vector<std::string>& args
     else
       folder = "-";
   }
-  if (folder.empty() || folder.front() == '-') {
-    std::fprintf(stderr, "usage: %s check DIR [--repair [--account NAME]]\n", program.c_str());
+  if (folder.empty() || folder.front() == '-' || (gives_up && !repair)) {
+    std::fprintf(stderr, "usage: %s check DIR [--repair [--account NAME] [--give-up-unreadable]]\n",
+                 program.c_str());
     return kUnchecked;
   }
   // The folder of the store itself, or the one that store_dir names.
@@ -61,10 +67,16 @@ int check_store(const std::string& program, const std::vector<std::string>& args
     const std::string_view former = js::read_stored_name(former_name).account;
     return recovered_stream(former.empty() ? account : former, id);
   };
-  auto report =
-      vfs ? store::check(*vfs.value(), repair, make) : Result<store::CheckReport>(vfs.take_error());
+  const auto pause = [] { std::this_thread::sleep_for(std::chrono::seconds(1)); };
+  auto report = !vfs       ? Result<store::CheckReport>(vfs.take_error())
+                : gives_up ? store::give_up_and_repair(*vfs.value(), pause, make)
+                           : store::check(*vfs.value(), repair, make);
   if (!report) {
     std::fprintf(stderr, "%s: %s\n", program.c_str(), report.error().text.c_str());
+    if (report.error().sys_errno == EIO && !gives_up)
+      std::fprintf(
+          stderr,
+          "If the error stays, --repair --give-up-unreadable gives up what cannot be read.\n");
     return kUnchecked;
   }
   for (const store::Finding& finding : report.value().findings)

@@ -26,8 +26,9 @@ OF_EACH_THREAD = {"pipit::CallbackScope::depth_", "pipit::ReactorThread::marks()
 # The call that this thread is beginning, and the error of the C callback that it runs.
 OF_EACH_THREAD |= {"pipit::(anonymous namespace)::current_cancellation", "pipit::c::CallbackCode::current_"}
 # What the system refuses to one thread concerns all servers of the process: each of them logs it.
-# So does the number of mappings, which the system limits for the whole process.
-OF_THE_PROCESS = re.compile(r"pipit::net::\(anonymous namespace\)::(alarms\(\)::alarms|mapped_slabs)$")
+# So does the number of mappings, which the system limits for the whole process, and the descriptors that stores keep free.
+OF_THE_PROCESS = re.compile(
+    r"pipit::net::\(anonymous namespace\)::(alarms\(\)::alarms|mapped_slabs|reserved_descriptors\(\)::count)$")
 EXPORTED = re.compile(r"pipit(_|::)")
 
 

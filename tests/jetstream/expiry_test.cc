@@ -72,7 +72,7 @@ struct Fixture {
     std::vector<uint64_t> seqs;
     for (uint64_t seq = 0;;) {
       const auto message = store.next(setup.id, {}, seq);
-      if (!message) return seqs;
+      if (!message.is_found()) return seqs;
       seqs.push_back(message.value().seq);
       seq = message.value().seq + 1;
     }

@@ -146,7 +146,7 @@ struct Server {
     const store::StreamId id = streams.at(stream)->id;
     for (uint64_t seq = 0;;) {
       auto message = files->next(id, {}, seq);
-      if (!message) return all;
+      if (!message.is_found()) return all;
       seq = message.value().seq + 1;
       all.push_back(std::move(message).value());
     }

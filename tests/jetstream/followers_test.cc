@@ -86,12 +86,12 @@ TEST_CASE("a source notes how far it is, and looks only behind its note after a 
   f.server->finish(f.system);
   const store::StreamId id = f.server->streams["T"]->id;
   const auto notes = [&](const char* stream) { return SourceNotes(*f.server->streams[stream]); };
-  const auto note = notes("T").find(source_key(source));
+  const auto note = notes("T").find(source_key(source)).value();
   REQUIRE(note);
   CHECK(note->stream_seq == 520);
   CHECK(note->next == 21);
-  CHECK(notes("T").find(source_key(idle))->next == 1);
-  CHECK_FALSE(notes("S").find(source_key(source)));
+  CHECK(notes("T").find(source_key(idle)).value()->next == 1);
+  CHECK_FALSE(notes("S").find(source_key(source)).value());
   // What it brought is gone, and it goes on all the same.
   REQUIRE(f.server->files->purge(id, {}, 300, 0).ok());
   f.server->publish("S", "s", "x");
@@ -102,7 +102,7 @@ TEST_CASE("a source notes how far it is, and looks only behind its note after a 
   CHECK(f.server->brought("T", source) == std::vector<uint64_t>{21});
   notes("T").keep_only({idle});
   f.server->settle();
-  CHECK_FALSE(notes("T").find(source_key(source)));
+  CHECK_FALSE(notes("T").find(source_key(source)).value());
 }
 
 TEST_CASE("what was brought and is gone is not brought again after a start") {

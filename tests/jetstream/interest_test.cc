@@ -104,7 +104,7 @@ TEST_CASE("an acknowledged job does not wait while a long queue is examined") {
   queue.interest.examine({1, UINT64_MAX});
   queue.interest.acknowledged(9'000);
   CHECK(queue.interest.run(queue.setup, queue.recent));
-  CHECK_FALSE(queue.store.read(queue.setup.id, 9'000).ok());
+  CHECK_FALSE(queue.store.read(queue.setup.id, 9'000).is_found());
 }
 
 TEST_CASE("a job that nobody has had stays in a work queue") {

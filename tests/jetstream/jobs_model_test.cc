@@ -184,7 +184,7 @@ class Episode {
   bool may_be_forgotten(const std::string& id) {
     const auto found = ids_.find(id);
     return found != ids_.end() && found->second.is_old &&
-           !server_->files->read(server_->receiver->id, found->second.seq);
+           !server_->files->read(server_->receiver->id, found->second.seq).is_found();
   }
 
   void look() {
@@ -195,7 +195,9 @@ class Episode {
       if (heard.to.starts_with("confirmed.")) jobs_[name].is_done |= jobs_[name].is_acked_in_time;
       if (heard.to == "pulled" && !heard.reply.empty()) take_job(heard);
     }
-    while (const auto message = server_->files->next(server_->receiver->id, {}, last_letter_ + 1)) {
+    for (;;) {
+      const auto message = server_->files->next(server_->receiver->id, {}, last_letter_ + 1);
+      if (!message.is_found()) break;
       const std::string& name = message.value().payload;
       Job& job = jobs_.at(name);
       const std::string id(letter::read(message.value().headers).value().id);
@@ -235,10 +237,12 @@ class Episode {
 
   std::vector<store::StoredMessage> letters() {
     std::vector<store::StoredMessage> all;
-    while (auto message = server_->files->next(server_->receiver->id, {},
-                                               all.empty() ? 0 : all.back().seq + 1))
+    for (;;) {
+      auto message =
+          server_->files->next(server_->receiver->id, {}, all.empty() ? 0 : all.back().seq + 1);
+      if (!message.is_found()) return all;
       all.push_back(std::move(message).value());
-    return all;
+    }
   }
 
   // The disk works and has room, and workers acknowledge all that comes.

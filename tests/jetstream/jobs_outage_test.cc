@@ -98,7 +98,7 @@ class Outage {
     Names names;
     for (uint64_t seq = 0; stream;) {
       const auto message = stream->store->next(stream->id, {}, seq);
-      if (!message) break;
+      if (!message.is_found()) break;
       names.insert(message.value().payload);
       seq = message.value().seq + 1;
     }
@@ -348,7 +348,9 @@ class Outage {
     const store::StreamState state = receiver.store->state(receiver.id).value();
     if (state.committed_seq == last_letter_) return;
     uint64_t unseen = state.committed_seq - last_letter_, first_letters = 0;
-    while (const auto message = receiver.store->next(receiver.id, {}, last_letter_ + 1)) {
+    for (;;) {
+      const auto message = receiver.store->next(receiver.id, {}, last_letter_ + 1);
+      if (!message.is_found()) break;
       const std::string& name = message.value().payload;
       const letter::Fields fields = letter::read(message.value().headers).value();
       check(fields.reason == letter::kTerminated ? fields.text == name

@@ -91,14 +91,14 @@ TEST_CASE_FIXTURE(Fixture, "who reads one message after another has many read at
   settle();
   RecentMessages recent;
   for (const uint64_t first : {1, 4'700}) {
-    (void)recent.read(stream, first).ok();  // opens files, reads the index
+    (void)recent.read(stream, first).is_found();  // opens files, reads the index
     recent.forget();
     vfs.forget_reads();
     for (uint64_t seq = first; seq < first + 256; ++seq) {
       const auto message = recent.read(stream, seq);
       CAPTURE(seq);
-      REQUIRE(message.ok() == (seq < 4'950 || seq > 4'960));
-      if (!message) continue;
+      REQUIRE(message.is_found() == (seq < 4'950 || seq > 4'960));
+      if (!message.is_found()) continue;
       CHECK(message.value()->seq == seq);
       CHECK(message.value()->ts_ns == static_cast<int64_t>(999 + seq));
       CHECK(message.value()->subject == files->read(stream.id, seq).value().subject);
@@ -107,12 +107,12 @@ TEST_CASE_FIXTURE(Fixture, "who reads one message after another has many read at
   }
   // Without the check of each subject, which reads it once more.
   vfs.forget_reads();
-  for (uint64_t seq = 1; seq <= 256; ++seq) REQUIRE(recent.read(stream, seq).ok());
+  for (uint64_t seq = 1; seq <= 256; ++seq) REQUIRE(recent.read(stream, seq).is_found());
   CHECK(vfs.reads < 40);
   // One that is wanted alone is read alone.
   recent.forget();
   vfs.forget_reads();
-  REQUIRE(recent.read(stream, 257).ok());
+  REQUIRE(recent.read(stream, 257).is_found());
   CHECK(vfs.bytes_read < 5'000);
 }
 

@@ -72,8 +72,8 @@ struct Chat {
 
     CHECK(store->list(id, filter, from, subjects.size()).value() == later);
     const auto next = store->next(id, filter, from), last = store->last_match(id, filter);
-    CHECK((next ? next.value().seq : 0) == (later.empty() ? 0 : later.front()));
-    CHECK((last ? last.value().seq : 0) == (all.empty() ? 0 : all.back()));
+    CHECK((next.is_found() ? next.value().seq : 0) == (later.empty() ? 0 : later.front()));
+    CHECK((last.is_found() ? last.value().seq : 0) == (all.empty() ? 0 : all.back()));
     CHECK(store->count(id, filter, from).value().messages == later.size());
     CHECK(store->count(id, filter, 0).value().messages == all.size());
     CHECK(store->last_each(id, filter, UINT64_MAX, subjects.size()).value() == lasts);
@@ -190,7 +190,7 @@ TEST_CASE("patterns find what is left when an index file is made again with fewe
   f.damage_first_segment();
   CHECK(!f.store->list(f.id, {}, 0, f.chat.subjects.size()).ok());  // it meets the damage
   REQUIRE(std::erase_if(f.chat.subjects, [&](const auto& each) {
-            return !f.store->read(f.id, each.first).ok();
+            return !f.store->read(f.id, each.first).is_found();
           }) > 0);
   f.chat.check({"chat.*.pinned"}, 1);
 }

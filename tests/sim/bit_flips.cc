@@ -155,10 +155,10 @@ class Flips final : public StoreListener {
           encode_settings(store_->settings(ids_[stream]).value()) !=
               encode_settings(settings_of(stream, stream == 1 ? 'b' : 'a')))
         fail("a stream has another definition");
-    const std::vector<MessageCopy> copies = store_->copies(ids_[0]);
+    const std::vector<MessageCopy> copies = store_->copies(ids_[0]).value();
     const bool has_copy = copies.size() == 1 && copies[0].is_needed &&
                           copies[0].message.payload == sent_[0].front().payload;
-    if (has_copy == store_->read(ids_[0], 1).ok())
+    if (has_copy == store_->read(ids_[0], 1).is_found())
       fail("a consumer has no definition, or needs its copy for nothing");
   }
 
@@ -168,7 +168,7 @@ class Flips final : public StoreListener {
     for (uint64_t seq = 1; seq <= all.size(); ++seq) {
       const Sent& sent = all[seq - 1];
       auto message = store_->read(id, seq);
-      if (!message)
+      if (!message.is_found())
         gone.push_back({seq, seq});
       else if (message.value().payload != sent.payload || message.value().subject != sent.subject)
         fail("another message is read");

@@ -282,7 +282,7 @@ class Simulation {
   void remove() {
     const uint64_t seq = 1 + below(published_);
     const auto message = life_->files->read(life_->setup->id, seq);
-    if (!message) return;
+    if (!message.is_found()) return;
     messages_[message.value().payload].deleted = true;
     if (life_->files->remove(life_->setup->id, {seq, seq}, false))
       life_->stream().consumers().messages_went();

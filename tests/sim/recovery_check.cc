@@ -144,10 +144,10 @@ void RecoveryCheck::read_messages(StreamId id, const ModelStream& known, ModelSt
   for (uint64_t seq = 0; fault_.empty(); ++seq) {
     auto next = store_.next(id, {}, seq);
     // Damage is told once; whether it may be is asked of each message afterwards.
-    while (!next && next.error().code == Errc::io && next.error().sys_errno == 0 &&
+    while (!next.is_found() && next.error().code == Errc::io && next.error().sys_errno == 0 &&
            ++damaged_ < 10'000)
       next = store_.next(id, {}, seq);
-    if (!next) {
+    if (!next.is_found()) {
       if (next.error().code != Errc::invalid_argument) fail("next: " + next.error().text);
       return;
     }

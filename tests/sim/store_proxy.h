@@ -18,6 +18,7 @@ class StoreProxy : public Store {
   // clang-format off
   // NOLINTBEGIN(bugprone-macro-parentheses)
 #define PIPIT_PASS(T, name, parameters, arguments) Result<T> name parameters override { return real_.name arguments; }
+#define PIPIT_LOOK_UP(name, parameters, arguments) Lookup<StoredMessage> name parameters override { return real_.name arguments; }
   // NOLINTEND(bugprone-macro-parentheses)
   PIPIT_PASS(Receipt, create_stream, (Text a, const StreamSettings& b, uint64_t c, Id& d), (a, b, c, d))
   PIPIT_PASS(Receipt, update_stream, (Id a, const StreamSettings& b), (a, b))
@@ -35,13 +36,13 @@ class StoreProxy : public Store {
   PIPIT_PASS(Receipt, purge, (Id a, Filter b, uint64_t c, uint64_t d), (a, b, c, d))
   PIPIT_PASS(Receipt, roll_up, (Id a, Filter b, uint64_t c), (a, b, c))
   PIPIT_PASS(std::unique_ptr<Snapshot>, snapshot, (Id a), (a))
-  PIPIT_PASS(StoredMessage, read, (Id a, uint64_t b), (a, b))
-  PIPIT_PASS(StoredMessage, next, (Id a, Filter b, uint64_t c), (a, b, c))
+  PIPIT_LOOK_UP(read, (Id a, uint64_t b), (a, b))
+  PIPIT_LOOK_UP(next, (Id a, Filter b, uint64_t c), (a, b, c))
   PIPIT_PASS(Seqs, list, (Id a, Filter b, uint64_t c, size_t d), (a, b, c, d))
-  PIPIT_PASS(StoredMessage, last, (Id a, Text b), (a, b))
-  PIPIT_PASS(StoredMessage, read_now, (Id a, uint64_t b), (a, b))
-  PIPIT_PASS(StoredMessage, last_now, (Id a, Text b), (a, b))
-  PIPIT_PASS(StoredMessage, last_match, (Id a, Filter b), (a, b))
+  PIPIT_LOOK_UP(last, (Id a, Text b), (a, b))
+  PIPIT_LOOK_UP(read_now, (Id a, uint64_t b), (a, b))
+  PIPIT_LOOK_UP(last_now, (Id a, Text b), (a, b))
+  PIPIT_LOOK_UP(last_match, (Id a, Filter b), (a, b))
   PIPIT_PASS(Counted, count, (Id a, Filter b, uint64_t c), (a, b, c))
   PIPIT_PASS(Counted, count_again, (Id a, Filter b, uint64_t c, const Counted& d, Patience e), (a, b, c, d, e))
   PIPIT_PASS(Seqs, last_each, (Id a, Filter b, uint64_t c, size_t d), (a, b, c, d))
@@ -56,6 +57,7 @@ class StoreProxy : public Store {
   PIPIT_PASS(void, subjects, (Id a, Filter b, const Visit& c), (a, b, c))
   PIPIT_PASS(Ranges, deleted, (Id a, size_t b), (a, b))
 #undef PIPIT_PASS
+#undef PIPIT_LOOK_UP
   // clang-format on
   std::vector<std::pair<Id, std::string>> streams() override { return real_.streams(); }
   bool holds_more(uint64_t bytes) override { return real_.holds_more(bytes); }

@@ -418,11 +418,12 @@ class Simulation final : public StoreListener {
       uint64_t at = 0;
       for (const auto& [seq, message] : stream.messages) {
         if (message.removed != 0) {
-          if (auto gone = store_->read(id, seq); gone) return fail("read a deleted message");
+          if (auto gone = store_->read(id, seq); gone.is_found())
+            return fail("read a deleted message");
           continue;
         }
         auto next = store_->next(id, {}, at);
-        if (!next) {
+        if (!next.is_found()) {
           if (faults_ == 0) return fail("next: " + next.error().text);
           break;
         }
@@ -437,8 +438,8 @@ class Simulation final : public StoreListener {
       const ModelMessage* const newest = stream.last_of(subject);
       auto last = store_->last(id, subject);
       // Whoever is in the middle of an index that is made again is told once.
-      if (!last && last.error().code == Errc::io) last = store_->last(id, subject);
-      if (last.ok() != (newest != nullptr)) {
+      if (!last.is_found() && last.error().code == Errc::io) last = store_->last(id, subject);
+      if (last.is_found() != (newest != nullptr)) {
         if (faults_ == 0) return fail("last of " + subject + " differs");
       } else if (newest && last.value().seq != newest->seq) {
         return fail("last of " + subject + " is another");

@@ -1,5 +1,6 @@
 #include <fcntl.h>
 #include <sys/quota.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -32,7 +33,15 @@ int sync_file_data(int file) { return ::fdatasync(file) == 0 ? 0 : errno; }
 int sync_folder_names(int folder) { return ::fsync(folder) == 0 ? 0 : errno; }
 
 int allocate_blocks(int file, uint64_t size) {
-  return ::posix_fallocate(file, 0, static_cast<off_t>(size));
+  const auto end = static_cast<off_t>(size);
+  const int fault = ::posix_fallocate(file, 0, end);
+  // XFS wants free space even for the blocks that the file has already.
+  constexpr off_t kCountedBlock = 512;
+  struct stat info;
+  if ((fault != ENOSPC && fault != EDQUOT) || ::fstat(file, &info) != 0 || info.st_size == 0 ||
+      info.st_blocks * kCountedBlock < info.st_size)
+    return fault;
+  return end <= info.st_size ? 0 : ::posix_fallocate(file, info.st_size, end - info.st_size);
 }
 
 // By syscall(), because musl has preadv2() only from 1.2.5 on. A 64-bit kernel ignores the second half of the offset.

@@ -103,7 +103,7 @@ bool has_just_left(const js::StreamSetup& copy, const OriginInfo& origin,
     return true;
   if (origin.config.max_msgs_per_subject <= 0 && !origin.config.allow_rollup) return false;
   const auto newest = copy.store->find_last(copy.id, message.subject);
-  return newest && newest.value() > origin.counts.last_seq;
+  return !newest || newest.value() > origin.counts.last_seq;
 }
 
 }  // namespace
@@ -140,11 +140,15 @@ Result<CopyState> settle_copy(js::Manager& manager, const OriginInfo& origin,
     PIPIT_TRY(manager.remove_messages(stream, {{1, origin.counts.first_seq - 1}}));
   const auto state = stream->store->state(stream->id);
   if (!state) return state.error();
+  if (state.value().messages > 0 && state.value().first_ts_ns == 0)
+    return Error{Errc::io, 0, "copy", "the disk cannot read the first message"};
   copy.stream = state.value();
   const auto count = count_through(*stream, copy.stream, origin.counts.last_seq);
   if (!count) return count.error();
   copy.messages = count.value();
-  copy.resumed = js::Resumptions(*stream).unchecked();
+  const auto resumed = js::Resumptions(*stream).unchecked();
+  if (!resumed) return resumed.error();
+  copy.resumed = resumed.value();
   if (!copy.is_complete && copy.stream.committed_seq >= complete_at) {
     if (const auto marked = configure_copy(manager, config(true)); !marked) return marked.error();
     copy.is_complete = true;
@@ -173,12 +177,14 @@ Result<PieceFindings> apply_piece(js::Manager& manager, const OriginInfo& origin
     if (message.seq > state.value().committed_seq) break;
     if (!std::ranges::binary_search(own.value(), message.seq)) {
       // The list ends early if it has a message whose removal is not committed yet.
-      if (!has_just_left(*stream, origin, message, rules) &&
-          !stream->store->read(stream->id, message.seq))
-        ++found.missing;
+      if (has_just_left(*stream, origin, message, rules)) continue;
+      const auto copied = stream->store->read(stream->id, message.seq);
+      if (copied.has_failed()) return copied.error();
+      if (copied.is_gone()) ++found.missing;
     } else if (rules.compares_times) {
       const auto copied = stream->store->read(stream->id, message.seq);
-      if (!copied) continue;
+      if (copied.has_failed()) return copied.error();
+      if (copied.is_gone()) continue;
       found.has_other_message = copied.value().ts_ns != message.ts_ns;
       if (found.has_other_message) break;
       found.first_equal = std::min(found.first_equal, message.seq);

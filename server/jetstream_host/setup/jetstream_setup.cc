@@ -178,8 +178,9 @@ void take_jetstream_options(Broker& broker, js::JetStream& jetstream) {
   change_jetstream_accounts(broker, jetstream);
 }
 
-Result<std::unique_ptr<js::JetStream>> open_jetstream(Broker& broker) {
+Result<std::unique_ptr<js::JetStream>> open_jetstream(Broker& broker, size_t descriptors) {
   js::Settings settings = jetstream_settings(broker);
+  if (settings.folder != kNoDisk) settings.descriptors = descriptors;
   const JetStreamOptions& said = broker.options.jetstream;
   const std::string place = said.store_dir.empty() ? place_of(broker.options, said.enabled)
                                                    : place_of(broker.options, said.store_dir);

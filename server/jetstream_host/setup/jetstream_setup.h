@@ -15,7 +15,7 @@ class JetStream;
 
 // Opens the store, gives each reactor a JsHost for every account that has JetStream, and recovers the
 // streams.
-Result<std::unique_ptr<js::JetStream>> open_jetstream(Broker& broker);
+Result<std::unique_ptr<js::JetStream>> open_jetstream(Broker& broker, size_t descriptors);
 // The reactors run.
 void start_jetstream(Broker& broker, js::JetStream& jetstream);
 // [any thread] What Options::account_options say has changed.

@@ -37,19 +37,25 @@ HealthReason reason_of_damage(const js::DamageLog::Entry& damage) {
     reason.text = "The start has found damage in the store";
     reason.more = "It has found " + damage.detail + ". Messages and deletions may be lost.";
   } else {
-    reason.text = "The disk cannot read a file of the store";
-    reason.more = damage.detail + ". Readers may miss messages.";
-    reason.todo = "Check the disk, then restore a backup.";
+    reason.text = damage.stream.empty() ? "The disk cannot read a file of the store"
+                                        : "The disk cannot read the consumers" + of_stream;
+    reason.more = damage.detail + ". Requests for it fail, and its readers wait.";
+    reason.todo =
+        "Check the disk. If the error stays, stop the server, and run pipit check --repair "
+        "--give-up-unreadable.";
   }
   reason.what = reason.text;
   return reason;
 }
 
-// Empty if the mirror or source works. An origin may be away for a minute, as during a restart.
+// Empty if the mirror or source works. An origin may be missing or unavailable for a minute, as during a restart.
 std::string fault_of_copy(const js::FollowReport& report, int64_t age_ns, int64_t minute_ns) {
+  constexpr int kNotFound = 404, kUnavailable = 503;
   if (!report.refusal.empty()) return report.refusal;
+  if (!report.error) return {};
+  const bool is_away = report.error->code == kNotFound || report.error->code == kUnavailable;
   const int64_t silent_ns = report.active_ns < 0 ? age_ns : report.active_ns;
-  return report.error && silent_ns >= minute_ns ? report.error->description : std::string();
+  return is_away && silent_ns < minute_ns ? std::string() : report.error->description;
 }
 
 }  // namespace
@@ -71,6 +77,11 @@ void JetStreamReports::add_fault_reasons(int64_t now_ns, std::vector<HealthReaso
   size_t left = 16;  // an outage of one hub may stop thousands
   for (const js::Manager* const manager : jetstream_.all()) {
     for (const js::SetupRef& stream : manager->catalogue().all()) {
+      if (std::string fault = stream->consumers->fault(); !fault.empty())
+        reasons.push_back(reason_of_damage({.kind = js::DamageLog::Kind::unreadable,
+                                            .account = manager->settings().account,
+                                            .stream = stream->name(),
+                                            .detail = std::move(fault)}));
       const int64_t age_ns =
           now_ns - std::max(broker_.wall_ns(broker_.started), stream->created_ns);
       for (const js::Followers::Report& report : manager->followers().reports(*stream)) {

@@ -232,8 +232,8 @@ int64_t StreamWatch::oldest_of(const Candidate& candidate, Note& note) const {
   const auto first = candidate.stream->store->next(candidate.stream->id,
                                                    candidate.stats.filter->for_store(), from);
   note.next_seq = from;
-  note.oldest_ns = first ? first.value().ts_ns : 0;
-  return first ? note.oldest_ns : candidate.figures.oldest_ns;
+  note.oldest_ns = first.is_found() ? first.value().ts_ns : 0;
+  return first.is_found() ? note.oldest_ns : candidate.figures.oldest_ns;
 }
 
 // A stream that keeps its messages for less than a minute leaves no time for a forecast, so this finds the loss

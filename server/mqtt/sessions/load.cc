@@ -251,12 +251,14 @@ class Loader : public std::enable_shared_from_this<Loader> {
   // The server may have ended between the copies of a message and its deletion. The queues still have such copies
   // (handovers.h), but its publisher may come back long after they have forgotten them. So its record has to name them.
   void find_copies() {
+    if (const std::string fault = fault_of_queues(broker_, api_.account()); !fault.empty())
+      return fail(fault);
     if (unreleased_.empty()) return mend();
     const auto self = shared_from_this();
     look_at_queued_ids(
         broker_, api_.account(), [self](const HasQueuedId& has_id) { self->note_copies(has_id); },
-        [self, api = api_.origin()] {
-          if (self->reactor_.find(api) != nullptr) self->mend();
+        [self, api = api_.origin()](const std::string& fault) {
+          if (self->reactor_.find(api) != nullptr) fault.empty() ? self->mend() : self->fail(fault);
         });
   }
 

@@ -32,7 +32,7 @@ uint64_t bytes_in(const js::StreamSetup& queues, const js::ConsumerState& queue)
   uint64_t sampled = 0;
   for (size_t sample = 0; sample < kSamples; ++sample) {
     const size_t at = (sequences.size() - 1) * sample / (kSamples - 1);
-    if (const auto message = queues.store->read(queues.id, sequences[at]))
+    if (const auto message = queues.store->read(queues.id, sequences[at]); message.is_found())
       sampled += js::counted_size(queues, message.value().subject, message.value().headers,
                                   message.value().payload);
   }

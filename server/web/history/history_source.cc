@@ -269,9 +269,9 @@ void HistorySource::on_read(const Read& read, Result<js::HistoryBatch>& batch) {
     if (reader == nullptr) continue;
     if (!batch) {
       // The readers of a deleted stream stay until on_changed().
-      if (batch.error().code != Errc::invalid_argument)
-        reader->client->served().end(reader->ref,
-                                     "the stream cannot be read: " + batch.error().text);
+      if (batch.error().code == Errc::invalid_argument) continue;
+      reader->step = Step::paced;
+      reactor_.timers().arm(*reader, reactor_.after(kNsPerSecond));
       continue;
     }
     if (messages.empty())

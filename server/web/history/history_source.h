@@ -32,7 +32,7 @@ using WaitingReaders =
 
 // One subscription. Owned by a shared_ptr; the owner calls HistorySource::remove() before it lets go.
 struct HistoryReader : std::enable_shared_from_this<HistoryReader>, net::Timer {
-  // blocked: its client has no room. paced: its timer waits for the client's HistoryAllowance.
+  // blocked: its client has no room. paced: its timer waits for the client's HistoryAllowance, or for a disk that has failed.
   enum class Step : uint8_t { detached, waiting, reading, blocked, paced, live };
 
   ~HistoryReader() override;

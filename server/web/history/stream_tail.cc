@@ -95,7 +95,7 @@ void StreamTail::read_new() {
   for (size_t left = kReadAtOnce; left > 0 && position_ < committed && bytes < 4 * batch_bytes();
        --left) {
     const auto found = stream_->store->read_now(stream_->id, position_ + 1);
-    if (!found) return read_from_disk(committed);
+    if (!found.is_found()) return read_from_disk(committed);
     bytes += found.value().headers.size() + found.value().payload.size();
     take(found.value());
   }

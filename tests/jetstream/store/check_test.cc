@@ -51,8 +51,8 @@ struct Fixture {
     uint64_t count = 0;
     for (uint64_t seq = 1; seq <= 20; ++seq) {
       auto message = store->read(1, seq);
-      if (message) CHECK(message.value().payload == "payload " + std::to_string(seq));
-      count += message.ok();
+      if (message.is_found()) CHECK(message.value().payload == "payload " + std::to_string(seq));
+      count += message.is_found();
     }
     return count;
   }

@@ -43,7 +43,7 @@ struct Reference : StoreFixture {
     uint64_t gone = 0;
     for (const auto& [seq, payload] : payloads) {
       auto message = store->read(id, seq);
-      if (message)
+      if (message.is_found())
         CHECK(message.value().payload == payload);
       else
         ++gone;
@@ -216,7 +216,7 @@ TEST_CASE("what a kill cuts is not lost, and the next sequence is the next") {
         CHECK(state.last_seq >= whole);
         CHECK(state.last_seq < cut.last_seq);
         whole = state.last_seq;
-        for (uint64_t seq = 1; seq <= whole; ++seq) CHECK(cut.store->read(cut.id, seq).ok());
+        for (uint64_t seq = 1; seq <= whole; ++seq) CHECK(cut.store->read(cut.id, seq).is_found());
         CHECK(cut.append("s").value().seq == whole + 1);
         cut.settle();
         // It stays so: nobody finds the rest of it later.
@@ -381,7 +381,7 @@ TEST_CASE_FIXTURE(StoreFixture,
   CHECK(messages() == 4);
   CHECK(listener.lost_.empty());
   CHECK(store->lost(id).value().empty());
-  CHECK(store->read(id, 8).ok());
+  CHECK(store->read(id, 8).is_found());
 }
 
 TEST_CASE("a power cut at any call of an erasure leaves no damage, and the start completes it") {

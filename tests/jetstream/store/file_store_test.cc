@@ -25,7 +25,7 @@ TEST_CASE_FIXTURE(StoreFixture, "nothing is seen by readers, or durable, before 
   make({});
   const Ticket ticket = append("a").value().ticket;
   CHECK(listener.durable_ == 0);
-  CHECK_FALSE(store->read(id, 1).ok());
+  CHECK_FALSE(store->read(id, 1).is_found());
   CHECK(store->find_last(id, "a").value() == 1);
   settle();
   CHECK(listener.durable_ == ticket);
@@ -53,7 +53,7 @@ TEST_CASE_FIXTURE(StoreFixture,
   reads(1, "old");
   settle();
   reads(3, "new");
-  CHECK_FALSE(store->read(id, 1).ok());
+  CHECK_FALSE(store->read(id, 1).is_found());
 
   SUBCASE("a purge of all") {
     REQUIRE(store->purge(id, {}, 0, 0).ok());
@@ -63,13 +63,13 @@ TEST_CASE_FIXTURE(StoreFixture,
     CHECK(store->last(id, "l").value().seq == 2);
     settle();
     reads(4, "newer");
-    CHECK_FALSE(store->last(id, "l").ok());
+    CHECK_FALSE(store->last(id, "l").is_found());
   }
   SUBCASE("removed twice in a row, and committed in between") {
     REQUIRE(store->remove(id, {3, 3}, false).ok());
     reads(3, "new");
     settle();
-    CHECK_FALSE(store->last(id, "k").ok());
+    CHECK_FALSE(store->last(id, "k").is_found());
     CHECK(store->last(id, "l").value().seq == 2);
   }
   SUBCASE("a removal that fails") {
@@ -91,7 +91,7 @@ TEST_CASE_FIXTURE(StoreFixture,
   const SubjectFilter even{{}, [](std::string_view s) { return (s.back() - '0') % 2 == 0; }};
   CHECK(store->next(id, even, 8).value().seq == 9);
   CHECK(store->next(id, {"s.6", {}}, 8).value().seq == 13);
-  CHECK_FALSE(store->next(id, {"s.9", {}}, 0).ok());
+  CHECK_FALSE(store->next(id, {"s.9", {}}, 0).is_found());
   CHECK(store->last(id, "s.3").value().seq == 2999 - (2999 - 3) % 7);
   std::set<std::string> seen;
   uint64_t count = 0;
@@ -168,7 +168,7 @@ TEST_CASE_FIXTURE(StoreFixture,
   for (const std::string& name : vfs.names())
     CHECK_MESSAGE(vfs.bytes(name).find("secret") == std::string::npos, name);
   open();
-  CHECK_FALSE(store->read(id, 1).ok());
+  CHECK_FALSE(store->read(id, 1).is_found());
   CHECK(store->read(id, 2).value().payload == "something else");
   CHECK(listener.lost_.empty());
 }
@@ -186,11 +186,11 @@ TEST_CASE_FIXTURE(StoreFixture, "who must not wait is told so, and nothing is ta
   vfs.cold = true;
   for (const uint64_t seq : {1, 20, 21}) {
     const auto cold = store->read_now(id, seq);
-    REQUIRE_FALSE(cold.ok());
+    REQUIRE_FALSE(cold.is_found());
     CHECK(cold.error().code == Errc::timeout);
   }
   CHECK(store->last_now(id, "b").error().code == Errc::timeout);
-  CHECK(store->read(id, 1).ok());
+  CHECK(store->read(id, 1).is_found());
   vfs.cold = false;
   CHECK(store->read_now(id, 1).value().payload.size() == 9000);
   CHECK(store->last_now(id, "b").value().seq == 20);
@@ -207,15 +207,15 @@ TEST_CASE_FIXTURE(StoreFixture,
   REQUIRE(append("a", "one").ok());
   REQUIRE(append("b", "two").ok());
   settle();
-  REQUIRE(store->read_now(id, 1).ok());
-  REQUIRE(store->last_now(id, "b").ok());
+  REQUIRE(store->read_now(id, 1).is_found());
+  REQUIRE(store->last_now(id, "b").is_found());
   vfs.cold = true;
   CHECK(store->read_now(id, 1).value().payload == "one");
   CHECK(store->last_now(id, "b").value().payload == "two");
   REQUIRE(store->remove(id, {1, 1}, false).ok());
   settle();
   CHECK(store->read_now(id, 1).error().code == Errc::invalid_argument);
-  CHECK(store->read_now(id, 2).ok());
+  CHECK(store->read_now(id, 2).is_found());
   REQUIRE(append("a", "three").ok());
   settle();
   REQUIRE(store->remove(id, {3, 3}, true).ok());
@@ -294,7 +294,7 @@ TEST_CASE_FIXTURE(StoreFixture,
   }
   CHECK(segments > 8);
   CHECK(indexes + 4 > segments);
-  for (uint64_t seq = 1; seq <= 6000; seq += 7) REQUIRE(store->read(id, seq).ok());
+  for (uint64_t seq = 1; seq <= 6000; seq += 7) REQUIRE(store->read(id, seq).is_found());
 }
 
 TEST_CASE_FIXTURE(StoreFixture, "100 streams written at once need no more syncs than one") {
@@ -323,8 +323,8 @@ TEST_CASE_FIXTURE(StoreFixture,
   while (store->tidy()) settle();
   for (uint64_t seq = 1; seq <= 1500; ++seq) {
     auto message = store->read(id, seq);
-    CHECK(message.ok() == (seq < 10 || seq > 20));
-    if (message) CHECK(message.value().payload == std::to_string(seq - 1));
+    CHECK(message.is_found() == (seq < 10 || seq > 20));
+    if (message.is_found()) CHECK(message.value().payload == std::to_string(seq - 1));
     CHECK(store->read(second, seq).value().payload ==
           std::to_string(-static_cast<int64_t>(seq - 1)));
   }
@@ -385,7 +385,7 @@ TEST_CASE_FIXTURE(StoreFixture,
   settle();
   REQUIRE(listener.errors.size() == 1);
   CHECK(messages() == 0);
-  CHECK(!store->read(id, 2));
+  CHECK(!store->read(id, 2).is_found());
 }
 
 TEST_CASE_FIXTURE(StoreFixture, "names are as before when what was done with them fails") {
@@ -420,7 +420,7 @@ TEST_CASE_FIXTURE(StoreFixture,
   for (uint64_t seq = 2; seq <= 4; ++seq) CHECK(append("a").value().seq == seq);
   settle();
   CHECK(messages() == 4);
-  for (uint64_t seq = 1; seq <= 4; ++seq) CHECK(store->read(id, seq).ok());
+  for (uint64_t seq = 1; seq <= 4; ++seq) CHECK(store->read(id, seq).is_found());
 }
 
 TEST_CASE_FIXTURE(StoreFixture,
@@ -496,7 +496,7 @@ TEST_CASE_FIXTURE(StoreFixture,
   const uint64_t stored = messages();
   CHECK(stored > 500);
   CHECK(append("a").error().sys_errno == ENOSPC);  // at once, not after a while
-  CHECK(store->read(id, 1).ok());
+  CHECK(store->read(id, 1).is_found());
   listener.errors.clear();
   REQUIRE(store->purge(id, {}, stored, 0).ok());
   settle();
@@ -532,7 +532,7 @@ TEST_CASE("a store begins, goes on and starts again with less than a segment of 
     f.store.reset();
     f.open();
     CHECK(appends());
-    REQUIRE(f.store->read(f.id, 1).ok());
+    REQUIRE(f.store->read(f.id, 1).is_found());
   }
   int failures = 0;
   for (int i = 0; i < 1500; ++i) {
@@ -544,7 +544,7 @@ TEST_CASE("a store begins, goes on and starts again with less than a segment of 
   f.vfs.quota = 1u << 20;
   f.store.reset();
   f.open();
-  CHECK(f.store->read(f.id, 1000).ok());
+  CHECK(f.store->read(f.id, 1000).is_found());
 
   SimVfs fresh{3};
   fresh.capacity = uint64_t{1} << 40;
@@ -653,7 +653,7 @@ TEST_CASE("what one of several streams held can be used again on a full disk") {
     f.settle();
     CHECK(fill({streams[0]}) >= held * 98 / 100);
   }
-  CHECK(f.store->read(streams[1], 1).ok());
+  CHECK(f.store->read(streams[1], 1).is_found());
 }
 
 TEST_CASE("many threads append to a real directory, and all of it is there after a kill") {

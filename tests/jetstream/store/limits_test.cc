@@ -212,7 +212,7 @@ TEST_CASE_FIXTURE(
   settle();
   tidy();
   for (uint64_t i = 0; i < 20'000; i += 20) {
-    REQUIRE(store->read_now(id, i + 1).ok());
+    REQUIRE(store->read_now(id, i + 1).is_found());
     REQUIRE(store->find_last(id, key(i) + padding).value() == i + 1);
   }
   store->watch_memory();
@@ -227,7 +227,7 @@ TEST_CASE_FIXTURE(
   store->watch_memory();
   CHECK(cached < caches * 2 / 3);
   CHECK(writes == 0);
-  CHECK(store->read_now(id, 1).ok());
+  CHECK(store->read_now(id, 1).is_found());
   store.reset();
   CHECK(cached + indexes + writes == 0);
 }

@@ -49,7 +49,7 @@ struct Questions {
     });
     ask("last_match", [&] { CHECK(store.last_match(id, fresh).value().seq == 8); });
     ask("find_last_match", [&] { CHECK(store.find_last_match(id, fresh).value() == 8); });
-    ask("next", [&] { CHECK_FALSE(store.next(id, none, 1).ok()); });
+    ask("next", [&] { CHECK_FALSE(store.next(id, none, 1).is_found()); });
     ask("list", [&] { CHECK(store.list(id, fresh, 1, 9).value() == std::vector<uint64_t>{8}); });
     // The filter is asked without the lock, or in pieces.
     const uint64_t before = given_way();

@@ -11,8 +11,8 @@ namespace {
 std::string answers(Store& store, StreamId id, int64_t now, const std::string& message_id) {
   std::string text;
   const auto tell = [&text](auto value) { text += std::to_string(value) + ' '; };
-  const auto tell_message = [&](const Result<StoredMessage>& message) {
-    if (!message) return void(text += message.error().text);
+  const auto tell_message = [&](const Lookup<StoredMessage>& message) {
+    if (!message.is_found()) return void(text += message.error().text);
     tell(message.value().seq), tell(message.value().ts_ns);
     text += message.value().subject + ' ' + message.value().headers + message.value().payload;
   };

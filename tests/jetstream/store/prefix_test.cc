@@ -46,8 +46,8 @@ Counts subjects(Store& store, StreamId id, const SubjectFilter& filter) {
 
 void same(Store& store, StreamId id, std::mt19937_64& random,
           Filters (*filters)(std::string_view prefix)) {
-  const auto seq_of = [](const Result<StoredMessage>& found) {
-    return found ? found.value().seq : 0;
+  const auto seq_of = [](const Lookup<StoredMessage>& found) {
+    return found.is_found() ? found.value().seq : 0;
   };
   const uint64_t last = store.state(id).value().last_seq;
   for (const char* prefix : {"o.", "o.1", "o.12.", "o.399.", "o.400.", "to.7.", "rare.", "z"}) {
@@ -161,7 +161,7 @@ TEST_CASE_FIXTURE(StoreFixture,
     };
     filter.prefix = prefix;
     CHECK((store->find_last_match(id, filter).value() == 0) == (prefix[6] == 'x'));
-    CHECK((store->next(id, filter, 1).ok()) == (prefix[6] != 'x'));
+    CHECK((store->next(id, filter, 1).is_found()) == (prefix[6] != 'x'));
     CHECK(looked < 20'000);
   }
 }

@@ -63,8 +63,8 @@ TEST_CASE_TEMPLATE("a snapshot has what is replaced or deleted later, and nothin
   }
   CHECK(snapshot.last_each({"kv.7", {}}, ~uint64_t{0}, 1).value() == Sequences{8});
   for (uint64_t seq = 1; seq <= 100; ++seq) CHECK(snapshot.read(seq).value().payload == "old");
-  CHECK_FALSE(snapshot.read(101).ok());
-  CHECK_FALSE(snapshot.read(201).ok());
+  CHECK_FALSE(snapshot.read(101).is_found());
+  CHECK_FALSE(snapshot.read(201).is_found());
   CHECK(f.state().messages == 100);
   CHECK(f.store->count(f.id, keys, 0).value().messages == 99);
 }
@@ -78,9 +78,9 @@ TEST_CASE_TEMPLATE("what is erased is gone from a snapshot, too", Kind, KINDS) {
   REQUIRE(snapshot.ok());
   REQUIRE(f.store->remove(f.id, {2, 2}, true).ok());
   f.settle();
-  CHECK(snapshot.value()->read(1).ok());
+  CHECK(snapshot.value()->read(1).is_found());
   CHECK(snapshot.value()->read(2).error().code == Errc::invalid_argument);
-  CHECK(snapshot.value()->read(3).ok());
+  CHECK(snapshot.value()->read(3).is_found());
 }
 
 TEST_CASE_TEMPLATE("a snapshot outlives its stream", Kind, KINDS) {
@@ -142,8 +142,8 @@ struct Overwritten : StoreFixture {
 TEST_CASE("a key that is overwritten while it is looked for is found") {
   using Question = std::function<void(Overwritten&)>;
   const std::vector<Question> questions{
-      [](Overwritten& f) { CHECK(f.store->next(f.id, f.filter, 0).ok()); },
-      [](Overwritten& f) { CHECK(f.store->last_match(f.id, f.filter).ok()); },
+      [](Overwritten& f) { CHECK(f.store->next(f.id, f.filter, 0).is_found()); },
+      [](Overwritten& f) { CHECK(f.store->last_match(f.id, f.filter).is_found()); },
       [](Overwritten& f) {
         CHECK(f.store->last_each(f.id, f.filter, ~uint64_t{0}, 9).value().size() == 1);
       },

@@ -169,7 +169,7 @@ TEST_CASE_TEMPLATE("readers find the next of a filter, the last of a subject, ev
   const SubjectFilter even{{}, [](std::string_view s) { return (s.back() - '0') % 2 == 0; }};
   CHECK(f.store->next(f.id, even, 8).value().seq == 9);
   CHECK(f.store->next(f.id, {"s.6", {}}, 8).value().seq == 13);
-  CHECK_FALSE(f.store->next(f.id, {"s.9", {}}, 0).ok());
+  CHECK_FALSE(f.store->next(f.id, {"s.9", {}}, 0).is_found());
   CHECK(f.store->list(f.id, even, 8, 4).value() == Sequences{9, 11, 13, 14});
   CHECK(f.store->list(f.id, even, 299, 4).value() == Sequences{300});
   CHECK(f.store->list(f.id, {"s.6", {}}, 290, 4).value() == Sequences{293, 300});
@@ -206,8 +206,8 @@ TEST_CASE_TEMPLATE("a filter's newest, how many it takes, the newest of each sub
   const SubjectFilter none{{}, [](std::string_view) { return false; }};
   CHECK(f.store->last_match(f.id, a).value().seq == 4);
   CHECK(f.store->last_match(f.id, {}).value().seq == 5);
-  CHECK_FALSE(f.store->last_match(f.id, none).ok());
-  CHECK_FALSE(f.store->last_match(f.id, {"c", {}}).ok());
+  CHECK_FALSE(f.store->last_match(f.id, none).is_found());
+  CHECK_FALSE(f.store->last_match(f.id, {"c", {}}).is_found());
   CHECK(f.store->find_last_match(f.id, a).value() == 4);
   CHECK(f.store->find_last_match(f.id, {}).value() == 5);
   CHECK(f.store->find_last_match(f.id, none).value() == 0);
@@ -243,7 +243,7 @@ TEST_CASE_TEMPLATE("what is removed is gone, and deleted() tells the gaps", Kind
   CHECK(f.store->remove(f.id, {10, 10}, false).value().seq == 1);
   f.settle();
   CHECK(f.there() == Sequences{1, 2, 7, 8, 9});
-  CHECK_FALSE(f.store->read(f.id, 4).ok());
+  CHECK_FALSE(f.store->read(f.id, 4).is_found());
   CHECK(f.store->deleted(f.id, 10).value() == std::vector<SequenceRange>{{3, 6}, {10, 10}});
   CHECK(f.store->deleted(f.id, 1).value() == std::vector<SequenceRange>{{3, 6}});
   CHECK(f.state().last_seq == 10);

@@ -113,7 +113,7 @@ TEST_CASE_FIXTURE(Fixture, "however fast segments are sealed, the indexes of few
   }
   CHECK(segments > 8);
   CHECK(indexes + 4 > segments);
-  for (uint64_t seq = 1; seq <= 6000; seq += 7) REQUIRE(store->read(ids[0], seq).ok());
+  for (uint64_t seq = 1; seq <= 6000; seq += 7) REQUIRE(store->read(ids[0], seq).is_found());
 }
 
 // What they hold is in memory while they are written once more.
@@ -143,7 +143,7 @@ TEST_CASE_FIXTURE(Fixture, "a reader of one of 100 streams reads at most twice w
   uint64_t delivered = 0, messages = 0;
   for (uint64_t seq = 1;; ++messages) {
     const auto message = store->next(ids[42], {}, seq);
-    if (!message) break;
+    if (!message.is_found()) break;
     seq = message.value().seq + 1;
     delivered += message.value().subject.size() + message.value().payload.size();
   }
@@ -225,16 +225,16 @@ TEST_CASE_FIXTURE(Fixture, "questions to sealed segments are answered without th
   settle();
   const StreamId id = ids[0];
   const SubjectFilter some{{}, [](std::string_view subject) { return subject == "other"; }};
-  ask("last", [&] { CHECK_FALSE(store->last(id, "none").ok()); });
-  ask("last_match", [&] { CHECK_FALSE(store->last_match(id, some).ok()); });
+  ask("last", [&] { CHECK_FALSE(store->last(id, "none").is_found()); });
+  ask("last_match", [&] { CHECK_FALSE(store->last_match(id, some).is_found()); });
   ask("last_each", [&] { CHECK(store->last_each(id, {}, 9000, 9).value().size() == 1); });
   ask("find_last", [&] { CHECK(store->find_last(id, "none").value() == 0); });
   ask("find_first", [&] { CHECK(store->find_first(id, "none").value() == 0); });
-  ask("next", [&] { CHECK_FALSE(store->next(id, some, 1).ok()); });
+  ask("next", [&] { CHECK_FALSE(store->next(id, some, 1).is_found()); });
   ask("count", [&] { CHECK(store->count(id, {"orders.new", {}}, 2).value().messages == 9998); });
   ask("deleted", [&] { CHECK(store->deleted(id, 9).value().size() == 1); });
   ask("subject_count", [&] { CHECK(store->subject_count(id).value() == 1); });
-  ask("read", [&] { CHECK(store->read(id, 6000).ok()); });
+  ask("read", [&] { CHECK(store->read(id, 6000).is_found()); });
   ask("update_stream", [&] {
     StreamSettings lower;
     lower.max_msgs_per_subject = 5;
@@ -261,7 +261,7 @@ TEST_CASE_FIXTURE(Fixture,
   ask("append", [&] { CHECK(store->append(id, {"s.7", {}, "x"}).ok()); });
   CHECK(store->state(id).value().messages == 6000);
   settle();
-  CHECK_FALSE(store->read(id, 8).ok());
+  CHECK_FALSE(store->read(id, 8).is_found());
   clock.wall += 2'000'000'000;
   REQUIRE(store->close().ok());  // or the start would read the same blocks
   ask("due", [&] { CHECK(store->due(id, clock.wall, 100).value().size() == 100); });

@@ -83,7 +83,8 @@ struct Fixture : Kind {
   StreamState state() { return store->state(id).value(); }
   std::vector<uint64_t> there() {
     std::vector<uint64_t> all;
-    for (auto next = store->next(id, {}, 0); next; next = store->next(id, {}, all.back() + 1))
+    for (auto next = store->next(id, {}, 0); next.is_found();
+         next = store->next(id, {}, all.back() + 1))
       all.push_back(next.value().seq);
     return all;
   }

@@ -55,8 +55,8 @@ TEST_CASE_FIXTURE(Defined, "no damaged block takes a definition, or brings back 
       REQUIRE(store->streams().size() == 1);
       CHECK(store->streams().front().second == "S");
       CHECK(store->settings(id).value().config == config);
-      if (store->read(id, 9).ok()) continue;
-      const std::vector<MessageCopy> copies = store->copies(id);
+      if (store->read(id, 9).is_found()) continue;
+      const std::vector<MessageCopy> copies = store->copies(id).value();
       REQUIRE(copies.size() == 1);
       CHECK(copies.front().is_needed);
       CHECK(copies.front().message.payload == "its definition");
@@ -112,7 +112,7 @@ TEST_CASE_FIXTURE(Defined, "copies do not pile up, and that of a deleted message
   settle();
   kill();
   open();
-  const std::vector<MessageCopy> copies = store->copies(id);
+  const std::vector<MessageCopy> copies = store->copies(id).value();
   REQUIRE(copies.size() == 1);
   CHECK(copies.front().message.payload == "second");
   CHECK_FALSE(copies.front().is_needed);
@@ -159,7 +159,7 @@ struct Interleaved : StoreFixture {
       CHECK(holders() == 0);
       CHECK(listener.lost_.empty());
       for (uint64_t seq = 1; seq <= 100; ++seq)
-        CHECK(store->read(id, seq).ok() == (seq != kSecretSeq));
+        CHECK(store->read(id, seq).is_found() == (seq != kSecretSeq));
       store.reset();
       vfs.power_cut();
       open();

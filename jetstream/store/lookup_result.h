@@ -1,0 +1,49 @@
+// Lookup: the answer to a question for one message. It has no conversion to bool and no ok(), because "not found" is three
+// different things, and a caller has to say which one it means:
+//
+//   absent    The stream has no such message. The caller may act on that.
+//   damaged   The message was there, and its bytes are wrong. The store has now counted it as lost, so the same question gets
+//             another answer next time.
+//   failed    Nothing is known: the disk has answered with an error, or the call was not allowed to wait (Errc::timeout). The
+//             caller passes the error on, or asks again later. It must not skip, remove or confirm anything because of it.
+#pragma once
+#include <pipit/result.h>
+
+#include <utility>
+
+namespace pipit::js::store {
+
+template <class T>
+class [[nodiscard]] Lookup {
+ public:
+  Lookup(T value) : result_(std::move(value)) {}  // NOLINT: implicit
+  // Errc::invalid_argument means absent, and any other error failed.
+  Lookup(Error error) : result_(std::move(error)) {}  // NOLINT: implicit
+  static Lookup damaged(Error error) {
+    Lookup lookup(std::move(error));
+    lookup.is_damaged_ = true;
+    return lookup;
+  }
+
+  bool is_found() const { return result_.ok(); }
+  bool is_absent() const { return !is_found() && error().code == Errc::invalid_argument; }
+  bool is_damaged() const { return is_damaged_; }
+  bool has_failed() const { return !is_found() && !is_gone(); }
+  // For a question by sequence: the message will never be read.
+  bool is_gone() const { return is_absent() || is_damaged(); }
+  // For a question for the next or the last message: the store has to be asked again.
+  bool is_undecided() const { return !is_found() && !is_absent(); }
+
+  // Only if it is found.
+  T& value() & { return result_.value(); }
+  const T& value() const& { return result_.value(); }
+  T value() && { return std::move(result_).value(); }
+  // Only if it is not found.
+  const Error& error() const { return result_.error(); }
+
+ private:
+  Result<T> result_;
+  bool is_damaged_ = false;
+};
+
+}  // namespace pipit::js::store

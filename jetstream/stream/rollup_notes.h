@@ -1,0 +1,65 @@
+// RollupNotes: makes each rollup whole or absent. The store takes a rollup's message and its deletions in separate steps, and a
+// crash or a failing disk may come between them. So a note in an internal stream precedes the message in the log, and names its
+// sequence. As long as the note exists, a start and each failure repeat the deletions that the message at this sequence asks
+// for. The same holds for the message that ends a schedule, and deletes it.
+//
+// Owned by the Stream, on its reactor.
+#pragma once
+#include <cstdint>
+#include <memory>
+
+#include "jetstream/setup/stream_setup.h"
+#include "jetstream/stream/ingest.h"
+#include "protocol/instant.h"
+
+namespace pipit::js {
+
+class Shard;
+
+class RollupNotes {
+ public:
+  explicit RollupNotes(Shard& shard) : shard_(shard) {}
+
+  // True if the stream has a note, so that a rollup may be unfinished.
+  static bool exist(const StreamSetup& setup) { return latest(setup) != 0; }
+  // True if the store has to delete messages for `publish` after it is appended. `is_alone`: no others are appended with it.
+  static bool is_needed(const StreamSetup& setup, const Publish& publish, bool is_alone) {
+    return (publish.rollup != Publish::Rollup::none || !publish.schedule.purges.empty()) &&
+           has_work(setup, publish, is_alone);
+  }
+
+  // Call it right before messages that need a note are appended with these sequences. After an error they must not be.
+  Result<void> write(const StreamSetup& setup, store::SequenceRange seqs);
+  // Call it with the result of each step that deletes for such a message. True: it has worked.
+  bool count(const Result<store::Receipt>& deleted);
+
+  // [start] Finishes what a crash has left, and waits for the disk to do so.
+  void open(const StreamSetup& setup);
+  // After a failure of the store, which may have taken deletions back.
+  void look_again(const StreamSetup& setup);
+  // While this is true, no message may expire and no schedule may run: a value that was replaced would count again.
+  bool has_unfinished() const { return unfinished_ != nullptr; }
+  // Removes the notes of finished rollups, and has a worker continue unfinished ones. Not during a long rollup.
+  void tend(const SetupRef& setup, Instant now);
+  // When tend() is wanted; none: not before something happens.
+  Instant next_at() const { return next_at_; }
+
+ private:
+  // One attempt to finish the rollups of all notes. A later failure replaces it.
+  struct Attempt {
+    bool is_running = false;
+  };
+
+  static bool has_work(const StreamSetup& setup, const Publish& publish, bool is_alone);
+  // The sequence of the stream's latest note; 0: there is none.
+  static uint64_t latest(const StreamSetup& setup);
+  void plan(int64_t after_ns);
+  void finished(const Result<store::Receipt>& deleted);
+
+  Shard& shard_;
+  store::Ticket ticket_ = 0;  // of the latest deletion
+  std::shared_ptr<Attempt> unfinished_;
+  Instant next_at_;
+};
+
+}  // namespace pipit::js
