@@ -15,6 +15,9 @@ test('torture, a full disk', python, args: [files('full_disk_test.py'), pipit],
 test('torture, a full disk that is purged', python, args: [files('freed_disk_test.py'), pipit],
   env: torture_env, suite: 'torture', protocol: 'tap', timeout: 180)
 
+test('torture, a disk that another program fills', python, args: [files('filled_disk_test.py'), pipit],
+  env: torture_env, suite: 'torture', protocol: 'tap', timeout: 300)
+
 test('torture, fast batches over a kill', python,
   args: [files('fast_batch_kill_test.py'), pipit], env: torture_env, suite: 'torture', protocol: 'tap',
   timeout: 120)
@@ -46,6 +49,11 @@ if not sanitized
     dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
   test('torture, reactors beside a cold disk', python, args: [files('cold_disk_test.py'), pipit, cold_disk],
     env: torture_env, suite: 'torture', protocol: 'tap', timeout: 180)
+  failing_reads = shared_module('failing_reads', 'failing_reads.c', name_prefix: '',
+    dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
+  test('torture, a disk that fails reads', python, args: [files('failing_reads_test.py'), pipit],
+    depends: failing_reads, env: torture_env + {'FAILING_READS_SO': failing_reads.full_path()},
+    suite: ['torture', 'genuine'], protocol: 'tap', timeout: 300)
   shared_module('late_threads', 'late_threads.c', name_prefix: '',
     dependencies: [dependency('dl'), threads], override_options: ['c_std=gnu11'])
 endif

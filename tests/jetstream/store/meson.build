@@ -7,7 +7,7 @@ if not only_threads
     'limits_test.cc', 'memory_store_test.cc', 'message_cache_test.cc', 'part_memory_test.cc', 'prefix_test.cc',
     windows ? 'windows_vfs_test.cc' : 'posix_vfs_test.cc',
     'record_test.cc', 'recovery_test.cc', 'scrub_test.cc', 'sequence_set_test.cc', 'snapshot_test.cc',
-    'store_contract_test.cc', 'wear_test.cc')
+    'store_contract_test.cc', 'wear_test.cc', 'failures_test.cc')
 endif
 store_test = executable('store_test', store_test_files,
   include_directories: build_root, dependencies: [store, sim_disk, test_support, test_main],

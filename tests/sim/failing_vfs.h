@@ -1,0 +1,134 @@
+// FailingVfs: another Vfs with a cold cache, which counts every call, and fails a chosen one. One thread.
+#pragma once
+#include <cerrno>
+#include <cstdint>
+#include <cstring>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "jetstream/store/vfs.h"
+
+namespace pipit::sim {
+
+class FailingVfs final : public js::store::Vfs {
+ public:
+  using File = js::store::File;
+  enum class Outage : uint8_t {
+    none,
+    once,   // only that call fails
+    reads,  // from that call on, all that read or open fail
+    all,    // from that call on, all fail
+    full,   // from that call on, all that need space fail with ENOSPC
+  };
+
+  explicit FailingVfs(Vfs& vfs) : vfs_(vfs) {}
+
+  // Counts from 0 again.
+  void plan(Outage outage, uint64_t call = 0) {
+    outage_ = outage;
+    first_ = call;
+    calls_ = 0;
+  }
+  uint64_t calls() const { return calls_; }
+  const std::string& struck() const { return struck_; }  // the first call that has failed
+  // True if a read of these bytes fails, whatever the plan is.
+  std::function<bool(const std::string& file, uint64_t begin, uint64_t end)> is_bad;
+
+  Result<std::shared_ptr<File>> open(std::string_view name, Mode mode) override {
+    PIPIT_TRY(meet(mode == Mode::existing ? Kind::read : Kind::grow, "open", name));
+    auto file = vfs_.open(name, mode);
+    if (!file) return file;
+    return std::shared_ptr<File>(std::make_shared<Failing>(*this, std::string(name), file.value()));
+  }
+  Result<void> rename(std::string_view from, std::string_view to) override {
+    PIPIT_TRY(meet(Kind::other, "rename", from));
+    return vfs_.rename(from, to);
+  }
+  Result<void> remove(std::string_view name) override {
+    PIPIT_TRY(meet(Kind::other, "remove", name));
+    return vfs_.remove(name);
+  }
+  Result<std::vector<std::string>> list() override {
+    PIPIT_TRY(meet(Kind::read, "list", ""));
+    return vfs_.list();
+  }
+  Result<void> sync_names() override {
+    PIPIT_TRY(meet(Kind::other, "sync_names", ""));
+    return vfs_.sync_names();
+  }
+  Result<uint64_t> free_bytes() override {
+    PIPIT_TRY(meet(Kind::other, "free_bytes", ""));
+    return vfs_.free_bytes();
+  }
+  uint64_t random() override { return vfs_.random(); }
+  uint64_t boot() override { return vfs_.boot(); }
+
+ private:
+  enum class Kind : uint8_t { read, grow, other };
+
+  class Failing final : public File {
+   public:
+    Failing(FailingVfs& vfs, std::string name, std::shared_ptr<File> file)
+        : vfs_(vfs), name_(std::move(name)), file_(std::move(file)) {}
+    Result<size_t> read(std::span<std::byte> into, uint64_t offset) override {
+      PIPIT_TRY(vfs_.meet(Kind::read, "read", name_));
+      if (vfs_.is_bad && vfs_.is_bad(name_, offset, offset + into.size()))
+        return error(EIO, "read", name_);
+      return file_->read(into, offset);
+    }
+    Result<size_t> read_now(std::span<std::byte> /*into*/, uint64_t /*offset*/) override {
+      return Error{Errc::timeout, EAGAIN, "read_now", "not in memory"};
+    }
+    Result<size_t> write(std::span<const std::byte> bytes, uint64_t offset) override {
+      PIPIT_TRY(vfs_.meet(Kind::grow, "write", name_));
+      return file_->write(bytes, offset);
+    }
+    Result<void> sync() override {
+      PIPIT_TRY(vfs_.meet(Kind::other, "sync", name_));
+      return file_->sync();
+    }
+    Result<void> allocate(uint64_t size) override {
+      PIPIT_TRY(vfs_.meet(Kind::grow, "allocate", name_));
+      return file_->allocate(size);
+    }
+    Result<void> truncate(uint64_t size) override {
+      PIPIT_TRY(vfs_.meet(Kind::other, "truncate", name_));
+      return file_->truncate(size);
+    }
+    Result<uint64_t> size() override {
+      PIPIT_TRY(vfs_.meet(Kind::read, "size", name_));
+      return file_->size();
+    }
+
+   private:
+    FailingVfs& vfs_;
+    const std::string name_;
+    const std::shared_ptr<File> file_;
+  };
+
+  static Error error(int number, const char* call, std::string_view file) {
+    return {Errc::io, number, call,
+            std::string(call) + ' ' + std::string(file) + ": " + std::strerror(number)};
+  }
+
+  Result<void> meet(Kind kind, const char* call, std::string_view file) {
+    const uint64_t number = calls_++;
+    if (outage_ == Outage::none || number < first_ ||
+        (outage_ == Outage::once && number > first_) ||
+        (outage_ == Outage::reads && kind != Kind::read) ||
+        (outage_ == Outage::full && kind != Kind::grow))
+      return {};
+    Error fault = error(outage_ == Outage::full ? ENOSPC : EIO, call, file);
+    if (number == first_) struck_ = fault.text;
+    return fault;
+  }
+
+  Vfs& vfs_;
+  Outage outage_ = Outage::none;
+  uint64_t first_ = 0, calls_ = 0;
+  std::string struck_;
+};
+
+}  // namespace pipit::sim
