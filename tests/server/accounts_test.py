@@ -5,6 +5,7 @@ conversation with both, and the same answers, but for times, numbers and what on
     accounts_test.py PIPIT     genuine: $NATS_SERVER, else nats-server on the PATH
 """
 import json
+import os
 import re
 import signal
 import sys
@@ -285,6 +286,7 @@ def lost_jetstream_leaves_nothing_behind():
         wait_until(lambda: used_kb() - before < most_kb)
 
 
+WEIGHING = [("removed accounts leave little behind", removed_accounts_leave_little_behind),
+            ("an account that loses JetStream leaves nothing behind", lost_jetstream_leaves_nothing_behind)]
 tap([*((each.__name__, partial(told_alike, each)) for each in (limits, jetstream, services, events)),
-     ("removed accounts leave little behind", removed_accounts_leave_little_behind),
-     ("an account that loses JetStream leaves nothing behind", lost_jetstream_leaves_nothing_behind)])
+     *([] if "ASAN_OPTIONS" in os.environ else WEIGHING)])  # the sanitizer keeps freed memory
