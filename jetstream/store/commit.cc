@@ -246,7 +246,7 @@ std::optional<WriteFailure> FileStore::write_batch(Batch& batch) {
                                header,         batch.wants_sync || !batch.erases.empty()};
   auto failure = log_.write(write);
   // btrfs needs new blocks even for a write inside an allocated file.
-  if (failure && !failure->poisons && takes_reserve(batch, failure->error))
+  if (failure && !failure->poisons && reserve_.is_tight() && takes_reserve(batch, failure->error))
     failure = log_.write(write);
   if (failure) return failure;
   // The deletions are on the disk and stand. What cannot be overwritten now is, before a checkpoint

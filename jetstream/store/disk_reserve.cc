@@ -198,8 +198,12 @@ void DiskReserve::recycle(const std::vector<std::string>& names) {
   if (is_reserve_short_ && !room.empty()) cut(most - std::min(most, reserve_bytes()));
   if (!room.empty() && vfs_.rename(room, kRoomName)) is_room_wiped_ = false;
   // Small files together make a large one. Some file systems only give their space back with the next sync.
-  if (most < wanted) room_owed_ = wanted;
   if (most < wanted || is_reserve_short_) (void)vfs_.sync_names();
+  restore();
+  // Messages need a segment, too.
+  const uint64_t free = most < wanted ? vfs_.free_bytes().value_or(0) : 0;
+  if (free <= kNewFileBytes) return;
+  room_owed_ = std::max(room_owed_, std::min(wanted, most + free - kNewFileBytes));
   restore();
 }
 

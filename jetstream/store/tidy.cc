@@ -74,10 +74,6 @@ bool FileStore::roll_for_space() {
     if (segment->may_go(now) && segment != state_.segments.back())
       dead +=
           (tight || is_near_disk_limit_) && is_roomy(*segment) ? segment->end : segment->capacity;
-  // Most of a small store is in its active segment, which has to be sealed before it is released or copied.
-  if (const Segment& active = state_.active();
-      health_.is_full() && active.end - active.kept_bytes() >= kWorthRolling)
-    dead += active.end - active.kept_bytes();
   const auto begins = [](const Batch& batch) { return batch.begins; };
   if (dead == 0 || std::any_of(pending_.begin(), pending_.end(), begins)) return false;
   // Publishers who try again and again would keep a full disk blocked, and this is what ends it.

@@ -453,6 +453,7 @@ void Stream::look_again(Instant at) {
 }
 
 void Stream::store_failed(Instant at) {
+  last_ticket_ = 0;  // it may never be committed, and a duplicate would wait for it
   look_again(at);
   consumers_.look_again();
   rollup_notes_.look_again(*setup_);

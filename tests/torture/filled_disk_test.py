@@ -68,8 +68,8 @@ def frees(name, request):
         client = NatsClient(server.ready().port())
         for stream in ("BIG", "SMALL"):
             check(is_success(client, "$JS.API.STREAM.CREATE." + stream, json.dumps({"name": stream, "subjects": [stream]})))
-        for _ in range(10):
-            check(all(is_success(client, "BIG", PAYLOAD) for _ in range(9)) and is_success(client, "SMALL", b"kept"))
+        for _ in range(10):  # more than the reserve, which is first to get the freed space
+            check(all(is_success(client, "BIG", PAYLOAD) for _ in range(40)) and is_success(client, "SMALL", b"kept"))
         fill_disk(disk)
         wait_until(lambda: not all(is_success(client, "BIG", PAYLOAD) for _ in range(50)))
         for seq in (1, 2, 3):
