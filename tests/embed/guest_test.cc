@@ -58,8 +58,10 @@ void leave_descriptors(int left) {
   constexpr int kLimit = 256;
   const rlimit limit{kLimit, kLimit};
   setrlimit(RLIMIT_NOFILE, &limit);
-  while (open("/dev/null", O_RDONLY) >= 0) continue;
-  for (int fd = kLimit - left; fd < kLimit; ++fd) close(fd);
+  std::vector<int> taken;
+  for (int fd = 0; (fd = open("/dev/null", O_RDONLY)) >= 0;) taken.push_back(fd);
+  // The lowest ones, because a server keeps the highest for its store.
+  for (int i = 0; i < left; ++i) close(taken.at(static_cast<size_t>(i)));
 }
 int count_free_descriptors() {
   std::vector<int> taken;

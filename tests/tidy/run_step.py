@@ -35,7 +35,7 @@ class StepRun:
         needed = {target for test in tests for target in test["depends"]}
         self.targets = [os.path.relpath(target["filename"][0], build) for target in introspect(build, "targets")
                         if target["id"] in needed]
-        self.ninja = ["ninja", "-C", str(build), "-j", str(jobs), *self.targets]
+        self.ninja = ["ninja", "-C", str(build), "-j", str(jobs), "-k", "0", *self.targets]
         planned = subprocess.run([*self.ninja, "-n"], capture_output=True, text=True, check=False).stdout
         seconds = usual("objects", build)
         self.building = Phase({path: seconds.get(path, UNLISTED) / jobs for path in COMPILED.findall(planned)}
