@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "jetstream/consumer/consumer_memory.h"
+#include "jetstream/stream/js_clock.h"
 #include "jetstream/stream/room.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/ascii.h"
@@ -77,7 +78,7 @@ bool keeps_letters(const StreamSetup& home) {
 }
 
 // Writes the letter of one job into `item`, or finds out that it needs none.
-Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order,
+Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order, JsClock& clock,
                           LetterOrder::Item& item) {
   const StreamSetup& receiver = *order.receiver;
   const Death& death = item.death;
@@ -91,7 +92,10 @@ Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order,
   auto died_ns = static_cast<int64_t>(death.number);
   if (const auto state = receiver.store->state(receiver.id); state && state.value().last_ts_ns != 0)
     died_ns = std::min(died_ns, state.value().last_ts_ns);
-  const auto known = receiver.store->find_id(receiver.id, key, died_ns - kLetterIdLifeNs);
+  // If the clock was then set forward again, the receiver's last message does not show that any more.
+  const int64_t since_ns =
+      std::min(died_ns - kLetterIdLifeNs, clock.earliest(clock.wall_ns(), kLetterIdLifeNs));
+  const auto known = receiver.store->find_id(receiver.id, key, since_ns);
   if (!known) return known.error();
   if (known.value() != 0) {
     item.fate = Fate::lettered;
@@ -124,14 +128,14 @@ bool is_deleted(const StreamSetup& home, uint64_t seq) {
   return home.store->read_now(home.id, seq).is_gone();
 }
 
-void write_letters(const StreamSetup& origin, LetterOrder& order) {
+void write_letters(const StreamSetup& origin, LetterOrder& order, JsClock& clock) {
   order.frees_room =
       origin.config.retention != Retention::limits && origin.store == order.receiver->store;
   order.memory = MemoryCharge(origin.owner, MemoryKind::read_ahead, 0);
   const size_t most = lacks_room_to_read_ahead(origin.memory()) ? kShortOrderBytes : kOrderBytes;
   for (LetterOrder::Item& item : first_items(order)) {
     if (item.death.reason == Death::Reason::acknowledged) continue;
-    if (const auto written = write_letter(origin, order, item); !written)
+    if (const auto written = write_letter(origin, order, clock, item); !written)
       order.refusal = written.error().text;
     order.memory.add(item.letter.headers.size() + item.letter.payload.size());
     if (!order.refusal.empty() || order.memory.bytes() >= most) return;
@@ -153,7 +157,7 @@ void post_letters(Homes& homes, DirectReader& reader, const SetupRef& origin,
                   const LetterOrderRef& order, const std::function<void()>& done) {
   Shard& there = homes.shard(homes.of(order->receiver->name()));
   reader.read(there.home(), [&there, origin, order, done] {
-    write_letters(*origin, *order);
+    write_letters(*origin, *order, there.clock());
     return [&there, order, done] {
       if (there.host() == nullptr) return;
       if (Stream* const receiver = there.find_same(*order->receiver))
