@@ -112,14 +112,15 @@ xxhash = dependency('libxxhash', kwargs: linked)
 libmd = dependency('libmd', kwargs: linked)
 lz4 = has_part['jetstream'] ? dependency('liblz4', kwargs: linked) : unused
 zlib = get_option('websocket') ? dependency('zlib', required: get_option('deflate'), kwargs: linked) : unused
-# Some systems ship these two without a file for pkg-config. They are then looked for in the prefixes, and by the compiler.
+# Some systems ship these two without a file for pkg-config. They are then looked for in the prefixes, by CMake, and by
+# the compiler.
 prefixes = get_option('cmake_prefix_path') + (host_machine.system() == 'darwin' ? ['/opt/homebrew'] : [])
 library_folders = []
 snappy = unused
 wslay = unused
 foreach name, header : (has_part['jetstream'] ? {'snappy': 'snappy-c.h'} : {}) + (
                         get_option('websocket') ? {'wslay': 'wslay/wslay.h'} : {})
-  found = dependency(name == 'wslay' ? ['libwslay', name] : name, required: false, kwargs: linked)
+  found = dependency(name == 'wslay' ? ['libwslay', name] : name, method: 'pkg-config', required: false, kwargs: linked)
   foreach prefix : prefixes
     if not found.found() and import('fs').is_file(prefix / 'include' / header)
       found = declare_dependency(compile_args: ['-isystem' + prefix / 'include'],
@@ -127,6 +128,7 @@ foreach name, header : (has_part['jetstream'] ? {'snappy': 'snappy-c.h'} : {}) +
       library_folders += prefix / 'lib'
     endif
   endforeach
+  found = found.found() ? found : dependency(name, method: 'cmake', required: false, kwargs: linked)
   set_variable(name, found.found() ? found : cxx.find_library(name, has_headers: [header], kwargs: linked))
 endforeach
 # The library takes mbed TLS and the broker OpenSSL; each the other one where that is all there is.
