@@ -134,7 +134,13 @@ Result<std::shared_ptr<File>> DiskReserve::open_copy(const std::string& name, ui
   if (allocated || allocated.error().sys_errno != ENOSPC) return file;
   (void)vfs_.remove(name);
   if (const uint64_t room = room_bytes(); room >= size) {
-    PIPIT_TRY(vfs_.rename(kRoomName, name));
+    auto renamed = vfs_.rename(kRoomName, name);
+    // XFS wants free blocks even for a new name.
+    if (!renamed && renamed.error().sys_errno == ENOSPC && spared_bytes() > 0 && use()) {
+      renamed = vfs_.rename(kRoomName, name);
+      restore();
+    }
+    if (!renamed) return renamed.take_error();
     room_owed_ = std::max(room_owed_, room);
     return vfs_.open(name, Vfs::Mode::existing);
   }
