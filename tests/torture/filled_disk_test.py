@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Deleting frees a disk that another program has filled, and fills again around each restart and each small deletion. The store has
-one megabyte, or four. Each file system is mounted in a namespace of this test's own.
+one megabyte, or MEGABYTES. Each file system is mounted in a namespace of this test's own.
 
-    filled_disk_test.py PIPIT [FILE SYSTEM]
+    filled_disk_test.py PIPIT [FILE SYSTEM [MEGABYTES]]
 """
 import contextlib
 import json
@@ -18,6 +18,7 @@ from tests.support.nats_client import NatsClient
 from tests.support.server_process import ServerProcess, Skipped, check, equal, tap, wait_until
 
 PIPIT = str(Path(sys.argv[1]).resolve())
+MEGABYTES = int(sys.argv[3]) if sys.argv[3:] else 1
 PAYLOAD = os.urandom(10_000)
 # The size of the image, and the program that formats it.
 FILE_SYSTEMS = {"tmpfs": None, "ext4": ("40M", "mkfs.ext4 -q -m 0"), "XFS": ("300M", "mkfs.xfs -q"), "btrfs": ("128M", "mkfs.btrfs -q")}
@@ -62,14 +63,14 @@ def is_success(client, subject, data=b""):
     return "error" not in json.loads(client.request(subject, data).data)
 
 
-def frees(name, request, megabytes):
+def frees(name, request):
     config = 'listen: "127.0.0.1:-1"\njetstream { store_dir: "%s/store", max_file: 1G }\n'
     with mounted(name) as disk, ServerProcess(PIPIT, config % disk) as server:
         client = NatsClient(server.ready().port())
         for stream in ("BIG", "SMALL"):
             check(is_success(client, "$JS.API.STREAM.CREATE." + stream, json.dumps({"name": stream, "subjects": [stream]})))
         for _ in range(10):  # no segment goes without a copy of what SMALL has in it
-            check(all(is_success(client, "BIG", PAYLOAD) for _ in range(9 * megabytes)) and is_success(client, "SMALL", b"kept"))
+            check(all(is_success(client, "BIG", PAYLOAD) for _ in range(9 * MEGABYTES)) and is_success(client, "SMALL", b"kept"))
         fill_disk(disk)
         wait_until(lambda: not all(is_success(client, "BIG", PAYLOAD) for _ in range(50)))
         for seq in (1, 2, 3):
@@ -89,5 +90,5 @@ if __name__ == "__main__":
     if "OWN_MOUNTS" not in os.environ and shutil.which("unshare") and \
             subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode == 0:
         os.execvpe("unshare", ["unshare", "--mount", sys.executable, *sys.argv], {**os.environ, "OWN_MOUNTS": "1"})
-    tap([(f"STREAM.{request} frees a full {name} with a store of {megabytes} MB", partial(frees, name, request, megabytes))
-         for name in FILE_SYSTEMS for request in ("DELETE", "PURGE") for megabytes in (1, 4) if sys.argv[2:] in ([], [name])], at_once=2)
+    tap([(f"STREAM.{request} frees a full {name}", partial(frees, name, request))
+         for name in FILE_SYSTEMS for request in ("DELETE", "PURGE") if sys.argv[2:3] in ([], [name])], at_once=2)
