@@ -68,8 +68,8 @@ foreach run_suite, runs : golden_runs
 endforeach
 # Only in the folder of `./dev deep`, which builds that broker first.
 if meson.project_build_root().endswith('/build/plain') and tls_found
-  foreach transport : ['tcp', 'wss']
-    test('transcripts on the broker of ./dev build, ' + transport, golden, suite: ['release', 'deep'], protocol: 'tap', timeout: 120,
-      args: folder + ['--server', meson.project_source_root() / 'build/release/pipit', '--reactors', '2', '--transport', transport])
+  foreach way : ['tcp', 'wss']
+    test('transcripts on the broker of ./dev build, ' + way, golden, suite: ['release', 'deep'], protocol: 'tap', timeout: 120,
+      args: folder + ['--server', meson.project_source_root() / 'build/release/pipit', '--reactors', '2', '--transport', way])
   endforeach
 endif
