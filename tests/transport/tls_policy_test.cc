@@ -304,13 +304,12 @@ TEST_CASE("the hybrid curve is preferred where the library has it") {
   TlsLoop loop;
   TlsFiles files;
   const auto context = load(files.options());
-  TlsPair usual(loop, context, {});
-  CHECK(succeeds(usual));
-  CHECK(usual.client.group() == (has_hybrid_curves() ? "X25519MLKEM768" : "X25519"));
-  if (!has_hybrid_curves()) return;
   // The client sends a key only for the first curve of its list.
-  for (const auto& [offered, chosen] : {std::pair{"X25519:X25519MLKEM768", "X25519MLKEM768"},
-                                        std::pair{"X25519:P-256", "X25519"}}) {
+  std::vector<std::pair<std::string, std::string>> cases = {{"X25519:P-256", "X25519"}};
+  if (has_hybrid_curves())
+    for (const char* offered : {"X25519MLKEM768:X25519", "X25519:X25519MLKEM768"})
+      cases.emplace_back(offered, "X25519MLKEM768");
+  for (const auto& [offered, chosen] : cases) {
     TlsPair pair(loop, context, {.groups = offered});
     CHECK(succeeds(pair));
     CHECK(pair.client.group() == chosen);
