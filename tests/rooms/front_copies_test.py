@@ -239,7 +239,7 @@ def traffic_follows_changes(kind, per_subject):
         update(site, max_msgs_per_subject=per_subject)
         store(site.backend, "chat.old", "0")
         store(site.backend, "chat.a", *["0"] * 20_000)
-        front = site.front()
+        front = site.front(remote="compression: off")  # by default a slow round trip turns it on, and hides the text
         client, pieces = front.backend(), []
         front.line.on_piece = pieces.append
         for number in range(6):

@@ -146,8 +146,9 @@ leafnodes { listen: "127.0.0.1:-1", no_advertise: true, rooms: true, authorizati
     def create_stream(self, name: str, **config: object) -> Any:
         return self.api("STREAM.CREATE." + name, name=name, num_replicas=3 if self.kind == CLUSTER else 1, **config)
 
-    def front(self, rooms: str = ROOMS, more: str = "", openid: str = "", is_cut: bool = False) -> Front:
-        """Starts front1, front2 and so on, and waits until it is healthy, unless its line `is_cut`."""
+    def front(self, rooms: str = ROOMS, more: str = "", openid: str = "", is_cut: bool = False,
+              remote: str = "") -> Front:
+        """Starts front1, front2 and so on, and waits until it is healthy, unless its line `is_cut`. `remote`: more keys of its link."""
         line = self.enter_context(Line(self._leaf_ports[self._count % len(self._leaf_ports)]))
         if is_cut:
             line.cut()
@@ -155,7 +156,8 @@ leafnodes { listen: "127.0.0.1:-1", no_advertise: true, rooms: true, authorizati
         config = pages_config(rooms, openid) + f"""server_name: front{self._count}
 jetstream {{ store_dir: "@DIR@/copies" }}
 leafnodes {{ reconnect: "100ms", remotes: [
-  {{ url: "nats://app:app@127.0.0.1:{line.port}", ignore_discovered_servers: true, rooms: true }} ] }}
+  {{ url: "nats://app:app@127.0.0.1:{line.port}", ignore_discovered_servers: true, rooms: true
+    {remote} }} ] }}
 {more}"""
         front: Front = self.enter_context(Front(self.pipit, config=config, env=self._env)).ready()
         front.line = line
