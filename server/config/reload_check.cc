@@ -48,7 +48,7 @@ void add_refused(std::vector<RefusedField>& all, std::string_view block, std::st
   std::string path(block);
   path.append(block.empty() ? "" : ".").append(name);
   const auto add_if = [&](bool is_refused) {
-    if (is_refused) all.push_back({path, &now, &typeid(T)});
+    if (is_refused) all.push_back({path, static_cast<const void*>(&now), &typeid(T)});
   };
   if constexpr (std::same_as<T, int64_t>)
     if (as_listed == OnReload::raised) return add_if(was != now && (was < 0 || now < was));
