@@ -327,7 +327,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   if (const auto opened = log.open(); !opened.ok()) {
     const std::string place =
         place_of(process, process.log_file.empty() ? process.remote_syslog : process.log_file);
-    print_before_log(LogLevel::error, program, place + opened.error().text);
+    print_before_log(LogLevel::error, program, place + with_limit(opened.error()));
     return kExitFailed;
   }
   options.log = [&log](LogLevel level, std::string_view line) { log.write(level, line); };
