@@ -17,14 +17,15 @@ from tests.tidy.tally import TAP_POINT
 from tests.tidy.tiers import COMPILING, WEIGHING, Entry, suites_of
 
 SLOTS_PER_CORE = 3  # most tests wait for much of their time
-BUSY = {"unit", "quick", "sim", "interop", *WEIGHING}
+BUSY = {"unit", "quick", "sim", *WEIGHING}
+WHOLE_CORE = {"interop", *COMPILING}  # a starved browser misses the expiry of its tokens
 TIMEOUT_FACTOR = 8  # limits only end what hangs: a sanitizer or a busy machine may take its time
 EXIT_SKIPPED = 77
 
 
 def slots_of(test: Entry) -> int:
     suites = suites_of(test)
-    return SLOTS_PER_CORE if suites & COMPILING else 2 if suites & BUSY else 1
+    return SLOTS_PER_CORE if suites & WHOLE_CORE else 2 if suites & BUSY else 1
 
 
 def result_of(status: int, protocol: str, output: str) -> str:
