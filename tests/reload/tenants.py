@@ -9,10 +9,13 @@ import shutil
 import signal
 import time
 from dataclasses import dataclass, field
+from http.server import BaseHTTPRequestHandler
+from pathlib import Path
+from typing import Any, cast
 
 from tests.mqtt.device import Device
 from tests.support.nats_client import NatsClient
-from tests.support.nkeys import ACCOUNT_LIMITS, NO_LIMITS, account_jwt, credentials, jwt, key, user_jwt
+from tests.support.nkeys import ACCOUNT_LIMITS, NO_LIMITS, Key, account_jwt, credentials, jwt, key, user_jwt
 from tests.support.server_process import PATIENCE_S, Client, ServerProcess, WebClient, attempts, check
 from tests.support.web_server import WebServer, send
 
@@ -29,31 +32,31 @@ USERS = ("ann", "ben")
 class Tenant:
     """The definition of an account. Its user `boss` may do everything."""
 
-    publish: dict = field(default_factory=lambda: {user: {"a"} for user in USERS})
-    subscribe: dict = field(default_factory=lambda: {user: {"a"} for user in USERS})
-    revoked: set = field(default_factory=set)
+    publish: dict[str, set[str]] = field(default_factory=lambda: {user: {"a"} for user in USERS})
+    subscribe: dict[str, set[str]] = field(default_factory=lambda: {user: {"a"} for user in USERS})
+    revoked: set[str] = field(default_factory=set)
     jetstream: bool = True
     old_is: str = "a"  # the subject to which `old` is mapped
-    more: dict = field(default_factory=dict)  # for its JWT
+    more: dict[str, Any] = field(default_factory=dict)  # for its JWT
 
-    def rights(self, user):
+    def rights(self, user: str) -> tuple[list[str], list[str]]:
         return sorted(self.publish[user] | {"fence", "old"}), sorted(self.subscribe[user] | {"flow"})
 
 
-def account_key(number):
+def account_key(number: int) -> Key:
     return key("A", 100 + 2 * number)
 
 
-def scope_key(number):
+def scope_key(number: int) -> Key:
     return key("A", 101 + 2 * number)
 
 
-def user_key(user):
+def user_key(user: str) -> Key:
     return key("U", 10 + ("boss", "leaf", *USERS).index(user))
 
 
-def token_of(number, tenant):
-    def permissions(user):
+def token_of(number: int, tenant: Tenant) -> str:
+    def permissions(user: str) -> dict[str, dict[str, list[str]]]:
         publish, subscribe = tenant.rights(user)
         return {"pub": {"allow": publish}, "sub": {"allow": subscribe}}
 
@@ -69,7 +72,7 @@ def token_of(number, tenant):
     }, iat=next(ISSUED))
 
 
-def retained(device, level):
+def retained(device: Device, level: str) -> list[str]:
     """The retained topics that a new subscription to `level`/# gets. They come before any live message."""
     device.publish(f"{level}/end")
     topics = set()
@@ -85,7 +88,9 @@ class Landlord(contextlib.ExitStack):
     `store`: a folder to copy. `answer` stands for the account server of the way `url`, and may be replaced.
     """
 
-    def __init__(self, binary, way, tenants, store=None, more=""):
+    def __init__(
+        self, binary: str | Path, way: str, tenants: dict[int, Tenant], store: Path | None = None, more: str = ""
+    ) -> None:
         super().__init__()
         self.binary, self.way, self.more = binary, way, more
         self.tenants = dict(tenants)
@@ -100,14 +105,14 @@ class Landlord(contextlib.ExitStack):
                 NatsClient(self.server.port(), jwt=user_jwt(SYSTEM, user_key("boss"), BEARER)))
             self.push(stack.pop_all())
 
-    def all_tokens(self):
+    def all_tokens(self) -> dict[str, str]:
         return {SYSTEM.public: self.system_token, **{account_key(n).public: token for n, token in self.tokens.items()}}
 
-    def answer(self, handler):
+    def answer(self, handler: BaseHTTPRequestHandler) -> None:
         token = self.all_tokens().get(handler.path[1:], "")
         send(handler, token.encode(), 200 if token else 404)
 
-    def config(self):
+    def config(self) -> str:
         text = f"""listen: "127.0.0.1:-1", http: "127.0.0.1:-1", reactors: 2, {self.more}
             authorization {{ timeout: {PATIENCE_S} }}
             websocket {{ listen: "127.0.0.1:-1", no_tls: true, http_api: true }}
@@ -120,13 +125,13 @@ class Landlord(contextlib.ExitStack):
             return text + "accounts: " + json.dumps(accounts, indent=1)
         text += f"operator: {jwt('operator', OPERATOR, OPERATOR.public, iat=1, jti='x')}\nsystem_account: {SYSTEM.public}\n"
         if self.way == "url":
-            return text + f'resolver: URL("{self.web.address}/")'
+            return text + f'resolver: URL("{cast(WebServer, self.web).address}/")'
         directory = {"full": '{ type: full, dir: "@DIR@/jwt", allow_delete: true }', "cache": '{ type: cache, dir: "@DIR@/jwt" }'}
         return text + f"resolver: {directory.get(self.way, 'MEMORY')}\nresolver_preload: {json.dumps(self.all_tokens())}"
 
     @staticmethod
-    def block_of(number, tenant):
-        users = [{"user": f"boss{number}", "password": "x"}]
+    def block_of(number: int, tenant: Tenant) -> dict[str, Any]:
+        users: list[dict[str, Any]] = [{"user": f"boss{number}", "password": "x"}]
         for user, rights_of in (("ann", "ann"), ("ben", "ben"), ("leaf", "ann")):
             if user not in tenant.revoked:
                 publish, subscribe = tenant.rights(rights_of)
@@ -134,19 +139,19 @@ class Landlord(contextlib.ExitStack):
                               "permissions": {"publish": publish, "subscribe": subscribe}})
         return {"users": users, "mappings": {"old": tenant.old_is}, **({"jetstream": "enabled"} if tenant.jetstream else {})}
 
-    def reload(self):
+    def reload(self) -> None:
         self.server.config.write_text(self.config().replace("@DIR@", str(self.server.folder)))
         self.server.send(signal.SIGHUP)
         self.reloads += 1
         outcome = self.server.wait_log(r"(Reloaded server configuration|Failed to reload).*\n", self.reloads)[0]
         check(outcome.startswith("Reloaded"), outcome)
 
-    def announce(self, number, token):
+    def announce(self, number: int, token: str) -> Any:
         """The error, or None."""
         subject = f"$SYS.REQ.ACCOUNT.{account_key(number).public}.CLAIMS.UPDATE"
-        return json.loads(self.system.request("$SYS.REQ.CLAIMS.UPDATE" if self.way == "full" else subject, token).data).get("error")
+        return json.loads(cast(NatsClient, self.system).request("$SYS.REQ.CLAIMS.UPDATE" if self.way == "full" else subject, token).data).get("error")
 
-    def define(self, number, tenant):
+    def define(self, number: int, tenant: Tenant) -> None:
         """Returns when the server has confirmed it."""
         is_new = number not in self.tenants
         self.tenants[number] = tenant
@@ -158,7 +163,7 @@ class Landlord(contextlib.ExitStack):
         else:
             check(not (error := self.announce(number, self.tokens[number])), error)
 
-    def remove(self, *numbers):
+    def remove(self, *numbers: int) -> None:
         """The way `url` cannot remove an account."""
         for number in numbers:
             del self.tenants[number]
@@ -167,10 +172,10 @@ class Landlord(contextlib.ExitStack):
             self.reload()
             return
         request = jwt("", OPERATOR, OPERATOR.public, {"accounts": [account_key(number).public for number in numbers]})
-        answer = json.loads(self.system.request("$SYS.REQ.CLAIMS.DELETE", request).data)
+        answer = json.loads(cast(NatsClient, self.system).request("$SYS.REQ.CLAIMS.DELETE", request).data)
         check("error" not in answer, answer)
 
-    def started_anew(self):
+    def started_anew(self) -> "Landlord":
         """Another server with the present definitions, on a copy of the store."""
         copy = self.server.folder / "copy"
         shutil.rmtree(copy, ignore_errors=True)
@@ -181,18 +186,18 @@ class Landlord(contextlib.ExitStack):
             self.server.send(signal.SIGCONT)
         return Landlord(self.binary, self.way, self.tenants, copy, self.more)
 
-    def ledger(self):
+    def ledger(self) -> dict[str, int]:
         varz = self.server.json("/varz")
         return {"count": varz["subscriptions"], **{kind: varz["memory"]["held_by"][kind] for kind in ("mqtt", "consumers", "subscriptions")}}
 
-    def await_ledger(self, at_start):
+    def await_ledger(self, at_start: dict[str, int]) -> None:
         """Each of the two reactors counts its subscriptions and its match caches in steps of 16 KB, and may be two steps ahead."""
         most = {**at_start, "subscriptions": at_start["subscriptions"] + 4 * 2 * 16384}
         check(any(all(size <= most[kind] for kind, size in self.ledger().items()) for _ in attempts()), self.ledger(), at_start)
 
     # ---- Clients.
 
-    def login(self, number, user):
+    def login(self, number: int, user: str) -> dict[str, str]:
         """The fields of CONNECT."""
         if self.way == "reload":
             return {"user": f"{user}{number}", "pass": "x"}
@@ -201,17 +206,17 @@ class Landlord(contextlib.ExitStack):
         own = {"pub": {"allow": [">"]}} if user == "boss" else {}
         return {"jwt": user_jwt(account_key(number), user_key(user), {**BEARER, **own})}
 
-    def boss(self, number):
+    def boss(self, number: int) -> NatsClient:
         client = NatsClient(self.server.port(), **self.login(number, "boss"))
         client.flush()
         return client
 
-    def device(self, number, user, client_id="", **more):
+    def device(self, number: int, user: str, client_id: str = "", **more: Any) -> Device:
         login = self.login(number, user)
         return Device(self.server.port("MQTT clients"), client_id, 5, user=login.get("user", "x"),
                       password=login.get("jwt", "x"), **more)
 
-    def leaf_node(self, binary, number):
+    def leaf_node(self, binary: str | Path, number: int) -> ServerProcess:
         address, more = f"127.0.0.1:{self.server.port('leafnode connections')}", ""
         if self.way == "reload":
             address = f"leaf{number}:x@{address}"
@@ -228,24 +233,24 @@ class NatsVisitor:
     messages as (subject, payload).
     """
 
-    def __init__(self, landlord, number, user):
+    def __init__(self, landlord: Landlord, number: int, user: str) -> None:
         self.client = self.connect(landlord.server, landlord.login(number, user))
-        self.got = []
+        self.got: list[tuple[str, bytes]] = []
 
     @staticmethod
-    def connect(server, login):
+    def connect(server: ServerProcess, login: dict[str, str]) -> Client:
         return Client(server.port(), **login)
 
-    def close(self):
+    def close(self) -> None:
         self.client.close()
 
-    def subscribe(self, subject):
+    def subscribe(self, subject: str) -> None:
         self.client.send(f"SUB {subject} {subject}")
 
-    def publish(self, subject):
+    def publish(self, subject: str) -> None:
         self.client.send(f"PUB {subject} 1\r\nx")
 
-    def flush(self):
+    def flush(self) -> bool:
         with contextlib.suppress(ConnectionError):
             self.client.send("PING")
             while (line := self.client.line()) not in ("PONG", None):
@@ -257,26 +262,26 @@ class NatsVisitor:
 
 class WebVisitor(NatsVisitor):
     @staticmethod
-    def connect(server, login):
+    def connect(server: ServerProcess, login: dict[str, str]) -> Client:
         return WebClient(server.port("websocket clients"), **login)
 
 
 class MqttVisitor:
-    def __init__(self, landlord, number, user):
+    def __init__(self, landlord: Landlord, number: int, user: str) -> None:
         self.device = landlord.device(number, user, expect=None)
         self.is_in = self.device.connack()[1] == 0
-        self.got = []
+        self.got: list[tuple[str, bytes]] = []
 
-    def close(self):
+    def close(self) -> None:
         self.device.close()
 
-    def subscribe(self, subject):
+    def subscribe(self, subject: str) -> None:
         self.device.subscribe(subject)
 
-    def publish(self, subject):
+    def publish(self, subject: str) -> None:
         self.device.publish(subject, "x")
 
-    def flush(self):
+    def flush(self) -> bool:
         with contextlib.suppress(AssertionError, ConnectionError):
             if self.is_in:
                 self.got += [(message.topic, message.payload) for message in self.device.waiting()]
@@ -289,25 +294,25 @@ class HttpVisitor:
 
     got = None
 
-    def __init__(self, landlord, number, user):
+    def __init__(self, landlord: Landlord, number: int, user: str) -> None:
         login = landlord.login(number, user)
         basic = "Basic " + base64.b64encode(f"{login.get('user')}:x".encode()).decode()
         self.headers = {"Authorization": f"Bearer {login['jwt']}" if "jwt" in login else basic}
         self.line = http.client.HTTPConnection("127.0.0.1", landlord.server.port("websocket clients"), timeout=PATIENCE_S)
 
-    def close(self):
+    def close(self) -> None:
         self.line.close()
 
-    def subscribe(self, subject):
+    def subscribe(self, subject: str) -> None:
         pass
 
-    def publish(self, subject):
+    def publish(self, subject: str) -> int:
         self.line.request("POST", f"/pub/{subject}", "x", self.headers)
         response = self.line.getresponse()
         response.read()
         return response.status
 
-    def flush(self):
+    def flush(self) -> bool:
         with contextlib.suppress(ConnectionError, http.client.HTTPException):
             return self.publish("fence") < 300
         return False
