@@ -305,7 +305,9 @@ std::string with_limit(const Error& error) {
   if (error.sys_errno == EMFILE)
     return error.text + "; raise the limit of open files, which is " +
            std::to_string(net::open_files_limit()) + " (ulimit -n), or use fewer reactors";
-  if (error.sys_errno == EAGAIN)
+  // A store that another broker has locked gives EAGAIN, too.
+  const std::string_view call = error.where;
+  if (error.sys_errno == EAGAIN && (call == "start_thread" || call == "Server::start"))
     return error.text + "; raise the limit of threads (ulimit -u, TasksMax), or use fewer reactors";
   return error.text;
 }
