@@ -59,7 +59,11 @@ def unusable_mbedtls(major, minor, cause, folder):
         describe(folder, name, f"{major}.{minor}.0", folder / "include")
     for name in PACKAGES[:-1]:
         describe(folder, name)
-    status, said = set_up(folder)
+    # Without a description meson would take the system's OpenSSL, so that one looks too old.
+    (folder / "old/openssl").mkdir(parents=True)
+    (folder / "old/openssl/ssl.h").touch()
+    (folder / "old/openssl/opensslv.h").write_text("#define OPENSSL_VERSION_STR 1.1.1\n")
+    status, said = set_up(folder, f"-Dcpp_args=-I{folder}/old")
     check(status != 0 and "-Dtls=disabled leaves TLS out" in said, said)
     describe(folder, "openssl")
     status, said = set_up(folder, "-Dtls=mbedtls")
