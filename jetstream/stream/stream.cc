@@ -317,7 +317,11 @@ void Stream::count_deletion(Publish& publish, const Result<store::Receipt>& dele
   // Otherwise the store has taken the message back, which its own ticket reports.
   const bool is_stored = deleted || deleted.error().code != Errc::invalid_argument;
   if (!publish.has_note || !is_stored || rollup_notes_.count(deleted)) return;
-  publish.unfinished = store_error(deleted.error());
+  // A deletion of the stream that follows this publish removes the older messages, too. If it fails, the note does.
+  const auto state = setup_->store->state_now(setup_->id);
+  const Errc why = state ? Errc::ok : state.error().code;
+  if (why != Errc::slow_consumer && why != Errc::invalid_argument)
+    publish.unfinished = store_error(deleted.error());
   shard_.tend_at(*this, rollup_notes_.next_at());
 }
 
