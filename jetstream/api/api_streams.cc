@@ -223,7 +223,7 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
     if (request.seq > 0 && all && state && request.seq > state.value().last_seq + 1)
       if (const auto skipped = stream->store->skip(stream->id, request.seq - 1, 0); skipped)
         return skipped.value().ticket;
-    // Where nothing went, something of this stream that is under way may have been first.
+    // If the purge removed nothing, an uncommitted write of this stream may have done so first.
     return count > 0 ? purged.value().ticket : state ? state.value().ticket : 0;
   };
   if (auto safe = commits_.delete_and_wait(purge, stream->ack_when); !safe)

@@ -328,7 +328,7 @@ std::optional<ApiError> Catalogue::remove(const StreamSetup& stream) {
   const size_t home = homes_.of(name);
   const SetupRef open = find(name);  // null: it is set aside
   job_streams_.remove(name);
-  // Nobody publishes to it any more; what was on its way is answered. All else stays until the store has committed.
+  // The stream takes no new publishes, and answers those it has. It stays open until the deletion is committed.
   if (!homes_.run(home, [name](Shard& shard) {
         if (Stream* const there = shard.find(name)) there->stop_listening();
       }))

@@ -41,7 +41,7 @@ void Interest::add(Range range) {
   }
 }
 
-// When a read-only disk takes writes again, everything is examined anew.
+// When a read-only disk takes writes again, all messages are examined again.
 void Interest::remove(const StreamSetup& stream, Range range) {
   const auto removed = stream.store->remove(stream.id, {range.first, range.last}, false);
   if (!removed && removed.error().code != Errc::invalid_argument &&

@@ -20,7 +20,7 @@ using proto::CloseReason;
 
 namespace {
 
-// Who may only answer requests may send nothing: answers go to inboxes, which a hub does not announce.
+// A link whose user may only answer requests may send nothing: answers go to inboxes, which a hub does not announce.
 SubjectPermissions taken_by(const Permissions& permissions) {
   SubjectPermissions taken = without_queues(permissions.publish);
   if (permissions.max_responses != 0 && taken.allow.empty()) taken.deny.assign(1, ">");

@@ -36,7 +36,7 @@ uint32_t largest_safe_packet(int64_t max_payload) {
 
 }  // namespace
 
-// Until its CONNECT, the client gives its place among the connections back, so that silent ones keep nobody out.
+// A client counts against max_connections only from its CONNECT on, so silent sockets block no other client.
 void MqttConnection::greet() {
   admission_.await_login();
   const int64_t most = reactor_.settings().options.max_connections;
