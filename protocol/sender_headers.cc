@@ -13,7 +13,7 @@ namespace pipit::proto {
 namespace {
 
 constexpr std::string_view kPlainVersion = "NATS/1.0";
-// As in server/mqtt/message_headers.h, in lower case.
+// As in server/parts/mqtt/message_headers.h, in lower case.
 constexpr std::string_view kMqttKept = "nmqtt-kept-", kMqttProperty = "nmqtt-user";
 
 bool equals_in_any_case(std::string_view text, std::string_view other) {

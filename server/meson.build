@@ -22,8 +22,7 @@ checks_tokens = has_part['tokens'] and (sodium.found() or tls_found)
 foreach folder : ['buffers', 'buffers/memory', 'threads', 'files', 'crypto', 'https', 'accounts', 'accounts/tokens',
                   'config', 'dial', 'broker', 'auth', 'auth/bans', 'ingress', 'client/js_api', 'client',
                   'client/remote', 'client/object_store', 'client/service', 'jetstream_host', 'jetstream_host/import',
-                  'fronts', 'fronts/bans', 'nats', 'web', 'web/history', 'web/presence', 'web/static_files', 'web/http',
-                  'mqtt', 'leaf', 'monitor', 'monitor/system', 'parts', 'c_api']
+                  'nats', 'monitor', 'monitor/system', 'parts', 'c_api']
   subdir(folder)
 endforeach
 
@@ -44,7 +43,7 @@ foreach name, unit : {
     'web_cold': [web_cold, for_size],
     'leaf_cold': [leaf_cold, for_size],
     'monitor': [monitor_cold, for_size],
-    'tokens': [has_part['tokens'] ? tokens_cold : [], for_size],
+    'tokens': [tokens_cold, for_size],
     'c_api': [c_api_sources, for_size],
     'core_root': [core_root, for_size_with_exceptions],
     # An object of its own, as it names all parts.

@@ -1,6 +1,6 @@
 #include "jetstream/stream/deletions.h"
 
-#include "jetstream/stream/room.h"
+#include "jetstream/stream/storage_limits.h"
 #include "protocol/go_duration.h"
 #include "protocol/headers.h"
 

@@ -8,7 +8,7 @@
 
 #include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/stream/js_clock.h"
-#include "jetstream/stream/room.h"
+#include "jetstream/stream/storage_limits.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/ascii.h"
 #include "protocol/header_edit.h"

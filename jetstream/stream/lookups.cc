@@ -5,7 +5,7 @@
 
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/setup/pattern_set.h"
-#include "jetstream/stream/room.h"
+#include "jetstream/stream/storage_limits.h"
 
 namespace pipit::js {
 namespace {

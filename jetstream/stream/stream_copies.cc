@@ -8,8 +8,8 @@
 
 #include "jetstream/stream/batch_checks.h"
 #include "jetstream/stream/letter_post.h"
-#include "jetstream/stream/room.h"
 #include "jetstream/stream/shard.h"
+#include "jetstream/stream/storage_limits.h"
 #include "jetstream/stream/stream.h"
 
 namespace pipit::js {

@@ -1,8 +1,8 @@
 // Stream: messages of fast batches. Each is stored as it comes and waits for the disk as any
 // publish does, but most of them get no answer.
 #include "jetstream/config/stream_config.h"
-#include "jetstream/stream/room.h"
 #include "jetstream/stream/shard.h"
+#include "jetstream/stream/storage_limits.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"

@@ -8,7 +8,7 @@
 #include "jetstream/formats/message_ttl.h"
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/stream/expiry.h"
-#include "jetstream/stream/room.h"
+#include "jetstream/stream/storage_limits.h"
 #include "protocol/jetstream/api_errors.h"
 #include "protocol/jetstream/dead_letter.h"
 #include "protocol/sender_headers.h"

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "server/broker/broker.h"
-#include "server/fronts/front_service.h"
+#include "server/broker/interfaces/front_service.h"
 
 namespace pipit {
 namespace {

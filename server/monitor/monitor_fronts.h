@@ -1,4 +1,4 @@
-// What health, metrics and the page show of the fronts (server/fronts/). Any thread.
+// What health, metrics and the page show of the fronts (server/parts/fronts/). Any thread.
 #pragma once
 #include <string_view>
 #include <vector>

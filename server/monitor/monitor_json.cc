@@ -15,6 +15,7 @@
 #include "protocol/to_size.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
+#include "server/broker/interfaces/session_reports.h"
 #include "server/broker/link_id.h"
 #include "server/config/leaf_url.h"
 #include "server/files/process_usage.h"
@@ -23,7 +24,6 @@
 #include "server/monitor/cpu_meter.h"
 #include "server/monitor/status_sources.h"
 #include "server/monitor/stream_reports.h"
-#include "server/mqtt/session_reports.h"
 #include "transport/platform/clock.h"
 
 namespace pipit {

@@ -281,7 +281,7 @@ void Overview::answer_all() {
 
 void Overview::note_point(const ClientsSeen& clients) {
   Picture& now = picture_;
-  HistoryPoint& point = now.now;
+  FiguresPoint& point = now.now;
   const int64_t span = now.at_ns - previous_ns_;
   if (previous_ns_ != 0 && span > 0) {
     point.in = rate(previous_.in_msgs, clients.traffic.in_msgs, span);
@@ -302,7 +302,7 @@ void Overview::note_point(const ClientsSeen& clients) {
 
   const auto number = static_cast<uint64_t>(now.at_ns / step_ns());
   if (history_.count() > 0 && number <= history_.last()) return;
-  HistoryPoint kept = point;
+  FiguresPoint kept = point;
   if (before_ns_ != 0 && now.at_ns > before_ns_) {
     kept.in = rate(before_.in_msgs, clients.traffic.in_msgs, now.at_ns - before_ns_);
     kept.out = rate(before_.out_msgs, clients.traffic.out_msgs, now.at_ns - before_ns_);

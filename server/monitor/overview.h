@@ -1,7 +1,7 @@
 // Overview: how the server is, for the page at / of monitoring (/overviewz), for the log and for /metrics.
 //
 // A timer looks every ten seconds. Whoever asks has it look again, but at most once a second. What is kept while nobody
-// looks is bounded: an hour of History, the latest events, and notes about the consumers that are furthest behind.
+// looks is bounded: an hour of RecentFigures, the latest events, and notes about the consumers that are furthest behind.
 // Without a monitoring port only the log shows health, so the clients and the open files are not counted.
 //
 // Lives on reactor 0, which outlives it.
@@ -22,8 +22,8 @@
 #include "server/monitor/client_scan.h"
 #include "server/monitor/cpu_meter.h"
 #include "server/monitor/health_reasons.h"
-#include "server/monitor/history.h"
 #include "server/monitor/recent_events.h"
+#include "server/monitor/recent_figures.h"
 #include "server/monitor/stream_figures.h"
 
 namespace pipit {
@@ -49,13 +49,13 @@ class Overview {
  public:
   // The most memory that the history, the events, and the lists of cut clients and failed logins take.
   static constexpr size_t kKeptBytes =
-      sizeof(History) + RecentEvents::kKeptBytes + Incidents::kept_bytes();
+      sizeof(RecentFigures) + RecentEvents::kKeptBytes + Incidents::kept_bytes();
   static_assert(kKeptBytes <= size_t{64} * 1024);
 
   // What was found last.
   struct Picture {
     int64_t at_ns = 0;  // Unix time; 0: nothing yet
-    HistoryPoint now;
+    FiguresPoint now;
     uint64_t clients = 0, waiting = 0;
     int64_t disk_full_in_ns = -1;  // as HealthFigures has it
     ClientsSeen seen;              // its `top` are the clients that were slow lately
@@ -78,7 +78,7 @@ class Overview {
   // [reactor 0] Calls `then` there with JSON. It is never called if the server stops first.
   void ask(const OverviewQuery& query, std::function<void(std::string json)> then);
   const Picture& latest() const { return picture_; }
-  const History& history() const { return history_; }
+  const RecentFigures& history() const { return history_; }
   int64_t step_ns() const;  // the time between two points of the history
   const RecentEvents& events() const { return events_; }
 
@@ -111,7 +111,7 @@ class Overview {
   Traffic before_, previous_;
   int64_t before_ns_ = 0, previous_ns_ = 0;
   Picture picture_;
-  History history_;
+  RecentFigures history_;
   RecentEvents events_;
   uint64_t cut_off_told_ = 0;
   int64_t settings_since_ns_ = 0;

@@ -38,12 +38,12 @@ void write_figure(JsonWriter& w, float value) {
 
 struct Row {
   const char* name;
-  float HistoryPoint::*value;
+  float FiguresPoint::*value;
 };
-constexpr Row kRows[] = {{"in", &HistoryPoint::in},           {"out", &HistoryPoint::out},
-                         {"waiting", &HistoryPoint::waiting}, {"clients", &HistoryPoint::clients},
-                         {"disk", &HistoryPoint::disk},       {"cpu", &HistoryPoint::cpu},
-                         {"memory", &HistoryPoint::memory}};
+constexpr Row kRows[] = {{"in", &FiguresPoint::in},           {"out", &FiguresPoint::out},
+                         {"waiting", &FiguresPoint::waiting}, {"clients", &FiguresPoint::clients},
+                         {"disk", &FiguresPoint::disk},       {"cpu", &FiguresPoint::cpu},
+                         {"memory", &FiguresPoint::memory}};
 
 void write_server(JsonWriter& w, const Broker& broker, const Overview::Picture& now) {
   const std::shared_ptr<const Settings> settings = broker.settings();
@@ -103,7 +103,7 @@ void write_reasons(JsonWriter& w, const std::vector<HealthReason>& reasons) {
 }
 
 void write_history(JsonWriter& w, const Overview& overview, uint64_t since) {
-  const History& history = overview.history();
+  const RecentFigures& history = overview.history();
   w.key("now").begin_object();
   for (const Row& row : kRows) {
     w.key(row.name);
@@ -111,7 +111,7 @@ void write_history(JsonWriter& w, const Overview& overview, uint64_t since) {
   }
   w.end_object();
   w.key("history").begin_object();
-  w.field("step", ms(overview.step_ns())).field("points", uint64_t{History::kPoints});
+  w.field("step", ms(overview.step_ns())).field("points", uint64_t{RecentFigures::kPoints});
   w.field("most_bytes", uint64_t{Overview::kKeptBytes});
   if (history.count() > 0) {
     const uint64_t from = std::max(history.first(), std::min(since, history.last()) + 1);

@@ -3,8 +3,8 @@
 #include <string>
 #include <vector>
 
+#include "server/broker/interfaces/session_reports.h"
 #include "server/monitor/overview.h"
-#include "server/mqtt/session_reports.h"
 
 namespace pipit {
 

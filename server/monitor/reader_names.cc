@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "server/broker/broker.h"
+#include "server/broker/interfaces/session_reports.h"
 #include "server/broker/reactor.h"
-#include "server/mqtt/session_reports.h"
 
 namespace pipit {
 namespace {

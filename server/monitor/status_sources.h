@@ -9,9 +9,9 @@
 
 #include "pipit/leafnodes.h"
 #include "server/broker/broker.h"
+#include "server/broker/interfaces/session_reports.h"
 #include "server/ingress/listener.h"
 #include "server/monitor/cpu_meter.h"
-#include "server/mqtt/session_reports.h"
 
 namespace pipit {
 

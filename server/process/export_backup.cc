@@ -11,9 +11,9 @@
 #include "protocol/quote.h"
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
-#include "server/mqtt/records.h"
-#include "server/mqtt/sessions/filters.h"
-#include "server/mqtt/sessions/session_record.h"
+#include "server/parts/mqtt/records.h"
+#include "server/parts/mqtt/sessions/filters.h"
+#include "server/parts/mqtt/sessions/session_record.h"
 #include "server/process/backup_file.h"
 
 namespace pipit {

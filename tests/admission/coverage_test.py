@@ -50,7 +50,7 @@ def every_way_has_cells():
 
 
 def every_authenticator_has_cells():
-    sources = "".join((SERVER.parent / name).read_text() for name in project_files(SERVER.parent, "server/auth/", ".h"))
+    sources = "".join((SERVER.parent / name).read_text() for name in project_files(SERVER.parent, "server/", ".h"))
     equal({login.authenticator for login in LOGINS}, set(re.findall(r"class (\w+)[^;{]*public Authenticator", sources)))
 
 

@@ -5,10 +5,10 @@
 #include <string_view>
 
 #include "server/auth/logins.h"
-#include "server/auth/token_authenticators.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/nats/connection.h"
+#include "server/parts/tokens/token_authenticators.h"
 #include "transport/memory_stream.h"
 
 using namespace pipit;

@@ -6,10 +6,10 @@
 #include <string_view>
 
 #include "protocol/json_syntax.h"
-#include "server/accounts/tokens/account_claims.h"
 #include "server/accounts/tokens/operator_claims.h"
-#include "server/accounts/tokens/user_claims.h"
 #include "server/crypto/nkey.h"
+#include "server/parts/tokens/jwt/account_claims.h"
+#include "server/parts/tokens/jwt/user_claims.h"
 
 using namespace pipit;
 

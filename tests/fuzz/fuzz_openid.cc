@@ -10,9 +10,9 @@
 #include "pipit/options.h"
 #include "protocol/base64.h"
 #include "protocol/subject.h"
-#include "server/accounts/tokens/openid/claim_template.h"
-#include "server/accounts/tokens/openid/openid_token.h"
-#include "server/accounts/tokens/openid/token_keys.h"
+#include "server/parts/tokens/openid/claim_template.h"
+#include "server/parts/tokens/openid/openid_token.h"
+#include "server/parts/tokens/openid/token_keys.h"
 
 using namespace pipit;
 

@@ -1,5 +1,5 @@
 // Proves that a compressed link sends its last chunk before it closes, although the socket takes it late.
-#include "server/leaf/compressed_stream.h"
+#include "server/parts/leaf/compressed_stream.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "server/leaf/link_throttle.h"
+#include "server/parts/leaf/link_throttle.h"
 
 #include <doctest/doctest.h>
 

@@ -1,6 +1,6 @@
 // The order of an outbox, against a hub that loses messages, has other publishers, and does not always answer; and what
 // the newest message of a subject tells.
-#include "server/leaf/outbox/outbox_window.h"
+#include "server/parts/outbox/outbox_window.h"
 
 #include <doctest/doctest.h>
 
@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "protocol/header_edit.h"
-#include "server/leaf/outbox/outbox_marks.h"
+#include "server/parts/outbox/outbox_marks.h"
 
 namespace pipit {
 namespace {

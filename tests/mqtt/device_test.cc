@@ -1,4 +1,4 @@
-#include "server/mqtt/device.h"
+#include "server/parts/mqtt/device.h"
 
 #include <doctest/doctest.h>
 

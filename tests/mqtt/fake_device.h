@@ -11,14 +11,14 @@
 #include <vector>
 
 #include "server/broker/internal_endpoint.h"
-#include "server/mqtt/device.h"
-#include "server/mqtt/granted_filters.h"
-#include "server/mqtt/own_copy.h"
-#include "server/mqtt/pending_writes.h"
-#include "server/mqtt/queues/session_queue.h"
-#include "server/mqtt/send_window.h"
-#include "server/mqtt/service.h"
-#include "server/mqtt/sessions/filters.h"
+#include "server/parts/mqtt/device.h"
+#include "server/parts/mqtt/granted_filters.h"
+#include "server/parts/mqtt/own_copy.h"
+#include "server/parts/mqtt/pending_writes.h"
+#include "server/parts/mqtt/queues/session_queue.h"
+#include "server/parts/mqtt/send_window.h"
+#include "server/parts/mqtt/service.h"
+#include "server/parts/mqtt/sessions/filters.h"
 #include "tests/server/small_broker.h"
 
 namespace pipit::mqtt::test {

@@ -1,4 +1,4 @@
-#include "server/mqtt/granted_filters.h"
+#include "server/parts/mqtt/granted_filters.h"
 
 #include <doctest/doctest.h>
 
@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "server/mqtt/message_headers.h"
+#include "server/parts/mqtt/message_headers.h"
 #include "tests/mqtt/fake_device.h"
 
 namespace pipit::mqtt::test {

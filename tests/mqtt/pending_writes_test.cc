@@ -1,10 +1,10 @@
-#include "server/mqtt/pending_writes.h"
+#include "server/parts/mqtt/pending_writes.h"
 
 #include <doctest/doctest.h>
 
 #include <cstdint>
 
-#include "server/mqtt/message_headers.h"
+#include "server/parts/mqtt/message_headers.h"
 #include "tests/mqtt/fake_device.h"
 
 namespace pipit::mqtt::test {

@@ -1,4 +1,4 @@
-#include "server/mqtt/qos2_publishes.h"
+#include "server/parts/mqtt/qos2_publishes.h"
 
 #include <doctest/doctest.h>
 
@@ -8,7 +8,7 @@
 #include <string_view>
 #include <utility>
 
-#include "server/mqtt/message_headers.h"
+#include "server/parts/mqtt/message_headers.h"
 #include "tests/mqtt/fake_device.h"
 
 namespace pipit::mqtt::test {

@@ -1,4 +1,4 @@
-#include "server/mqtt/queues/queue_order.h"
+#include "server/parts/mqtt/queues/queue_order.h"
 
 #include <doctest/doctest.h>
 

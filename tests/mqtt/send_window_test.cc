@@ -1,11 +1,11 @@
-#include "server/mqtt/send_window.h"
+#include "server/parts/mqtt/send_window.h"
 
 #include <doctest/doctest.h>
 
 #include <cstdint>
 #include <vector>
 
-#include "server/mqtt/own_copy.h"
+#include "server/parts/mqtt/own_copy.h"
 
 namespace pipit::mqtt::test {
 namespace {

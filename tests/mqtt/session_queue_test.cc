@@ -1,4 +1,4 @@
-#include "server/mqtt/queues/session_queue.h"
+#include "server/parts/mqtt/queues/session_queue.h"
 
 #include <doctest/doctest.h>
 
@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "server/mqtt/message_headers.h"
+#include "server/parts/mqtt/message_headers.h"
 #include "tests/mqtt/fake_device.h"
 
 namespace pipit::mqtt::test {

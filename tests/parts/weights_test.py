@@ -20,7 +20,7 @@ BUILD = Path(sys.argv[1]).resolve()
 LIMITS = {"a client": 700_000, "the core": 1_700_000, "jetstream": 4_300_000, "libpipit.so": 7_200_000}
 # For each part a name that only its code has, and the parts that it brings.
 PARTS = {"jetstream": ("pipit::js::store::FileStore", ()), "mqtt": ("pipit::mqtt::MqttConnection", ("jetstream",)),
-         "history": ("pipit::rooms::HistorySource", ("jetstream",)), "presence": (" pipit::presence::RoomTable::", ()),
+         "history": ("pipit::history::HistorySource", ("jetstream",)), "presence": (" pipit::presence::RoomTable::", ()),
          "http": ("pipit::http_api::HttpConnection", ()), "tokens": ("pipit::JwtAuthenticator", ()),
          "fronts": ("pipit::fronts::Front::", ("leaf", "history", "presence", "jetstream")),
          "monitor": ("pipit::MonitorHttp::bind(", ()), "outbox": ("pipit::Outbox::", ("leaf", "jetstream")),

@@ -9,13 +9,13 @@
 #include <string>
 #include <vector>
 
-#include "server/accounts/tokens/account_claims.h"
-#include "server/accounts/tokens/activation.h"
 #include "server/accounts/tokens/operator_claims.h"
-#include "server/accounts/tokens/user_claims.h"
-#include "server/auth/jwt/claim_accounts.h"
-#include "server/auth/jwt/recent_refusals.h"
-#include "server/auth/jwt/resolver.h"
+#include "server/parts/tokens/jwt/account_claims.h"
+#include "server/parts/tokens/jwt/activation.h"
+#include "server/parts/tokens/jwt/claim_accounts.h"
+#include "server/parts/tokens/jwt/recent_refusals.h"
+#include "server/parts/tokens/jwt/resolver.h"
+#include "server/parts/tokens/jwt/user_claims.h"
 #include "tests/server/jwt_samples.h"
 
 namespace jwt_claims_test {

@@ -10,11 +10,11 @@
 #include "protocol/reserved_tokens.h"
 #include "protocol/sender_headers.h"
 #include "server/accounts/permission_set.h"
-#include "server/accounts/tokens/openid/claim_template.h"
-#include "server/accounts/tokens/openid/openid_token.h"
-#include "server/accounts/tokens/openid/token_keys.h"
-#include "server/auth/openid/fetched_keys.h"
 #include "server/crypto/nkey.h"
+#include "server/parts/tokens/openid/claim_template.h"
+#include "server/parts/tokens/openid/fetched_keys.h"
+#include "server/parts/tokens/openid/openid_token.h"
+#include "server/parts/tokens/openid/token_keys.h"
 #include "transport/tls_signature.h"
 
 namespace openid_test {

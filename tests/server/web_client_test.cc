@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "server/https/timed_socket.h"
-#include "server/https/web_address.h"
+#include "server/parts/tokens/https/web_address.h"
 
 namespace web_client_test {
 

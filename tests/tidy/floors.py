@@ -6,7 +6,7 @@ wrong with it, a line a fault. Exit status 1 if there is any.
 
 The floors are drawn in docs/ARCHITECTURE.md. Each is one Floor below: the folders of the tree that
 it may include, the third-party headers, and whether it may call the operating system. ROWS orders the folders
-inside a floor. PARTS has the optional parts of a server, which the core must not include.
+inside a floor. PARTS_FOLDER has the optional parts of a server, which the core must not include.
 """
 import re
 import sys
@@ -81,53 +81,41 @@ FLOORS = (
 # For a folder, the rows of its subfolders, the highest first. "." stands for the files directly in the folder.
 # A subfolder may include only itself and the rows below it, so the subfolders of one row do not include each other.
 ROWS = {
-    "server/": ("process c_api", "parts", ".", "monitor", "nats mqtt leaf web", "fronts", "jetstream_host", "client", "ingress",
+    "server/": ("process c_api", "parts", ".", "monitor", "nats", "jetstream_host", "client", "ingress",
                 "auth", "broker dial", "config", "accounts https", "buffers threads crypto files", "router",
                 "include"),
     "server/client/": ("object_store service", "key_value streams remote", ".", "js_api"),
     "server/monitor/": ("system streams", "."),
-    "server/web/": ("http", "history presence static_files", "."),
     "jetstream/": (".", "api", "follow transfer", "stream", "consumer schedule", "read", "formats setup",
                    "config runtime", "archive store"),
 }
 
-# The optional parts (pipit/parts.h): the beginnings of their paths, and the parts that they bring. The longest beginning
-# decides. Each also has its file in server/parts/. The rest of the library is the core.
-PARTS = {
-    "jetstream": (("jetstream/", "server/jetstream_host/", "server/monitor/streams/", "server/parts/takeover"), ()),
-    "mqtt": (("server/mqtt/",), ("jetstream",)),
-    "history": (("server/web/history/", "server/fronts/origins", "server/fronts/history/copy_config"), ("jetstream",)),
-    "presence": (("server/web/presence/",), ()),
-    "http": (("server/web/http", "server/web/static_files/"), ()),
-    "tokens": (("server/accounts/tokens/", "server/auth/callout/", "server/auth/jwt/", "server/auth/openid/",
-                "server/auth/token_authenticators", "server/https/web_", "server/monitor/system/claims_service"), ()),
-    "fronts": (("server/fronts/", "server/web/presence/fronts/"), ("leaf", "history", "presence", "jetstream")),
-    "monitor": (("server/monitor/",), ()),
-    "outbox": (("server/leaf/outbox/",), ("leaf", "jetstream")),
-    "leaf": (("server/leaf/",), ()),
-}
-# Files of the core in the folders of parts: the reader of configurations decodes an operator's JWT.
-OF_THE_CORE = ("server/accounts/tokens/jwt.", "server/accounts/tokens/operator_claims.")
+# Each folder of PARTS_FOLDER is an optional part (pipit/parts.h). The rest of the library is the core, except for the folders
+# in OTHER_FOLDERS, of which the first that matches decides.
+PARTS_FOLDER = "server/parts/"
+OTHER_FOLDERS = {"jetstream/": "jetstream", "server/jetstream_host/": "jetstream", "server/monitor/streams/": "jetstream",
+                 "server/monitor/": "monitor"}
+BRINGS = {"mqtt": ("jetstream",), "history": ("jetstream",), "outbox": ("leaf", "jetstream"),
+          "fronts": ("leaf", "history", "presence", "jetstream")}
 # These may include every part. The commands of the binary among them are compiled only with their parts.
 ABOVE_PARTS = ("server/parts/built_parts.", "server/process/backup_file.", "server/process/check_store.cc",
                "server/process/export_backup.cc", "server/process/import_store.cc", "server/package/", "tests/", "bench/",
                "docs/")
 # Headers that every part may include, because using them links nothing of their own part.
-BETWEEN_PARTS = ("jetstream/runtime/host.h", "server/fronts/front_service.h", "server/mqtt/queues/queue_name.h",
-                 "server/mqtt/session_reports.h", "server/web/history/history.h")
+BETWEEN_PARTS = ("jetstream/runtime/host.h", "server/parts/history/history.h")
 # Other includes between parts, each with the reason why every build still links.
 ACROSS_PARTS = (
     ("server/monitor/streams/", "server/monitor/"),  # compiled only with both parts
-    ("server/leaf/compressed_stream.h", "jetstream/archive/s2_stream.h"),  # the same
-    ("server/monitor/system/claims_service.cc", "server/jetstream_host/js_host.h"),  # compiled for either part
+    ("server/parts/leaf/compressed_stream.h", "jetstream/archive/s2_stream.h"),  # the same
+    ("server/parts/tokens/claims_service.cc", "server/jetstream_host/js_host.h"),  # compiled for either part
 )
 
 
 def optional_part(path):
     """The optional part that `path` belongs to; None for the core."""
-    owners = {beginning: name for name, (beginnings, _) in PARTS.items()
-              for beginning in (*beginnings, f"server/parts/{name}.") if path.startswith(beginning)}
-    return owners[max(owners, key=len)] if owners and not path.startswith(OF_THE_CORE) else None
+    if path.startswith(PARTS_FOLDER) and (name := part_of(PARTS_FOLDER, path)) != ".":
+        return name
+    return next((name for folder, name in OTHER_FOLDERS.items() if path.startswith(folder)), None)
 
 
 def part_fault(source, target):
@@ -137,7 +125,7 @@ def part_fault(source, target):
         return None
     if own is None:
         return f"the core must not know the part {other}"
-    if other in PARTS[own][1] or target in BETWEEN_PARTS or any(
+    if other in BRINGS.get(own, ()) or target in BETWEEN_PARTS or any(
             source.startswith(one) and target.startswith(another) for one, another in ACROSS_PARTS):
         return None
     return f"the part {own} does not bring the part {other}"

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "protocol/message.h"
-#include "server/web/http/lingering_close.h"
-#include "server/web/http/stream_feed.h"
+#include "server/parts/http/lingering_close.h"
+#include "server/parts/http/stream_feed.h"
 #include "tests/websocket/http_world.h"
 
 namespace http_time_test {

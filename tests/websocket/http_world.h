@@ -12,7 +12,7 @@
 #include "server/broker/reactor.h"
 #include "server/ingress/ingress.h"
 #include "server/nats/connection.h"
-#include "server/web/http/http_api.h"
+#include "server/parts/http/http_api.h"
 #include "transport/memory_stream.h"
 #include "transport/ws_stream.h"
 

@@ -11,12 +11,12 @@
 #include "jetstream/config/job_keys.h"
 #include "jetstream/consumer/letter_order.h"
 #include "protocol/ascii.h"
+#include "protocol/mqtt/queue_name.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/jetstream_host/setup/outbox_stream.h"
 #include "server/monitor/forecast.h"
 #include "server/monitor/streams/jetstream_reports.h"
-#include "server/mqtt/queues/queue_name.h"
 #include "transport/platform/clock.h"
 #include "transport/platform/file.h"
 

@@ -1,0 +1,34 @@
+// Checks new messages against the storage limits of the server, the account and the stream.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string_view>
+
+#include "jetstream/setup/stream_setup.h"
+#include "protocol/jetstream/api_errors.h"
+
+namespace pipit::js {
+
+// The server's limit only. As on nats-server streams may end a message above it: one that is full makes
+// room for the next message only when that is there.
+bool has_room(const StreamSetup& stream);
+// Both limits, for messages that are stored together: each one needs room after those before it. Nothing: there is room.
+// For more than one message, hold ServerBatches::storing until they are appended.
+std::optional<JsErr> find_limit_reached(const StreamSetup& stream,
+                                        std::span<const store::NewMessage> messages);
+// The same refusal in the form of a store's.
+inline Error limit_error(JsErr full) {
+  return {Errc::exhausted, 0, "JetStream", api_error(full).description};
+}
+// True if `bytes` more in `messages` more would exceed a limit that refuses publishes: the server's, the account's, or
+// the stream's own with `discard: new`.
+bool exceeds_a_limit(const StreamSetup& stream, uint64_t messages, uint64_t bytes);
+// The bytes that a message counts for in all of these limits.
+uint64_t counted_size(const StreamSetup& stream, std::string_view subject, std::string_view headers,
+                      std::string_view payload);
+
+// True if find_limit_reached() may read the message that a new one of this counted size replaces.
+bool weighs_replaced(const StreamSetup& stream, uint64_t bytes);
+
+}  // namespace pipit::js

@@ -1,0 +1,12 @@
+// A message as JSON, as pages get it in events and when they scroll back.
+#pragma once
+#include <string_view>
+
+#include "protocol/json_writer.h"
+
+namespace pipit::proto {
+
+// Writes the fields "headers":{"Name":["value"]}, if there are any, and "data". A payload that is not UTF-8 is "base64".
+void write_content(JsonWriter& json, std::string_view headers, std::string_view payload);
+
+}  // namespace pipit::proto

@@ -1,4 +1,0 @@
-if has_part['outbox']
-  leaf_cold += files('hub_lookup.cc', 'hub_streams.cc', 'outbox.cc', 'outbox_aside.cc', 'outbox_delivery.cc',
-    'outbox_lookup.cc', 'outbox_marks.cc', 'outbox_window.cc')
-endif

@@ -1,0 +1,113 @@
+// BanReader: follows the hub's bucket of bans, creates it if it is missing, and puts its entries in force by Bans::merge().
+//
+// It asks STREAM.INFO, pulls for two seconds from a consumer of its own, and begins again. It reads from the first entry
+// after a start or a cut, and when the bucket is another one. Pulls have no max_bytes, for which nats-server may skip a
+// message. If a delivery is lost or skipped, a new consumer begins after the last entry that has arrived.
+//
+// Use it on the front's reactor, outside of deliveries.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "pipit/jetstream.h"
+#include "protocol/jetstream/puller.h"
+#include "server/auth/bans/bans.h"
+#include "server/buffers/memory/ledger.h"
+#include "server/parts/fronts/bans/ban_bucket.h"
+
+namespace pipit::fronts {
+
+class BanReader {
+ public:
+  using Entries = std::map<BanKey, BanBucket::Stored>;  // the bans lack their reasons
+  // Sequences count within one bucket.
+  struct Revision {
+    int64_t bucket = 0;  // the Unix time of its creation
+    uint64_t seq = 0;
+  };
+  struct Events {
+    // Entries were put in force, or is_current() has become true.
+    std::function<void()> on_progress;
+    // The reader is current, and the hub has said how many entries the bucket has. False: some were lost, so read it again.
+    std::function<bool(uint64_t count)> on_count;
+  };
+
+  BanReader(Front& front, Bans& bans, const BanBucket& bucket, Events events);
+
+  // Begins to read, unless it is reading or the hub cannot be reached. After a failure only this call continues.
+  void start();
+  // The line is down.
+  void stop();
+
+  // True if it has caught up since the line came up, and since the bucket was last replaced.
+  bool is_current() const { return is_current_; }
+  // Grows whenever is_current() becomes false.
+  uint64_t readings() const { return reading_; }
+  // True if all that was read is in the table of Bans.
+  bool is_merged() const { return unmerged_.empty() && !is_merging_; }
+  // What the bucket held when it was read. The reader does not learn of entries that others purge.
+  const Entries& entries() const { return entries_; }
+  // Changes with entries().
+  uint64_t version() const { return version_; }
+  int64_t bucket() const { return read_.bucket; }
+  // The entry with this sequence is gone.
+  void forget(const BanKey& key, uint64_t seq);
+
+  uint64_t lag() const { return pending_ + unmerged_.size(); }
+  // Why the last attempts have failed; empty: they have not.
+  std::string fault() const;
+
+ private:
+  // Wraps a callback, so that it is dropped after stop().
+  BanBucket::Answered while_running(BanBucket::Answered answered);
+  void inspect();
+  void on_info(const StreamInfo& info);
+  void open_consumer();
+  void close_consumer();
+  void pull();
+  void on_delivery(const JsApiClient::Answer* answer);
+  void store(BanEntry entry, uint64_t seq);
+  void end_pull(std::function<void()> next);
+  void on_idle();
+  void fail(std::string why);
+  void read_again();
+  void merge_soon();
+  void merge();
+
+  Front& front_;
+  Bans& bans_;
+  const BanBucket& bucket_;
+  const Events events_;
+
+  bool is_running_ = false;
+  uint64_t attempt_ = 0;  // grows when answers that are on their way become void
+  uint64_t reading_ = 0;
+  std::string consumer_;  // empty: there is none
+  uint64_t consumer_seq_ = 0;
+  uint64_t pull_ = 0;  // see JsApiClient::pull(); 0: none is open
+  js::Puller puller_;
+  uint64_t pending_ = 0;
+  uint64_t last_seq_ = 0;    // of the bucket, before the current pull
+  uint64_t purged_seq_ = 0;  // a `last_seq_` up to which a new consumer has found nothing
+  Revision read_;
+  bool has_caught_up_ = false, is_current_ = false;
+
+  Entries entries_;
+  uint64_t version_ = 0;
+  MemoryCharge charge_;  // of entries_
+  std::vector<BanEntry> unmerged_;
+  bool merges_soon_ = false, is_merging_ = false, merges_again_ = false;
+
+  std::string fault_;
+  uint32_t failures_ = 0;  // in a row
+};
+
+// Returns a function for any thread. It runs `task` on the front's reactor, and tells it whether the front is still open.
+// After the server has stopped it does nothing.
+std::function<void(std::function<void(bool is_open)> task)> poster_of(Front& front);
+
+}  // namespace pipit::fronts

@@ -1,0 +1,49 @@
+// The changes that a front makes to its copies. They wait for the disk, so they are for the worker of the account's Manager.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "jetstream/follow/resumptions.h"
+#include "jetstream/manager.h"
+#include "pipit/result.h"
+#include "server/parts/fronts/history/origin_info.h"
+
+namespace pipit::fronts {
+
+struct CopyState {
+  js::store::StreamState stream;
+  uint64_t messages = 0;  // up to the origin's last sequence
+  bool is_complete = false;
+  bool was_updated = false;  // it has followed other settings of the origin until now
+  std::optional<js::Resumptions::Unchecked> resumed;
+};
+
+// How a piece of the origin is compared.
+struct PieceRules {
+  uint64_t first_seq_before = 0;  // of the copy, before the hub was asked
+  uint64_t surplus = 0;           // messages that the copy is known to have too many
+  int64_t now_ns = 0;             // Unix time; the copy need not have what has expired by then
+  bool compares_times = false;    // this reads the messages of the copy
+};
+
+struct PieceFindings {
+  uint64_t missing = 0;               // messages that the copy should have, and lacks
+  uint64_t first_equal = UINT64_MAX;  // the first sequence at which both have the same time
+  bool has_other_message = false;     // both have a sequence, with different times
+  js::store::SequenceRange last_deleted;
+};
+
+// Creates the copy of `origin`, or gives it the origin's limits, and deletes its messages before the origin's first one. The
+// copy of another origin is deleted first. It is complete once it has reached `complete_at`. A stream of that name that is no
+// copy stays as it is, and that is an error.
+Result<CopyState> settle_copy(js::Manager& manager, const OriginInfo& origin,
+                              const std::string& hub_api, uint64_t complete_at);
+// Deletes from the copy what the origin has deleted in `piece`, and compares the rest. Does nothing to the copy of another
+// origin.
+Result<PieceFindings> apply_piece(js::Manager& manager, const OriginInfo& origin, OriginPiece piece,
+                                  const PieceRules& rules);
+// Does nothing if the stream is no copy.
+Result<void> delete_copy(js::Manager& manager, const std::string& name);
+
+}  // namespace pipit::fronts

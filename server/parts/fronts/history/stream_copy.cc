@@ -1,0 +1,433 @@
+#include "server/parts/fronts/history/stream_copy.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "jetstream/jetstream.h"
+#include "protocol/jetstream/api_requests.h"
+#include "protocol/quote.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/parts/history/copy_config.h"
+#include "transport/platform/clock.h"
+
+namespace pipit::fronts {
+namespace {
+
+constexpr uint64_t kTicksOfRound = 2;
+// A busy copy is always a moment behind, so a round waits for it.
+constexpr int kMaxWaits = 20;
+constexpr int64_t kWaitNs = 25 * kNsPerMs;
+// Pages beyond the end of the copy have the hub asked, at most so often.
+constexpr int64_t kAskPauseNs = 100 * kNsPerMs;
+// The worker drops its tasks when the account loses JetStream.
+constexpr int64_t kLostRoundNs = 90 * kNsPerSecond;
+// A cluster may give one wrong answer, or none, while a leader changes.
+constexpr int kAnswersToBelieve = 2;
+// Twice the time for which a mirror waits for its consumer.
+constexpr int64_t kStalledNs = 20 * kNsPerSecond;
+// The copy may expire a message while the hub's answer about it is on its way.
+constexpr int64_t kExpiryMarginNs = 2 * kNsPerSecond;
+// Pages wait while a copy is made again. So that is done for a small stream, or for a large part of a stream, and takes
+// a small part of the link.
+constexpr uint64_t kSmallStreamBytes = uint64_t{16} << 20, kLargePart = 16;
+constexpr uint64_t kFilledBytesPerSecond = 256 << 10;
+constexpr int kMaxFillDoublings = 10;
+
+Result<OriginInfo> origin_in(const JsApiClient::Answer* answer) {
+  if (answer == nullptr || answer->body.empty())
+    return Error{Errc::io, 0, "rooms", error_in(answer)};
+  return OriginInfo::read(answer->body);
+}
+
+}  // namespace
+
+StreamCopy::StreamCopy(Front& front, Origins& origins, std::string name)
+    : front_(front), origins_(origins), name_(std::move(name)) {
+  origins_.add(
+      front_.account(), name_, [this, &home = front_.reactor(), life = std::weak_ptr(life_)] {
+        home.mailbox().post([this, &home, life] {
+          if (!life.expired())
+            home.timers().arm(ask_timer_, std::max(home.now_ns(), origin_.asked_ns + kAskPauseNs));
+        });
+      });
+  check_rights();
+}
+
+StreamCopy::~StreamCopy() {
+  front_.reactor().timers().cancel(wait_timer_);
+  front_.reactor().timers().cancel(ask_timer_);
+  origins_.remove(front_.account(), name_);
+}
+
+js::SetupRef StreamCopy::stream() const {
+  const js::JetStream* const jetstream = front_.reactor().broker().jetstream;
+  js::SetupRef found = jetstream->find_stream(front_.account().name, name_);
+  return found != nullptr && origin_created_ns(found->config) != 0 ? found : nullptr;
+}
+
+js::store::StreamState StreamCopy::state() const {
+  const js::SetupRef copy = stream();
+  if (copy == nullptr) return {};
+  const auto found = copy->store->state(copy->id);
+  return found ? found.value() : js::store::StreamState();
+}
+
+// ---- A round.
+
+void StreamCopy::on_tick() {
+  if (round_ != nullptr && front_.reactor().now_ns() - round_->active_ns > kLostRoundNs)
+    end_round("JetStream of this server does not answer");
+  audit_.on_tick();
+  watch_progress();
+  if (++ticks_ % kTicksOfRound == 0 && round_ == nullptr) compare();
+}
+
+void StreamCopy::on_line() {
+  check_rights();
+  if (front_.line() == Line::up) return compare();
+  // The hub may create the stream meanwhile.
+  if (origin_.is_missing()) origins_.set(front_.account(), name_, {});
+  if (front_.line() == Line::stalled) return;
+  is_due_ = false;
+  end_round({});
+}
+
+void StreamCopy::compare() {
+  if (front_.line() != Line::up || front_.hub_api().empty()) return;
+  is_due_ = round_ != nullptr;
+  if (is_due_) return;
+  round_ = std::make_shared<Round>();
+  round_->before = state();
+  ask_hub({}, [this, asked_ns = front_.reactor().after(0)](OriginInfo origin) {
+    on_origin(std::move(origin), asked_ns);
+  });
+}
+
+// A scan may take long, and pages need not wait for it.
+void StreamCopy::on_ask() {
+  compare();  // also follows a scan that ends before the answer
+  if (round_ == nullptr || round_->scan == nullptr) return;
+  ask_hub({}, [this, asked_ns = front_.reactor().after(0)](const OriginInfo& origin) {
+    if (origin.created_ns == origin_.created_ns) set_origin_state(origin, asked_ns);
+  });
+}
+
+void StreamCopy::end_round(const std::string& fault) {
+  round_ = nullptr;
+  front_.reactor().timers().cancel(wait_timer_);
+  fault_ = fault;
+  failures_ = fault.empty() ? 0 : std::min(failures_ + 1, kAnswersToBelieve);
+  set_condition();
+  front_.report();
+  if (is_due_) compare();
+}
+
+void StreamCopy::ask_hub(std::string_view body, std::function<void(OriginInfo)> then) {
+  round_->active_ns = front_.reactor().now_ns();
+  JsApiClient& api = front_.api();
+  api.ask(js::api::stream_info(name_).subject(front_.hub_api()), {}, body, api.timeout_ns(),
+          [this, &api, round = std::weak_ptr(round_),
+           then = std::move(then)](const JsApiClient::Answer* answer) {
+            if (round.expired()) return;
+            auto origin = std::make_shared<Result<OriginInfo>>(origin_in(answer));
+            api.later([this, round, then, origin] {
+              if (round.expired()) return;
+              if (!*origin) return end_round(origin->error().text);
+              then(std::move(*origin).value());
+            });
+          });
+}
+
+void StreamCopy::on_worker(std::function<Result<void>(js::Manager&)> work,
+                           std::function<void()> then) {
+  Reactor& home = front_.reactor();
+  js::Manager* const manager = home.broker().jetstream->find(front_.account().name);
+  if (manager == nullptr) return end_round("the account has no JetStream on this server");
+  round_->active_ns = home.now_ns();
+  manager->run_on_worker([this, &home, manager, round = std::weak_ptr(round_),
+                          work = std::move(work), then = std::move(then)] {
+    const Result<void> done = work(*manager);
+    home.mailbox().post([this, round, then, fault = done ? std::string() : done.error().text] {
+      if (round.expired()) return;
+      fault.empty() ? then() : end_round(fault);
+    });
+  });
+}
+
+// ---- Step 1.
+
+void StreamCopy::on_origin(OriginInfo origin, int64_t asked_ns) {
+  const js::SetupRef copy = stream();
+  const bool is_same = copy != nullptr && origin_created_ns(copy->config) == origin.created_ns;
+  if (!is_same) round_->before = {};
+  // The origin was deleted, or restored from an older backup.
+  const bool has_lost = origin.created_ns == 0
+                            ? copy != nullptr
+                            : origin.counts.last_seq < round_->before.committed_seq;
+  // Without a leader any replica answers, also one that is behind.
+  doubts_ = has_lost && origin.has_leader ? doubts_ + 1 : 0;
+  if (has_lost && doubts_ < kAnswersToBelieve) return end_round({});
+  if (!is_same) {
+    complete_at_.reset();
+    audit_ = {};
+    lag_ = 0;
+  }
+  if (origin.created_ns != origin_.created_ns) deleted_end_ = {};
+  set_origin_state(origin, asked_ns);
+  if (has_lost)
+    return copy_again(origin.created_ns == 0 ? "" : "the hub's stream ends before the copy", true);
+  if (origin.created_ns == 0) return end_round({});
+  if (!complete_at_) complete_at_ = origin.counts.last_seq;
+  audit_.begin_round(origin);
+  round_->origin = std::move(origin);
+  settle();
+}
+
+uint64_t StreamCopy::newest_seq(const OriginInfo::Counts& counts) const {
+  if (counts.messages == 0) return 0;
+  return counts.last_seq == deleted_end_.last ? deleted_end_.first - 1 : counts.last_seq;
+}
+
+void StreamCopy::set_origin_state(const OriginInfo& origin, int64_t asked_ns) {
+  origin_ = {asked_ns, origin.created_ns, origin.counts.last_seq, newest_seq(origin.counts)};
+  origins_.set(front_.account(), name_, origin_);
+}
+
+void StreamCopy::settle() {
+  // Pages that have subscribed while the copy was made again have their positions from the lost past, too.
+  if (is_rewinding_) {
+    rewound_ns_ = front_.reactor().after(0);
+    set_condition();
+  }
+  const auto copy = std::make_shared<CopyState>();
+  const uint64_t complete_at =
+      std::min(complete_at_.value_or(UINT64_MAX), newest_seq(round_->origin.counts));
+  on_worker(
+      [copy, origin = round_->origin, hub_api = front_.hub_api(),
+       complete_at](js::Manager& manager) -> Result<void> {
+        const Result<CopyState> settled = settle_copy(manager, origin, hub_api, complete_at);
+        if (!settled) return settled.error();
+        *copy = settled.value();
+        return {};
+      },
+      [this, copy] { on_settled(*copy); });
+}
+
+// ---- Step 2.
+
+void StreamCopy::on_settled(const CopyState& copy) {
+  Round& round = *round_;
+  const OriginInfo::Counts& counts = round.origin.counts;
+  if (copy.is_complete) {
+    complete_at_.reset();
+    is_rewinding_ = false;
+  }
+  if (copy.was_updated) audit_.on_new_settings();
+  const uint64_t newest = newest_seq(counts), last_seq = copy.stream.committed_seq;
+  const bool is_behind = last_seq < newest;
+  if (is_behind && ++round.waits <= kMaxWaits)
+    return front_.reactor().timers().arm(wait_timer_, front_.reactor().after(kWaitNs));
+  lag_ = is_behind ? std::min(newest - last_seq, counts.messages) : 0;
+  round.rules = {round.before.first_seq, copy.messages - std::min(copy.messages, counts.messages),
+                 net::unix_clock_ns() + kExpiryMarginNs};
+  const CopyAudit::Facts facts{round.origin,
+                               copy,
+                               round.rules.now_ns,
+                               is_behind,
+                               is_behind && last_seq == round.before.committed_seq,
+                               round.origin.may_list_deleted(front_.max_payload()),
+                               round.scan_fault.empty()};
+  if (!std::exchange(round.has_read_resumptions, true)) round.resumed = copy.resumed;
+  // One that is newer than the hub's answer is left to the next round.
+  if (round.resumed && round.resumed->seqs.last <= counts.last_seq && facts.may_scan) {
+    const CopyAudit::Search wanted = audit_.next_for_resumption(facts, round.resumed->seqs);
+    round.rules.compares_times = wanted.kind != CopyAudit::Search::Kind::none;
+    if (round.rules.compares_times) return search(wanted);
+    return on_worker(
+        [name = name_, id = std::exchange(round.resumed, {})->id](js::Manager& manager) {
+          if (const js::SetupRef checked = manager.catalogue().find(name))
+            js::Resumptions(*checked).mark_checked(id);
+          return Result<void>();
+        },
+        [this] { settle(); });
+  }
+  round.resumed.reset();
+  const CopyAudit::Search wanted = audit_.next(facts);
+  if (wanted.kind != CopyAudit::Search::Kind::none) return search(wanted);
+  if (audit_.is_equal()) fills_ = 0;
+  fill_gap();
+}
+
+// ---- Step 3.
+
+void StreamCopy::search(const CopyAudit::Search& wanted) {
+  if (wanted.kind == CopyAudit::Search::Kind::list)
+    return ask_hub(R"({"deleted_details":true})", [this](OriginInfo origin) {
+      if (origin.created_ns != round_->origin.created_ns ||
+          origin.counts.last_seq < round_->origin.counts.last_seq)
+        return end_round({});
+      round_->origin.counts = origin.counts;
+      on_piece({std::move(origin.deleted)}, true);
+    });
+  round_->scan = std::make_shared<OriginScan>(
+      front_.api(), front_.hub_api(), round_->origin, wanted.range,
+      [this](OriginPiece piece, bool is_last) { on_piece(std::move(piece), is_last); },
+      [this](const std::string& error) {
+        round_->scan_fault = "the hub's messages cannot be compared: " +
+                             (denied_for_scans_.empty() ? error : denied_for_scans_);
+        audit_.on_failed_scan();
+        settle();
+      });
+  round_->scan->start();
+  if (is_due_) front_.reactor().timers().arm(ask_timer_, front_.reactor().now_ns());
+}
+
+void StreamCopy::on_piece(OriginPiece piece, bool is_last) {
+  const auto found = std::make_shared<PieceFindings>();
+  on_worker(
+      [found, origin = round_->origin, piece = std::move(piece),
+       rules = round_->rules](js::Manager& manager) -> Result<void> {
+        const Result<PieceFindings> applied = apply_piece(manager, origin, piece, rules);
+        if (!applied) return applied.error();
+        *found = applied.value();
+        return {};
+      },
+      [this, found, is_last] {
+        if (found->has_other_message)
+          return copy_again("the hub has other messages at the same sequences", true);
+        if (found->last_deleted.last == round_->origin.counts.last_seq)
+          deleted_end_ = found->last_deleted;
+        audit_.on_piece(*found);
+        is_last ? settle() : round_->scan->read();
+      });
+}
+
+// ---- Step 4.
+
+void StreamCopy::fill_gap() {
+  const OriginInfo::Counts& counts = round_->origin.counts;
+  const uint64_t missing = audit_.missing();
+  const Reactor& home = front_.reactor();
+  // A blocked front would be left without a copy.
+  if (missing == 0 || home.now_ns() < next_fill_ns_ || condition().is_blocked ||
+      (counts.bytes > kSmallStreamBytes && missing < counts.messages / kLargePart))
+    return end_round(round_->scan_fault);
+  // A gap that returns at once must not keep pages waiting again and again.
+  const int64_t pause_ns = front_.tick_ns() * (int64_t{1} << fills_);
+  fills_ = std::min(fills_ + 1, kMaxFillDoublings);
+  const uint64_t seconds = std::min<uint64_t>(counts.bytes / kFilledBytesPerSecond, INT32_MAX);
+  next_fill_ns_ = home.now_ns() + std::max(pause_ns, static_cast<int64_t>(seconds) * kNsPerSecond);
+  copy_again("it lacks " + std::to_string(missing) + " of the hub's messages", false);
+}
+
+// An empty `why` is not logged.
+void StreamCopy::copy_again(const std::string& why, bool is_rewound) {
+  if (!why.empty())
+    front_.reactor().broker().log.line(LogLevel::warning,
+                                       "Rooms of account " + proto::quoted(front_.account().name) +
+                                           ": The copy of " + proto::quoted(name_) +
+                                           " is made again, because " + why +
+                                           (is_rewound ? ". The hub was probably restored" : ""));
+  is_rewinding_ |= is_rewound;
+  audit_ = {};
+  deleted_end_ = {};
+  lag_ = 0;
+  on_worker([name = name_](js::Manager& manager) { return delete_copy(manager, name); },
+            [this] {
+              is_due_ = true;
+              end_round({});
+            });
+}
+
+// ---- Health.
+
+void StreamCopy::check_rights() {
+  const auto denial = [](const std::string& right) {
+    return right.empty() ? right : "the hub denies this front the right to " + right;
+  };
+  denied_ = denial(front_.denied_right({"STREAM.INFO." + name_, "CONSUMER.CREATE." + name_},
+                                       {"$PIPIT.FRONTS.INBOX.*.*.*", "$JSC.R.*", "$JS.M.*"}));
+  denied_for_scans_ = denial(front_.denied_right(
+      {"CONSUMER.CREATE." + name_ + ".*", "CONSUMER.MSG.NEXT." + name_ + ".*"}, {}));
+  set_condition();
+}
+
+// Time counts only while the hub answers. A front that is merely cut off goes on serving its copy.
+void StreamCopy::watch_progress() {
+  const uint64_t last_seq = state().committed_seq;
+  if (std::exchange(ticked_seq_, last_seq) != last_seq || lag_ == 0 ||
+      last_seq >= origin_.newest_seq)  // lag_ is not renewed during a scan
+    stalled_ns_ = 0;
+  else if (front_.line() == Line::up &&
+           front_.reactor().now_ns() - origin_.asked_ns < kStalledNs / 4)
+    stalled_ns_ += front_.tick_ns();
+  set_condition();
+}
+
+CopyCondition StreamCopy::condition() const {
+  CopyCondition now{denied_, true, audit_.missing() > 0, rewound_ns_};
+  if (front_.line() != Line::down && front_.hub_api().empty())
+    now.fault = "the hub has no JetStream domain of its own";
+  if (!now.fault.empty()) return now;
+  if (stalled_ns_ < kStalledNs) {
+    now.is_blocked = false;
+    if (failures_ >= kAnswersToBelieve) now.fault = fault_;
+    return now;
+  }
+  now.fault = "the hub has new messages, and none can be copied";
+  const js::Manager* const manager =
+      front_.reactor().broker().jetstream->find(front_.account().name);
+  if (const js::SetupRef copy = stream(); copy != nullptr && manager != nullptr)
+    for (const js::Followers::Report& mirror : manager->followers().reports(*copy))
+      if (mirror.progress.error) now.fault += " (" + mirror.progress.error->description + ")";
+  return now;
+}
+
+void StreamCopy::set_condition() { origins_.set_condition(front_.account(), name_, condition()); }
+
+void StreamCopy::report(FrontStatus& status) const {
+  const js::SetupRef copy = stream();
+  const bool is_complete = copy != nullptr && is_complete_copy(copy->config);
+  const int64_t compared_ns =
+      origin_.asked_ns == 0 ? 0 : front_.reactor().broker().wall_ns(Instant(origin_.asked_ns));
+  status.copies.push_back(
+      {name_, lag_ + audit_.missing(), compared_ns, is_complete || origin_.is_missing()});
+  const std::string named = proto::quoted(name_);
+  if (origin_.is_missing())
+    return status.troubles.push_back({"The hub has no stream " + named,
+                                      "Pages that ask for its history wait.",
+                                      "Create it at the hub, or remove it from `history`."});
+  const CopyCondition now = condition();
+  // /healthz shows only the first sentence.
+  if (now.is_blocked)
+    status.troubles.push_back(
+        {"The copy of " + named + " cannot follow the hub: " + now.fault,
+         "Requests for its newest messages get error 503.",
+         "Check the rights and limits at the hub, and max_payload and the disk here.", true});
+  else if (!now.fault.empty())
+    status.troubles.push_back({"The copy of " + named + " does not follow the hub",
+                               "The reason: " + now.fault + ".",
+                               "Remove the cause. The front keeps trying.", !is_complete});
+  if (now.has_gap)
+    status.troubles.push_back(
+        {"The copy of " + named + " has a gap",
+         "It lacks " + std::to_string(audit_.missing()) + " older messages that the hub has.",
+         "Delete that stream on this front, which then copies it again."});
+  if (!is_complete)
+    status.troubles.push_back(
+        {"The first copy of " + named + " is not complete", "Pages that ask for its history wait.",
+         "If this lasts, check the link to the hub, and the log.", true, true});
+  else if (lag_ > 0)
+    status.troubles.push_back({"The copy of " + named + " is behind the hub",
+                               "It lacks up to " + std::to_string(lag_) + " messages.",
+                               "If this lasts, check the line, the disk, and the log.", false,
+                               true});
+}
+
+}  // namespace pipit::fronts

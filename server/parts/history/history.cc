@@ -1,0 +1,258 @@
+#include "server/parts/history/history.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/broker/broker.h"
+#include "server/broker/extensions.h"
+#include "server/broker/reactor.h"
+#include "server/buffers/memory/estimates.h"
+#include "server/buffers/memory/ledger.h"
+#include "server/parts/history/history_source.h"
+#include "server/parts/history/older_messages.h"
+#include "server/parts/history/stream_choice.h"
+
+namespace pipit::history {
+namespace {
+
+constexpr uint64_t kMaxLast = 10'000;
+constexpr std::ptrdiff_t kMaxReadersOfClient = 1000;
+constexpr int64_t kLookAtCopiesNs = 50 * kNsPerMs;
+
+struct HistorySubscription : HistoryReader {
+  const SubscriptionRecord* record = nullptr;
+  uint64_t stream_id = 0;  // of the stream that `position` belongs to; 0: not known
+  std::vector<std::shared_ptr<HistorySource>> awaited;  // while it has no stream
+  bool has_start = true;  // false: it begins at the end of the stream, once that is here
+  js::SetupRef ahead_of;  // the copy that has not reached `position` yet; null: none
+  int64_t ahead_since_ns = 0;
+  int64_t placed_ns = 0;  // monotonic: when `position` was given, or last accepted for a stream
+};
+
+class History final : public HistoryService {
+ public:
+  explicit History(Reactor& reactor)
+      : reactor_(reactor),
+        memory_(reactor.broker().memory, MemoryKind::subscriptions),
+        older_(reactor) {}
+  ~History() override { reactor_.timers().cancel(ahead_timer_); }
+
+  std::string begin(Endpoint& client, const SubscriptionRecord& sub,
+                    const ServedSubject& asked) override {
+    if (asked.count > kMaxLast) return "the count is more than " + std::to_string(kMaxLast);
+    if (std::distance(readers_.lower_bound({client.slot(), 0}),
+                      readers_.lower_bound({client.slot() + 1, 0})) >= kMaxReadersOfClient)
+      return "the connection has " + std::to_string(kMaxReadersOfClient) +
+             " subscriptions to history";
+    const StreamChoice choice = choose_stream(reactor_.broker(), client, asked);
+    if (!choice.refusal.empty()) return choice.refusal;
+    const bool waits_for_copy = awaits_copy(reactor_.broker(), client.account(), choice);
+    if (choice.stream == nullptr && is_event_stream(asked) && !waits_for_copy)
+      return "there is no such stream";
+    auto reader = std::make_shared<HistorySubscription>();
+    reader->client = &client;
+    reader->ref = client.subscriptions().ref_of(sub);
+    reader->record = &sub;
+    reader->stream_id = asked.stream_id;
+    reader->position = asked.sequence;
+    reader->placed_ns = reactor_.after(0);
+    reader->wants_start = asked.kind == ServedSubject::Kind::new_events;
+    // All messages of a stream that is created later are new.
+    if (reader->wants_start || asked.kind == ServedSubject::Kind::last)
+      reader->has_start = choice.stream == nullptr && !waits_for_copy;
+    attach(*reader, asked, choice);
+    readers_[{client.slot(), sub.slot}] = std::move(reader);
+    memory_.add(kMemoryOfReader + sub.subject_size);
+    return {};
+  }
+
+  void end(Endpoint& client, const SubscriptionRecord& sub) override {
+    const auto found = readers_.find({client.slot(), sub.slot});
+    HistorySource::remove(*found->second);
+    ahead_.erase(found->first);
+    readers_.erase(found);
+    memory_.remove(kMemoryOfReader + sub.subject_size);
+  }
+
+  void on_settings() override {
+    std::vector<std::pair<Key, std::string>> refused;
+    for (const auto& [key, reader] : readers_)
+      if (std::string why = review(*reader, false); !why.empty())
+        refused.emplace_back(key, std::move(why));
+    for (const auto& [key, why] : refused) end_with(key, why);
+  }
+
+  // A reload changes the rights first, and on_settings() follows. A new JWT changes only the rights.
+  void on_rights(Endpoint& client, const SubscriptionRecord& sub) override {
+    if (!review(*readers_.at({client.slot(), sub.slot}), true).empty()) review_all_soon();
+  }
+
+  void on_room(Endpoint& client) override {
+    for (auto at = readers_.lower_bound({client.slot(), 0});
+         at != readers_.end() && at->first.first == client.slot(); ++at)
+      HistorySource::resume(*at->second);
+  }
+
+  bool answers(const Account& account) const override {
+    const RoomOptions* const options = account.rooms();
+    return options != nullptr && !options->history.empty();
+  }
+
+  void request(Endpoint& client, const ServedSubject& asked, std::string_view reply) override {
+    older_.request(client, asked, reply);
+  }
+  EventsRefusal refusal_of_events(Endpoint& client, const std::string& stream) const override {
+    return history::refusal_of_events(client, stream);
+  }
+
+ private:
+  using Key = std::pair<uint32_t, uint32_t>;  // the slots of the client and of the subscription
+
+  static js::store::StreamState state_of(const js::StreamSetup& stream) {
+    const auto state = stream.store->state(stream.id);
+    return state ? state.value() : js::store::StreamState();
+  }
+
+  void end_with(const Key& key, const std::string& why) {
+    if (const auto found = readers_.find(key); found != readers_.end())
+      found->second->client->served().end(router::SubRef(found->second->ref), why);
+  }
+
+  // Moves the reader to the stream that it should read now. Returns why it may read none.
+  std::string review(HistorySubscription& reader, bool has_other_rights) {
+    const ServedSubject asked = ServedSubject::of_subscription(reader.record->subject());
+    StreamChoice choice = choose_stream(reactor_.broker(), *reader.client, asked);
+    const HistorySource* const source = HistorySource::of(reader);
+    bool has_ended = source != nullptr && source->has_ended();
+    for (const auto& each : reader.awaited) has_ended |= each->has_ended();
+    if (has_ended) choice.refusal = "the account has no JetStream";
+    if (!choice.refusal.empty())
+      HistorySource::remove(reader);
+    else if (source == nullptr || !source->reads(choice.stream) || has_other_rights)
+      attach(reader, asked, choice);
+    return choice.refusal;
+  }
+
+  void attach(HistorySubscription& reader, const ServedSubject& asked, const StreamChoice& choice) {
+    const Account& account = reader.client->account();
+    std::vector<std::shared_ptr<HistorySource>> awaited;
+    awaited.reserve(choice.awaited.size());
+    for (const AwaitedStream& each : choice.awaited)
+      awaited.push_back(source_for(account, each.name, each.copy));
+    const std::shared_ptr<HistorySource> source =
+        choice.stream == nullptr ? nullptr
+                                 : source_for(account, choice.stream->name(), choice.stream);
+    const bool has_waited = !std::exchange(reader.awaited, std::move(awaited)).empty();
+    HistorySource::remove(reader);
+    const bool was_ahead = std::exchange(reader.ahead_of, nullptr) != nullptr;
+    if (source == nullptr) return;
+    const uint64_t id = identity_of_stream(account, *choice.stream);
+    const js::store::StreamState state = state_of(*choice.stream);
+    const bool is_rewound =
+        reader.has_start && reader.position > 0 &&
+        condition_of_copy(reactor_.broker(), account, choice.stream->name()).rewound_ns >
+            reader.placed_ns;
+    if (!std::exchange(reader.has_start, true)) {
+      reader.position = state.committed_seq;
+      reader.count = static_cast<uint32_t>(asked.count);
+    }
+    const bool is_other = reader.stream_id != 0 && reader.stream_id != id;
+    const bool of_copy = is_copy(account, *choice.stream);
+    bool is_beyond_end = is_rewound || reader.position > state.last_seq;
+    if (of_copy && (is_other || !is_rewound)) {
+      if (!was_ahead) reader.ahead_since_ns = reactor_.after(0);
+      const CopyReach reach = reach_of(reader, *choice.stream);
+      if (reach == CopyReach::behind) return wait_for_copy(reader, source);
+      is_beyond_end = reach == CopyReach::nowhere;
+    }
+    if (is_other || is_beyond_end) {
+      // All messages of another stream are new to the reader. Beyond the end, a page needs a message to learn of it.
+      const bool from_start = is_other || (has_waited && !of_copy);
+      reader.position = from_start ? 0 : state.committed_seq;
+      reader.count = from_start || is_event_stream(asked) ? 0 : 1;
+      reader.gap = Gap::reset;
+      reader.knows_previous = false;
+    }
+    reader.stream_id = id;
+    reader.placed_ns = reactor_.after(0);
+    source->add(reader, asked.inner, is_event_stream(asked),
+                limiting_rights(*reader.client, asked.inner));
+  }
+
+  CopyReach reach_of(const HistorySubscription& reader, const js::StreamSetup& copy) const {
+    return reach_of_copy(reactor_.broker(), reader.client->account(), copy, reader.stream_id,
+                         reader.position, reader.ahead_since_ns);
+  }
+
+  // The source reports when the copy is replaced.
+  void wait_for_copy(HistorySubscription& reader, const std::shared_ptr<HistorySource>& source) {
+    reader.ahead_of = source->stream();
+    reader.awaited = {source};
+    ahead_.emplace(reader.client->slot(), reader.record->slot);
+    if (!ahead_timer_.armed()) reactor_.timers().arm(ahead_timer_, reactor_.after(kLookAtCopiesNs));
+  }
+
+  void on_ahead_timer() {
+    std::vector<Key> due;
+    std::erase_if(ahead_, [&](const Key& key) {
+      const HistorySubscription& reader = *readers_.at(key);
+      if (reader.ahead_of == nullptr) return true;
+      if (reach_of(reader, *reader.ahead_of) != CopyReach::behind) due.push_back(key);
+      return false;
+    });
+    for (const Key& key : due)
+      if (const auto found = readers_.find(key); found != readers_.end())
+        if (const std::string why = review(*found->second, false); !why.empty()) end_with(key, why);
+    if (!ahead_.empty()) reactor_.timers().arm(ahead_timer_, reactor_.after(kLookAtCopiesNs));
+  }
+
+  std::shared_ptr<HistorySource> source_for(const Account& account, const std::string& name,
+                                            const js::SetupRef& stream) {
+    const std::pair key(account.index, name);
+    if (std::shared_ptr<HistorySource> known = sources_[key].lock()) {
+      if (known->reads(stream)) return known;
+      review_all_soon();
+    }
+    auto source = std::make_shared<HistorySource>(
+        reactor_, account, name, stream, [this] { review_all_soon(); },
+        [this, key] {
+          if (const auto found = sources_.find(key);
+              found != sources_.end() && found->second.expired())
+            sources_.erase(found);
+        });
+    sources_[key] = source;
+    source->start();
+    return source;
+  }
+
+  void review_all_soon() {
+    if (std::exchange(reviews_soon_, true)) return;
+    reactor_.mailbox().post([this] {
+      reviews_soon_ = false;
+      on_settings();
+    });
+  }
+
+  Reactor& reactor_;
+  MemoryCharge memory_;
+  OlderMessages older_;
+  // By the index of the account and the name of the stream. It outlives the readers, which own the sources.
+  std::map<std::pair<uint32_t, std::string>, std::weak_ptr<HistorySource>> sources_;
+  std::map<Key, std::shared_ptr<HistorySubscription>> readers_;
+  std::set<Key> ahead_;  // includes the readers that have `ahead_of`
+  MemberTimer<History> ahead_timer_{*this, &History::on_ahead_timer};
+  bool reviews_soon_ = false;
+};
+
+}  // namespace
+
+void serve_history(Reactor& reactor) { reactor.history() = std::make_unique<History>(reactor); }
+
+}  // namespace pipit::history

@@ -1,0 +1,45 @@
+// History: stored messages by subscribing, for the subjects of server/broker/served_subject.h. It needs no consumer, and
+// stores nothing.
+//
+//   history.cc         the subscriptions of one reactor, and the stream that each of them reads (stream_choice.h)
+//   history_source.h   sends the messages of one stream: first from the store, then as they are committed (stream_tail.h)
+//   older_messages.h   answers the requests for scrolling back
+#pragma once
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "server/broker/extensions.h"
+
+namespace pipit {
+class Reactor;
+}  // namespace pipit
+
+namespace pipit::history {
+
+// The headers that the server puts first, in this order. The values of Pipit-Gap are "removed" and "reset".
+//
+// In a message for an event stream, all headers of the publisher follow. That stream also gets messages without a time,
+// which are not stored: one for each gap, and one that names the position where new messages begin.
+inline constexpr std::string_view kSequenceHeader = "Nats-Sequence",
+                                  kTimeHeader = "Nats-Time-Stamp",
+                                  kPreviousHeader = "Nats-Last-Sequence", kGapHeader = "Pipit-Gap",
+                                  kStreamHeader = "Pipit-Stream";
+
+enum class EventsRefusal : uint8_t {
+  no_right,
+  may_be_remote,  // the account has no such stream, and the user may ask another server or account for it
+  unreadable,
+};
+
+// Reactor::history().
+class HistoryService : public SubscriptionService {
+ public:
+  // Why history has refused the subscription of an event stream to `stream`.
+  virtual EventsRefusal refusal_of_events(Endpoint& client, const std::string& stream) const = 0;
+};
+
+// Before the reactor runs.
+void serve_history(Reactor& reactor);
+
+}  // namespace pipit::history

@@ -1,0 +1,51 @@
+// HistoryMessage: a stored message with the headers of history.h. Most readers get the same headers, so they are written once.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "jetstream/store/store.h"
+#include "server/buffers/held_message.h"
+#include "server/buffers/outgoing.h"
+
+namespace pipit::history {
+
+enum class Gap : uint8_t { none, removed, reset };
+
+// The block for a message that only names a position to an event stream.
+std::string position_headers(uint64_t seq, Gap gap, uint64_t stream_id);
+// The block without the lines that a page could mistake for the server's.
+std::string publishers_headers(std::string_view block);
+
+class HistoryMessage {
+ public:
+  // `stored` and `area` outlive it.
+  HistoryMessage(const js::store::StoredMessage& stored, uint64_t stream_id, bool for_events,
+                 ComposeArea& area)
+      : stored_(stored), area_(area), stream_id_(stream_id), for_events_(for_events) {}
+
+  uint64_t seq() const { return stored_.seq; }
+  // An upper estimate of its size on the wire.
+  size_t size() const {
+    return stored_.subject.size() + stored_.headers.size() + stored_.payload.size() + 256;
+  }
+  // The result of the first call stays valid, and is returned for the same arguments again. Others are valid until the
+  // next call.
+  const HeldMessage& with(uint64_t previous, Gap gap) {
+    return first_.slab && previous == previous_ && gap == gap_ ? first_ : write(previous, gap);
+  }
+
+ private:
+  const HeldMessage& write(uint64_t previous, Gap gap);
+
+  const js::store::StoredMessage& stored_;
+  ComposeArea& area_;
+  HeldMessage first_, other_;
+  const uint64_t stream_id_;
+  uint64_t previous_ = 0;  // of first_
+  Gap gap_ = Gap::none;
+  const bool for_events_;
+};
+
+}  // namespace pipit::history

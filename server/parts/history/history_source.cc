@@ -1,0 +1,351 @@
+#include "server/parts/history/history_source.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "protocol/subject.h"
+#include "server/buffers/shared_text.h"
+#include "server/parts/history/history_meter.h"
+#include "server/parts/history/stream_choice.h"
+
+namespace pipit::history {
+
+using Step = HistoryReader::Step;
+
+// The readers that get the same messages with the same headers.
+struct HistoryFeed : std::enable_shared_from_this<HistoryFeed> {
+  ~HistoryFeed() { source->feeds_.erase(place); }
+
+  // Closes the holes that readers have left while it was sending.
+  void end_sending() {
+    is_sending = false;
+    if (!std::exchange(has_holes, false)) return;
+    std::erase(live, nullptr);
+    for (uint32_t i = 0; i < live.size(); ++i) live[i]->place = i;
+  }
+
+  std::shared_ptr<HistorySource> source;
+  decltype(HistorySource::feeds_)::iterator place;
+  std::string subject;
+  std::shared_ptr<const PermissionSet> rights;
+  std::vector<HistoryReader*> live;
+  uint64_t last_match = 0;  // the tail has passed no message for it after this sequence
+  bool for_events = false, is_sending = false, has_holes = false;
+};
+
+namespace {
+
+void leave_live(HistoryReader& reader) {
+  HistoryFeed& feed = *reader.feed;
+  if (feed.is_sending) {
+    feed.live[reader.place] = nullptr;
+    feed.has_holes = true;
+    return;
+  }
+  feed.live[reader.place] = feed.live.back();
+  feed.live[reader.place]->place = reader.place;
+  feed.live.pop_back();
+}
+
+// Moves the reader past `message`, and returns what it is sent.
+const HeldMessage& advance(HistoryReader& reader, HistoryMessage& message) {
+  reader.position = message.seq();
+  return message.with(std::exchange(reader.previous, message.seq()),
+                      std::exchange(reader.gap, Gap::none));
+}
+
+}  // namespace
+
+HistoryReader::~HistoryReader() {
+  if (armed()) feed->source->reactor_.timers().cancel(*this);
+}
+
+void HistoryReader::on_timer(int64_t) { feed->source->queue(*this); }
+
+HistorySource::HistorySource(Reactor& reactor, const Account& account, std::string name,
+                             js::SetupRef stream, std::function<void()> changed,
+                             std::function<void()> destroyed)
+    : StreamTail(reactor, account, std::move(name), std::move(stream)),
+      changed_(std::move(changed)),
+      destroyed_(std::move(destroyed)) {}
+
+HistorySource::~HistorySource() { destroyed_(); }
+
+void HistorySource::add(HistoryReader& reader, std::string_view subject, bool for_events,
+                        std::shared_ptr<const PermissionSet> rights) {
+  const auto [first, end] = feeds_.equal_range(proto::literal_prefix(subject));
+  const auto same = std::find_if(first, end, [&](const auto& entry) {
+    const HistoryFeed& feed = *entry.second;
+    return feed.rights == rights && feed.for_events == for_events && feed.subject == subject;
+  });
+  if (same != end) {
+    reader.feed = same->second->shared_from_this();
+  } else {
+    reader.feed = std::make_shared<HistoryFeed>();
+    HistoryFeed& feed = *reader.feed;
+    feed.source = std::static_pointer_cast<HistorySource>(shared_from_this());
+    feed.subject = subject;
+    feed.rights = std::move(rights);
+    feed.for_events = for_events;
+    feed.last_match = position();
+    feed.place = feeds_.emplace(proto::literal_prefix(feed.subject), &feed);
+  }
+  queue(reader);
+}
+
+void HistorySource::remove(HistoryReader& reader) {
+  if (reader.step == Step::waiting) reader.feed->source->waiting_.erase(reader.turn);
+  if (reader.step == Step::paced) reader.feed->source->reactor_.timers().cancel(reader);
+  if (reader.step == Step::live) {
+    const HistorySource& source = *reader.feed->source;
+    if (reader.position >= source.last_missed())
+      reader.position = std::max(reader.position, source.position());
+    leave_live(reader);
+  }
+  reader.step = Step::detached;
+  reader.feed.reset();
+}
+
+void HistorySource::resume(HistoryReader& reader) {
+  if (reader.step == Step::blocked) reader.feed->source->queue(reader);
+}
+
+HistorySource* HistorySource::of(const HistoryReader& reader) {
+  return reader.feed == nullptr ? nullptr : reader.feed->source.get();
+}
+
+void HistorySource::on_message(const js::store::StoredMessage& message) {
+  // Sending may end subscriptions, and so destroy feeds.
+  std::vector<std::shared_ptr<HistoryFeed>> matching;
+  const std::string_view subject = message.subject;
+  for (size_t size = 0;;) {
+    for (auto [at, end] = feeds_.equal_range(subject.substr(0, size)); at != end; ++at) {
+      HistoryFeed& feed = *at->second;
+      if (proto::matches(feed.subject, subject) &&
+          (feed.rights == nullptr || feed.rights->may_receive(subject, {})))
+        matching.push_back(feed.shared_from_this());
+    }
+    if (size == subject.size()) break;
+    size = std::min(subject.find('.', size), subject.size() - 1) + 1;
+  }
+  for (const auto& feed : matching) send_live(*feed, message);
+}
+
+void HistorySource::send_live(HistoryFeed& feed, const js::store::StoredMessage& stored) {
+  feed.last_match = stored.seq;
+  HistoryMessage message(stored, identity_of_stream(account_, *stream()), feed.for_events,
+                         reactor_.compose_area());
+  const size_t size = message.size();
+  SharedText& texts = reactor_.shared_text();
+  const HeldMessage *first = nullptr, *shared = nullptr;
+  feed.is_sending = true;
+  for (HistoryReader* const reader : feed.live) {
+    if (reader == nullptr || reader->position >= stored.seq) continue;
+    Endpoint& client = *reader->client;
+    if (reader->position < last_missed()) {  // only the store can tell whether that is a gap for it
+      leave_live(*reader);
+      queue(*reader);
+      continue;
+    }
+    if (!client.has_room(size)) {
+      leave_live(*reader);
+      reader->position = stored.seq - 1;
+      reader->step = Step::blocked;
+      continue;
+    }
+    const HeldMessage& held = advance(*reader, message);
+    if (first == nullptr) {
+      first = &held;
+      if (feed.live.size() >= SharedText::kMany && texts.begin(held.message)) shared = first;
+    }
+    const router::SubRef ref = reader->ref;  // the reader may end in this call
+    if (&held == shared)
+      client.deliver_alike(ref, held.message, held.slab, 0, texts);
+    else
+      client.deliver(ref, held.message, held.slab, 0);
+    reactor_.memory().check();
+  }
+  if (shared != nullptr) texts.end();
+  feed.end_sending();
+}
+
+void HistorySource::on_skipped() {
+  for (const auto& [prefix, feed] : feeds_) {
+    feed->last_match = position();
+    for (HistoryReader* const reader : std::exchange(feed->live, {})) queue(*reader);
+  }
+}
+
+// Reads start in a task, so that readers who come in the same turn share them.
+void HistorySource::queue(HistoryReader& reader) {
+  reader.step = Step::waiting;
+  // The positions of readers with a count differ by the messages that came between their subscriptions, which are few.
+  reader.turn = waiting_.emplace(std::tuple(reinterpret_cast<uintptr_t>(reader.feed.get()),
+                                            reader.count, reader.count > 0 ? 0 : reader.position),
+                                 &reader);
+  if (std::exchange(starts_soon_, true)) return;
+  reactor_.mailbox().post([this, weak = weak_from_this()] {
+    if (const auto self = weak.lock()) {
+      starts_soon_ = false;
+      start_reads();
+    }
+  });
+}
+
+WaitingReaders::iterator HistorySource::next_to_read() {
+  auto at = waiting_.upper_bound(last_started_);
+  for (size_t left = waiting_.size(); left > 0; --left) {
+    if (at == waiting_.end()) at = waiting_.begin();
+    HistoryReader& reader = *at->second;
+    if (reads_.contains(reader.client->cid())) {
+      ++at;
+    } else if (reader.client->has_room(0)) {
+      return at;
+    } else {
+      reader.step = Step::blocked;
+      at = waiting_.erase(at);
+    }
+  }
+  return waiting_.end();
+}
+
+void HistorySource::start_reads() {
+  const std::ptrdiff_t max_reads = reactor_.memory().has_limit() ? 2 : 16;
+  for (auto running =
+           std::ranges::count_if(reads_, [](const auto& each) { return !each.second->is_long; });
+       running < max_reads; ++running) {
+    auto at = next_to_read();
+    if (at == waiting_.end()) return;
+    const auto read = std::make_shared<Read>();
+    read->cid = at->second->client->cid();
+    read->number = ++last_read_;
+    reads_.emplace(read->cid, read);
+    last_started_ = at->first;
+    at = waiting_.lower_bound(last_started_);
+    const HistoryFeed& feed = *at->second->feed;
+    js::HistoryQuery query = query_for(feed.subject, feed.rights);
+    query.position = UINT64_MAX;
+    query.count = at->second->count;
+    query.wants_previous = false;
+    query.max_bytes = batch_bytes();
+    for (; at != waiting_.end() && at->first == last_started_; at = waiting_.erase(at)) {
+      HistoryReader& reader = *at->second;
+      query.position = std::min(query.position, reader.position);
+      query.wants_previous |= !reader.knows_previous && !feed.for_events;
+      reader.step = Step::reading;
+      reader.place = last_read_;
+      read->readers.push_back(reader.weak_from_this());
+    }
+    read->asked_position = query.position;
+    read_on_worker(
+        reactor_, account_, stream(), std::move(query), read,
+        [this, &own = *read](Result<js::HistoryBatch>& batch) { on_read(own, batch); },
+        [this, &own = *read] { on_long_read(own); });
+  }
+}
+
+std::shared_ptr<HistoryReader> HistorySource::reader_of(
+    const Read& read, const std::weak_ptr<HistoryReader>& weak) const {
+  std::shared_ptr<HistoryReader> reader = weak.lock();
+  const bool stays = reader != nullptr && of(*reader) == this && reader->step == Step::reading &&
+                     reader->place == read.number;
+  return stays ? reader : nullptr;
+}
+
+void HistorySource::on_long_read(Read& read) {
+  const bool is_wanted = std::ranges::any_of(
+      read.readers, [&](const auto& weak) { return reader_of(read, weak) != nullptr; });
+  if (!is_wanted) reads_.erase(read.cid);
+  if (!std::exchange(read.is_long, true) || !is_wanted) start_reads();
+}
+
+void HistorySource::on_read(const Read& read, Result<js::HistoryBatch>& batch) {
+  const auto self = shared_from_this();  // sending may end its last reader
+  reads_.erase(read.cid);
+  std::vector<HistoryMessage> messages;
+  for (const auto& weak : read.readers) {
+    const std::shared_ptr<HistoryReader> reader = reader_of(read, weak);
+    if (reader == nullptr) continue;
+    if (!batch) {
+      // The readers of a deleted stream stay until on_changed().
+      if (batch.error().code == Errc::invalid_argument) continue;
+      reader->step = Step::paced;
+      reactor_.timers().arm(*reader, reactor_.after(kNsPerSecond));
+      continue;
+    }
+    if (messages.empty())
+      for (const js::store::StoredMessage& stored : batch.value().messages)
+        messages.emplace_back(stored, identity_of_stream(account_, *stream()),
+                              reader->feed->for_events, reactor_.compose_area());
+    if (reader->position > read.asked_position && reader->position > batch.value().through) {
+      queue(*reader);
+      continue;
+    }
+    Endpoint& client = *reader->client;
+    send_batch(*reader, batch.value(), messages);
+    // Otherwise the batches of all readers would be in memory at the end of the turn.
+    if (client.way() != kInProcess) client.flush();
+    reactor_.memory().check();
+  }
+  start_reads();
+}
+
+void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& batch,
+                               std::vector<HistoryMessage>& messages) {
+  Endpoint& client = *reader.client;
+  const std::shared_ptr<HistoryFeed> feed = reader.feed;
+  auto next = messages.begin();
+  if (const uint32_t count = std::exchange(reader.count, 0); count > 0) {
+    const auto newer =
+        std::ranges::upper_bound(messages, reader.position, {}, &HistoryMessage::seq);
+    next = newer - std::min(newer - next, static_cast<std::ptrdiff_t>(count));
+    if (next != messages.end()) reader.position = next->seq() - 1;
+  }
+  const bool is_first = next == messages.begin();
+  if (!std::exchange(reader.knows_previous, true))
+    reader.previous = is_first ? batch.previous : std::prev(next)->seq();
+  if (is_first && batch.has_gap && reader.gap == Gap::none) reader.gap = Gap::removed;
+  const auto tell = [&](uint64_t seq, Gap gap) {
+    const std::string block = position_headers(seq, gap, identity_of_stream(account_, *stream()));
+    client.served().send_to(reader.ref, {.subject = feed->subject, .headers = block});
+  };
+  if (std::exchange(reader.wants_start, false)) tell(reader.position, Gap::none);
+  const HistoryMeter meter(client, *stream(), feed->subject);
+  const bool is_history = !reader.was_live;
+  const int64_t wait_ns =
+      is_history && next != messages.end() ? meter.wait_ns(next->seq(), messages.back().seq()) : 0;
+  const auto first_sent = next;
+  const uint64_t first_seq = reader.position + 1;
+  size_t bytes = 0;
+  for (; reader.step == Step::reading; ++next) {
+    const uint64_t before_next = next == messages.end() ? batch.through : next->seq() - 1;
+    if (before_next == batch.last_gap && reader.position < before_next && reader.gap == Gap::none)
+      reader.gap = Gap::removed;
+    if (feed->for_events && reader.gap != Gap::none)
+      tell(before_next, std::exchange(reader.gap, Gap::none));
+    if (next == messages.end() || reader.step != Step::reading) break;
+    if (wait_ns > 0 || !client.has_room(next->size())) {
+      reader.position = next->seq() - 1;
+      reader.step = wait_ns > 0 ? Step::paced : Step::blocked;
+      // Each reader of the user that wakes up reads the store again, even if it then has to wait further.
+      if (wait_ns > 0)
+        reactor_.timers().arm(reader, reactor_.after(std::max(wait_ns, kNsPerSecond)));
+      break;
+    }
+    bytes += next->size();
+    const HeldMessage& held = advance(reader, *next);
+    client.deliver(reader.ref, held.message, held.slab, 0);
+  }
+  if (is_history && next != first_sent)
+    meter.count(first_seq, std::prev(next)->seq(), static_cast<size_t>(next - first_sent), bytes);
+  if (reader.step != Step::reading) return;
+  reader.position = std::max(reader.position, batch.through);
+  if (!batch.is_at_end || reader.position < feed->last_match) return queue(reader);
+  reader.step = Step::live;
+  reader.was_live = true;
+  reader.place = static_cast<uint32_t>(feed->live.size());
+  feed->live.push_back(&reader);
+}
+
+}  // namespace pipit::history

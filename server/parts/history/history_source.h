@@ -1,0 +1,115 @@
+// HistorySource: sends the messages of one stream to the readers on one reactor.
+//
+// A reader first gets batches from the store, each when its client has taken the one before. Readers that need the same
+// batch share one read, and each client starts one read at a time, so that its many readers do not delay those of others.
+// At the end of the stream a reader becomes live: the StreamTail passes each new message to all live readers of its subject.
+// A live reader whose client has no room returns to reading from the store, so no messages wait for it in memory.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "server/accounts/permission_set.h"
+#include "server/broker/endpoint.h"
+#include "server/parts/history/history_message.h"
+#include "server/parts/history/stream_tail.h"
+
+namespace pipit::history {
+
+struct HistoryFeed;
+struct HistoryReader;
+
+// By feed, count and position. The order is descending, so a reader that has moved on comes after all others in the
+// next round.
+using WaitingReaders =
+    std::multimap<std::tuple<uintptr_t, uint32_t, uint64_t>, HistoryReader*, std::greater<>>;
+
+// One subscription. Owned by a shared_ptr; the owner calls HistorySource::remove() before it lets go.
+struct HistoryReader : std::enable_shared_from_this<HistoryReader>, net::Timer {
+  // blocked: its client has no room. paced: its timer waits for the client's HistoryAllowance, or for a disk that has failed.
+  enum class Step : uint8_t { detached, waiting, reading, blocked, paced, live };
+
+  ~HistoryReader() override;
+  void on_timer(int64_t now_ns) override;
+
+  Endpoint* client = nullptr;
+  router::SubRef ref;
+  uint64_t position = 0;  // it needs no message up to this sequence, except for `count`
+  uint64_t previous = 0;  // for the header of its next message, if knows_previous
+  Gap gap = Gap::none;    // likewise
+  bool knows_previous = false;
+  bool wants_start = false;  // an event stream that has to learn its position
+
+  // Of the HistorySource.
+  Step step = Step::detached;
+  bool was_live = false;  // so what it reads from the store is new, and no history
+  uint32_t count = 0;     // as in js::HistoryQuery
+  uint32_t place = 0;     // live: its index in the feed; reading: the number of the read
+  WaitingReaders::iterator turn;
+  std::shared_ptr<HistoryFeed> feed;  // null while it is detached
+};
+
+class HistorySource final : public StreamTail {
+ public:
+  // `changed` is called as StreamTail::on_changed(), and `destroyed` by the destructor.
+  HistorySource(Reactor& reactor, const Account& account, std::string name, js::SetupRef stream,
+                std::function<void()> changed, std::function<void()> destroyed);
+  ~HistorySource() override;
+
+  // None of these sends anything, so they may be called inside a delivery. Readers keep their source alive.
+  // `rights`: those of limiting_rights().
+  void add(HistoryReader& reader, std::string_view subject, bool for_events,
+           std::shared_ptr<const PermissionSet> rights);
+  static void remove(HistoryReader& reader);
+  // Its client may have room again.
+  static void resume(HistoryReader& reader);
+  // Null: it is detached.
+  static HistorySource* of(const HistoryReader& reader);
+
+ private:
+  friend struct HistoryFeed;
+  friend struct HistoryReader;
+  // A read that runs. It ends early when it is removed from reads_.
+  struct Read {
+    uint64_t cid = 0;  // of the client that has started it
+    uint32_t number = 0;
+    uint64_t asked_position = 0;
+    std::vector<std::weak_ptr<HistoryReader>> readers;
+    bool is_long = false;  // it does not count among the reads that may run at once
+  };
+
+  // StreamTail
+  void on_message(const js::store::StoredMessage& message) override;
+  void on_skipped() override;
+  void on_changed() override { changed_(); }
+
+  void send_live(HistoryFeed& feed, const js::store::StoredMessage& stored);
+  // The reader gets its next messages from the store.
+  void queue(HistoryReader& reader);
+  // The reader whose read starts next; waiting_.end(): none. It blocks those whose clients have no room.
+  WaitingReaders::iterator next_to_read();
+  void start_reads();
+  // Null: the reader has left the read.
+  std::shared_ptr<HistoryReader> reader_of(const Read& read,
+                                           const std::weak_ptr<HistoryReader>& weak) const;
+  void on_long_read(Read& read);
+  void on_read(const Read& read, Result<js::HistoryBatch>& batch);
+  void send_batch(HistoryReader& reader, const js::HistoryBatch& batch,
+                  std::vector<HistoryMessage>& messages);
+
+  const std::function<void()> changed_, destroyed_;
+  std::multimap<std::string_view, HistoryFeed*> feeds_;  // by the literal prefix of the subject
+  WaitingReaders waiting_;
+  WaitingReaders::key_type last_started_;
+  std::map<uint64_t, std::shared_ptr<Read>> reads_;  // by Read::cid
+  uint32_t last_read_ = 0;                           // the number of the last read
+  bool starts_soon_ = false;
+};
+
+}  // namespace pipit::history

@@ -1,0 +1,70 @@
+// Decides which stream a client reads when it asks for history, and what it may see there. On the client's reactor.
+#pragma once
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "jetstream/read/history_read.h"
+#include "jetstream/setup/stream_setup.h"
+#include "server/accounts/permission_set.h"
+#include "server/broker/broker.h"
+#include "server/broker/endpoint.h"
+#include "server/broker/served_subject.h"
+#include "server/parts/history/history.h"
+#include "server/parts/history/origins.h"
+
+namespace pipit::history {
+
+// A stream that may have the subject later.
+struct AwaitedStream {
+  std::string name;
+  js::SetupRef copy =
+      nullptr;  // its first copy, which is not complete; null: there is no such stream here
+};
+
+// One of `stream`, `awaited` and `refusal` is set.
+struct StreamChoice {
+  js::SetupRef stream = nullptr;
+  std::vector<AwaitedStream> awaited = {};
+  std::string refusal = {};
+};
+
+// The first stream of RoomOptions::history that listens to the subject; else the first one that may get it by copying or
+// by a transform, unless two mirrors may. The copy of a front has the subjects of its origin. An event stream names its stream.
+StreamChoice choose_stream(const Broker& broker, Endpoint& client, const ServedSubject& asked);
+
+// True if the hub may have one of the awaited streams, and this front lacks it so far.
+bool awaits_copy(const Broker& broker, const Account& account, const StreamChoice& choice);
+// True for the copy that a front keeps of a stream of its hub.
+bool is_copy(const Account& account, const js::StreamSetup& stream);
+// All is in order for a stream that this server does not copy.
+fronts::CopyCondition condition_of_copy(const Broker& broker, const Account& account,
+                                        const std::string& stream);
+
+// Whether a copy has all that a page has seen, which may come from another front.
+enum class CopyReach : uint8_t {
+  reached,
+  behind,  // or the hub has not answered yet
+  nowhere  // the hub itself does not have that position
+};
+// `stream_id`: of the stream that `position` belongs to; 0: not known. Only what the hub says after the monotonic time
+// `since_ns` counts, and it is asked if need be. Nobody calls back, so callers poll.
+CopyReach reach_of_copy(const Broker& broker, const Account& account, const js::StreamSetup& copy,
+                        uint64_t stream_id, uint64_t position, int64_t since_ns);
+
+inline bool is_event_stream(const ServedSubject& asked) { return !asked.stream.empty(); }
+// It stays the same over updates and restarts. A restored stream has a new one, because it uses sequences again.
+// Fronts and their hub agree on the time at which the hub's stream was created.
+uint64_t identity_of_stream(const Account& account, const js::StreamSetup& stream);
+// Null: the client may see all messages of `subject`.
+std::shared_ptr<const PermissionSet> limiting_rights(const Endpoint& client,
+                                                     std::string_view subject);
+// `rights`: those of limiting_rights().
+js::HistoryQuery query_for(std::string_view subject, std::shared_ptr<const PermissionSet> rights);
+
+// See HistoryService.
+EventsRefusal refusal_of_events(Endpoint& client, const std::string& stream);
+
+}  // namespace pipit::history

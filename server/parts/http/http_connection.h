@@ -1,0 +1,159 @@
+// HttpConnection: a client that speaks HTTP, from its first request to its close. Logins, permissions and limits are those
+// of a WebSocket. Requests are handled one after the other:
+//
+//   head -> [login] -> [paced] -> POST /pub    body -> published            204
+//                                 POST /req    body -> published -> reply   200 with the reply
+//                                 GET /sub     events                       200, then an event for each message
+//                                 POST /token                               200
+//   head -> file                               a file or /healthz, which need no login
+//   head -> upgrade                            a new endpoint gets the stream for a WebSocket
+//
+// parse() takes each step, so a paused client takes none. A timer or a delivery only changes the step, and plans the next
+// call of parse().
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "server/buffers/memory/ledger.h"
+#include "server/ingress/socket_client.h"
+#include "server/parts/http/event_stream.h"
+#include "server/parts/http/http_api.h"
+#include "server/parts/http/remote_stream.h"
+#include "server/parts/http/request.h"
+#include "server/parts/http/request_body.h"
+#include "server/parts/http/request_login.h"
+#include "server/parts/http/static_files/file_download.h"
+#include "server/parts/http/write_progress.h"
+#include "transport/http/head.h"
+#include "transport/ws_handshake.h"
+
+namespace pipit::http_api {
+
+class HttpConnection final : public SocketClient, private static_files::FileDownload::Receiver {
+ public:
+  // `ingress` and `rules` outlive it.
+  HttpConnection(Reactor& reactor, uint32_t slot, Accepted&& accepted, Ingress& ingress,
+                 Shared shared, const net::WsHandshakeRules& rules, std::string_view first_bytes);
+  ~HttpConnection() override;
+
+  // Endpoint
+  Delivered deliver(const router::SubRef& ref, const proto::Message& message,
+                    const net::SlabRef& slab, uint64_t origin_cid) override;
+  Delivered deliver_alike(const router::SubRef& ref, const proto::Message& message,
+                          const net::SlabRef& slab, uint64_t origin_cid,
+                          SharedText& texts) override;
+  bool send_no_responders(const router::SubRef& ref, const proto::Message& message) override;
+  void flush() override;
+  void report_error(std::string_view text) override;
+  ClientBacklog backlog() const override;
+
+ private:
+  friend class Endpoint;
+  using Kind = Request::Kind;
+  using Refusal = http_api::Refusal;
+
+  // From `login` to `reply`, a request waits for its answer.
+  enum class Step : uint8_t {
+    head,       // of the next request
+    login,      // until the authenticators have decided
+    ready,      // logged in
+    paced,      // until its rate allows the request
+    body,       // until it is complete
+    published,  // until the pause ends that the message may have caused
+    reply,      // to the message, or the first one to a RemoteStream
+    events,     // until the client goes
+    file,       // until its last piece is sent
+    skip_body,  // of a request that is answered
+    upgrade,    // to a WebSocket, when all is sent
+    over,       // the connection ends when all is sent
+  };
+
+  // RemoteEndpoint
+  void start() override;
+  void on_logged_in(bool connected) override;
+  void reject(proto::CloseReason reason, std::string_view error) override;
+  // SocketClient
+  size_t parse(std::string_view& bytes) override;
+  void before_close() override;
+  void on_write_deadline() override;
+  size_t queued_bytes() const override;
+  void on_end(int sys_errno, uint16_t code, std::string_view why) override;
+  // FileDownload::Receiver
+  void on_piece(std::optional<std::string> piece) override;
+
+  // ---- Steps.
+  bool awaits_answer() const { return step_ >= Step::login && step_ <= Step::reply; }
+  // False: the step has to wait.
+  bool take_step(std::string_view& bytes);
+  void plan_work();
+  void work_now();
+  void set_deadline(int64_t delay_ns);
+  void on_deadline();
+
+  // ---- A request.
+  bool read_head(std::string_view& bytes);
+  // Answers a request that needs no login, or fills in request_.
+  Refusal route(const net::HttpHead& head);
+  void book_turn();
+  void carry_out();
+  bool publish_body(std::string_view& bytes);
+  void publish_message(const HeldMessage& held);
+  // False: the connection was closed, because the message is too large for its account or user.
+  bool check_size(uint64_t body_size);
+  // False: the connection was closed, because the line of a NATS client with these words would be too long.
+  bool check_line(std::initializer_list<std::string_view> words);
+  // `name` ends the id of the subscription. May close the connection.
+  SubscribeError subscribe_to(std::string_view subject, std::string_view name);
+  void upgrade();
+
+  // ---- Event streams.
+  void open_events();
+  RemoteStream* remote() const { return events_ ? events_->remote() : nullptr; }
+  bool ask_remote_stream();
+  void begin_events();
+  void check_events();
+  void end_events(std::string_view why);
+
+  // ---- Files.
+  Refusal serve_public(const net::HttpHead& head, bool asks_health);
+  bool continue_download();
+
+  // ---- Answers.
+  void on_reply(const proto::Message& reply);
+  // Unlike send(), for any size.
+  void write(std::string_view text);
+  void answer(std::string_view text);
+  void refuse(const Refusal& refusal);
+  // The last bytes of the connection.
+  void write_end(int status, proto::CloseReason reason, std::string_view error);
+  // Takes the stream from this connection. Pending bytes move to `unsent`.
+  std::unique_ptr<net::ByteStream> release_stream(std::string& unsent);
+
+  Ingress& ingress_;
+  const net::WsHandshakeRules& rules_;
+  const Shared shared_;
+  MemoryCharge own_memory_;
+  MemberTimer<HttpConnection> work_timer_{*this, &HttpConnection::work_now};
+  MemberTimer<HttpConnection> deadline_{*this, &HttpConnection::on_deadline};
+  std::string_view first_bytes_;  // that the handshake has read; only until start() returns
+  RequestLogin login_;
+  Request request_;
+  RequestBody body_;
+  std::string cors_;  // headers for each answer to this request
+  std::unique_ptr<static_files::FileDownload> download_;
+  std::optional<EventStream> events_;
+  uint64_t requests_ = 0;  // the ids of subscriptions begin with it
+  WriteProgress progress_;
+  size_t scanned_ = 0;  // bytes of a head that is not complete
+  Step step_ = Step::head;
+  bool keeps_alive_ = false;
+  bool head_only_ = false;    // the method is HEAD
+  bool input_ended_ = false;  // the client has ended its side
+};
+
+}  // namespace pipit::http_api

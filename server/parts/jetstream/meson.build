@@ -1,0 +1,1 @@
+jetstream_host_cold += files('part.cc', 'takeover.cc')

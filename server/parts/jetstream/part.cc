@@ -1,0 +1,126 @@
+// The part jetstream: opens the store, follows reloads, and closes the store after the last reactor.
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "jetstream/jetstream.h"
+#include "pipit_config.h"
+#include "server/jetstream_host/setup/configured_streams.h"
+#include "server/jetstream_host/setup/jetstream_accounts.h"
+#include "server/jetstream_host/setup/jetstream_setup.h"
+#include "server/monitor/streams/jetstream_reports.h"
+#include "server/parts/jetstream/takeover.h"
+#include "server/server_part.h"
+#include "transport/descriptor_reserve.h"
+
+namespace pipit {
+namespace {
+
+class JetStreamPart final : public ServerPart {
+ public:
+  explicit JetStreamPart(PartContext& context) : context_(context), broker_(context.broker) {}
+
+  Result<void> start(StartStep step) override {
+    // A nats-server that still runs on the same ports has ended this start by now. The import needs the monitoring port, which
+    // is bound later.
+    if (step == StartStep::before_reactors && broker_.options.jetstream.enabled)
+      return take_over_nats_store(broker_, context_.parts);
+    if (step == StartStep::storage) return open();
+    if (step == StartStep::running) if_open(&start_jetstream);
+    return {};
+  }
+
+  // Clients close on all reactors before JetStream ends on one. Else it would refuse their last requests.
+  void close_clients(const Done& done) override {
+    if (jetstream_ == nullptr) return done();
+    context_.on_reactors(
+        [this](size_t reactor) {
+          for (js::Manager* const account : jetstream_->all())
+            account->guest(reactor).server_stops();
+        },
+        [this, done] {
+          context_.on_reactors([this](size_t i) { context_.loops[i]->close_clients(); }, done);
+        });
+  }
+
+  void write_last() override {
+    if (jetstream_ == nullptr) return;
+    for (js::Manager* const account : jetstream_->all()) {
+      account->guest(0).server_stops();
+      account->guest(0).turn();
+    }
+  }
+
+  void stop(StopStep step) override {
+    if (step == StopStep::storage && jetstream_ != nullptr) jetstream_->begin_stop();
+    if (step == StopStep::ended || step == StopStep::destroy) close();
+  }
+
+  Result<void> check_reload(const Options& options) override {
+    const std::lock_guard lock(mutex_);
+    return check_reloaded_streams(broker_, options, jetstream_.get());
+  }
+  void take_settings() override { if_open(&take_jetstream_options); }
+  void finish_reload(const Settings& before, const Done& done) override {
+    if (!configures_streams(before.options) && !configures_streams(broker_.settings()->options))
+      return done();
+    change_configured_streams(broker_, done);
+  }
+  void on_accounts_changed() override { take_settings(); }
+  void on_accounts_removed(const std::vector<Account*>& removed) override {
+    const std::lock_guard lock(mutex_);
+    if (jetstream_ != nullptr) end_jetstream_accounts(broker_, *jetstream_, removed);
+  }
+  // An account that was just beginning at the change needs a second round to end.
+  void await_accounts(const Done& done) override {
+    await_jetstream_accounts(broker_, [this, done] { await_jetstream_accounts(broker_, done); });
+  }
+
+ private:
+  Result<void> open() {
+    if (!broker_.options.jetstream.enabled)
+      return check_configured_streams(broker_.settings()->options, nullptr);
+    auto opened = open_jetstream(
+        broker_, descriptors_.emplace(js::store::SegmentFiles::kDescriptorsMost).size());
+    if (!opened) return opened.take_error();
+    jetstream_ = std::move(opened).value();
+    if (jetstream_->settings().folder == kNoDisk) descriptors_.reset();
+    broker_.jetstream = jetstream_.get();
+#if PIPIT_MONITOR
+    if (broker_.parts.has(PartId::monitor))
+      broker_.streams = &reports_.emplace(broker_, *jetstream_);
+#endif
+    return {};
+  }
+
+  void close() {
+    std::unique_ptr<js::JetStream> closing;  // outlives the lock, which its threads may need
+    const std::lock_guard lock(mutex_);
+    closing = std::move(jetstream_);
+    broker_.jetstream = nullptr;
+    broker_.streams = nullptr;
+  }
+
+  void if_open(void (*use)(Broker&, js::JetStream&)) {
+    const std::lock_guard lock(mutex_);
+    if (jetstream_ != nullptr) use(broker_, *jetstream_);
+  }
+
+  PartContext& context_;
+  Broker& broker_;
+  std::optional<net::DescriptorReserve> descriptors_;  // for the files of the store
+  std::mutex mutex_;  // of jetstream_, once the reactors run, except on their threads
+  std::unique_ptr<js::JetStream> jetstream_;
+#if PIPIT_MONITOR
+  std::optional<JetStreamReports> reports_;
+#endif
+};
+
+constexpr PartType kJetStreamPart{PartId::jetstream, &make_part<JetStreamPart>};
+
+}  // namespace
+
+const PartType* parts::jetstream() noexcept { return &kJetStreamPart; }
+
+}  // namespace pipit

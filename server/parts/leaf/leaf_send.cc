@@ -1,0 +1,331 @@
+// This part of LeafLink writes messages and lines, and sends them to the other side.
+#include <algorithm>
+#include <cstdint>
+#include <cstring>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "protocol/api_subjects.h"
+#include "protocol/errors.h"
+#include "protocol/header_edit.h"
+#include "protocol/headers.h"
+#include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/dead_letter.h"
+#include "protocol/leaf/leaf_writer.h"
+#include "protocol/message_ids.h"
+#include "protocol/permit.h"
+#include "protocol/sender_headers.h"
+#include "protocol/to_size.h"
+#include "protocol/writer.h"
+#include "server/broker/backpressure/slow_consumer.h"
+#include "server/broker/broker.h"
+#include "server/broker/front_subjects.h"
+#include "server/broker/link_id.h"
+#include "server/broker/mqtt_subjects.h"
+#include "server/broker/reactor.h"
+#include "server/parts/leaf/leaf_link.h"
+
+namespace pipit {
+namespace {
+
+// Bytes pending after which a link is flushed within a turn.
+constexpr size_t kLeafEarlyFlush = 64 * 1024;
+
+bool lies_in(const net::SlabRef& slab, std::string_view text) {
+  return reinterpret_cast<uintptr_t>(text.data()) - reinterpret_cast<uintptr_t>(slab.bytes()) <
+         slab.capacity();
+}
+
+// A copy of an MQTT message is not for subscribers of ">". The writes of this server to its own streams have the same
+// subjects, but ask for an acknowledgement. They are repeated after an error, and their ids are unique only here.
+bool is_wanted_copy(const SubscriptionRecord& sub, const proto::Message& message,
+                    uint64_t origin_cid) {
+  return sub.subject().starts_with(kMqttSubjects) &&
+         ((origin_cid & kStoresOwnMessages) == 0 || message.reply.empty());
+}
+
+// A schedule that may run only while its user has a right. False for the copy that a reader of its stream gets.
+bool is_checked_schedule(const proto::Message& message) {
+  const auto permit = proto::Permit::of(message.headers(), proto::kSchedulePermitHeader);
+  return permit && permit->has_right() && !message.reply.starts_with(js::kAckPrefix) &&
+         !message.subject.starts_with("_INBOX");
+}
+
+// The headers of a replayed job without those of its dead letter, so that it is as small as it was published. Nothing: the
+// message is no such job.
+[[gnu::cold]] std::optional<std::string> headers_of_replay(std::string_view reply,
+                                                           std::string_view block) {
+  const auto ack = js::parse_ack_subject(reply.substr(0, reply.find('@')));
+  if (!ack || !ack->is_replay) return {};
+  std::string headers(block);
+  proto::remove_headers_beginning(headers, js::letter::kPrefix);
+  return headers;
+}
+
+}  // namespace
+
+Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& message,
+                            const net::SlabRef& slab, uint64_t origin_cid) {
+  if (!passes_on(origin_cid, cid_)) return Delivered::no;
+  const SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
+  const std::string_view to = message.routed_subject();
+  if (sub == nullptr || !joined_ || !rules_->sends(to, *sub, reactor_.verdicts()))
+    return Delivered::no;
+  const bool is_special = to.starts_with('$') || (message.header_size != 0 && !peer_.knows_senders);
+  if (is_special && !may_send_special(*sub, to, message, origin_cid)) return Delivered::no;
+  size_t size = message.header_size + message.body().size();
+  std::optional<std::string> scoped;
+  if (account_->has_fronts()) [[unlikely]] {
+    if (!may_send_among_fronts(to, message, origin_cid)) return Delivered::no;
+    if (message.header_size != 0 && is_of_fronts() && leads_to_hub())
+      scoped = proto::with_scoped_ids(message.headers());
+    if (scoped) size = scoped->size() + message.body().size();
+  }
+  if (peer_.max_payload > 0 && size > to_size(peer_.max_payload) &&
+      is_too_large(message.headers(), size)) [[unlikely]] {
+    scoped =
+        headers_of_replay(message.reply, scoped ? std::string_view(*scoped) : message.headers());
+    if (scoped) size = scoped->size() + message.body().size();
+    if (!scoped || is_too_large(*scoped, size)) {
+      say_too_large(message.subject, size);
+      return Delivered::no;
+    }
+  }
+  Delivered result = Delivered::yes;
+  if (!is_gathered(message, slab)) {
+    write_gathered();
+    if (outbound_.pending() + size > throttle_.consumer_limit()) [[unlikely]] {
+      result = check_backlog(message, size, origin_cid);
+      if (result == Delivered::no) return result;
+    }
+    gather(message, slab);
+    if (scoped) [[unlikely]]
+      gathered_.headers = scoped->empty() ? std::string(proto::kHeaderBegin) : std::move(*scoped);
+  }
+  if (const std::string_view queue = sub->queue(); !queue.empty()) {
+    if (!gathered_.groups.empty()) gathered_.groups += ' ';
+    gathered_.groups += queue;
+  }
+  return result;
+}
+
+bool LeafLink::may_send_special(const SubscriptionRecord& sub, std::string_view to,
+                                const proto::Message& message, uint64_t origin_cid) {
+  if (proto::is_barred_from_api(message)) return false;
+  if (to.starts_with(kMqttSubjects)) return is_wanted_copy(sub, message, origin_cid);
+  if (message.header_size == 0 || peer_.knows_senders) return true;
+  const bool is_bounded = to.starts_with("$JS.")
+                              ? proto::BoundedUser::of(message.headers()).has_value()
+                              : is_checked_schedule(message);
+  if (!is_bounded) return true;
+  if (violations_ < kRefusalsSaid) {
+    ++violations_;
+    say(LogLevel::warning,
+        "a request on " + std::string(to) +
+            " is not sent: its user has a `reply` list, which the JetStream of \"" +
+            peer_.server_name + "\" would not obey");
+  }
+  return false;
+}
+
+// On a hub, JetStream answers the requests of fronts, and its consumers deliver the bucket to them.
+bool LeafLink::may_send_among_fronts(std::string_view to, const proto::Message& message,
+                                     uint64_t origin_cid) const {
+  if (to.starts_with(kFrontSubjects) && !is_of_fronts()) return false;
+  if ((origin_cid & kOfFronts) != 0) return true;
+  if (to.starts_with(kFrontInboxes)) return !leads_to_hub();
+  return !is_for_fronts_only(to) && !leads_to_fronts_only(message);
+}
+
+bool LeafLink::is_too_large(std::string_view headers, size_t size) const {
+  return peer_.max_payload > 0 &&
+         proto::exceeds_limit(peer_.knows_senders ? headers : "", size, peer_.max_payload);
+}
+
+void LeafLink::say_too_large(std::string_view subject, size_t size) {
+  stats_.count_dropped(1, reactor_.now_ns());
+  if (stats_.dropped() <= kRefusalsSaid)
+    say(LogLevel::warning, "a message of " + std::to_string(size) + " bytes on " +
+                               std::string(subject) + " is not sent: \"" + peer_.server_name +
+                               "\" takes up to " + std::to_string(peer_.max_payload));
+}
+
+// True for a further subscription that the same message matches.
+bool LeafLink::is_gathered(const proto::Message& message, const net::SlabRef& slab) const {
+  const proto::Message& kept = gathered_.message;
+  return gathered_.is_waiting && kept.payload.data() == message.payload.data() &&
+         gathered_.slab.get() == slab.get() && kept.payload.size() == message.payload.size() &&
+         kept.to == message.routed_subject();
+}
+
+// The copies of an MQTT message do not count beside their original.
+MessageCount LeafLink::count_of(const proto::Message& message) {
+  if (message.header_size == 0) return {1, 0};
+  if (message.to.starts_with(kMqttSubjects)) return {};
+  const auto qos = proto::header_value(message.headers(), kMqttQosHeader);
+  return {1, qos == "1" || qos == "2" ? 1U : 0U};
+}
+
+void LeafLink::gather(const proto::Message& message, const net::SlabRef& slab) {
+  proto::Message& kept = gathered_.message;
+  if (gathered_.slab.get() != slab.get()) gathered_.slab = slab.share();
+  gathered_.is_waiting = true;
+  kept = message;
+  if (message.to.empty()) kept.to = message.subject;
+  if (!message.to.empty() || !lies_in(slab, message.subject) ||
+      (!message.reply.empty() && !lies_in(slab, message.reply)))
+    copy_names();
+  if (message.reply.starts_with(ReplyMap::kPrefix)) [[unlikely]]
+    announce_answers(message.reply);
+  reactor_.mark_dirty(*this);
+}
+
+void LeafLink::copy_names() {
+  proto::Message& kept = gathered_.message;
+  gathered_.reply.assign(kept.reply);
+  if (kept.to != kept.subject) gathered_.reply.append("@").append(kept.subject);
+  kept.reply = gathered_.reply;
+  kept.subject = gathered_.subject.assign(kept.subject);
+  kept.to = gathered_.to.assign(kept.to);
+}
+
+void LeafLink::write_gathered() {
+  if (!std::exchange(gathered_.is_waiting, false)) return;
+  const net::SlabRef& slab = gathered_.slab;
+  const proto::Message& m = gathered_.message;
+  if (!gathered_.headers.empty()) [[unlikely]] {
+    if (gathered_.headers == proto::kHeaderBegin) gathered_.headers.clear();  // none are left
+    const size_t before = outbound_.pending();
+    write_copy({m.to, m.reply, std::exchange(gathered_.headers, {}), m.body()},
+               std::exchange(gathered_.groups, {}));
+    outbound_.count(count_of(m), outbound_.pending() - before);
+    if (outbound_.pending() >= kLeafEarlyFlush && !blocked_) flush_written();
+    return;
+  }
+  const bool with_headers = m.header_size > 0 && peer_.headers;
+  const bool apart = with_headers && m.block_apart != nullptr;
+  const std::string_view payload = with_headers && !apart ? m.payload : m.body();
+  const size_t size = payload.size() + (apart ? m.header_size : 0);
+  char digits[20];
+  std::string_view size_text = m.size_text;
+  if (m.header_size > 0 && !with_headers)
+    size_text = {digits, static_cast<size_t>(proto::write_uint(digits, size) - digits)};
+  const std::string_view header_size_text = with_headers ? m.header_size_text : std::string_view();
+  const std::string& groups = gathered_.groups;
+  const size_t line = proto::leaf_message_size(m.to, m.reply, groups, header_size_text, size_text);
+  ChunkPool& chunks = reactor_.chunks();
+  Outbound& out_to = outbound_.next();
+  const bool copy = out_to.better_copied(slab, size);
+  char* const begin = out_to.room(line + (copy ? size + 2 : 0), chunks);
+  char* out = proto::write_leaf_message(begin, m.to, m.reply, groups, header_size_text, size_text);
+  if (copy) {
+    const auto put = [&out](std::string_view text) {
+      if (!text.empty()) std::memcpy(out, text.data(), text.size());
+      out += text.size();
+    };
+    if (apart) put(m.headers());
+    put(payload);
+    put(proto::kCrlf);
+    out_to.commit(static_cast<size_t>(out - begin));
+  } else {
+    out_to.commit(static_cast<size_t>(out - begin));
+    if (apart) out_to.slice(slab, m.headers(), chunks);
+    out_to.slice(slab, payload, chunks);
+    out_to.append(proto::kCrlf, chunks);
+  }
+  gathered_.groups.clear();
+  outbound_.count(count_of(m), line + size + proto::kCrlf.size());
+  largest_sent_ = std::max(largest_sent_, size);
+  stats_.count_out(size);
+  if (outbound_.pending() >= kLeafEarlyFlush && !blocked_) flush_written();
+}
+
+void LeafLink::send_line(std::string_view text) {
+  if (closing_ || send_before_tls(text)) return;
+  write_gathered();
+  outbound_.next().append(text, reactor_.chunks());
+  reactor_.mark_dirty(*this);
+}
+
+void LeafLink::send_error(std::string_view text) {
+  std::string line(proto::err_size(text), '\0');
+  line.resize(static_cast<size_t>(proto::write_err(line.data(), text) - line.data()));
+  send_line(line);
+  say(LogLevel::error, text);
+}
+
+void LeafLink::fail(std::string_view text, proto::CloseReason reason) {
+  if (closing_) return;
+  send_error(text);
+  why_ = text;
+  close(reason);
+}
+
+void LeafLink::flush() {
+  if (finished_) return;
+  write_gathered();
+  gathered_.slab.reset();
+  flush_written();
+  resume_if_room();
+}
+
+void LeafLink::flush_written() {
+  if (finished_ || outbound_.empty()) return;
+  has_written_ = true;
+  const bool was_blocked = blocked_;
+  const size_t before = outbound_.pending();
+  write_pending();
+  const size_t left = outbound_.pending();
+  overdue_bytes_ -= std::min(overdue_bytes_, before - std::min(before, left));
+  throttle_.on_sent(before - std::min(before, left), left);
+  // Only once: look_at_progress() would else miss what the other side takes between two messages.
+  if (blocked_ && !was_blocked) unsent_ = stream_->unsent_bytes();
+}
+
+// The other side has to take some bytes in time, not a whole message: that may need minutes on a slow line.
+void LeafLink::watch_write() {
+  if (write_timer_armed()) return;
+  arm_write_timer(write_deadline_ns());
+  overdue_bytes_ = 0;
+}
+
+int64_t LeafLink::write_deadline_ns() const {
+  const Options& options = reactor_.settings().options;
+  const int64_t own = options.leafnodes.write_deadline_ns;
+  return own > 0 ? own : options.write_deadline_ns;
+}
+
+// The kernel reports room only after some ten kilobytes.
+void LeafLink::look_at_progress() {
+  if (!blocked_) return;
+  const size_t unsent = stream_->unsent_bytes();
+  if (unsent < std::exchange(unsent_, unsent)) progress_ns_ = reactor_.now_ns();
+}
+
+void LeafLink::on_room() {
+  progress_ns_ = reactor_.now_ns();
+  const size_t before = outbound_.pending();
+  flush();
+  count_bulk(before - std::min(before, outbound_.pending()));
+}
+
+void LeafLink::count_bulk(size_t bytes) {
+  if (joined_ && bytes > 0) account_->bulk_bytes.fetch_add(bytes, std::memory_order_relaxed);
+}
+
+void LeafLink::on_write_deadline() {
+  look_at_progress();
+  const bool must_write_all =
+      reactor_.settings().options.leafnodes.write_timeout == WriteTimeout::close;
+  const int64_t left = progress_ns_ + write_deadline_ns() - reactor_.now_ns();
+  if (left > 0 && !must_write_all) return arm_write_timer(left);
+  if (left > 0 && overdue_bytes_ == 0) {
+    overdue_bytes_ = outbound_.pending();
+    return arm_write_timer(write_deadline_ns());
+  }
+  why_ = proto::reason_text(proto::CloseReason::slow_consumer_deadline);
+  close_slow_consumer(*this, proto::CloseReason::slow_consumer_deadline);
+}
+
+}  // namespace pipit

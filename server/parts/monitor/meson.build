@@ -1,0 +1,1 @@
+monitor_cold += files('part.cc')

@@ -1,0 +1,14 @@
+mqtt_fast += files('across_links.cc', 'device.cc', 'granted_filters.cc', 'message_headers.cc', 'message_order.cc',
+  'mqtt_connection.cc', 'mqtt_connection_deliver.cc', 'mqtt_connection_publish.cc', 'mqtt_connection_subscribe.cc',
+  'pending_writes.cc', 'qos2_publishes.cc', 'queues/memory_queues.cc', 'queues/queue_order.cc',
+  'queues/queue_patterns.cc', 'queues/queues.cc', 'queues/session_queue.cc', 'records.cc', 'retained/retained.cc',
+  'send_window.cc', 'senders.cc', 'session_copier.cc')
+mqtt_cold += files('mqtt_connection_login.cc', 'mqtt_connection_retained.cc', 'part.cc',
+  'retained/retained_listener.cc', 'service.cc', 'session_reports.cc', 'sessions/catch_up.cc', 'sessions/filters.cc',
+  'sessions/load.cc', 'sessions/nats_records.cc', 'sessions/nats_streams.cc', 'sessions/open_session.cc',
+  'sessions/open_session_releases.cc', 'sessions/session.cc', 'sessions/session_maintenance.cc',
+  'sessions/session_record.cc', 'sessions/sessions.cc', 'sessions/wills.cc', 'shared_subscriptions.cc',
+  'stream_queries.cc')
+if has_part['jetstream']
+  mqtt_cold += files('sessions/queue_sizes.cc')
+endif

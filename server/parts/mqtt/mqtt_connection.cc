@@ -1,0 +1,373 @@
+#include "server/parts/mqtt/mqtt_connection.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/quote.h"
+#include "protocol/to_size.h"
+#include "server/broker/backpressure/slow_consumer.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/ingress/slow_devices.h"
+#include "server/parts/mqtt/service.h"
+
+namespace pipit::mqtt {
+
+using proto::CloseReason;
+using proto::mqtt::Frame;
+using proto::mqtt::Framing;
+using proto::mqtt::Packet;
+
+namespace {
+
+constexpr int64_t kDeviceGoodbyeNs = 2 * kNsPerSecond;
+// How long a client may be silent, for each second of its keep-alive.
+constexpr int64_t kSilenceNsPerSecond = kNsPerSecond * 3 / 2;
+// Before CONNECT is accepted no packet may be larger: a will of 64 KiB, and texts of 64 KiB each.
+constexpr size_t kMaxFirstPacket = 512 * 1024;
+// What a PUBLISH may have beside its payload: the topic and properties.
+constexpr size_t kMaxPublishHead = 256 * 1024;
+constexpr uint8_t kQos2Flag = 4;  // of a PUBLISH
+constexpr std::string_view kWrongPort =
+    "this port is for MQTT clients: HTTP and NATS have their own";
+
+bool is_other_protocol(std::string_view bytes) {
+  return bytes.starts_with("GET ") || bytes.starts_with("POST ") || bytes.starts_with("HEAD ") ||
+         bytes.starts_with("CONNECT {") || bytes.starts_with("PING\r");
+}
+
+}  // namespace
+
+MqttConnection::MqttConnection(Reactor& reactor, uint32_t slot, Accepted&& accepted,
+                               Service& service)
+    : SocketEndpoint(reactor, slot, std::move(accepted)),
+      Device(static_cast<Endpoint&>(*this)),
+      service_(service) {
+  wants_.echo = wants_.headers = true;
+}
+
+MqttConnection::~MqttConnection() { reactor_.timers().cancel(*this); }
+
+// ---- What comes.
+
+// Returns the size of the packet at the front of what is left, if it is not complete.
+size_t MqttConnection::parse(std::string_view& bytes) {
+  while (may_parse() && !bytes.empty()) {
+    Frame frame;
+    // The version is not known before CONNECT, so on_connect() checks the flags of that packet.
+    const Framing framing =
+        read_frame(bytes, frame, state_ == State::expects_connect ? Version::v31 : version_);
+    if (state_ == State::expects_connect) has_spoken_ = true;
+    if (state_ == State::expects_connect && frame.type != Packet::connect) {
+      fail(Reason::protocol_error,
+           is_other_protocol(bytes) ? kWrongPort : "the first packet is no CONNECT");
+      return 0;
+    }
+    if (framing == Framing::need_more) return 0;
+    if (framing == Framing::malformed) {
+      fail(Reason::malformed_packet, "a fixed header that is not valid");
+      return 0;
+    }
+    if (!fits(frame)) return 0;
+    const bool is_complete = bytes.size() >= frame.size();
+    if (is_complete && frame.type == Packet::publish && (frame.flags & kQos2Flag) == 0 &&
+        qos2_ != nullptr && !qos2_->publish_unreleased())
+      return 0;
+    if (admission_.paces() && (frame.type == Packet::publish || frame.type == Packet::subscribe) &&
+        !admission_.pace(frame.body_size, is_complete))
+      return 0;
+    if (!is_complete) return frame.size();
+    const std::string_view body = bytes.substr(frame.header_size, frame.body_size);
+    bytes.remove_prefix(frame.size());
+    handle(frame, body);
+  }
+  return 0;
+}
+
+// From the fixed header alone, before any of the packet is kept.
+bool MqttConnection::fits(const Frame& frame) {
+  if (state_ == State::expects_connect) {
+    if (frame.body_size <= kMaxFirstPacket) return true;
+    fail(Reason::packet_too_large, "a CONNECT of " + std::to_string(frame.body_size) + " bytes");
+    return false;
+  }
+  if (max_payload_ < 0 || frame.body_size <= to_size(max_payload_) + kMaxPublishHead) return true;
+  fail(Reason::packet_too_large, "a packet of " + std::to_string(frame.body_size) + " bytes",
+       CloseReason::max_payload);
+  return false;
+}
+
+void MqttConnection::handle(const Frame& frame, std::string_view body) {
+  switch (frame.type) {
+    case Packet::publish:
+      return on_publish(frame.flags, body);
+    case Packet::connect:
+      if (state_ == State::expects_connect) return on_connect(frame.flags, body);
+      return fail(Reason::protocol_error, "a second CONNECT");
+    case Packet::puback:
+    case Packet::pubrec:
+    case Packet::pubrel:
+    case Packet::pubcomp:
+      return on_acknowledgement(frame.type, body);
+    case Packet::subscribe:
+      return on_subscribe(body);
+    case Packet::unsubscribe:
+      return on_unsubscribe(body);
+    case Packet::pingreq:
+      if (!body.empty()) return fail(Reason::malformed_packet, "a PINGREQ with a body");
+      return send({"\xd0\0", 2});
+    case Packet::disconnect:
+      return on_disconnect(body);
+    case Packet::auth:
+      return fail(Reason::protocol_error, "AUTH without an authentication method");
+    case Packet::connack:
+    case Packet::suback:
+    case Packet::unsuback:
+    case Packet::pingresp:
+      return fail(Reason::protocol_error, "a packet that only servers send");
+  }
+}
+
+void MqttConnection::on_acknowledgement(Packet type, std::string_view body) {
+  proto::mqtt::Acknowledgement ack;
+  if (const Reason why = read_acknowledgement(body, version_, ack); why != Reason::success)
+    return fail(why, "an acknowledgement that is not valid");
+  if (type == Packet::pubrel) return qos2().release(ack.packet_id);
+  if (type == Packet::pubrec && !is_error(ack.reason)) return on_pubrec(ack.packet_id);
+  end_flight(ack.packet_id);
+}
+
+void MqttConnection::on_disconnect(std::string_view body) {
+  proto::mqtt::DisconnectPacket packet;
+  if (const Reason why = read_disconnect(body, version_, packet); why != Reason::success)
+    return fail(why, "a DISCONNECT that is not valid");
+  if (packet.properties.has(proto::mqtt::Property::session_expiry)) {
+    if (session_expiry_s_ == 0 && packet.properties.session_expiry != 0)
+      return fail(Reason::protocol_error,
+                  "DISCONNECT cannot prolong a session that ends with its connection");
+    session_expiry_s_ = packet.properties.session_expiry;
+  }
+  if (packet.reason != Reason::disconnect_with_will) will_.reset();
+  // A WebSocket client sends a Close frame after DISCONNECT. mqtt.js reports an error if it cannot.
+  awaits_end_ = way_.transport == Transport::websocket;
+  if (awaits_end_) return close(CloseReason::client_closed);  // a pause would hide that frame
+  reactor_.close_departed(*this, CloseReason::client_closed);
+}
+
+// ---- What is sent.
+
+void MqttConnection::fail(Reason why, std::string_view what, CloseReason reason) {
+  if (closing_) return;
+  if (!what.empty()) say(LogLevel::error, what);
+  if (state_ == State::open && version_ == Version::v5) send(proto::mqtt::disconnect(why));
+  close(reason);
+}
+
+void MqttConnection::flush() {
+  if (!reactor_.delivery().busy()) {
+    if (sends_will_) {
+      sends_will_ = false;
+      end_session();
+    }
+    if (queue_ != nullptr && queue_->needs_flush() && !closing_) queue_->flush();
+  }
+  if (finished_) return;
+  if (!outbound_.empty()) write_pending();
+  filters_.forget_message();
+  if (window_.has_flights() && tick_ns_ == 0 && version_ != Version::v5) plan_tick();
+  // In the next turn, as others have work, too.
+  if (!blocked_ && !closing_ &&
+      (window_.may_pop(releases()) || (queue_ != nullptr && queue_->pop_was_ahead())))
+    post([this] { send_waiting(); });
+}
+
+// The write deadline limits the time in which the client takes nothing, so a slow line gets all that it can carry.
+void MqttConnection::watch_write() {
+  if (must_write_all()) return SocketEndpoint::watch_write();
+  if (!write_timer_armed()) begin_write_deadline();
+}
+
+bool MqttConnection::must_write_all() const {
+  return reactor_.settings().options.write_timeout == WriteTimeout::close;
+}
+
+void MqttConnection::begin_write_deadline() {
+  unsent_ = static_cast<uint32_t>(stream_->unsent_bytes());
+  arm_write_timer(reactor_.settings().options.write_deadline_ns);
+}
+
+void MqttConnection::on_room() {
+  flush();
+  if (blocked_ && !closing_ && !must_write_all()) begin_write_deadline();
+}
+
+// The kernel reports room only when a third of its buffer is free.
+void MqttConnection::on_write_deadline() {
+  if (!must_write_all() && stream_->unsent_bytes() < unsent_) return begin_write_deadline();
+  close_slow_consumer(*this, CloseReason::slow_consumer_deadline);
+}
+
+size_t MqttConnection::pending_bytes() const {
+  QueueOrder* const order = queue_ == nullptr ? nullptr : queue_->order();
+  return unsent_bytes() + window_.waiting_bytes() +
+         (order == nullptr ? 0 : order->messages().bytes());
+}
+
+size_t MqttConnection::queued_bytes() const {
+  size_t bytes = pending_bytes() - unsent_bytes() + window_.copied_bytes();
+  if (search_ != nullptr && !closing_) bytes += search_->bytes;
+  if (queue_ != nullptr && !closing_ && queue_->session().unfinished != nullptr)
+    for (const DueMessage& due : queue_->session().unfinished->due) bytes += due.weight();
+  return bytes;
+}
+
+// ---- Its life.
+
+void MqttConnection::on_timer(int64_t now_ns) {
+  if (closing_) return;
+  const bool is_reading = !pauses().any();
+  if (keep_alive_s_ != 0 && is_reading &&
+      reactor_.now_ns() - last_read_ns_ >= keep_alive_s_ * kSilenceNsPerSecond)
+    return fail(Reason::keep_alive_timeout, "nothing came for 1.5 times the keep-alive",
+                CloseReason::stale_connection);
+  if (tick_ns_ == 0 || now_ns < tick_ns_) return arm_timer();
+  // The client's answers may wait unread, or the messages unsent.
+  if (is_reading && !blocked_) repeat_unanswered();
+  plan_tick();
+}
+
+void MqttConnection::plan_tick() {
+  const int64_t every_ns =
+      reactor_.settings().options.mqtt.ack_wait_ns / SendWindow::kTicksPerAckWait;
+  tick_ns_ = window_.has_flights() ? reactor_.after(std::max(every_ns, kNsPerMs)) : 0;
+  arm_timer();
+}
+
+void MqttConnection::arm_timer() {
+  if (closing_ || (keep_alive_s_ == 0 && tick_ns_ == 0)) return;
+  int64_t due_ns = tick_ns_ == 0 ? net::TimerHeap::kNever : tick_ns_;
+  if (keep_alive_s_ != 0) {
+    const int64_t left_ns =
+        keep_alive_s_ * kSilenceNsPerSecond - (reactor_.now_ns() - last_read_ns_);
+    due_ns = std::min(due_ns, reactor_.after(std::max(left_ns, kNsPerMs)));
+  }
+  reactor_.timers().arm(*this, due_ns);
+}
+
+void MqttConnection::reject(CloseReason reason, std::string_view error) {
+  if (state_ == State::expects_connect) {
+    if (reason == CloseReason::auth_timeout &&
+        waits_for_slow_device(reactor_, way_, LoginStep::connect, stats_.start_ns))
+      return admission_.await_login();
+    // A NATS client waits for the server to speak first.
+    if (reason == CloseReason::auth_timeout)
+      say(LogLevel::error, has_spoken_ ? std::string("no valid CONNECT in time")
+                                       : "nothing came in time: " + std::string(kWrongPort));
+    return close(reason);
+  }
+  // A CONNACK with an error would keep some clients from coming back.
+  if (state_ == State::joins && error.empty()) return close(reason);
+  Reason why = Reason::not_authorized;
+  if (reason == CloseReason::auth_timeout)
+    why = Reason::server_unavailable;
+  else if (error == proto::err::kMaxFailedLogins)
+    why = Reason::server_busy;
+  else if (reason == CloseReason::max_connections && state_ == State::open)
+    why = Reason::administrative_action;
+  else if (reason == CloseReason::max_connections || reason == CloseReason::max_subscriptions ||
+           reason == CloseReason::max_account_connections)
+    why = Reason::quota_exceeded;
+  // Admission logs refused logins itself.
+  const std::string_view what = reason == CloseReason::auth_violation ? "" : error;
+  if (state_ == State::open)
+    fail(why, what, reason);
+  else
+    refuse(why, what, reason);
+}
+
+void MqttConnection::before_close() {
+  reactor_.timers().cancel(*this);
+  (void)stop_awaiting_connect();
+  if (queue_ == nullptr) window_.drop_messages();
+  // A will cannot be published inside a delivery.
+  sends_will_ = reactor_.delivery().busy();
+  if (sends_will_)
+    reactor_.mark_dirty(*this);
+  else
+    end_session();
+}
+
+int64_t MqttConnection::stays_open_ns() const {
+  return awaits_end_ ? kDeviceGoodbyeNs : sends_will_ ? kLingerNs : 0;
+}
+
+void MqttConnection::on_hang_up() {
+  if (!sends_will_) return;
+  sends_will_ = false;
+  end_session();
+}
+
+// The will goes out before the session is given away: who takes it over is told of later.
+void MqttConnection::end_session() {
+  // If the connection closes inside route(), a mapping or refusal of the will must not count for that message.
+  Publication* const interrupted = std::exchange(publishing_, nullptr);
+  if (will_ != nullptr && state_ == State::open) publish_will();
+  publishing_ = interrupted;
+  writes_.retire_sender();
+  if (!holds_session_) return;
+  holds_session_ = false;
+  if (queue_ == nullptr)
+    return mqtt_account_->sessions().release(details().name, origin(), nullptr, reactor_.now_ns());
+  if (state_ == State::open) queue_->session().expiry_s = session_expiry_s_;
+  queue_->leave();
+}
+
+void MqttConnection::yield_session() {
+  fail(Reason::session_taken_over, "another client with the same id has connected",
+       CloseReason::duplicate_client_id);
+}
+
+void MqttConnection::close_as_slow(std::string_view why) {
+  fail(Reason::quota_exceeded, "its queue is the longest: " + std::string(why),
+       CloseReason::slow_consumer_pending);
+}
+
+// A device that has not sent CONNACK yet is asked again.
+void MqttConnection::save_anew() {
+  if (state_ != State::open) return;
+  if (queue_ != nullptr) return queue_->save_session(nullptr);
+  mqtt_account_->sessions().confirm(details().name, mqtt_account_->queues().remakes());
+}
+
+bool MqttConnection::resize_window() {
+  const MqttOptions& options = reactor_.settings().options.mqtt;
+  const uint32_t of_qos2 =
+      options.max_qos2_pending != 0 ? options.max_qos2_pending : MqttOptions().max_qos2_pending;
+  return window_.resize(options.max_ack_pending, version_ == Version::v5 ? UINT32_MAX : of_qos2);
+}
+
+void MqttConnection::on_settings(const Settings& before) {
+  const Settings& now = reactor_.settings();
+  RemoteEndpoint::on_settings(before);
+  if (state_ == State::open && !closing_) {
+    if (resize_window()) post([this] { send_waiting(); });
+    if (now.options.mqtt.ack_wait_ns == before.options.mqtt.ack_wait_ns) return;
+    if (tick_ns_ != 0) plan_tick();
+    if (queue_ != nullptr) queue_->save_session(nullptr);
+  }
+}
+
+void MqttConnection::apply_rights(std::shared_ptr<const PermissionSet> rights) {
+  set_rights(std::move(rights));
+  if (state_ != State::open || queue_ == nullptr || closing_) return;
+  const bool has_left = leave_denied_groups();
+  if (note_readable() || has_left) queue_->save_session(nullptr);
+}
+
+bool MqttConnection::note_readable() {
+  std::vector<std::string> now;
+  if (const PermissionSet* const rights = rights_.get()) now = rights->readable();
+  return std::exchange(queue_->session().readable, now) != now;
+}
+
+}  // namespace pipit::mqtt

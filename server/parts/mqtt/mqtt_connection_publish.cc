@@ -1,0 +1,282 @@
+// What a device publishes: each PUBLISH becomes a message of the account, with the header Nmqtt-Pub.
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "protocol/mqtt/topics.h"
+#include "protocol/quote.h"
+#include "protocol/to_size.h"
+#include "server/broker/broker.h"
+#include "server/broker/publishing.h"
+#include "server/broker/reactor.h"
+#include "server/parts/mqtt/across_links.h"
+#include "server/parts/mqtt/message_headers.h"
+#include "server/parts/mqtt/mqtt_connection.h"
+#include "server/parts/mqtt/service.h"
+#include "transport/loop.h"
+
+namespace pipit::mqtt {
+
+using proto::CloseReason;
+using proto::mqtt::Packet;
+using proto::mqtt::Property;
+using proto::mqtt::PublishPacket;
+
+namespace {
+
+constexpr std::string_view kSystemTopics[] = {"$JS", "$MQTT", "$SYS"};
+constexpr uint16_t kMaxAlias = 32;
+constexpr size_t kMaxAliasBytes = 64 * 1024;
+
+// A large payload stays in the slab that it was read into, which `context` keeps alive.
+void release_payload(void* context) { net::SlabRef(static_cast<net::Slab*>(context)).reset(); }
+
+}  // namespace
+
+bool MqttConnection::is_reserved(std::string_view topic, bool to_read) const {
+  if (to_read && topic.starts_with("$SYS/broker/")) return false;
+  if (topic.front() != '$' || reactor_.settings().options.mqtt.allow_system_topics) return false;
+  // A bridge of Mosquitto reports its state there, and sets its will.
+  if (topic == "$SYS/broker/connection/" + details().name + "/state") return false;
+  const std::string_view first = topic.substr(0, topic.find('/'));
+  return std::ranges::find(kSystemTopics, first) != std::end(kSystemTopics);
+}
+
+void MqttConnection::on_publish(uint8_t flags, std::string_view body) {
+  PublishPacket packet;
+  if (const Reason why = read_publish(flags, body, version_, packet); why != Reason::success)
+    return fail(why,
+                "a PUBLISH that is not valid, for example by a control character in its topic or "
+                "properties");
+  const bool has_only_alias = packet.topic.empty();
+  if (!resolve_topic(packet)) return;
+  if (max_payload_ >= 0 && packet.payload.size() > to_size(max_payload_))
+    return fail(Reason::packet_too_large,
+                "a payload of " + std::to_string(packet.payload.size()) + " bytes on " +
+                    proto::quoted(packet.topic) + ": max_payload is " +
+                    std::to_string(max_payload_),
+                CloseReason::max_payload);
+  if (packet.qos == 2 && reactor_.settings().options.mqtt.reject_qos2_publish)
+    return fail(Reason::unsupported_qos, "a PUBLISH with QoS 2, which reject_qos2_publish forbids");
+  stats_.count_in(packet.payload.size());
+  if (has_only_alias) admission_.charge(0, packet.topic.size());
+  publish_packet(packet);
+}
+
+// A topic may be named once and then by a number, its alias.
+bool MqttConnection::resolve_topic(PublishPacket& packet) {
+  const uint16_t alias = packet.properties.topic_alias;
+  if (packet.properties.has(Property::topic_alias)) {
+    if (alias == 0 || alias > kMaxAlias) {
+      fail(Reason::invalid_topic_alias, "a topic alias beyond topic_alias_maximum");
+      return false;
+    }
+    if (aliases_ == nullptr) aliases_ = std::make_unique<std::map<uint16_t, std::string>>();
+    if (!packet.topic.empty() && packet.topic.size() <= kMaxAliasBytes) {
+      (*aliases_)[alias] = packet.topic;
+    } else if (const auto known = aliases_->find(alias); known != aliases_->end()) {
+      packet.topic = known->second;
+    }
+  }
+  if (proto::mqtt::is_valid_topic(packet.topic)) return true;
+  fail(packet.topic.empty() ? Reason::protocol_error : Reason::invalid_topic_name,
+       packet.topic.empty() ? "a PUBLISH without a topic" : "wildcards in the topic of a PUBLISH");
+  return false;
+}
+
+void MqttConnection::publish_packet(const PublishPacket& packet) {
+  // Who answers, a stream for example, would publish there in place of the device.
+  const std::string_view response = packet.properties.response_topic;
+  if (const bool own = is_reserved(packet.topic);
+      own || (!response.empty() && is_reserved(response))) {
+    refuse_publish({own ? packet.topic : response, {}, {}, {}, {}}, true);
+    if (packet.qos == 1)
+      (void)writes_.send_after_pubacks(
+          acknowledgement(Packet::puback, version_, packet.packet_id, Reason::not_authorized),
+          true);
+    if (packet.qos == 2)
+      acknowledge(Packet::pubrec, packet.packet_id,
+                  version_ == Version::v5 ? Reason::not_authorized : Reason::success);
+    return;
+  }
+  std::string reply;
+  if (!response.empty()) {
+    if (!proto::mqtt::is_valid_topic(response))
+      return fail(Reason::protocol_error, "wildcards in a response topic");
+    reply = proto::mqtt::subject_of_topic(response);
+  }
+  const std::string subject = proto::mqtt::subject_of_topic(packet.topic);
+  std::string made;
+  std::string_view headers = plain_headers(packet.qos);
+  if ((packet.properties.seen | sender_rules_.any) != 0 || packet.retain) {
+    made = headers_of(packet.qos, packet.properties, unix_time_ms());
+    mark_response(made, reply);
+    if (packet.retain) mark_retained(made);
+    if ((sender_rules_.any | account_->inspects_headers()) != 0)
+      if (std::optional<std::string> named = sender().rewrite_headers(made))
+        made = std::move(*named);
+    headers = made;
+  }
+
+  const Outgoing out{
+      .subject = subject, .reply = reply, .headers = headers, .bytes = packet.payload};
+  net::SlabRef own;
+  proto::Message message;
+  if (packet.payload.size() > kInlinePayloadMax) {
+    own = net::make_slab(static_cast<uint32_t>(out.room(true)),
+                         {&release_payload, inbound_.slab().share().detach()});
+    TextCursor at{reinterpret_cast<char*>(own.bytes())};
+    message = out.write(at, true);
+  } else {
+    const Composed composed = compose(out, reactor_.compose_area(), packet.qos == 2);
+    message = composed.message;
+    own = composed.own ? composed.own.share() : reactor_.compose_area().slab().share();
+  }
+  // Only PUBREC can carry the refusal. With allow_responses the check would use up a reply, so it runs at PUBREL then.
+  if (packet.qos == 2 && version_ == Version::v5 && rights_.get() != nullptr &&
+      rights_.get()->max_responses() == 0 && !qos2().contains(packet.packet_id)) {
+    const HeldMessage* const other = mapped(message, own);
+    const proto::Message& named = other == nullptr ? message : other->message;
+    if (check_subjects(named, kByWire) != Refusal::none) {
+      refuse_publish(named, true);
+      return acknowledge(Packet::pubrec, packet.packet_id, Reason::not_authorized);
+    }
+  }
+  // Only properties can be refused here, so this is version 5.
+  if (packet.qos == 2 && sender_rules_.any != 0 && !qos2().contains(packet.packet_id) &&
+      refuse_as_sender(message))
+    return acknowledge(Packet::pubrec, packet.packet_id, Reason::not_authorized);
+  if (packet.retain && packet.qos > 0 && refuse_retained(packet, message, own)) return;
+  if (packet.qos == 2)
+    return qos2().receive(packet.packet_id, {{message, std::move(own)}, packet.retain});
+  Publication publication{message, own, packet.qos, packet.retain};
+  std::vector<Share> shares;
+  route(publication, shares);
+  if (packet.qos == 1 || packet.retain)
+    writes_.store(publication, std::move(shares), packet.packet_id);
+}
+
+Qos2Publishes& MqttConnection::qos2() {
+  if (qos2_ == nullptr)
+    qos2_ = std::make_unique<Qos2Publishes>(static_cast<Device&>(*this), writes_, queue_.get());
+  return *qos2_;
+}
+
+bool MqttConnection::refuse_retained(const PublishPacket& packet, const proto::Message& message,
+                                     const net::SlabRef& slab) {
+  if (broker_.memory.limit() == 0 || (packet.qos == 2 && qos2().contains(packet.packet_id)))
+    return false;
+  const HeldMessage* const other = mapped(message, slab);
+  const std::string_view subject = other == nullptr ? message.subject : other->message.subject;
+  const MqttOptions& options = reactor_.settings().options.mqtt;
+  const std::string why = mqtt_account_->retained().refusal(
+      subject, message, {options.max_retained_messages, options.max_retained_bytes});
+  if (why.empty() || !rights_.may_publish(subject, reactor_)) return false;
+  const std::string what =
+      "a retained message on " + proto::quoted(subject) + " is refused: " + why;
+  if (version_ != Version::v5) {
+    fail(Reason::quota_exceeded, what, CloseReason::kicked);
+    return true;
+  }
+  log_refusal(what);
+  if (packet.qos == 1)
+    (void)writes_.send_after_pubacks(
+        acknowledgement(Packet::puback, version_, packet.packet_id, Reason::quota_exceeded), true);
+  else
+    acknowledge(Packet::pubrec, packet.packet_id, Reason::quota_exceeded);
+  return true;
+}
+
+// Endpoint::publish() reports to `publishing_` through the three functions that follow this one.
+void MqttConnection::route(Publication& publication, std::vector<Share>& shares) {
+  publishing_ = &publication;
+  writes_.begin_sender();
+  std::optional<SharedSubscriptions::Choosing> choosing;
+  if (SharedSubscriptions& members = mqtt_account_->upkeep().seats();
+      publication.qos > 0 && (!members.empty() || !shares.empty()))
+    choosing.emplace(members, reactor_, cid_, shares);
+  publish(*this, publication.message, publication.slab);
+  publishing_ = nullptr;
+  if (publication.is_refused || (publication.qos == 0 && !publication.retain)) return;
+  send_copies(reactor_, *this, mqtt_account_->records(), publication.subject(), publication.message,
+              publication.qos, publication.retain);
+}
+
+void MqttConnection::on_mapped(std::string_view, std::string_view to) {
+  if (publishing_ != nullptr && (publishing_->qos > 0 || publishing_->retain))
+    publishing_->mapped = to;
+}
+
+// A message is retained before subscribers get it, so that a new subscriber finds it in one place or the other.
+void MqttConnection::accept_publish() {
+  if (publishing_ == nullptr || !publishing_->retain) return;
+  Publication& publication = *publishing_;
+  const proto::Message& message = publication.message;
+  const std::string_view subject = publication.subject();
+  if (message.body().empty()) {
+    // An acknowledgement waits for the disk, also if another client has just removed the message.
+    publication.is_retained = mqtt_account_->retained().remove(subject) || publication.qos > 0;
+    return;
+  }
+  const MqttOptions& options = reactor_.settings().options.mqtt;
+  const Retained::Kept kept = mqtt_account_->retained().set(
+      subject, message.reply, message.headers(), message.body(), publication.qos,
+      {options.max_retained_messages, options.max_retained_bytes,
+       publication.qos > 0 && !publication.is_will ? Retained::Memory::granted
+                                                   : Retained::Memory::usual});
+  publication.is_retained = kept == Retained::Kept::yes;
+  if (publication.is_retained || refusals_logged() == kRefusalsLogged) return;
+  log_refusal("a retained message on " + proto::quoted(subject) + " is not kept: " +
+                  (kept == Retained::Kept::refused
+                       ? "max_retained_messages or max_retained_bytes is reached"
+                       : "memory_limit leaves no room for it"),
+              LogLevel::warning);
+}
+
+void MqttConnection::refuse_publish(const proto::Message& message, bool by_rights) {
+  if (publishing_ != nullptr) publishing_->is_refused = true;
+  if (refusals_logged() == kRefusalsLogged) return;
+  log_refusal(
+      "Publish Violation - Subject " + proto::quoted(message.subject) +
+      (by_rights || message.reply.empty() ? ""
+                                          : ", Response Topic " + proto::quoted(message.reply)) +
+      (refusals_logged() + 1 == kRefusalsLogged ? "; more of this client are not logged" : ""));
+}
+
+void MqttConnection::publish_will() {
+  std::unique_ptr<WillMessage> will = std::move(will_);
+  admission_.charge(1, will->subject.size() + will->headers.size() + will->payload.size());
+  // Their PUBREL would come on the next connection, after the will. A stopping server cannot store that they are published.
+  if (qos2_ != nullptr && session_expiry_s_ > 0 && reason_ != CloseReason::server_shutdown)
+    (void)qos2_->publish_unreleased();
+  if (std::optional<std::string> headers = sender().rewrite_headers(will->headers))
+    will->headers = std::move(*headers);
+  const HeldMessage held = will->message(unix_time_ms());
+  const HeldMessage* const other = mapped(held.message, held.slab);
+  const proto::Message& named = other == nullptr ? held.message : other->message;
+  if (admission_.by_settings() && !reactor_.settings().users.empty()) will->user = details().user;
+  will->proof = details().proof;
+  will->identity = details().identity;
+  // The connection may be closing because its login was withdrawn.
+  if (!will->is_allowed(reactor_, account(), details().name, named.subject))
+    return refuse_publish(named, true);
+  if (will->delay_s > 0 && session_expiry_s_ > 0) {
+    if (refuse_as_sender(named)) return;
+    if (check_subjects(named, kByWire) != Refusal::none) return refuse_publish(named, true);
+    will->subject = named.subject;
+    const int64_t delay_ns = int64_t{std::min(will->delay_s, session_expiry_s_)} * kNsPerSecond;
+    will->due_ns = reactor_.now_ns() + delay_ns;
+    will->due_unix_ns = net::Loop::unix_ns() + delay_ns;
+    queue_->session().make_unfinished().will = std::move(will);
+    return;
+  }
+  std::vector<Share> shares;
+  Publication publication{held.message, held.slab, will->qos, will->retain, true};
+  route(publication, shares);
+  if (const auto publish = writes_.to_store(publication, std::move(shares)))
+    mqtt_account_->records().store(api(), publish);
+  reactor_.mailbox().publish();
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,73 @@
+// The part mqtt: serves MQTT clients, and keeps all clients waiting until the stored sessions are in effect.
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "pipit_config.h"
+#include "protocol/mqtt/queue_name.h"
+#include "protocol/quote.h"
+#include "server/config/config_listeners.h"
+#include "server/parts/mqtt/mqtt_connection.h"
+#include "server/parts/mqtt/service.h"
+#include "server/server_part.h"
+
+namespace pipit {
+namespace {
+
+class MqttPart final : public ServerPart {
+ public:
+  explicit MqttPart(PartContext& context) : context_(context) {}
+
+  Result<void> start(StartStep step) override {
+    Broker& broker = context_.broker;
+    if (step != StartStep::services || !serves(broker.options, ListenerOptions::Protocol::mqtt))
+      return {};
+    service_ = std::make_unique<mqtt::Service>(broker, context_.listeners.port(kMqttTcp));
+    context_.sessions = service_.get();
+    for (const Account* const account : broker.accounts.all())
+      if (service_->load_sessions(*account, [this] { context_.gate.finish(); }))
+        context_.gate.expect();
+    const auto open = [this](Reactor& reactor, Accepted accepted) -> RemoteEndpoint& {
+      accepted.cid |= kStoresOwnMessages;
+      return RemoteEndpoint::open<mqtt::MqttConnection>(reactor, std::move(accepted), *service_);
+    };
+    for (const auto& loop : context_.loops) loop->ingress().serve(Protocol::mqtt, open);
+    return {};
+  }
+
+  void on_accounts_changed() override {
+    if (service_ != nullptr) service_->take_accounts();
+  }
+  void on_accounts_removed(const std::vector<Account*>& removed) override {
+    if (service_ != nullptr) service_->drop_accounts(removed);
+  }
+
+  void on_streams_opened(const std::string& account) override {
+    if (service_ != nullptr)
+      (void)service_->load_sessions(context_.broker.accounts.get(account), [] {});
+  }
+
+  std::string guard_consumer(const std::string& account, std::string_view stream,
+                             std::string_view consumer) override {
+    if (service_ == nullptr || !mqtt::is_queue(stream, consumer)) return {};
+    const std::string client = service_->clients_of_queues(account, {consumer}).front().id;
+    return "consumer belongs to the session of " +
+           (client.empty() ? "an MQTT client" : "the MQTT client " + proto::quoted(client)) +
+           "; to end the session, connect with its client id and a clean session";
+  }
+
+ private:
+  PartContext& context_;
+  std::unique_ptr<mqtt::Service> service_;  // null: MQTT is off
+};
+
+constexpr PartType kMqttPart{
+    PartId::mqtt, &make_part<MqttPart>, {PIPIT_JETSTREAM ? &parts::jetstream : nullptr}};
+
+}  // namespace
+
+const PartType* parts::mqtt() noexcept { return &kMqttPart; }
+
+}  // namespace pipit

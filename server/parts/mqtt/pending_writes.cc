@@ -1,0 +1,150 @@
+#include "server/parts/mqtt/pending_writes.h"
+
+#include <utility>
+
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/buffers/budget/limit_sizes.h"
+#include "server/parts/mqtt/service.h"
+
+namespace pipit::mqtt {
+
+using proto::mqtt::Packet;
+using proto::mqtt::Reason;
+using proto::mqtt::Version;
+
+namespace {
+
+constexpr std::string_view kNoRight = "not authorized";  // as StoredPublish::refusal
+
+}  // namespace
+
+Reason reason_of_write(const std::string& store_error) {
+  if (store_error.empty()) return Reason::success;
+  if (store_error == kNoRight) return Reason::not_authorized;
+  return may_pass(store_error) ? Reason::quota_exceeded : Reason::unspecified_error;
+}
+
+void PendingWrites::add_sender() {
+  const Endpoint& client = device_.endpoint();
+  sender_ = device_.mqtt_account().senders().add(client.cid(), client.details().name);
+}
+
+void PendingWrites::retire_sender() {
+  if (std::exchange(sender_, kNoSender) == kNoSender) return;
+  device_.endpoint().reactor().mailbox().publish();
+  device_.mqtt_account().senders().retire(device_.endpoint().cid());
+}
+
+void PendingWrites::store(const Publication& routed, std::vector<Share>&& shares,
+                          uint16_t packet_id) {
+  if (routed.qos == 0) packet_id = 0;
+  const std::shared_ptr<StoredPublish> publish = to_store(routed, std::move(shares));
+  if (publish == nullptr) {
+    if (packet_id != 0) device_.acknowledge(Packet::puback, packet_id, Reason::not_authorized);
+    return;
+  }
+  // Only version 5 can refuse a message.
+  publish->insists = packet_id != 0 && device_.version() != Version::v5;
+  publish->done = device_.while_open(
+      [this, packet_id, units = count_unstored(routed.message)](const std::string& error) {
+        count_stored(units, error);
+        if (packet_id != 0 && (error.empty() || device_.version() == Version::v5))
+          device_.acknowledge(Packet::puback, packet_id, reason_of_write(error));
+      });
+  device_.mqtt_account().records().store(device_.api(), publish);
+}
+
+std::shared_ptr<StoredPublish> PendingWrites::to_store(const Publication& routed,
+                                                       std::vector<Share> shares) {
+  // A will gets no PUBACK.
+  const bool gets_puback = routed.qos == 1 && !device_.endpoint().closing();
+  const std::shared_ptr<StoredPublish> before = gets_puback ? unanswered() : nullptr;
+  const bool has_to_wait = before != nullptr;
+  if (routed.is_refused ? !has_to_wait : routed.qos == 0 && !routed.is_retained) return nullptr;
+  auto publish = std::make_shared<StoredPublish>();
+  publish->has_to_wait = has_to_wait;
+  if (has_to_wait) before->next = publish;
+  if (gets_puback) last_stored_ = publish;
+  if (routed.is_refused) {
+    if (device_.version() == Version::v5) publish->refusal = kNoRight;
+    return publish;
+  }
+  publish->held = {routed.message, routed.slab.share()};
+  publish->subject = routed.subject();
+  if (routed.is_retained) publish->user = device_.endpoint().details().user;
+  publish->from = sender_;
+  publish->qos = routed.qos;
+  publish->to_queues = publish->to_outbox = routed.qos > 0;
+  publish->shares = std::move(shares);
+  publish->to_retained = routed.is_retained;
+  publish->insists = true;
+  return publish;
+}
+
+std::shared_ptr<StoredPublish> PendingWrites::unanswered() const {
+  std::shared_ptr<StoredPublish> last = last_stored_.lock();
+  if (last != nullptr && last->is_answered()) last.reset();
+  return last;
+}
+
+bool PendingWrites::send_after_pubacks(const std::string& answer, bool has_to_follow) {
+  const std::shared_ptr<StoredPublish> before = unanswered();
+  if (before == nullptr || (!has_to_follow && device_.mqtt_account().records().is_retrying())) {
+    device_.send_packet(answer);
+    return true;
+  }
+  device_.endpoint().pauses().pause(Pause::mqtt_session);
+  const auto delayed = std::make_shared<std::string>(answer);
+  const auto last = std::make_shared<StoredPublish>();
+  last->is_over = last->has_to_wait = true;
+  last->done = device_.while_open([this, delayed](const std::string&) {
+    device_.post([this, delayed] { send_delayed(*delayed); });
+  });
+  before->next = last;
+  last_stored_ = last;
+  if (!has_to_follow) answer_if_retrying(delayed);
+  return false;
+}
+
+void PendingWrites::answer_if_retrying(const std::shared_ptr<std::string>& answer) {
+  device_.api().in_a_second(device_.while_open([this, answer] {
+    if (device_.mqtt_account().records().is_retrying()) send_delayed(*answer);
+    if (!answer->empty()) answer_if_retrying(answer);
+  }));
+}
+
+// Empties `answer`, so that it is sent once.
+void PendingWrites::send_delayed(std::string& answer) {
+  if (answer.empty()) return;
+  device_.send_packet(std::exchange(answer, {}));
+  device_.endpoint().pauses().resume(Pause::mqtt_session);
+}
+
+uint32_t PendingWrites::count_unstored(const proto::Message& message) {
+  Endpoint& client = device_.endpoint();
+  Reactor& reactor = client.reactor();
+  const uint64_t limit = reactor.broker().memory.limit();
+  const size_t unit = sizes::kMqttUnstored.within(limit, 16 << 20) / kMaxUnits;
+  const auto units = static_cast<uint32_t>(1 + message.payload.size() / unit);
+  units_ += units;
+  if (units_ >= kMaxUnits) client.pauses().pause(Pause::mqtt_store);
+  if (reactor.disk_is_behind()) client.pauses().wait_for_disk();
+  // A full store is never behind, and its refusals free the messages only after this turn.
+  if (MemoryGuard& memory = reactor.memory();
+      memory.has_limit() && memory.slabs().bytes() > sizes::kMqttSlabs.of(limit) &&
+      !client.closing())
+    reactor.hold_congested(client);
+  return units;
+}
+
+void PendingWrites::count_stored(uint32_t units, const std::string& error) {
+  units_ -= units;
+  if (units_ == 0) last_stored_.reset();  // frees its memory
+  if (units_ <= kMaxUnits / 2 && units_ + units > kMaxUnits / 2)
+    device_.post([this] { device_.endpoint().pauses().resume(Pause::mqtt_store); });
+  if (!error.empty() && error != kNoRight)
+    device_.log_refusal("a message could not be stored: " + error);
+}
+
+}  // namespace pipit::mqtt

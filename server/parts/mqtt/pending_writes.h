@@ -1,0 +1,82 @@
+// PendingWrites: the messages of one client that are on their way into the store, and the answers that wait for them.
+//
+// PUBACK packets have the order of the PUBLISH packets, however long each write takes. The JsApiClient that writes for all
+// clients is never paused, so this class pauses its own client while too much of it is not stored.
+//
+// Used on the thread of the device's reactor, and not inside a delivery, except for count_stored().
+#pragma once
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "protocol/message.h"
+#include "server/parts/mqtt/device.h"
+#include "server/parts/mqtt/senders.h"
+#include "server/parts/mqtt/sessions/session.h"
+
+namespace pipit::mqtt {
+
+struct StoredPublish;
+
+// A message that a client publishes.
+struct Publication {
+  const proto::Message& message;
+  const net::SlabRef& slab;
+  uint8_t qos = 0;
+  bool retain = false, is_will = false;
+  // Set by Device::route():
+  bool is_refused = false;
+  bool is_retained = false;  // it has changed Retained
+  std::string mapped = {};   // its subject, if a mapping has changed it and it may be stored
+
+  std::string_view subject() const { return mapped.empty() ? message.subject : mapped; }
+};
+
+// The reason code for the error of a write, which may be empty.
+proto::mqtt::Reason reason_of_write(const std::string& store_error);
+
+class PendingWrites {
+ public:
+  // A message counts one unit, and one more for each 1/kMaxUnits of the bytes that may wait.
+  static constexpr uint32_t kMaxUnits = 1024;
+
+  explicit PendingWrites(Device& device) : device_(device) {}
+
+  // Call it before each message is routed. It registers the client as a sender once.
+  void begin_sender() {
+    if (sender_ == kNoSender) add_sender();
+  }
+  // Call it after the last message of the connection, which may be its will.
+  void retire_sender();
+
+  // Stores what has to be stored of a routed message with QoS 0 or 1, and then sends PUBACK if it has QoS 1.
+  void store(const Publication& routed, std::vector<Share>&& shares, uint16_t packet_id);
+  // The write for a routed message, which the caller passes to Records::store(). Null: nothing of the message is to be stored,
+  // and no PUBACK is due before its own.
+  std::shared_ptr<StoredPublish> to_store(const Publication& routed, std::vector<Share> shares);
+
+  // True: `answer` is sent now. False: it waits for PUBACK packets, and reading pauses until it is sent.
+  // `has_to_follow`: false lets it pass them while they wait for room in the store.
+  bool send_after_pubacks(const std::string& answer, bool has_to_follow = false);
+
+  // For a write of the caller's own. Returns the units to pass to count_stored().
+  uint32_t count_unstored(const proto::Message& message);
+  // Logs `error`, unless it is empty.
+  void count_stored(uint32_t units, const std::string& error);
+
+ private:
+  void add_sender();
+  // The latest message with QoS 1, if its PUBACK is still due.
+  std::shared_ptr<StoredPublish> unanswered() const;
+  void answer_if_retrying(const std::shared_ptr<std::string>& answer);
+  void send_delayed(std::string& answer);
+
+  Device& device_;
+  std::weak_ptr<StoredPublish> last_stored_;  // with QoS 1, while any message waits for the disk
+  Sender sender_ = kNoSender;                 // until its first message
+  uint32_t units_ = 0;                        // that wait for the disk
+};
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,222 @@
+#include "server/parts/mqtt/qos2_publishes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/parts/mqtt/own_copy.h"
+#include "server/parts/mqtt/pending_writes.h"
+#include "server/parts/mqtt/queues/session_queue.h"
+#include "server/parts/mqtt/service.h"
+#include "server/parts/mqtt/stream_queries.h"
+
+namespace pipit::mqtt {
+
+using proto::CloseReason;
+using proto::mqtt::Packet;
+using proto::mqtt::Reason;
+using proto::mqtt::Version;
+
+ReceivedPublishes& Qos2Publishes::received() {
+  if (queue_ != nullptr) return queue_->session().make_unfinished().received;
+  if (received_ == nullptr) received_ = std::make_unique<ReceivedPublishes>();
+  return *received_;
+}
+
+// ---- From PUBLISH to PUBREC.
+
+void Qos2Publishes::receive(uint16_t packet_id, ReceivedPublish&& publish) {
+  if (const auto known = received().find(packet_id); known != received().end()) {
+    // Otherwise its PUBREC follows.
+    if (known->second.is_stored) device_.acknowledge(Packet::pubrec, packet_id);
+    return;
+  }
+  if (!admit(publish)) return;
+  ReceivedPublish& added = received().emplace(packet_id, std::move(publish)).first->second;
+  unreleased_.push_back(packet_id);
+  if (queue_ == nullptr || queue_->session().expiry_s == 0 ||
+      !device_.mqtt_account().queues().is_kept())
+    return device_.acknowledge(Packet::pubrec, packet_id);
+  added.is_stored = false;
+  if (queue_->session().record_hash != 0) return save(packet_id);
+  // Without a record of the session, a restart would not find the message.
+  device_.endpoint().pauses().pause(Pause::mqtt_session);
+  queue_->save_session([this, packet_id](const std::string&) {
+    save(packet_id);
+    device_.endpoint().pauses().resume(Pause::mqtt_session);
+  });
+}
+
+// Counts the memory of a new message. False: there is no room for it, and the connection is closed.
+bool Qos2Publishes::admit(ReceivedPublish& publish) {
+  if (!fits_max_pending(publish)) {
+    device_.fail(Reason::quota_exceeded,
+                 "messages with QoS 2 that wait for their PUBREL have more bytes than max_pending",
+                 CloseReason::kicked);
+    return false;
+  }
+  const auto& memory = device_.endpoint().reactor().broker().memory;
+  const std::shared_ptr<MemoryOwner>& owner = device_.session_owner();
+  // Otherwise no retained message could be deleted or replaced with QoS 2 while no memory is free.
+  constexpr size_t kSmallRetained = 4096;
+  const bool is_exempt = publish.retain && received().empty() &&
+                         publish.weight() <= kSmallRetained &&
+                         (publish.held.message.body().empty() || memory.excess() < 0);
+  if (!is_exempt && !owner->may_grow(publish.weight())) {
+    device_.fail(Reason::quota_exceeded,
+                 "a message with QoS 2 is refused: " + owner->refuse(publish.weight()),
+                 CloseReason::kicked);
+    return false;
+  }
+  // Its slab may hold much more, and counts among the buffers, which are meant to be in transit.
+  if (memory.limit() != 0) publish.held = own_copy(publish.held.message);
+  publish.count_for(owner);
+  return true;
+}
+
+bool Qos2Publishes::fits_max_pending(const ReceivedPublish& publish) {
+  const auto size_of = [](const ReceivedPublish& each) {
+    const proto::Message& message = each.held.message;
+    return static_cast<int64_t>(message.subject.size() + message.reply.size() +
+                                message.headers().size() + message.body().size());
+  };
+  int64_t room = room_;
+  if (room < size_of(publish)) {
+    room = device_.endpoint().reactor().settings().options.max_pending;
+    for (const auto& [packet_id, each] : received()) room -= size_of(each);
+  }
+  room -= size_of(publish);
+  room_ = static_cast<uint32_t>(std::clamp<int64_t>(room, 0, UINT32_MAX));
+  return room >= 0 || received().empty();
+}
+
+void Qos2Publishes::save(uint16_t packet_id) {
+  const proto::Message& message = received()[packet_id].held.message;
+  const std::shared_ptr<OpenSession>& open = queue_->open_session();
+  const auto answer = device_.while_open(
+      [this, packet_id, units = writes_.count_unstored(message)](const std::string& error) {
+        writes_.count_stored(units, error);
+        on_saved(packet_id, error);
+      });
+  const auto saved = [open, packet_id, answer](const std::string& error, uint64_t seq) {
+    ReceivedPublish& publish = open->session().make_unfinished().received[packet_id];
+    publish.is_stored = error.empty();
+    publish.stored_seq = error.empty() ? seq : 0;
+    answer(error);
+    open->end_write();
+  };
+  open->session().has_side_records = true;
+  open->begin_write();
+  device_.mqtt_account().records().save_received(device_.api(), open->session().client_id,
+                                                 packet_id, message, saved);
+}
+
+void Qos2Publishes::on_saved(uint16_t packet_id, const std::string& error) {
+  const bool is_v5 = device_.version() == Version::v5;
+  const bool insists = is_v5 ? awaits_stream(device_.api(), error) : may_pass(error);
+  if (error.empty() || (is_v5 && !insists))
+    device_.acknowledge(Packet::pubrec, packet_id, reason_of_write(error));
+  if (insists)
+    device_.api().in_a_second(device_.while_open([this, packet_id] { save(packet_id); }));
+  else if (!error.empty())
+    received().erase(packet_id);
+  // Later messages do not wait for a full store.
+  if (!error.empty()) std::erase(unreleased_, packet_id);
+  if (std::exchange(awaits_save_, false)) device_.endpoint().pauses().resume(Pause::mqtt_session);
+}
+
+// ---- From PUBREL to PUBCOMP.
+
+bool Qos2Publishes::publish_unreleased() {
+  if (unreleased_.empty()) return true;
+  Endpoint& client = device_.endpoint();
+  const auto is_stored = [this](uint16_t packet_id) { return received()[packet_id].is_stored; };
+  const bool was_closing = client.closing();
+  if (!was_closing && !std::ranges::all_of(unreleased_, is_stored)) {
+    awaits_save_ = true;
+    client.pauses().pause(Pause::mqtt_session);
+    return false;
+  }
+  for (const uint16_t packet_id : std::exchange(unreleased_, {}))
+    if (client.closing() == was_closing && is_stored(packet_id)) store(packet_id);
+  return !client.closing();
+}
+
+void Qos2Publishes::release(uint16_t packet_id) {
+  const auto found = received().find(packet_id);
+  if (found == received().end()) return device_.acknowledge(Packet::pubcomp, packet_id);
+  ReceivedPublish& known = found->second;
+  if (!known.is_stored) return device_.fail(Reason::protocol_error, "a PUBREL before its PUBREC");
+  std::erase(unreleased_, packet_id);
+  ++known.answers_due;
+  if (!known.is_storing) store(packet_id);
+}
+
+// The message stays among the received ones until the queues have it and its copy on the disk is deleted. If the server is
+// killed in between, the next start notes which copies the queues have got (load.cc), and only the others are written.
+void Qos2Publishes::store(uint16_t packet_id) {
+  Endpoint& client = device_.endpoint();
+  ReceivedPublish& known = received()[packet_id];
+  const bool is_released = known.answers_due > 0;
+  Publication routed{known.held.message, known.held.slab, 2, known.retain};
+  if (!std::exchange(known.is_published, true)) {
+    device_.route(routed, known.shares);
+    known.mapped = routed.mapped;
+    known.is_refused = routed.is_refused;
+  }
+  if (known.is_refused && !is_released) return;
+  known.is_storing = true;
+  routed.mapped = known.mapped;
+  routed.is_refused = known.is_refused;
+  routed.is_retained = known.retain;
+  const std::shared_ptr<OpenSession> open = queue_ == nullptr ? nullptr : queue_->open_session();
+  if (open != nullptr) open->begin_write();
+  std::shared_ptr<StoredPublish> publish;
+  if (!known.is_finished) publish = writes_.to_store(routed, known.shares);
+  if (publish == nullptr) publish = std::make_shared<StoredPublish>();
+  if (known.is_queued) publish->to_queues = false;
+  if (known.is_in_outbox) publish->to_outbox = false;
+  publish->received_seq = known.stored_seq;
+  if (!is_released && known.stored_seq != 0)
+    publish->received_subject = Records::received_subject(client.details().name, packet_id);
+  // The client sends PUBREL again when it is back.
+  if (open != nullptr) publish->gives_up = [open] { return open->has_ended(); };
+  const uint32_t units = client.closing() ? 0 : writes_.count_unstored(routed.message);
+  const auto finish = [this, open, home = &client.reactor(), self = client.origin(), packet_id,
+                       is_released, units](const StoredPublish& stored) {
+    const bool is_open = home->find(self) != nullptr;  // otherwise `this` may be destroyed
+    if (open == nullptr && !is_open) return;
+    ReceivedPublishes& all =
+        open != nullptr ? open->session().make_unfinished().received : received();
+    ReceivedPublish& left = all[packet_id];
+    left.is_storing = false;
+    left.is_finished = left.is_finished || stored.error.empty();
+    left.is_queued = !stored.to_queues;
+    left.is_in_outbox = !stored.to_outbox;
+    left.shares = stored.shares;
+    left.stored_seq = stored.received_seq;
+    if (is_open) writes_.count_stored(units, stored.error);
+    if (is_open && is_released)
+      complete(packet_id, stored.error);
+    else if (is_open && left.answers_due > 0)
+      store(packet_id);
+    if (is_released && stored.error.empty()) all.erase(packet_id);
+    if (open != nullptr) open->end_write();
+  };
+  JsApiClient& api = device_.api();
+  publish->done = [finish, &api, stored = std::weak_ptr(publish)](const std::string&) {
+    api.later([finish, result = stored.lock()] { finish(*result); });
+  };
+  device_.mqtt_account().records().store(api, publish);
+}
+
+void Qos2Publishes::complete(uint16_t packet_id, const std::string& error) {
+  if (!error.empty())
+    return device_.fail(Reason::quota_exceeded, "a message with QoS 2 could not be stored",
+                        CloseReason::kicked);
+  for (uint32_t answers = received()[packet_id].answers_due; answers > 0; --answers)
+    device_.acknowledge(Packet::pubcomp, packet_id);
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,58 @@
+// Qos2Publishes: the messages that a client publishes with QoS 2, from PUBLISH to PUBCOMP. Each is published once, however
+// often its packets arrive.
+//
+//   PUBLISH  receive() keeps the message. If the session is stored, PUBREC waits until the message is on the disk, too.
+//   PUBREL   release() routes the message, stores its copies, deletes it from the disk, and sends PUBCOMP.
+//
+// A later message with QoS 0 or 1 must not overtake them, so publish_unreleased() routes them before their PUBREL.
+//
+// The messages are in the Session if there is one, and their writes continue after the connection has closed. Used on the
+// thread of the device's reactor, and not inside a delivery.
+#pragma once
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "server/parts/mqtt/device.h"
+#include "server/parts/mqtt/sessions/session.h"
+
+namespace pipit::mqtt {
+
+class PendingWrites;
+class SessionQueue;
+
+class Qos2Publishes {
+ public:
+  // `queue`: null if the session ends with the connection.
+  Qos2Publishes(Device& device, PendingWrites& writes, SessionQueue* queue)
+      : device_(device), writes_(writes), queue_(queue) {}
+
+  // True if a PUBLISH with this packet id is a repetition.
+  bool contains(uint16_t packet_id) { return received().contains(packet_id); }
+  // Closes the connection if there is no room for the message.
+  void receive(uint16_t packet_id, ReceivedPublish&& publish);
+  void release(uint16_t packet_id);
+  // False: the connection has closed; or a message is not on the disk yet, and reading pauses until it is.
+  bool publish_unreleased();
+
+ private:
+  ReceivedPublishes& received();
+  bool admit(ReceivedPublish& publish);
+  bool fits_max_pending(const ReceivedPublish& publish);
+  void save(uint16_t packet_id);
+  void on_saved(uint16_t packet_id, const std::string& error);
+  void store(uint16_t packet_id);
+  void complete(uint16_t packet_id, const std::string& error);
+
+  Device& device_;
+  PendingWrites& writes_;
+  SessionQueue* const queue_;
+  std::unique_ptr<ReceivedPublishes> received_;  // if there is no `queue_`
+  // Packet ids of the messages of this connection that are not published yet, the oldest first.
+  std::vector<uint16_t> unreleased_;
+  uint32_t room_ = 0;         // at least this many bytes may be added to received()
+  bool awaits_save_ = false;  // reading pauses for publish_unreleased()
+};
+
+}  // namespace pipit::mqtt

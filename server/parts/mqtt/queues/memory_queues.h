@@ -1,0 +1,113 @@
+// MemoryQueues: the queues of sessions in an account without JetStream. They end with the server. Any thread.
+#pragma once
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "server/buffers/held_message.h"
+#include "server/buffers/memory/ledger.h"
+#include "server/parts/mqtt/queues/queue_patterns.h"
+#include "server/parts/mqtt/stream_queries.h"
+#include "server/threads/mailbox.h"
+
+namespace pipit::mqtt {
+
+class MemoryQueues {
+ public:
+  struct Queued {
+    uint64_t seq = 0;
+    HeldMessage held;
+    int64_t stored_ns = 0;  // Unix time
+    bool was_taken = false;
+  };
+  // Of each queue. Beyond them its oldest messages are dropped.
+  struct Limits {
+    size_t messages = 0, bytes = 0;
+  };
+  // The names of the queues that have dropped a message for the first time.
+  using Overflowing = std::vector<std::string>;
+
+  // A message counts for `absent` if the queue of an absent client has it, and else for `connected`.
+  MemoryQueues(const QueuePatterns& patterns, std::shared_ptr<MemoryOwner> connected,
+               std::shared_ptr<MemoryOwner> absent);
+  ~MemoryQueues();
+
+  // Does nothing if the queue exists.
+  void create(const std::string& name);
+  void drop(const std::string& name);
+  QueueStats look(const std::vector<std::string>& names) const;
+  // To all queues that take `subject`.
+  // `mailbox`: of the caller. The live copies in it become visible in the same step, because subscribers rely on both.
+  Overflowing add(std::string_view subject, std::string_view headers, std::string_view payload,
+                  const Limits& limits, Mailbox& mailbox);
+  // The next messages behind `after_seq`. The last one may exceed `bytes`. If none is left, add() calls `wake` once, with a lock held.
+  std::vector<Queued> take(const std::string& name, uint64_t after_seq, size_t most, size_t bytes,
+                           const Origin& reader, std::function<void()> wake);
+  // The client that has called take() is gone.
+  void leave(const std::string& name);
+  bool has_after(const std::string& name, uint64_t seq) const;
+  void acknowledge(const std::string& name, uint64_t seq);
+
+  uint64_t bytes_of_absent() const;
+  struct Shortage {
+    std::optional<Origin>
+        slowest;  // the reader of the queue that has grown most, which has to be closed
+    Overflowing overflowing;
+    std::string why_closed, why_dropped;  // as MemoryOwner::refuse() says it
+  };
+  // After add(), if an owner may not grow. The longest queues of absent clients drop their oldest messages for the new ones.
+  // Those of connected clients drop nothing.
+  Shortage keep_memory_limit();
+  uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
+
+ private:
+  // A broadcast is in thousands of queues, so each has only a pointer. The last queue that forgets it deletes it.
+  struct Stored {
+    uint64_t seq;
+    HeldMessage held;
+    int64_t stored_ns;
+    uint32_t queues = 0, absent = 0;  // that have it; those of them without a reader
+    size_t weight() const;
+  };
+  struct Queue {
+    std::deque<Stored*> messages;
+    size_t bytes = 0;    // of their slabs
+    size_t brought = 0;  // its weight() when its reader came; 0 once it has been empty
+    uint64_t taken_seq = 0;
+    std::function<void()> wake;
+    std::optional<Origin> reader;
+    bool has_dropped = false;
+    size_t weight() const;
+    size_t growth() const;  // beyond `brought`
+  };
+  using NamedQueue = std::pair<const std::string, Queue>;
+  static uint64_t seq_of(const Stored* message) { return message->seq; }
+  MemoryCharge& charge_of(bool is_absent) { return is_absent ? absent_ : connected_; }
+  void count(const Queue& queue, Stored& message);
+  void uncount(const Queue& queue, Stored& message);
+  void set_reader(Queue& queue, const std::optional<Origin>& reader);
+  void shorten(Overflowing& overflowing);
+  void erase(Queue& queue, const std::deque<Stored*>::iterator& message);
+  void clear(Queue& queue);
+  void drop_oldest(NamedQueue& queue, Overflowing& overflowing);
+
+  const QueuePatterns& patterns_;
+  mutable std::mutex mutex_;  // of what follows
+  std::unordered_map<std::string, Queue> queues_;
+  MemoryCharge connected_, absent_;
+  uint64_t granted_ = 0;  // the bytes of `absent_` that stay although its owner may not grow
+  uint64_t last_seq_ = 0;
+  std::atomic<uint64_t> dropped_{0};
+};
+
+}  // namespace pipit::mqtt

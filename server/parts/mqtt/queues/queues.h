@@ -1,0 +1,87 @@
+// Queues: the messages with QoS 1 and 2 that wait for the sessions of one account. Each session has one queue, which is a
+// consumer of the stream $MQTT_msgs; in an account without JetStream it is one of MemoryQueues.
+//
+// JetStream writes all filters of a consumer for each change. So while a session is stored as a record with changes, and
+// whenever it has very many filters, its consumer is stored with the one filter ">", and narrowed while the server runs.
+//
+// A queue sends each message once, in the order of their sequences, and keeps it until it is acknowledged.
+//
+// [the reactor of `api`, not inside a delivery] All functions that take a JsApiClient. Callbacks are called there, later and
+// outside of deliveries, unless the server stops.
+//
+// A session with its consumer and one subscription costs 2.2 KB.
+#pragma once
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/client/js_api/js_api_client.h"
+#include "server/parts/mqtt/queues/memory_queues.h"
+#include "server/parts/mqtt/queues/queue_patterns.h"
+#include "server/parts/mqtt/stream_queries.h"
+
+namespace pipit::mqtt {
+
+class Queues {
+ public:
+  using Done = JsApiClient::Done;
+
+  // The owners of the queues in memory.
+  Queues(std::shared_ptr<MemoryOwner> connected, std::shared_ptr<MemoryOwner> absent)
+      : memory_(patterns_, std::move(connected), std::move(absent)) {}
+
+  // [any thread] Whether the account's sessions are in JetStream.
+  bool is_kept() const { return kept_.load(std::memory_order_acquire); }
+  void be_kept() { kept_.store(true, std::memory_order_release); }
+  MemoryQueues& memory() { return memory_; }
+  // [any thread] Counts how often SessionMaintenance has recreated $MQTT_msgs or $MQTT_sess, modulo 256.
+  uint8_t remakes() const { return remakes_.load(std::memory_order_acquire); }
+  void count_remake() { remakes_.fetch_add(1, std::memory_order_release); }
+  // [any thread] True while sessions create their queues in a recreated stream. No message may be queued meanwhile.
+  bool is_paused() const { return paused_.load(std::memory_order_acquire); }
+  void pause(bool on) { paused_.store(on, std::memory_order_release); }
+
+  // A name for a new queue of this client.
+  static std::string new_name(std::string_view client_id);
+  // Whether new_name() has made it, and neither nats-server nor an earlier release.
+  static bool is_new_name(std::string_view consumer);
+  static std::string_view hash_in(std::string_view name) { return name.substr(0, name.find('_')); }
+
+  void look(JsApiClient& api, std::vector<std::string> names,
+            const std::function<void(const QueueStats&)>& then);
+  // The queue takes these patterns from now on, and has the settings of today. Nothing is written if that is so already.
+  // `old`: null creates it; then it begins at `start_seq`, or for 0 with the next message.
+  // `narrows`: its consumer is stored with ">" and narrowed to the patterns, so that change() can change them.
+  void set(JsApiClient& api, const std::string& name, const QueueState* old, uint64_t start_seq,
+           std::vector<std::string> patterns, bool narrows, Done done);
+  // The same for the patterns that have changed. False: this queue needs set(), and `done` is not called.
+  bool change(JsApiClient& api, const QueueState& queue, std::vector<std::string> removed,
+              std::vector<std::string> added, Done done);
+  void drop(JsApiClient& api, const std::string& name, Done done);
+
+  // Its unacknowledged messages are sent again before all others, the oldest first.
+  void rewind(JsApiClient& api, const QueueState& queue) const;
+  // Sends a request of the session's js::Puller. Messages and statuses go to `inbox`.
+  static void ask(JsApiClient& api, const std::string& name, const js::PullRequest& request,
+                  std::string_view inbox);
+  // Tells `then`, inside a delivery, whether the consumer has sent all that the stream has now. True also after an error.
+  static void ask_if_drained(JsApiClient& api, const std::string& name,
+                             std::function<void(bool is_drained)> then);
+  // What a message takes of the bytes of a request.
+  static size_t size_of(const proto::Message& sent);
+  // `done`: when the acknowledgement is on the disk; it may be null.
+  void acknowledge(JsApiClient& api, const std::string& name, uint64_t seq, Done done = nullptr);
+
+ private:
+  std::atomic<bool> kept_{false}, paused_{false};
+  std::atomic<uint8_t> remakes_{0};
+  QueuePatterns patterns_;
+  MemoryQueues memory_;
+};
+
+}  // namespace pipit::mqtt

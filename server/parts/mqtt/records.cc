@@ -1,0 +1,434 @@
+#include "server/parts/mqtt/records.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "protocol/header_edit.h"
+#include "protocol/headers.h"
+#include "protocol/jetstream/api_requests.h"
+#include "protocol/jetstream/outbox_copy.h"
+#include "protocol/mqtt/topics.h"
+#include "protocol/short_hash.h"
+#include "protocol/subject.h"
+#include "protocol/to_size.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/buffers/budget/memory_use.h"
+#include "server/parts/mqtt/message_headers.h"
+#include "server/parts/mqtt/own_copy.h"
+#include "server/parts/mqtt/sessions/filters.h"
+#include "server/parts/mqtt/sessions/nats_records.h"
+#include "server/parts/mqtt/sessions/session_record.h"
+#include "server/parts/mqtt/stream_queries.h"
+
+namespace pipit::mqtt {
+namespace {
+
+// Whether the error of a deletion says that another attempt cannot change anything.
+bool is_final_for_deletion(std::string_view error) {
+  return error.ends_with(" found") || error == "stream store EOF" ||
+         error == "message delete not permitted";
+}
+
+// Null: no outbox of the account has this subject.
+const LeafOutbox* outbox_of(const JsApiClient& api, std::string_view subject) {
+  Reactor& reactor = api.reactor();
+  for (const LeafRemote& remote : reactor.settings().options.leafnodes.remotes)
+    for (const std::string& pattern : remote.outbox.subjects)
+      if (proto::matches(pattern, subject) &&
+          &reactor.broker().accounts.get(remote.account) == &api.account())
+        return &remote.outbox;
+  return nullptr;
+}
+
+// Calls `done` of this message, and of the finished messages that waited for it.
+void answer_in_turn(std::shared_ptr<StoredPublish> publish) {
+  publish->is_over = true;
+  while (publish != nullptr && publish->is_answered()) {
+    if (publish->done) publish->done(publish->refusal.empty() ? publish->error : publish->refusal);
+    publish = std::exchange(publish->next, nullptr);
+    if (publish != nullptr) publish->has_to_wait = false;
+  }
+}
+
+}  // namespace
+
+Records::Records(const Broker& broker, Retained& retained, Queues& queues,
+                 std::shared_ptr<MemoryOwner> retried,
+                 std::function<void(MemoryQueues::Overflowing)> queued)
+    : retained_(retained),
+      queues_(queues),
+      retried_(std::move(retried)),
+      queued_(std::move(queued)),
+      origin_(proto::short_hash(broker.options.server_name.empty() ? broker.server_id
+                                                                   : broker.options.server_name)) {}
+
+// No queue is shortened for the memory of a neighbour.
+void Records::note(const std::string& error) {
+  const auto is_store_largest = [this] {
+    const auto largest = retried_->use().largest_owners(1);
+    return !largest.empty() && largest.front().owner == kNoDiskOwner;
+  };
+  if (is_lack_of_memory(error) ? is_store_largest() : is_lack_of_room(error)) was_full_ = true;
+}
+
+// ---- Sessions.
+
+void Records::save_session(JsApiClient& api, const Session& session, Done done) {
+  const std::string subject = std::string(kSessionSubjects) + proto::short_hash(session.client_id);
+  api.reactor().delivery().expect_seldom(api.account(), subject);
+  // Only the first refusal shortens a queue. If other streams fill the store, the retries would empty every queue in vain.
+  api.write(subject, {}, write_session_record(session, origin_),
+            [this, is_retry = session.is_unsaved, done = std::move(done)](const std::string& error,
+                                                                          uint64_t) {
+              if (!is_retry) note(error);
+              done(error);
+            });
+}
+
+void Records::save_change(JsApiClient& api, const Session& session,
+                          const std::vector<std::string>& filters, Done done) {
+  const std::string subject = std::string(kSessionSubjects) + proto::short_hash(session.client_id) +
+                              std::string(kChangeToken) + std::to_string(session.stored_changes);
+  api.reactor().delivery().expect_seldom(api.account(), subject);
+  api.write(subject, {}, write_session_change(session, filters),
+            [this, done = std::move(done)](const std::string& error, uint64_t) {
+              note(error);
+              done(error);
+            });
+}
+
+void Records::drop_changes(JsApiClient& api, std::string_view hash, Done done) {
+  const std::string subjects =
+      std::string(kSessionSubjects).append(hash).append(kChangeToken) + "*";
+  api.call(js::api::purge_stream(kSessionStream, subjects), std::move(done));
+}
+
+// The API executes them in this order, and only the record keeps the others in use.
+void Records::drop_session(JsApiClient& api, const Session& session, Done done) {
+  if (!queues_.is_kept() || (session.record_hash == 0 && !session.has_side_records))
+    return api.later([done = std::move(done)] { done({}); });
+  const std::string hash = proto::short_hash(session.client_id);
+  const std::string subject = std::string(kSessionSubjects) + hash;
+  if (!session.has_side_records && session.stored_changes == 0)
+    return api.call(js::api::purge_stream(kSessionStream, subject), std::move(done));
+  api.call(js::api::purge_stream(kSessionStream, subject), nullptr);
+  if (session.stored_changes > 0) drop_changes(api, hash, nullptr);
+  if (session.unfinished != nullptr)
+    for (const auto& [packet_id, publish] : session.unfinished->received)
+      if (publish.stored_seq != 0) drop_received(api, publish.stored_seq, nullptr);
+  api.call(js::api::purge_stream(kSessionStream, subject + std::string(kReleasedToken)),
+           std::move(done));
+}
+
+// "<packet id>:<sequence> " for each; "<packet id>:<sequence>! " if PUBCOMP has come.
+void Records::save_releases(JsApiClient& api, std::string_view client_id,
+                            const std::vector<Release>& releases, Done done) {
+  if (!queues_.is_kept()) return api.later([done = std::move(done)] { done({}); });
+  std::string text;
+  for (const Release& release : releases) {
+    text.append(std::to_string(release.packet_id)).append(":");
+    text.append(std::to_string(release.stream_seq)).append(release.is_completed ? "! " : " ");
+  }
+  api.write(
+      std::string(kSessionSubjects) + proto::short_hash(client_id) + std::string(kReleasedToken),
+      {}, text, [done = std::move(done)](const std::string& error, uint64_t) { done(error); });
+}
+
+std::vector<Release> Records::read_releases(std::string_view text) {
+  std::vector<Release> releases;
+  const char* at = text.data();
+  const char* const end = at + text.size();
+  while (at < end) {
+    Release release;
+    release.is_saved = true;
+    at = std::from_chars(at, end, release.packet_id).ptr;
+    if (at == end || *at != ':') break;
+    at = std::from_chars(at + 1, end, release.stream_seq).ptr;
+    release.is_completed = at != end && *at == '!';
+    if (release.is_completed) ++at;
+    if (at == end || *at != ' ' || release.packet_id == 0) break;
+    releases.push_back(release);
+    ++at;
+  }
+  return releases;
+}
+
+void Records::save_progress(JsApiClient& api, int64_t unix_ns) {
+  api.publish(std::string(kSessionSubjects) + std::string(kProgressToken), {},
+              std::to_string(unix_ns));
+}
+
+// ---- Messages that wait for their PUBREL.
+
+std::string Records::received_subject(std::string_view client_id, uint16_t packet_id) {
+  return std::string(kReceived) + proto::short_hash(client_id) + "." + std::to_string(packet_id);
+}
+
+std::string Records::received_headers(const proto::Message& message, std::string_view copies) {
+  std::string headers = stored_headers(message.headers(), message.reply);
+  proto::append_header(headers, "Nmqtt-Subject", message.subject);
+  if (!copies.empty()) proto::append_header(headers, kQueuedCopies, copies);
+  return headers;
+}
+
+void Records::save_received(JsApiClient& api, std::string_view client_id, uint16_t packet_id,
+                            const proto::Message& message, JsApiClient::Written done) {
+  api.write(received_subject(client_id, packet_id), received_headers(message), message.body(),
+            [this, done = std::move(done)](const std::string& error, uint64_t seq) {
+              note(error);
+              done(error, seq);
+            });
+}
+
+void Records::drop_received(JsApiClient& api, uint64_t seq, Done done) {
+  api.call(js::api::delete_message("$MQTT_qos2in", seq), std::move(done));
+}
+
+// It has no blank, so it never equals an id of copy_of_missed(), which has one.
+std::string Records::id_of_copy(uint64_t received_seq, std::string_view group) {
+  return ("q2-" + std::to_string(received_seq)).append(group.empty() ? "" : "-").append(group);
+}
+
+std::string Records::id_of_outbox_copy(uint64_t received_seq) {
+  return std::string(js::kOutboxCopyId) + std::to_string(received_seq);
+}
+
+void Records::after_handovers(JsApiClient& api, const std::function<void()>& task) {
+  const bool waits =
+      handovers_.wait([home = &api.reactor(), self = api.origin(), later = task]() mutable {
+        home->mailbox().post([home, self, due = std::exchange(later, {})] {
+          if (home->find(self) != nullptr) due();
+        });
+      });
+  if (!waits) task();
+}
+
+// ---- Published messages.
+
+void Records::store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
+  publish->error.clear();
+  if (!queues_.is_kept()) publish->to_retained = false;
+  const LeafOutbox* const outbox = publish->to_outbox ? outbox_of(api, publish->subject) : nullptr;
+  publish->to_outbox = outbox != nullptr;
+  const bool to_queues = publish->to_queues, to_retained = publish->to_retained;
+  publish->left = int{to_queues} + int{to_retained} + int{publish->to_outbox};
+  for (const Share& share : publish->shares) publish->left += int{share.is_due};
+  if (publish->received_seq != 0) publish->handover = handovers_.begin();
+  if (publish->left == 0) return parts_done(api, publish);
+  // First, so that the other copies do not take the last room of the store.
+  if (outbox != nullptr) write_to_outbox(api, publish, outbox->stream);
+  if (to_retained) {
+    retained_writes_.begin(publish->subject, api.reactor().index());
+    write_retained(api, publish);
+  }
+  if (to_queues) write_queued(api, publish, nullptr);
+  for (Share& share : publish->shares)
+    if (share.is_due) write_queued(api, publish, &share);
+}
+
+void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
+                           Share* share) {
+  const proto::Message& message = publish->held.message;
+  std::string made;
+  std::string_view headers = message.headers();
+  if (headers != plain_headers(publish->qos) || !message.reply.empty() || !publish->id.empty() ||
+      publish->received_seq != 0 || publish->from != kNoSender || share != nullptr) {
+    made = stored_headers(headers, message.reply);
+    if (publish->from != kNoSender && sender_in(made).empty())
+      mark_sender(made, text_of_sender(publish->from));
+    const std::string_view group = share == nullptr ? std::string_view() : share->group;
+    if (share != nullptr && proto::is_header_value(group)) mark_group(made, group);
+    const std::string id =
+        publish->received_seq == 0 ? publish->id : id_of_copy(publish->received_seq, group);
+    if (!id.empty()) proto::append_header(made, "Nats-Msg-Id", id);
+    headers = made;
+  }
+  std::string subject(kQueueSubjects);
+  if (share != nullptr) subject += own_prefix(share->hash);
+  subject += publish->subject;
+  bool& part = share == nullptr ? publish->to_queues : share->is_due;
+  if (queues_.is_paused()) return part_done(api, publish, part, std::string(kNoJetStream));
+  if (queues_.is_kept())
+    return api.ask(subject, headers, message.body(), api.patience_ns(),
+                   [this, &api, publish, &part](const JsApiClient::Answer* answer) {
+                     part_done(api, publish, part, error_in(answer));
+                   });
+  const Options& options = api.reactor().settings().options;
+  queued_(queues_.memory().add(
+      std::string_view(subject).substr(kQueueSubjects.size()), headers, message.body(),
+      {to_size(options.mqtt.max_queued_messages), to_size(options.max_pending)},
+      api.reactor().mailbox()));
+  part_done(api, publish, part, {});
+}
+
+std::string Records::retained_headers(std::string_view subject, const proto::Message& message,
+                                      uint8_t qos) const {
+  const bool deletes = message.body().empty();
+  std::string headers = deletes ? std::string() : stored_headers(message.headers(), message.reply);
+  proto::append_header(headers, kRetainedTopic, proto::mqtt::topic_of_subject(subject));
+  proto::append_header(headers, kRetainedFlags, deletes ? "-1" : std::to_string(1 + 2 * qos));
+  proto::append_header(headers, kRetainedOrigin, origin_);
+  return headers;
+}
+
+void Records::write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
+                              std::string_view stream) {
+  const proto::Message& message = publish->held.message;
+  std::string headers(message.headers());
+  if (publish->received_seq != 0 && !proto::header_value(headers, "Nats-Msg-Id"))
+    proto::append_header(headers, "Nats-Msg-Id", id_of_outbox_copy(publish->received_seq));
+  api.ask(js::outbox_copy_subject(stream, publish->subject), headers, message.body(),
+          api.patience_ns(), [this, &api, publish](const JsApiClient::Answer* answer) {
+            part_done(api, publish, publish->to_outbox, error_in(answer));
+          });
+}
+
+// It writes what the topic has now: a newer message may have come since an attempt before.
+void Records::write_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
+  const std::vector<RetainedRef> now = retained_.find(publish->subject);
+  if (now.empty()) return remove_retained(api, publish);
+  const proto::Message& message = now.front()->held.message;
+  std::string headers = retained_headers(publish->subject, message, now.front()->qos);
+  if (!publish->user.empty() && proto::is_header_value(publish->user))
+    proto::append_header(headers, kRetainedSource, publish->user);
+  api.ask(std::string(kRetained) + publish->subject, headers, message.body(), api.patience_ns(),
+          [this, &api, publish](const JsApiClient::Answer* answer) {
+            retained_done(api, publish, error_in(answer));
+          });
+}
+
+// A marker replaces the message, in the order of all other writes, and is then deleted by its sequence. A purge would be
+// executed later, and could take a newer message.
+void Records::remove_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
+  const std::string subject = std::string(kRetained) + publish->subject;
+  api.write(subject, retained_headers(publish->subject, {}, 0), {},
+            [this, &api, publish, subject](const std::string& error, uint64_t seq) {
+              if (error.empty()) drop_marker(api, seq);
+              if (!is_lack_of_room(error)) return retained_done(api, publish, error);
+              // A full store takes no marker. What comes during the purge is written again after it.
+              api.call(js::api::purge_stream("$MQTT_rmsgs", subject),
+                       [this, &api, publish](const std::string& failed) {
+                         if (!retained_.find(publish->subject).empty())
+                           return write_retained(api, publish);
+                         retained_done(api, publish, failed);
+                       });
+            });
+}
+
+void Records::rewrite_retained(JsApiClient& api, std::string subject) {
+  const auto publish = std::make_shared<StoredPublish>();
+  publish->subject = std::move(subject);
+  publish->to_retained = publish->insists = true;
+  store(api, publish);
+}
+
+void Records::drop_marker(JsApiClient& api, uint64_t seq) {
+  constexpr size_t kMostCalls = 10'000;
+  if (api.calls() >= kMostCalls) return;  // the next start finds it
+  api.call(js::api::delete_message("$MQTT_rmsgs", seq), nullptr);
+}
+
+// Perhaps inside a delivery.
+void Records::retained_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
+                            const std::string& error) {
+  if (retained_writes_.end(publish->subject))
+    api.later([this, &api, subject = publish->subject] { rewrite_retained(api, subject); });
+  part_done(api, publish, publish->to_retained, error);
+}
+
+// Perhaps inside a delivery.
+void Records::part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, bool& part,
+                        const std::string& error) {
+  part = !error.empty();
+  if (part) publish->error = error;
+  // Retained messages are refused before the store is full, so no queue is shortened for them.
+  if (part && &part != &publish->to_retained) note(error);
+  if (--publish->left == 0) parts_done(api, publish);
+}
+
+// Perhaps inside a delivery.
+void Records::parts_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
+  if (publish->received_seq == 0 || !publish->error.empty()) return end_attempt(api, publish);
+  api.later([this, &api, publish] {
+    if (!publish->received_subject.empty()) return mark_published(api, publish);
+    drop_received(api, publish->received_seq, [this, &api, publish](const std::string& error) {
+      if (!is_final_for_deletion(error)) publish->error = error;
+      end_attempt(api, publish);
+    });
+  });
+}
+
+// If the write fails, the session still knows that the message is published, until the server ends.
+void Records::mark_published(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
+  const proto::Message& message = publish->held.message;
+  api.write(publish->received_subject, received_headers(message, kAllCopies), message.body(),
+            [this, &api, publish](const std::string& error, uint64_t seq) {
+              if (error.empty()) publish->received_seq = seq;
+              end_attempt(api, publish);
+            });
+}
+
+// Counts a message that has to wait for another attempt. False: `memory_limit` leaves no room for it. Its publisher is not
+// paused instead, because a full store gets room only if clients can acknowledge.
+bool Records::may_keep(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
+  if (publish->attempts > 1 || !publish->held.slab) return true;
+  const size_t bytes =
+      sizeof(StoredPublish) + publish->subject.size() + weight_of(publish->held.message);
+  // Each attempt copies all of them.
+  if (const uint64_t needed = 2 * bytes + retried_->bytes(); !retried_->may_grow(needed)) {
+    (void)retried_->refuse(needed);
+    return false;
+  }
+  publish->charge = {retried_, MemoryKind::mqtt, 0};
+  publish->charge.set(bytes);
+  api.later([publish] { publish->held = own_copy(publish->held.message); });
+  return true;
+}
+
+// Perhaps inside a delivery.
+void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
+  constexpr int kMostAttempts = 60;  // one a second
+  // Also after an error: a full store gets room only if queues may forget messages.
+  if (publish->received_seq != 0) handovers_.end(publish->handover);
+  if (publish->error.empty() ||
+      !(publish->insists ? may_pass(publish->error) : awaits_stream(api, publish->error)) ||
+      ++publish->attempts >= kMostAttempts || !may_keep(api, publish)) {
+    // The message before it may wait for a minute.
+    if (publish->has_to_wait) api.later([publish] { publish->held = {}; });
+    return answer_in_turn(publish);
+  }
+  ++retrying_;
+  api.in_a_second([this, &api, publish] {
+    --retrying_;
+    if (!publish->gives_up || !publish->gives_up()) return store(api, publish);
+    answer_in_turn(publish);
+  });
+}
+
+Retained::Kept Records::set_retained(const proto::Message& message, const MqttOptions& options) {
+  retained_writes_.cross(
+      message.subject.substr(std::min(kRetained.size(), message.subject.size())));
+  return take_retained(message.subject, message.headers(), message.body(),
+                       {options.max_retained_messages, options.max_retained_bytes});
+}
+
+Retained::Kept Records::take_retained(std::string_view subject, std::string_view headers,
+                                      std::string_view payload, const Retained::Limits& limits) {
+  subject.remove_prefix(std::min(kRetained.size(), subject.size()));
+  const auto record = read_retained_record(headers, payload);
+  if (!record || record->deletes || subject.empty()) {
+    retained_.remove(subject);
+    return Retained::Kept::refused;
+  }
+  std::string rest(headers);
+  for (const std::string_view name :
+       {kRetainedTopic, kRetainedFlags, kRetainedOrigin, kRetainedSource})
+    proto::remove_header(rest, name);
+  if (!record->payload.empty()) payload = record->payload;
+  const std::string reply = restore_headers(rest);
+  return retained_.set(subject, reply, rest, payload, record->qos, limits);
+}
+
+}  // namespace pipit::mqtt

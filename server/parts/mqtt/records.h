@@ -1,0 +1,162 @@
+// Records: what MQTT writes of one account to JetStream, in the streams and under the subjects of nats-server:
+//
+//   $MQTT_sess   a record for each session, and its changes; the packet ids for which it waits for PUBREL; and up to which
+//                time messages of the account's streams were copied for sessions
+//   $MQTT_rmsgs  retained messages
+//   $MQTT_qos2in messages with QoS 2 that wait for their PUBREL
+//   $MQTT_msgs   messages with QoS 1 and 2, as long as a session wants them (queues.h)
+//
+// All of it is read once, before the first client of the account is served (load.h); then Sessions and Retained have it. Without
+// JetStream nothing is written, and each write succeeds.
+//
+// [the reactor of `api`, not inside a delivery] All functions that take a JsApiClient. Callbacks are as JsApiClient::Done.
+#pragma once
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pipit/options.h"
+#include "server/broker/mqtt_subjects.h"
+#include "server/buffers/memory/ledger.h"
+#include "server/client/js_api/js_api_client.h"
+#include "server/parts/mqtt/handovers.h"
+#include "server/parts/mqtt/queues/queues.h"
+#include "server/parts/mqtt/retained/retained.h"
+#include "server/parts/mqtt/retained/retained_writes.h"
+#include "server/parts/mqtt/sessions/session.h"
+
+namespace pipit::mqtt {
+
+// A message on its way into the queues, into an outbox, or to the retained messages on the disk.
+struct StoredPublish {
+  HeldMessage held;
+  std::string subject;  // under which it was routed
+  std::string user;     // who has published it; for retained messages
+  Sender from = kNoSender;
+  std::string id;  // a message with the same id is queued once; empty: none
+  uint8_t qos = 0;
+  // What is still to be written.
+  bool to_queues = false, to_retained = false;
+  bool to_outbox = false;  // if an outbox has its subject
+  std::vector<Share> shares;
+  // Its sequence in $MQTT_qos2in, where it is deleted when all else is written; 0: it is not there. It replaces `id`.
+  uint64_t received_seq = 0;
+  // Not empty: PUBREL has not come yet. The record under this subject is replaced instead of deleted, and `received_seq` changes.
+  std::string received_subject;
+  // Where there is no room, it is tried again: the publisher cannot be told.
+  bool insists = false;
+  std::function<bool()> gives_up;  // asked before each new attempt; null: never
+  // Null: nobody waits. It may be called inside a delivery, or before store() returns.
+  std::function<void(const std::string& error)> done;
+  std::string refusal;  // for `done`, of a message that is not written at all
+  // The `done` of a publisher's messages is called in their order: `next` waits for this one.
+  std::shared_ptr<StoredPublish> next;
+  bool has_to_wait = false, is_over = false;
+
+  // Whether `done` has been called.
+  bool is_answered() const { return is_over && !has_to_wait; }
+
+  // While it is under way:
+  int left = 0, attempts = 0;
+  uint64_t handover = 0;
+  std::string error;
+  MemoryCharge charge;  // of `held`, from the first failed attempt on
+};
+
+class Records {
+ public:
+  using Done = JsApiClient::Done;
+  static constexpr std::string_view kRetained = kMqttRetained, kReceived = "$MQTT.qos2.in.";
+  // What $MQTT_sess has beside the records of sessions, whose subjects end with a hash.
+  static constexpr std::string_view kReleasedToken = ".released", kProgressToken = "copied_until";
+  // A header of a message in $MQTT_qos2in: which of its copies the queues have got. The value has the names of queue groups,
+  // kCommonCopy for the copy of all other subscriptions, and kOutboxCopy for that of an outbox, with blanks between them.
+  // kAllCopies says that the message is published completely.
+  static constexpr std::string_view kQueuedCopies = "Nmqtt-Queued", kCommonCopy = "+",
+                                    kOutboxCopy = "#", kAllCopies = "*";
+
+  // `queued` is called after each message for the queues in memory, with those that have begun to drop messages.
+  Records(const Broker& broker, Retained& retained, Queues& queues,
+          std::shared_ptr<MemoryOwner> retried,
+          std::function<void(MemoryQueues::Overflowing)> queued);
+
+  void save_session(JsApiClient& api, const Session& session, Done done);
+  // Writes only what the session has for these filters. Session::stored_changes has to count them already.
+  void save_change(JsApiClient& api, const Session& session,
+                   const std::vector<std::string>& filters, Done done);
+  // `hash`: of the client id.
+  static void drop_changes(JsApiClient& api, std::string_view hash, Done done);
+  // Its record with the changes, its releases and the messages that it has received.
+  void drop_session(JsApiClient& api, const Session& session, Done done);
+  // Remembers which messages a client has with QoS 2.
+  void save_releases(JsApiClient& api, std::string_view client_id,
+                     const std::vector<Release>& releases, Done done);
+  static std::vector<Release> read_releases(std::string_view text);
+
+  void store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  // [any thread] The headers of a retained message in $MQTT_rmsgs. Without a body, it deletes that of its subject.
+  std::string retained_headers(std::string_view subject, const proto::Message& message,
+                               uint8_t qos) const;
+  // [any thread] A retained message as $MQTT_rmsgs has it. Refused, too, if it says that there is none.
+  Retained::Kept take_retained(std::string_view subject, std::string_view headers,
+                               std::string_view payload, const Retained::Limits& limits);
+  // [any thread] The same for a message that a NATS client or a link has just published to that stream.
+  Retained::Kept set_retained(const proto::Message& message, const MqttOptions& options);
+  // Makes $MQTT_rmsgs agree with Retained for this subject.
+  void rewrite_retained(JsApiClient& api, std::string subject);
+  // A message of $MQTT_rmsgs that says that there is none.
+  static void drop_marker(JsApiClient& api, uint64_t seq);
+
+  void save_received(JsApiClient& api, std::string_view client_id, uint16_t packet_id,
+                     const proto::Message& message, JsApiClient::Written done);
+  static std::string received_subject(std::string_view client_id, uint16_t packet_id);
+  // The headers of its record. `copies`: the value of kQueuedCopies; empty: none.
+  static std::string received_headers(const proto::Message& message, std::string_view copies = {});
+  static void drop_received(JsApiClient& api, uint64_t seq, Done done);
+  // The message id of a copy of such a message. `group`: of a share; else empty.
+  static std::string id_of_copy(uint64_t received_seq, std::string_view group);
+  static std::string id_of_outbox_copy(uint64_t received_seq);
+  // Runs `task`, now or later, when a queue may forget the messages with QoS 2 that it has sent by now: see Handovers.
+  void after_handovers(JsApiClient& api, const std::function<void()>& task);
+
+  // Everything that streams had by then was copied for the sessions that want it. After a start, catch_up() begins there.
+  static void save_progress(JsApiClient& api, int64_t unix_ns);
+  // [any thread] Whether a write has found no room since the last call.
+  bool was_full() { return was_full_.exchange(false); }
+  // [any thread] Whether a message waits for another attempt to store it.
+  bool is_retrying() const { return retrying_ > 0; }
+
+ private:
+  void note(const std::string& error);
+  // `share`: null for the copy that all other subscriptions have in common.
+  void write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, Share* share);
+  void write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
+                       std::string_view stream);
+  void write_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  void remove_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  void retained_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
+                     const std::string& error);
+  void part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, bool& part,
+                 const std::string& error);
+  void parts_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  void mark_published(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  bool may_keep(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  void end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+
+  Retained& retained_;
+  RetainedWrites retained_writes_;
+  Handovers handovers_;
+  Queues& queues_;
+  const std::shared_ptr<MemoryOwner> retried_;  // of the messages that wait for room in the store
+  const std::function<void(MemoryQueues::Overflowing)> queued_;
+  const std::string origin_;
+  std::atomic<bool> was_full_{false};
+  std::atomic<size_t> retrying_{0};
+};
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,254 @@
+#include "server/parts/mqtt/service.h"
+
+#include <utility>
+
+#include "protocol/short_hash.h"
+#include "server/broker/broker.h"
+#include "server/broker/mqtt_subjects.h"
+#include "server/broker/reactor.h"
+#include "server/parts/mqtt/across_links.h"
+#include "server/parts/mqtt/message_headers.h"
+#include "server/parts/mqtt/mqtt_connection.h"
+#include "server/parts/mqtt/retained/retained_listener.h"
+#include "server/parts/mqtt/stream_queries.h"
+
+namespace pipit::mqtt {
+namespace {
+
+// Calls `tell` on the reactor of a device, unless it has closed.
+void tell_device(Broker& broker, const Origin& device, std::function<void(MqttConnection&)> tell) {
+  Reactor* const home = broker.reactors[device.reactor];
+  home->mailbox().post([home, device, tell = std::move(tell)] {
+    if (Endpoint* const found = home->find(device)) tell(static_cast<MqttConnection&>(*found));
+  });
+}
+
+}  // namespace
+
+MqttAccount::MqttAccount(Broker& broker, const Account& account, Service& service)
+    : broker_(broker),
+      account_(account),
+      senders_(service.senders()),
+      connected_owner_(broker.memory.new_owner(account.name, "the connected MQTT sessions")),
+      absent_owner_(broker.memory.new_owner(account.name, "the absent MQTT sessions")),
+      locals_(broker.reactors.size()),
+      sessions_(
+          {[&broker](const Origin& holder) {
+             tell_device(broker, holder, [](MqttConnection& device) { device.yield_session(); });
+           },
+           [&broker](const Origin& waiting) {
+             tell_device(broker, waiting, [](MqttConnection& device) { device.collect_session(); });
+           },
+           [&broker](const Origin& waiting) {
+             tell_device(broker, waiting, [](MqttConnection& device) { device.yield_session(); });
+           }},
+          absent_owner_),
+      retained_(broker.memory.new_owner(account.name, "the retained MQTT messages")),
+      queues_(connected_owner_, absent_owner_),
+      records_(broker, retained_, queues_,
+               broker.memory.new_owner(account.name, "the MQTT messages that wait for the store"),
+               [this](MemoryQueues::Overflowing queues) { after_queuing(std::move(queues)); }),
+      upkeep_(broker, account, *this) {}
+
+void MqttAccount::retire() {
+  for (Reactor* const reactor : broker_.reactors)
+    reactor->mailbox().post(
+        [self = shared_from_this(), reactor] { self->close_endpoints(*reactor); });
+}
+
+void MqttAccount::close_endpoints(Reactor& reactor) {
+  // A device is still open if its reactor has skipped a reload, because the next one has defined the account again.
+  for (uint32_t slot = 0; slot < reactor.slot_count(); ++slot)
+    if (Endpoint* const each = reactor.at(slot);
+        each != nullptr && each->way().protocol == Protocol::mqtt &&
+        static_cast<MqttConnection*>(each)->has_joined(*this))
+      each->close(proto::CloseReason::client_closed);
+  Local& local = locals_[reactor.index()];
+  local.is_retired = true;
+  if (local.api != nullptr) local.api->close(proto::CloseReason::client_closed);
+  if (reactor.index() != 0) return;
+  upkeep_.end();
+  finish_load(Loaded::failed);  // the start of the server may wait for it
+}
+
+void MqttAccount::after_queuing(MemoryQueues::Overflowing overflowing) {
+  upkeep_.overflows(
+      std::move(overflowing),
+      "it has more messages than max_queued_messages, or more bytes than max_pending");
+  MemoryQueues::Shortage shortage = queues_.memory().keep_memory_limit();
+  upkeep_.overflows(std::move(shortage.overflowing), shortage.why_dropped);
+  if (shortage.slowest)
+    tell_device(broker_, *shortage.slowest,
+                [why = std::move(shortage.why_closed)](MqttConnection& device) {
+                  device.close_as_slow(why);
+                });
+}
+
+// A session will count for the absent ones later, and cannot be refused then. Their queues limit themselves.
+std::string MqttAccount::refusal_of_session(const MemoryOwner& owner) {
+  constexpr uint64_t kBytesOfSession = uint64_t{16} << 10;  // with its first filters
+  if (!owner.may_start(kBytesOfSession)) return owner.refuse(kBytesOfSession);
+  if (absent_owner_->may_grow(kBytesOfSession) ||
+      queues_.memory().bytes_of_absent() > absent_owner_->bytes() / 2)
+    return {};
+  return absent_owner_->refuse(kBytesOfSession);
+}
+
+// On the first reactor, so that SessionMaintenance has begun by then.
+bool MqttAccount::load(Reactor& reactor, std::function<void(bool is_ready)> ready) {
+  const std::lock_guard lock(mutex_);
+  if (loaded_ == Loaded::kept) return true;
+  if (loaded_ == Loaded::in_memory && waiting_.empty()) {
+    const Sessions::Counts counts = sessions_.counts();
+    if (counts.connected + counts.absent > 0 || !has_streams(broker_, account_.name)) return true;
+  }
+  waiting_.emplace_back(&reactor, std::move(ready));
+  if (waiting_.size() > 1) return false;
+  Reactor& first = *broker_.reactors[0];
+  first.mailbox().post([self = shared_from_this(), &first] {
+    if (self->locals_[0].is_retired) return self->finish_load(Loaded::failed);
+    load_realm(*self, first, [&realm = *self](Loaded loaded) { realm.finish_load(loaded); });
+  });
+  return false;
+}
+
+bool MqttAccount::is_loaded() {
+  const std::lock_guard lock(mutex_);
+  return loaded_ == Loaded::kept;
+}
+
+bool MqttAccount::is_loading() {
+  const std::lock_guard lock(mutex_);
+  return !waiting_.empty();
+}
+
+void MqttAccount::finish_load(Loaded loaded) {
+  const std::lock_guard lock(mutex_);
+  loaded_ = loaded;
+  for (auto& [reactor, ready] : std::exchange(waiting_, {}))
+    reactor->mailbox().post([tell = std::move(ready), loaded] { tell(loaded != Loaded::failed); });
+}
+
+JsApiClient& MqttAccount::api(Reactor& reactor) {
+  Local& local = locals_[reactor.index()];
+  if (local.api != nullptr) return *local.api;
+  JsApiClient& opened = open_api(reactor, [&local] { local.api = nullptr; });
+  local.api = &opened;
+  // Late work must not reach the streams of the next account of this name. A closed client lives until the turn ends.
+  if (local.is_retired) opened.close(proto::CloseReason::client_closed);
+  return opened;
+}
+
+JsApiClient& MqttAccount::open_api(Reactor& reactor, std::function<void()> closed) {
+  // It publishes for MQTT clients, so subscribers have to honour its header for the QoS.
+  return JsApiClient::open(
+      reactor, account_,
+      {std::string(kMqttSubjects), broker_.options.mqtt.js_api_timeout_ns, kStoresOwnMessages},
+      [owner = shared_from_this(), closed = std::move(closed)] { closed(); });
+}
+
+bool MqttAccount::is_in_stream(Reactor& reactor, const proto::Message& message) {
+  return queues_.is_kept() &&
+         locals_[reactor.index()].streams.take(broker_, account_, message, reactor.now_ns());
+}
+
+void MqttAccount::have_devices_save() {
+  for (const Origin& holder : sessions_.outdated_devices())
+    tell_device(broker_, holder, [](MqttConnection& device) { device.save_anew(); });
+}
+
+void MqttAccount::publish_will(JsApiClient& api, Session& session) {
+  if (session.will() == nullptr) return;
+  const std::unique_ptr<WillMessage> taken = std::move(session.unfinished->will);
+  mark_sender(taken->headers, proto::short_hash(session.client_id));
+  const WillMessage& will = *taken;
+  if (!will.is_allowed(api.reactor(), account_, session.client_id, will.subject)) return;
+  auto publish = std::make_shared<StoredPublish>();
+  publish->held = will.message(unix_time_ms());
+  const proto::Message& message = publish->held.message;
+  const MqttOptions& options = api.reactor().settings().options.mqtt;
+  publish->to_retained = will.retain;
+  if (will.retain && will.payload.empty())
+    (void)retained_.remove(will.subject);
+  else if (will.retain)
+    publish->to_retained =
+        retained_.set(will.subject, will.reply, message.headers(), will.payload, will.qos,
+                      {options.max_retained_messages, options.max_retained_bytes}) ==
+        Retained::Kept::yes;
+  api.publish({.subject = will.subject,
+               .reply = will.reply,
+               .headers = message.headers(),
+               .bytes = will.payload,
+               .for_client = true});
+  send_copies(api.reactor(), api, records_, will.subject, message, will.qos, will.retain);
+  publish->subject = will.subject;
+  publish->qos = will.qos;
+  publish->to_queues = publish->to_outbox = will.qos > 0;
+  publish->insists = true;
+  records_.store(api, publish);
+}
+
+Service::Service(Broker& broker, int port)
+    : broker_(broker),
+      port_(port),
+      senders_(broker.reactors.size()),
+      searchers_(broker.reactors.size()) {
+  Reactor& first = *broker.reactors[0];
+  first.mailbox().post([this, &first] { listener_ = RetainedListener::open(first, *this); });
+}
+
+bool Service::load_sessions(const Account& account, std::function<void()> done) {
+  const auto found = has_stored_sessions(broker_, account) ? realm(account) : nullptr;
+  return found != nullptr &&
+         !found->load(*broker_.reactors[0], [done = std::move(done)](bool) { done(); });
+}
+
+std::shared_ptr<MqttAccount> Service::realm(const Account& account) {
+  const std::lock_guard lock(mutex_);
+  if (account.is_removed()) return nullptr;
+  std::shared_ptr<MqttAccount>& realm = realms_[account.index];
+  if (realm != nullptr) return realm;
+  realm = std::make_shared<MqttAccount>(broker_, account, *this);
+  Reactor& first = *broker_.reactors[0];
+  first.mailbox().post([made = realm, &first] { made->upkeep().begin(first); });
+  return realm;
+}
+
+std::vector<std::shared_ptr<MqttAccount>> Service::realms() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::shared_ptr<MqttAccount>> all;
+  all.reserve(realms_.size());
+  for (const auto& [account, realm] : realms_) all.push_back(realm);
+  return all;
+}
+
+void Service::take_accounts() { drop_accounts({}); }
+
+void Service::drop_accounts(const std::vector<Account*>& removed) {
+  for (const Account* const account : removed) {
+    const std::lock_guard lock(mutex_);
+    if (const auto entry = realms_.extract(account->index)) entry.mapped()->retire();
+  }
+  Reactor& first = *broker_.reactors[0];
+  first.mailbox().post([this, &first, removed] {
+    if (Endpoint* const found = first.find(listener_))
+      static_cast<RetainedListener*>(found)->follow_accounts(removed);
+  });
+}
+
+Figures Service::figures() const {
+  Figures sum;
+  sum.port = port_;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [account, realm] : realms_) {
+    const Sessions::Counts sessions = realm->sessions().counts();
+    sum.connected += sessions.connected;
+    sum.absent += sessions.absent;
+    sum.retained += realm->retained().size();
+    sum.retained_bytes += static_cast<uint64_t>(realm->retained().bytes());
+    sum.dropped += realm->upkeep().dropped();
+  }
+  return sum;
+}
+
+}  // namespace pipit::mqtt

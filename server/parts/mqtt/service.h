@@ -1,0 +1,133 @@
+// Service: MQTT of a server: a MqttAccount for each account that MQTT clients use.
+//
+// Lives as long as the reactors. Any thread.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/accounts/account.h"
+#include "server/broker/interfaces/session_reports.h"
+#include "server/buffers/memory/ledger.h"
+#include "server/parts/mqtt/queues/queues.h"
+#include "server/parts/mqtt/records.h"
+#include "server/parts/mqtt/retained/retained.h"
+#include "server/parts/mqtt/senders.h"
+#include "server/parts/mqtt/sessions/load.h"
+#include "server/parts/mqtt/sessions/session_maintenance.h"
+#include "server/parts/mqtt/sessions/sessions.h"
+
+namespace pipit {
+struct Broker;
+}
+
+namespace pipit::mqtt {
+
+class Service;
+
+// What the MQTT clients of an account share. It is owned by the Service, by its endpoints, and by posted tasks that run
+// whether an endpoint is open or not. Its own members must not own it.
+class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
+ public:
+  MqttAccount(Broker& broker, const Account& account, Service& service);
+  // [any thread] Its account was removed: closes all its endpoints on their reactors, so that the last owner soon frees it.
+  void retire();
+
+  // [any reactor] True: clients can be served. Else `ready` is called on that reactor, with false if they cannot. A load
+  // that has failed is tried again for the next client, and so is one that has found no JetStream if there is no session.
+  bool load(Reactor& reactor, std::function<void(bool is_ready)> ready);
+  // Whether a load has found the streams, and is over.
+  bool is_loaded();
+  bool is_loading();
+
+  const Account& account() const { return account_; }
+  Senders& senders() { return senders_; }
+  // Of the absent sessions together, with their queues.
+  const std::shared_ptr<MemoryOwner>& absent_owner() const { return absent_owner_; }
+  // Of the queues of connected sessions. Without a limit, these sessions have no owners of their own.
+  const std::shared_ptr<MemoryOwner>& connected_owner() const { return connected_owner_; }
+  // Why `memory_limit` refuses a new session of this owner; empty: it does not.
+  std::string refusal_of_session(const MemoryOwner& owner);
+  Sessions& sessions() { return sessions_; }
+  Retained& retained() { return retained_; }
+  Queues& queues() { return queues_; }
+  Records& records() { return records_; }
+  SessionMaintenance& upkeep() { return upkeep_; }
+  // [that reactor]
+  JsApiClient& api(Reactor& reactor);
+  // [that reactor] Another client, for a user that needs its own timer.
+  JsApiClient& open_api(Reactor& reactor, std::function<void()> closed);
+  // [that reactor] Whether a stream of the account stores this message of a NATS client.
+  bool is_in_stream(Reactor& reactor, const proto::Message& message);
+  // [the reactor of `api`] Takes the will that waits out of the session, if there is one, and publishes it.
+  void publish_will(JsApiClient& api, Session& session);
+  // As MqttConnection::save_anew(), for all connections whose sessions are outdated.
+  void have_devices_save();
+
+ private:
+  // What the thread of one reactor alone uses.
+  struct Local {
+    JsApiClient* api = nullptr;
+    StreamSubjects streams;
+    bool is_retired = false;
+  };
+  void finish_load(Loaded loaded);
+  void close_endpoints(Reactor& reactor);
+  void after_queuing(MemoryQueues::Overflowing overflowing);
+
+  Broker& broker_;
+  const Account& account_;
+  Senders& senders_;
+  const std::shared_ptr<MemoryOwner> connected_owner_, absent_owner_;
+  std::vector<Local> locals_;
+  Sessions sessions_;
+  Retained retained_;
+  Queues queues_;
+  Records records_;
+  SessionMaintenance upkeep_;
+  std::mutex mutex_;  // of what follows
+  Loaded loaded_ = Loaded::failed;
+  std::vector<std::pair<Reactor*, std::function<void(bool)>>> waiting_;  // for the load
+};
+
+class Service final : public SessionReports {
+ public:
+  // `port`: of the listener, as bound.
+  Service(Broker& broker, int port);
+
+  // [not a reactor that runs] Puts the stored sessions of an account into effect. True: `done` is called on the first reactor
+  // when the attempt is over. An account without any waits for its first client, so that its streams can be restored.
+  bool load_sessions(const Account& account, std::function<void()> done);
+  // Made when it is first asked for. Null: the account was removed.
+  std::shared_ptr<MqttAccount> realm(const Account& account);
+  std::vector<std::shared_ptr<MqttAccount>> realms() const;  // those that were made so far
+  // Accounts were added other than by a reload.
+  void take_accounts();
+  // Forgets the sessions and retained messages of these. The streams keep what they have.
+  void drop_accounts(const std::vector<Account*>& removed);
+  Senders& senders() { return senders_; }
+  // [that reactor] Its connections whose RetainedSearch waits for a step, the next one first.
+  std::vector<Origin>& searchers(size_t reactor) { return searchers_[reactor]; }
+
+  // SessionReports
+  Figures figures() const override;
+  std::vector<SessionClient> clients_of_queues(
+      std::string_view account, const std::vector<std::string_view>& queues) const override;
+  std::vector<AbsentSession> absent_sessions(size_t most, const Wanted& wanted) const override;
+
+ private:
+  Broker& broker_;
+  const int port_;
+  Senders senders_;
+  Origin listener_;  // the RetainedListener; used on the first reactor
+  std::vector<std::vector<Origin>> searchers_;
+  mutable std::mutex mutex_;
+  std::map<uint32_t, std::shared_ptr<MqttAccount>> realms_;  // by Account::index
+};
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,207 @@
+#include "server/parts/mqtt/session_copier.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "jetstream/config/memory_sizes.h"
+#include "protocol/short_hash.h"
+#include "server/broker/broker.h"
+#include "server/broker/mqtt_subjects.h"
+#include "server/broker/reactor.h"
+#include "server/parts/mqtt/across_links.h"
+#include "server/parts/mqtt/message_headers.h"
+#include "server/parts/mqtt/service.h"
+#include "server/parts/mqtt/sessions/catch_up.h"
+
+namespace pipit::mqtt {
+
+SessionCopier& SessionCopier::open(Reactor& reactor, MqttAccount& realm, SharedSubscriptions& seats,
+                                   std::function<void()> closed) {
+  const uint32_t slot = reactor.take_slot();
+  const uint64_t cid = reactor.broker().next_cid.fetch_add(1, std::memory_order_relaxed);
+  auto collector =
+      std::make_unique<SessionCopier>(reactor, slot, cid, realm, seats, std::move(closed));
+  SessionCopier& opened = *collector;
+  reactor.add(std::move(collector));
+  const std::string subjects = std::string(Records::kRetained) + ">";
+  (void)opened.subscribe(subjects, {}, subjects);
+  opened.retained_since_ = opened.subscriptions_.find(subjects)->generation;
+  return opened;
+}
+
+SessionCopier::SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, MqttAccount& realm,
+                             SharedSubscriptions& seats, std::function<void()> closed)
+    : InternalEndpoint(reactor, slot, cid),
+      realm_(realm),
+      seats_(seats),
+      closed_(std::move(closed)),
+      heard_since_(reactor.next_generation()),
+      copying_bytes_(broker_.memory, MemoryKind::mqtt, 1024) {
+  wants_.headers = wants_.echo = true;
+  pauses().never_stall();
+  enter(realm.account().name);
+  seats_.begin(account(), {slot_, 0, heard_since_, reactor_.index()});
+}
+
+// A client may publish as soon as it has its SUBACK, so this cannot wait for the reactor. What stays is not interrupted.
+void SessionCopier::change(std::string_view client_id, const QueueFilters& before,
+                           const QueueFilters& now, const Origin* device) {
+  const std::string hash = proto::short_hash(client_id);
+  const std::lock_guard lock(mutex_);
+  for (const QueueFilter& wish : now) add(wish, hash, device);
+  for (const QueueFilter& wish : before)
+    if (wish.group.empty() || !now.contains(wish)) remove(wish, hash);
+}
+
+void SessionCopier::add(const QueueFilter& wish, const std::string& hash, const Origin* device) {
+  if (!wish.group.empty()) return seats_.add(wish, hash, device);
+  if (wanted_by_[wish.pattern]++ > 0) return;
+  account().interest.insert(wish.pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
+  announce_later(wish.pattern);
+}
+
+void SessionCopier::remove(const QueueFilter& wish, const std::string& hash) {
+  if (!wish.group.empty()) return seats_.remove(wish, hash);
+  const auto found = wanted_by_.find(wish.pattern);
+  if (found == wanted_by_.end() || --found->second > 0) return;
+  wanted_by_.erase(found);
+  account().interest.remove(wish.pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
+  announce_later(wish.pattern);
+}
+
+void SessionCopier::announce_later(const std::string& pattern) {
+  if (!may_have_links(broker_.settings()->options)) return;
+  reactor_.mailbox().post([home = &reactor_, self = origin(), pattern] {
+    if (Endpoint* const found = home->find(self))
+      static_cast<SessionCopier*>(found)->announce(pattern);
+  });
+}
+
+// Links announce subscriptions, not entries of the trie. deliver() ignores what comes by these subscriptions.
+void SessionCopier::announce(const std::string& pattern) {
+  if (closing_ || pattern.starts_with(kMqttSubjects)) return;
+  std::unique_lock lock(mutex_);
+  const bool is_wanted = wanted_by_.contains(pattern);
+  lock.unlock();
+  if (is_wanted)
+    (void)subscribe(pattern, {}, pattern);
+  else if (SubscriptionRecord* const sub = subscriptions_.find(pattern))
+    remove_subscription(*sub);
+}
+
+void SessionCopier::on_settings(const Settings& before) {
+  if (may_have_links(before.options)) return;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [pattern, count] : wanted_by_) announce_later(pattern);
+}
+
+// Returns no for a message that it copies for all sessions: the stream answers requests, not the collector.
+Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message& message,
+                                 const net::SlabRef& slab, uint64_t origin_cid) {
+  if (closing_) return Delivered::no;
+  const bool by_device = (origin_cid & kStoresOwnMessages) != 0;
+  if (ref.generation == retained_since_ && !by_device) take_retained(message);
+  const bool is_for_seat = ref.sub != 0;
+  if (ref.generation != heard_since_ || (by_device && !is_for_seat)) return Delivered::no;
+  const bool is_in_stream = !by_device && realm_.is_in_stream(reactor_, message);
+  uint8_t qos =
+      by_device ? qos_in(message.headers()).value_or(0) : qos_by_link(message, origin_cid);
+  if (qos == 0 && is_in_stream) qos = 1;
+  if (qos == 0) return Delivered::no;
+  Share share;
+  if (is_for_seat) {
+    share = seats_.taker(ref.sub, message.subject);
+    if (share.hash.empty()) return Delivered::no;
+  } else if (!collected_.empty()) {
+    // Several patterns may match it.
+    const HeldMessage& last = collected_.back().held;
+    if (last.slab.get() == slab.get() && last.message.subject.data() == message.subject.data() &&
+        last.message.payload.data() == message.payload.data())
+      return Delivered::no;
+  }
+  collected_.push_back({{message, slab.share()},
+                        std::move(share),
+                        qos,
+                        is_in_stream,
+                        realm_.senders().find(reactor_.index(), message.headers(), origin_cid)});
+  reactor_.mark_dirty(*this);
+  return is_for_seat ? Delivered::yes : Delivered::no;
+}
+
+// The stream stores every such message, so one that is beyond a limit, or that only deletes another, is removed there. One
+// for which memory is short stays, because the stream has acknowledged it.
+void SessionCopier::take_retained(const proto::Message& message) {
+  if (realm_.records().set_retained(message, reactor_.settings().options.mqtt) !=
+          Retained::Kept::refused ||
+      !message.subject.starts_with(kMqttRetained) || !realm_.queues().is_kept())
+    return;
+  reactor_.mailbox().post([home = &reactor_, self = origin(), realm = &realm_,
+                           subject = std::string(message.subject.substr(kMqttRetained.size()))] {
+    if (home->find(self) != nullptr) realm->records().rewrite_retained(realm->api(*home), subject);
+  });
+}
+
+void SessionCopier::flush() {
+  if (closing_ || reactor_.delivery().busy() || collected_.empty()) return;
+  for (Collected& each : std::exchange(collected_, {})) {
+    const proto::Message& message = each.held.message;
+    const size_t bytes = sizeof(StoredPublish) + message.payload.size();
+    std::shared_ptr<StoredPublish> copy;
+    if (each.is_in_stream) {
+      copy = copy_of_missed(message.subject, message.headers(), message.body(), 0,
+                            std::move(each.share), each.qos);
+      has_copied_ = true;
+    } else {
+      copy = std::make_shared<StoredPublish>();
+      copy->subject = message.subject;
+      copy->to_queues = each.share.hash.empty();
+      if (!copy->to_queues) copy->shares.push_back(std::move(each.share));
+      copy->qos = each.qos;
+      copy->insists =
+          copying_bytes_.bytes() <
+          std::min(uint64_t{16} << 20, js::room_in_transit(*broker_.memory.jetstream()));
+      copy->held = std::move(each.held);
+    }
+    copy->from = each.sender;
+    ++copying_;
+    copying_bytes_.add(bytes);
+    copy->done = [home = &reactor_, self = origin(), bytes](const std::string& error) {
+      if (Endpoint* const found = home->find(self))
+        static_cast<SessionCopier*>(found)->end_copy(bytes, error);
+    };
+    realm_.records().store(realm_.api(reactor_), copy);
+  }
+  reactor_.mailbox().publish();
+}
+
+std::string SessionCopier::failure_name() const {
+  return "Messages for MQTT sessions of account " + account().name + " are lost";
+}
+
+// After the close, nobody calls change() any more.
+void SessionCopier::withdraw() {
+  close(proto::CloseReason::client_closed);
+  if (loses_copies_) broker_.incidents.set_failure(failure_name(), {});
+  seats_.clear();
+  const std::lock_guard lock(mutex_);
+  for (const auto& [pattern, count] : std::exchange(wanted_by_, {}))
+    account().interest.remove(pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
+}
+
+void SessionCopier::end_copy(size_t bytes, const std::string& error) {
+  --copying_;
+  copying_bytes_.remove(bytes);
+  if (loses_copies_ || !error.empty()) broker_.incidents.set_failure(failure_name(), error);
+  if (std::exchange(loses_copies_, !error.empty()) || error.empty()) return;
+  broker_.log.line(LogLevel::warning, "MQTT: messages for sessions of account " + account().name +
+                                          " are lost: " + error);
+}
+
+void SessionCopier::on_close() {
+  collected_.clear();
+  closed_();
+  finish();
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,93 @@
+// SessionCopier: listens in place of sessions, and copies into their queues what no publisher puts there:
+//
+// - What a NATS client publishes to a stream. It is as safe as an MQTT message with QoS 1, so it takes the same way to each
+//   session with such a subscription, whether its client is connected or not.
+// - Messages with QoS 1 and 2 of other servers (across_links.h).
+// - Messages with QoS 1 and 2 that Delivery brings to a seat (shared_subscriptions.h): delayed wills, messages of streams and of other accounts, and those
+//   that the chosen member of a queue group could not take.
+//
+// It also hears of retained messages that NATS clients set by publishing to $MQTT.rmsgs.
+//
+// One for each account, on the first reactor, which owns it.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/broker/internal_endpoint.h"
+#include "server/buffers/memory/ledger.h"
+#include "server/parts/mqtt/sessions/session.h"
+#include "server/parts/mqtt/shared_subscriptions.h"
+
+namespace pipit::mqtt {
+
+class MqttAccount;
+
+class SessionCopier final : public InternalEndpoint {
+ public:
+  // `closed` is called when the reactor closes it.
+  static SessionCopier& open(Reactor& reactor, MqttAccount& realm, SharedSubscriptions& seats,
+                             std::function<void()> closed);
+  SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, MqttAccount& realm,
+                SharedSubscriptions& seats, std::function<void()> closed);
+
+  // [any thread] A session wants `now` in place of `before`. Both may leave out what stays. In effect when this returns.
+  // `device`: null if its client is away.
+  void change(std::string_view client_id, const QueueFilters& before, const QueueFilters& now,
+              const Origin* device);
+
+  // [the reactor] Closes it, and takes the interest of all sessions out of the account.
+  void withdraw();
+
+  // [the reactor] Whether there are copies that are not on the disk.
+  bool is_copying() const { return !collected_.empty() || copying_ > 0; }
+  // [the reactor] Whether it has copied a message of a stream since the last call.
+  bool has_copied() { return std::exchange(has_copied_, false); }
+
+  // Endpoint
+  Delivered deliver(const router::SubRef& ref, const proto::Message& message,
+                    const net::SlabRef& slab, uint64_t origin_cid) override;
+  void flush() override;
+  void on_settings(const Settings& before) override;
+
+ private:
+  struct Collected {
+    HeldMessage held;
+    Share share;  // the one session that gets it; without a hash: all do that want it
+    uint8_t qos = 1;
+    bool is_in_stream = false;
+    Sender sender = kNoSender;
+  };
+
+  void on_close() override;
+  void take_retained(const proto::Message& message);
+  std::string failure_name() const;
+  void end_copy(size_t bytes, const std::string& error);
+  void add(const QueueFilter& wish, const std::string& hash, const Origin* device);
+  void remove(const QueueFilter& wish, const std::string& hash);
+  void announce_later(const std::string& pattern);
+  void announce(const std::string& pattern);
+
+  MqttAccount& realm_;
+  SharedSubscriptions& seats_;
+  const std::function<void()> closed_;
+  // The generation of its SubRefs, which have no subscriptions here. SubRef::sub is the number of a seat, or 0.
+  const uint32_t heard_since_;
+  uint32_t retained_since_ = 0;  // the generation of its subscription to $MQTT.rmsgs
+  std::mutex mutex_;             // of what follows
+  std::map<std::string, uint32_t, std::less<>> wanted_by_;  // patterns, and how many have them
+  // Of the reactor:
+  std::vector<Collected> collected_;
+  size_t copying_ = 0;
+  // While the store is full, copies wait in memory for another attempt. Beyond 16 MiB, or without room, they get only one.
+  MemoryCharge copying_bytes_;
+  bool loses_copies_ = false;  // the last one could not be stored
+  bool has_copied_ = false;
+};
+
+}  // namespace pipit::mqtt

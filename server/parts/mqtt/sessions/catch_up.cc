@@ -1,0 +1,182 @@
+#include "server/parts/mqtt/sessions/catch_up.h"
+
+#include <algorithm>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "protocol/headers.h"
+#include "protocol/short_hash.h"
+#include "protocol/subject.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/buffers/budget/limit_sizes.h"
+#include "server/buffers/content_hash.h"
+#include "server/client/js_api/stream_reader.h"
+#include "server/parts/mqtt/message_headers.h"
+#include "server/parts/mqtt/own_copy.h"
+#include "server/parts/mqtt/sessions/filters.h"
+#include "server/parts/mqtt/stream_queries.h"
+
+namespace pipit::mqtt {
+namespace {
+
+struct CatchingUp {
+  JsApiClient& api;
+  Records& records;
+  std::vector<UserStream> streams;  // that are still to be read
+  CatchUp what;
+  std::function<void(bool is_complete)> done;
+  std::multiset<uint64_t> copied = {};  // what copies there are, as copy_key()
+  std::deque<std::shared_ptr<StoredPublish>> missed = {};
+  std::deque<size_t> copies_of_each = {};  // how many entries of `missed` each stream message made
+  size_t missed_bytes = 0, storing = 0;
+  size_t turn = 0;  // of the members of groups
+};
+using CatchingUpRef = std::shared_ptr<CatchingUp>;
+
+bool is_wanted(const CatchUp& what, std::string_view subject) {
+  return std::ranges::any_of(
+      what.patterns, [&](const std::string& pattern) { return proto::matches(pattern, subject); });
+}
+
+bool is_wanted_of(const CatchUp& what, const std::string& subjects) {
+  for (const auto& [group, members] : what.groups)
+    for (const CatchUp::Member& member : members)
+      if (proto::collide(subjects, member.pattern)) return true;
+  return std::ranges::any_of(
+      what.patterns, [&](const std::string& pattern) { return proto::collide(subjects, pattern); });
+}
+
+// `group`: empty for the copy that all other subscriptions have in common.
+uint64_t copy_key(std::string_view subject, std::string_view payload, std::string_view group) {
+  return content_hash(group, content_key(subject, payload));
+}
+
+// Adds a copy to `missed`, unless the queues contain that copy already.
+void add_copy(CatchingUp& work, const JsApiClient::Answer& message, int64_t stored_ns,
+              Share share) {
+  const auto copy = work.copied.find(copy_key(message.subject, message.body, share.group));
+  if (copy != work.copied.end()) return void(work.copied.erase(copy));
+  work.missed_bytes += 2 * sizeof(StoredPublish) + message.headers.size() + message.body.size();
+  work.missed.push_back(
+      copy_of_missed(message.subject, message.headers, message.body, stored_ns, std::move(share)));
+}
+
+void take_missed(CatchingUp& work, const JsApiClient::Answer& message) {
+  // Devices store what they publish before it is acknowledged.
+  if (qos_in(message.headers)) return;
+  const int64_t stored_ns = message.place().ts_ns;
+  const size_t before = work.missed.size();
+  if (is_wanted(work.what, message.subject)) add_copy(work, message, stored_ns, {});
+  ++work.turn;
+  for (const auto& [group, members] : work.what.groups)
+    for (size_t i = 0; i < members.size(); ++i) {
+      const CatchUp::Member& member = members[(work.turn + i) % members.size()];
+      if (member.since_ns > stored_ns || !proto::matches(member.pattern, message.subject)) continue;
+      add_copy(work, message, stored_ns, {group, member.hash});
+      break;
+    }
+  if (work.missed.size() > before) work.copies_of_each.push_back(work.missed.size() - before);
+  if (work.copies_of_each.size() <= work.what.most) return;
+  for (size_t left = work.copies_of_each.front(); left > 0; --left) work.missed.pop_front();
+  work.copies_of_each.pop_front();
+}
+
+// True for the errors of a stopping server: JetStream cancels open requests, and later requests have no responder.
+bool is_cut_short(const std::string& error) {
+  return is_shutdown(error) || error == kNoJetStream || error.starts_with("NATS/1.0 503");
+}
+
+// Some at a time: a stream refuses messages if too many wait for the disk.
+void store_missed(const CatchingUpRef& work, const std::function<void()>& then) {
+  constexpr size_t kAtOnce = 1024;
+  work->copies_of_each.clear();
+  work->missed_bytes = 0;
+  if (work->missed.empty()) return then();
+  work->storing = std::min(work->missed.size(), kAtOnce);
+  for (size_t left = work->storing; left > 0; --left) {
+    const std::shared_ptr<StoredPublish> copy = std::move(work->missed.front());
+    work->missed.pop_front();
+    copy->insists = false;  // nobody makes room before clients are served
+    copy->done = [work, then](const std::string&) {
+      if (--work->storing == 0) work->api.later([work, then] { store_missed(work, then); });
+    };
+    work->records.store(work->api, copy);
+  }
+}
+
+void read_next(const CatchingUpRef& work) {
+  if (work->streams.empty()) return work->done(true);
+  StreamRead read;
+  read.stream = work->streams.back().name;
+  read.since_unix_ns = work->what.since_unix_ns;
+  work->streams.pop_back();
+  // Under a limit, copies cannot wait in memory until it is known which are the latest. SessionMaintenance drops the others.
+  if (const MemoryLedger& memory = work->api.reactor().broker().memory; memory.limit() != 0)
+    read.pause = [work, most = sizes::kMqttUnstored.within(memory.limit(), 16 << 20)](
+                     const std::function<void()>& go_on) {
+      if (work->missed_bytes < most) return go_on();
+      store_missed(work, go_on);
+    };
+  const auto take = [work](const JsApiClient::Answer& message) { take_missed(*work, message); };
+  // A stream that cannot be read so, such as a work queue, is for others.
+  read_stream(work->api, read, take, [work](const std::string& error) {
+    if (is_cut_short(error) || error.find("memory_limit") != std::string::npos)
+      return work->done(false);
+    store_missed(work, [work] { read_next(work); });
+  });
+}
+
+}  // namespace
+
+std::shared_ptr<StoredPublish> copy_of_missed(std::string_view subject, std::string_view headers,
+                                              std::string_view payload, int64_t stored_ns,
+                                              Share share, uint8_t qos) {
+  auto copy = std::make_shared<StoredPublish>();
+  // What its stream takes once is copied once.
+  if (const auto id = proto::header_value(headers, "Nats-Msg-Id"); id && !id->empty())
+    copy->id = std::string(*id).append(" ").append(subject);
+  std::string marked(headers);
+  mark_missed(marked, stored_ns, qos);
+  copy->held = own_copy(subject, {}, marked, payload);
+  copy->subject = subject;
+  copy->qos = qos;
+  copy->insists = true;
+  copy->to_queues = share.hash.empty();
+  if (copy->to_queues) return copy;
+  // The copies for other groups, and the one for all sessions, must not count as duplicates of this one.
+  if (!copy->id.empty()) copy->id.append(" ").append(proto::short_hash(share.group));
+  copy->shares.push_back(std::move(share));
+  return copy;
+}
+
+void catch_up(JsApiClient& api, Records& records, CatchUp what,
+              std::function<void(bool is_complete)> done) {
+  std::vector<UserStream> streams = user_streams(api.reactor().broker(), api.account());
+  std::erase_if(streams, [&](const UserStream& stream) {
+    return std::ranges::none_of(
+        stream.subjects, [&](const std::string& subjects) { return is_wanted_of(what, subjects); });
+  });
+  if (streams.empty() || what.since_unix_ns == 0) return done(true);
+  const auto work = std::make_shared<CatchingUp>(
+      CatchingUp{api, records, std::move(streams), std::move(what), std::move(done)});
+  StreamRead copies;
+  copies.stream = kQueueStream;
+  copies.since_unix_ns = work->what.since_unix_ns;
+  const auto take = [work](const JsApiClient::Answer& message) {
+    if (!missed_at(message.headers)) return;
+    std::string_view subject = message.subject.substr(kQueueSubjects.size());
+    if (subject.starts_with(kOwnSubjects))
+      subject.remove_prefix(subject.find('.', kOwnSubjects.size()) + 1);
+    work->copied.insert(copy_key(subject, message.body, group_in(message.headers)));
+  };
+  read_stream(api, copies, take, [work](const std::string& error) {
+    if (is_cut_short(error)) return work->done(false);
+    read_next(work);
+  });
+}
+
+}  // namespace pipit::mqtt

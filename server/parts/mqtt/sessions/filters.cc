@@ -1,0 +1,102 @@
+#include "server/parts/mqtt/sessions/filters.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/mqtt/topics.h"
+#include "protocol/short_hash.h"
+#include "protocol/subject.h"
+#include "server/router/match_result.h"
+
+namespace pipit::mqtt {
+namespace {
+
+// The pattern of the subjects that both match. The two have to collide.
+std::string common_pattern(std::string_view a, std::string_view b) {
+  for (std::string common;; common += '.') {
+    if (a == ">" || b == ">") return common.append(a == ">" ? b : a);
+    const std::string_view of_a = a.substr(0, a.find('.')), of_b = b.substr(0, b.find('.'));
+    common += of_a == "*" ? of_b : of_a;
+    if (of_a.size() == a.size()) return common;
+    a.remove_prefix(of_a.size() + 1);
+    b.remove_prefix(of_b.size() + 1);
+  }
+}
+
+}  // namespace
+
+std::optional<SharedFilter> split_shared(std::string_view filter) {
+  constexpr std::string_view kShare = "$share/";
+  if (!filter.starts_with(kShare)) return SharedFilter{{}, filter};
+  const std::string_view rest = filter.substr(kShare.size());
+  const size_t slash = rest.find('/');
+  if (slash == rest.npos || slash == 0 || slash + 1 == rest.size()) return {};
+  const SharedFilter split{rest.substr(0, slash), rest.substr(slash + 1)};
+  if (split.group.find_first_of("+#") != split.group.npos) return {};
+  return split;
+}
+
+std::string_view parent_of(std::string_view filter) {
+  return filter.ends_with("/#") ? filter.substr(0, filter.size() - 2) : std::string_view();
+}
+
+std::vector<QueueFilter> wishes_of(std::string_view filter) {
+  const std::optional<SharedFilter> split = split_shared(filter);
+  if (!split) return {};
+  std::string group;
+  if (!split->group.empty())
+    group = proto::mqtt::subject_of_topic(split->group) + router::kShareMark +
+            proto::short_hash(split->filter);
+  std::vector<QueueFilter> wishes{{proto::mqtt::pattern_of_filter(split->filter), group}};
+  if (const std::string_view parent = parent_of(split->filter); !parent.empty())
+    wishes.push_back({proto::mqtt::pattern_of_filter(parent), group});
+  return wishes;
+}
+
+void add_wishes(const Session& session, const SessionSubscription& sub, QueueFilters& wishes) {
+  if (!sub.by_queue) return;
+  for (QueueFilter& wish : wishes_of(sub.filter)) {
+    if (session.readable.empty() || !wish.group.empty())
+      wishes.insert(std::move(wish));
+    else
+      for (const std::string& readable : session.readable)
+        if (proto::collide(wish.pattern, readable))
+          wishes.insert({common_pattern(wish.pattern, readable), {}});
+    if (sub.without_parent) break;
+  }
+}
+
+QueueFilters wishes_of(const Session& session) {
+  QueueFilters wishes;
+  for (const SessionSubscription& sub : session.subscriptions) add_wishes(session, sub, wishes);
+  return wishes;
+}
+
+std::string own_prefix(std::string_view hash) {
+  return std::string(kOwnSubjects).append(hash).append(".");
+}
+
+std::vector<std::string> queue_patterns(std::string_view client_id, const QueueFilters& wishes) {
+  std::vector<std::string> all;
+  all.reserve(wishes.size());
+  for (const QueueFilter& wish : wishes)
+    all.push_back(wish.group.empty() ? wish.pattern
+                                     : own_prefix(proto::short_hash(client_id)) + ">");
+  return all;
+}
+
+std::vector<std::string> widest_patterns(std::vector<std::string> all) {
+  std::ranges::sort(all);
+  all.erase(std::unique(all.begin(), all.end()), all.end());
+  std::vector<std::string> wide;
+  for (const std::string& pattern : all)
+    if (proto::has_wildcard(pattern)) wide.push_back(pattern);
+  std::erase_if(all, [&](const std::string& pattern) {
+    return std::ranges::any_of(wide, [&](const std::string& other) {
+      return other != pattern && proto::is_subset(pattern, other);
+    });
+  });
+  return all;
+}
+
+}  // namespace pipit::mqtt

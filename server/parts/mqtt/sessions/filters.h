@@ -1,0 +1,36 @@
+// What a topic filter of MQTT means in subjects and queue groups. Pure.
+#pragma once
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/parts/mqtt/sessions/session.h"
+
+namespace pipit::mqtt {
+
+struct SharedFilter {
+  std::string_view group, filter;  // no group: it is not shared
+};
+// Nothing: "$share/" without a group or a filter.
+std::optional<SharedFilter> split_shared(std::string_view filter);
+// "a" for "a/#", which matches this topic as well. Empty for other filters.
+std::string_view parent_of(std::string_view filter);
+
+// One or two; none if split_shared() refuses it.
+std::vector<QueueFilter> wishes_of(std::string_view filter);
+// Of all subscriptions that go by the queue.
+QueueFilters wishes_of(const Session& session);
+// Adds the part of these that comes from `sub`.
+void add_wishes(const Session& session, const SessionSubscription& sub, QueueFilters& wishes);
+
+// A message for a shared subscription is queued for one session alone: under this prefix and its subject.
+// `hash`: of the client id.
+std::string own_prefix(std::string_view hash);
+inline constexpr std::string_view kOwnSubjects = "$MQTT.share.";
+// The pattern that the queue of this client takes for each wish.
+std::vector<std::string> queue_patterns(std::string_view client_id, const QueueFilters& wishes);
+// Sorted, and without the patterns that another one contains.
+std::vector<std::string> widest_patterns(std::vector<std::string> all);
+
+}  // namespace pipit::mqtt

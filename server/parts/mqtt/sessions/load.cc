@@ -1,0 +1,488 @@
+#include "server/parts/mqtt/sessions/load.h"
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "pipit_config.h"
+#include "protocol/header_edit.h"
+#include "protocol/headers.h"
+#include "protocol/jetstream/api_requests.h"
+#include "protocol/short_hash.h"
+#include "protocol/to_size.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/client/js_api/stream_reader.h"
+#include "server/client/js_api/stream_records.h"
+#include "server/jetstream_host/setup/jetstream_accounts.h"
+#include "server/parts/mqtt/message_headers.h"
+#include "server/parts/mqtt/own_copy.h"
+#include "server/parts/mqtt/service.h"
+#include "server/parts/mqtt/sessions/catch_up.h"
+#include "server/parts/mqtt/sessions/filters.h"
+#include "server/parts/mqtt/sessions/nats_records.h"
+#include "server/parts/mqtt/sessions/nats_streams.h"
+#include "server/parts/mqtt/sessions/open_session.h"
+#include "server/parts/mqtt/sessions/session_record.h"
+#include "server/parts/mqtt/stream_queries.h"
+#include "transport/loop.h"
+
+namespace pipit::mqtt {
+namespace {
+
+struct StreamSettings {
+  std::string_view name, subjects;
+  bool by_interest, one_a_subject;
+};
+constexpr StreamSettings kStreams[] = {{kSessionStream, "$MQTT.sess.>", false, true},
+                                       {"$MQTT_rmsgs", "$MQTT.rmsgs.>", false, true},
+                                       {"$MQTT_qos2in", "$MQTT.qos2.in.>", false, true},
+                                       {kQueueStream, "$MQTT.msgs.>", true, false}};
+constexpr size_t kSessions = 0, kReceivedMessages = 2, kReadAtStart = 3;
+
+std::string stream_json(const StreamSettings& stream, uint64_t first_seq) {
+  StreamConfig config{.name = std::string(stream.name), .subjects = {std::string(stream.subjects)}};
+  if (stream.one_a_subject) config.max_msgs_per_subject = 1;
+  if (stream.by_interest) {
+    config.retention = Retention::interest;
+    config.max_consumers = kMaxSessionConsumers;
+  }
+  if (first_seq != 0) config.more = "\"first_seq\":" + std::to_string(first_seq);
+  return write_stream_config(config);
+}
+
+class Loader : public std::enable_shared_from_this<Loader> {
+ public:
+  Loader(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done)
+      : realm_(realm),
+        reactor_(reactor),
+        broker_(reactor.broker()),
+        api_(realm.api(reactor)),
+        done_(std::move(done)),
+        had_streams_(missing_stream(broker_, api_.account()).empty()) {}
+
+  void create(size_t which) {
+    if (which == std::size(kStreams)) {
+      if (!had_streams_) unstored_ = realm_.retained().find(">");
+      return convert_nats_streams(api_, realm_.records(),
+                                  [self = shared_from_this()] { self->read(0); });
+    }
+    const StreamSettings& stream = kStreams[which];
+    if (stream_exists(broker_, api_.account().name, stream.name)) return create(which + 1);
+    create_stream(api_, stream.name, 0,
+                  [self = shared_from_this(), which](const std::string& error) {
+                    if (error.empty()) return self->create(which + 1);
+                    self->not_created(kStreams[which].name, error);
+                  });
+  }
+
+ private:
+  // Of a message in $MQTT_qos2in.
+  struct ReceivedRecord {
+    std::string subject;
+    int64_t stored_ns = 0;
+    bool is_outdated = false;  // it does not name all copies, or nats-server has written it
+  };
+
+  void not_created(std::string_view stream, const std::string& error) {
+    const bool has_queues = stream_exists(broker_, api_.account().name, kQueueStream);
+    if (has_queues || (may_pass(error) && !is_lack_of_room(error)))
+      return fail(std::string(stream) + " cannot be created: " + error);
+    broker_.log.line(LogLevel::warning, "MQTT sessions of account " + api_.account().name +
+                                            " are kept in memory only: " + error);
+    set_failure({});
+    done_(Loaded::in_memory);
+  }
+
+  void set_failure(const std::string& why) {
+    broker_.incidents.set_failure("MQTT clients of account " + api_.account().name + " are refused",
+                                  why);
+  }
+
+  void fail(const std::string& why) {
+    if (!is_shutdown(why)) set_failure(why);
+    if (!is_shutdown(why))
+      broker_.log.line(LogLevel::error, "MQTT clients of account " + api_.account().name +
+                                            " are refused for now: " + why);
+    done_(Loaded::failed);
+  }
+
+  void read(size_t which) {
+    if (which == kReadAtStart) return read_pubrels();
+    StreamRead what;
+    what.stream = kStreams[which].name;
+    what.filter = kStreams[which].subjects;
+    what.last_of_subject = true;
+    const auto self = shared_from_this();
+    read_stream(
+        api_, what,
+        [self, which](const JsApiClient::Answer& message) { self->take(which, message); },
+        [self, which, stream = what.stream](const std::string& error) {
+          if (!error.empty()) return self->fail(stream + " cannot be read: " + error);
+          self->read(which + 1);
+        });
+  }
+
+  void read_pubrels() {
+    has_pubrels_ = stream_exists(broker_, api_.account().name, kPubrelStream);
+    if (!has_pubrels_) return find_copies();
+    const auto self = shared_from_this();
+    read_stream(
+        api_, {std::string(kPubrelStream)},
+        [self](const JsApiClient::Answer& message) { self->take_pubrel(message); },
+        [self](const std::string& error) {
+          if (!error.empty())
+            return self->fail(std::string(kPubrelStream) + " cannot be read: " + error);
+          self->find_copies();
+        });
+  }
+
+  void take_pubrel(const JsApiClient::Answer& message) {
+    const uint16_t packet_id = packet_id_to_release(message.headers);
+    if (packet_id == 0 || !message.subject.starts_with(kPubrelSubjects))
+      return take_unknown(message);
+    pubrels_.emplace(message.subject.substr(kPubrelSubjects.size()), packet_id);
+  }
+
+  void take_unknown(const JsApiClient::Answer& message) {
+    has_unknown_ = true;
+    log_unknown_record(api_, message.subject, message.place().stream_seq);
+  }
+
+  void take(size_t which, const JsApiClient::Answer& message) {
+    if (which == kSessions) return take_session(message);
+    if (which == kReceivedMessages) return take_received(message);
+    const Retained::Kept kept =
+        realm_.records().take_retained(message.subject, message.headers, message.body,
+                                       {INT64_MAX, INT64_MAX, Retained::Memory::stored});
+    if (kept == Retained::Kept::refused && !read_retained_record(message.headers, message.body))
+      return log_unknown_record(api_, message.subject, message.place().stream_seq);
+    if (kept == Retained::Kept::refused) markers_.push_back(message.place().stream_seq);
+    if (kept == Retained::Kept::no_memory) ++unloaded_;
+  }
+
+  void take_session(const JsApiClient::Answer& message) {
+    std::string_view name = message.subject.substr(kSessionSubjects.size());
+    if (name == Records::kProgressToken) {
+      std::from_chars(message.body.data(), message.body.data() + message.body.size(),
+                      copied_until_ns_);
+    } else if (name.ends_with(Records::kReleasedToken)) {
+      name.remove_suffix(Records::kReleasedToken.size());
+      releases_.emplace(name, message.body);
+    } else if (const std::string_view owner = owner_of_change(message.subject); !owner.empty()) {
+      // A change that comes before its record is part of it.
+      changed_.emplace(owner);
+      if (const auto found = sessions_.find(owner); found != sessions_.end())
+        has_unknown_ |= !apply_session_change(message.body, *found->second);
+    } else if (auto session = read_session_record(message.body)) {
+      const std::string hash = proto::short_hash(session->client_id);
+      if (WillMessage* const will = session->will()) {
+        // The system's clock may have been set back.
+        const int64_t now_ns = net::Loop::unix_ns();
+        will->due_ns = reactor_.now_ns() - now_ns +
+                       std::clamp(will->due_unix_ns, now_ns, now_ns + will->delay_s * kNsPerSecond);
+      }
+      // Of a nats-server with a domain. The record is written under the hash alone from now on.
+      if (name != hash) aliens_.push_back(message.place().stream_seq);
+      if (name != hash) session->record_hash = 0;
+      charge_.add(static_cast<size_t>(weight_of(*session)));
+      if (name == hash || !sessions_.contains(hash))
+        sessions_[hash] = std::make_shared<Session>(std::move(*session));
+    } else {
+      take_unknown(message);
+    }
+  }
+
+  // $MQTT.qos2.in.<hash>.<packet id>; nats-server has the client id instead of the hash.
+  void take_received(const JsApiClient::Answer& message) {
+    const std::string_view name = message.subject.substr(Records::kReceived.size());
+    const size_t dot = name.rfind('.');
+    auto session = sessions_.find(name.substr(0, dot));
+    const bool is_theirs = session == sessions_.end();
+    if (is_theirs) session = sessions_.find(proto::short_hash(name.substr(0, dot)));
+    uint16_t packet_id = 0;
+    if (dot != name.npos)
+      std::from_chars(name.data() + dot + 1, name.data() + name.size(), packet_id);
+    const uint64_t seq = message.place().stream_seq;
+    std::string headers = own_received_headers(message.headers);
+    const std::string subject(proto::header_value(headers, "Nmqtt-Subject").value_or(""));
+    if (packet_id == 0 || subject.empty()) log_unknown_record(api_, message.subject, seq);
+    if (session == sessions_.end() || packet_id == 0 || subject.empty())
+      return unowned_.push_back(seq);
+    // Its record is written again under the hash, where later ones replace it.
+    if (is_theirs) their_received_.push_back(seq);
+    proto::remove_header(headers, "Nmqtt-Subject");
+    ReceivedPublish received;
+    take_copies(proto::header_value(headers, Records::kQueuedCopies).value_or(""), received);
+    proto::remove_header(headers, Records::kQueuedCopies);
+    const std::string reply = restore_headers(headers);
+    received.held = own_copy(subject, reply, headers, message.body);
+    received.retain = is_marked_retained(headers);
+    received.stored_seq = seq;
+    received.count_for(realm_.absent_owner());
+    session->second->make_unfinished().received.insert_or_assign(packet_id, std::move(received));
+    session->second->has_side_records = true;
+    unreleased_[&session->second->make_unfinished().received[packet_id]] = {
+        Records::received_subject(session->second->client_id, packet_id), message.place().ts_ns,
+        is_theirs};
+  }
+
+  static void take_copies(std::string_view names, ReceivedPublish& received) {
+    while (!names.empty()) {
+      const std::string_view name = names.substr(0, names.find(' '));
+      names.remove_prefix(std::min(names.size(), name.size() + 1));
+      if (name == Records::kCommonCopy)
+        received.is_queued = true;
+      else if (name == Records::kOutboxCopy)
+        received.is_in_outbox = true;
+      else if (name == Records::kAllCopies)
+        received.is_published = received.is_finished = true;
+      else
+        received.shares.push_back({std::string(name), {}, false});
+    }
+  }
+
+  // The server may have ended between the copies of a message and its deletion. The queues still have such copies
+  // (handovers.h), but its publisher may come back long after they have forgotten them. So its record has to name them.
+  void find_copies() {
+    if (const std::string fault = fault_of_queues(broker_, api_.account()); !fault.empty())
+      return fail(fault);
+    if (unreleased_.empty()) return mend();
+    const auto self = shared_from_this();
+    look_at_queued_ids(
+        broker_, api_.account(), [self](const HasQueuedId& has_id) { self->note_copies(has_id); },
+        [self, api = api_.origin()](const std::string& fault) {
+          if (self->reactor_.find(api) != nullptr) fault.empty() ? self->mend() : self->fail(fault);
+        });
+  }
+
+  // On another thread. Nothing else uses the sessions meanwhile.
+  void note_copies(const HasQueuedId& has_id) {
+    std::set<std::string> groups;
+    for (const auto& [hash, session] : sessions_)
+      for (const QueueFilter& wish : wishes_of(*session))
+        if (!wish.group.empty())  // earlier releases have named a copy by its queue
+          groups.insert({wish.group, std::string(router::queue_of(wish.group))});
+    for (auto& [received, record] : unreleased_) {
+      const uint64_t seq = received->stored_seq;
+      const std::string_view headers = received->held.message.headers();
+      if (!received->is_queued && has_id(headers, Records::id_of_copy(seq, {}), record.stored_ns))
+        received->is_queued = record.is_outdated = true;
+      if (!received->is_in_outbox &&
+          has_id(headers, Records::id_of_outbox_copy(seq), record.stored_ns))
+        received->is_in_outbox = record.is_outdated = true;
+      for (const std::string& group : groups) {
+        if (!has_id(headers, Records::id_of_copy(seq, group), record.stored_ns)) continue;
+        received->shares.push_back({group, {}, false});
+        record.is_outdated = true;
+      }
+    }
+  }
+
+  // The new record replaces the old one. If there is no room for it, the session knows the copies until the server ends.
+  void save_copies(ReceivedPublish& received, const std::string& subject) {
+    std::string names(received.is_queued ? Records::kCommonCopy : std::string_view());
+    if (received.is_in_outbox) names.append(names.empty() ? "" : " ").append(Records::kOutboxCopy);
+    for (const Share& share : received.shares)
+      names.append(names.empty() ? "" : " ").append(share.group);
+    const proto::Message& message = received.held.message;
+    ++saving_;
+    api_.write(subject, Records::received_headers(message, names), message.body(),
+               [self = shared_from_this(), &received](const std::string& error, uint64_t seq) {
+                 if (error.empty()) received.stored_seq = seq;
+                 self->has_unsaved_ |= !error.empty();
+                 if (--self->saving_ == 0) self->copy_missed();
+               });
+  }
+
+  // The PUBREL packets that nats-server owes the client become releases without a message.
+  void inherit_pubrels(const std::string& hash, Session& session) {
+    const size_t known = session.releases().size();
+    for (auto at = pubrels_.lower_bound({hash, 0}); at != pubrels_.end() && at->first == hash; ++at)
+      if (std::ranges::count(session.releases(), at->second, &Release::packet_id) == 0)
+        session.make_unfinished().releases.push_back({.packet_id = at->second, .is_saved = true});
+    if (session.releases().size() == known) return;
+    session.has_side_records = true;
+    ++saving_;
+    realm_.records().save_releases(api_, session.client_id, session.unfinished->releases,
+                                   [self = shared_from_this()](const std::string& error) {
+                                     self->has_unsaved_ |= !error.empty();
+                                     if (--self->saving_ == 0) self->copy_missed();
+                                   });
+  }
+
+  // A session of nats-server has a queue already if its new record could not be written. That queue is further.
+  void adopt_queues(const std::vector<std::string>& queues) {
+    for (const std::string& queue : queues)
+      if (const auto found = sessions_.find(Queues::hash_in(queue));
+          found != sessions_.end() && !found->second->inherited().empty() &&
+          Queues::is_new_name(queue))
+        found->second->consumer = queue;
+  }
+
+  // Each session gets its queue back before a message can be published.
+  void mend() {
+    realm_.queues().be_kept();
+    if (unloaded_ > 0)
+      broker_.log.line(LogLevel::warning, "MQTT: " + std::to_string(unloaded_) +
+                                              " retained messages of account " +
+                                              api_.account().name +
+                                              " stay on the disk, and no subscriber gets them: "
+                                              "memory_limit leaves no room for them");
+    for (const RetainedRef& retained : std::exchange(unstored_, {}))
+      if (const std::string_view subject = retained->held.message.subject;
+          !subject.starts_with("$SYS.broker."))
+        realm_.records().rewrite_retained(api_, std::string(subject));
+    const std::vector<std::string> queues = queue_names(broker_, api_.account());
+    adopt_queues(queues);
+    drop_leftovers(queues);
+    for (const auto& [hash, session] : sessions_) {
+      if (const auto text = releases_.find(hash); text != releases_.end()) {
+        session->make_unfinished().releases = Records::read_releases(text->second);
+        session->has_side_records = true;
+      }
+      inherit_pubrels(hash, *session);
+      session->stored_changes = changed_.contains(hash) ? 1 : 0;
+      QueueFilters wishes = wishes_of(*session);
+      const bool is_whole =
+          session->record_hash != 0 && session->stored_changes == 0 &&
+          session->inherited().empty() &&
+          (wishes.empty() || std::ranges::binary_search(queues, session->consumer)) &&
+          !takes_all_messages(broker_, api_.account(),
+                              session->consumer);  // it may have to be narrowed
+      realm_.upkeep().collect(session->client_id, {}, wishes, nullptr);
+      session->collected = std::move(wishes);
+      if (is_whole) continue;
+      ++saving_;
+      std::make_shared<OpenSession>(realm_, reactor_, Origin(), session)
+          ->save([self = shared_from_this()](const OpenSession::Saved& saved) {
+            self->has_unsaved_ |= !saved.queue_error.empty() || !saved.record_error.empty();
+            if (--self->saving_ == 0) self->copy_missed();
+          });
+    }
+    for (const auto& [received, record] : std::exchange(unreleased_, {}))
+      if (record.is_outdated) save_copies(*received, record.subject);
+    if (saving_ == 0) copy_missed();
+  }
+
+  void drop_leftovers(const std::vector<std::string>& queues) {
+    for (const uint64_t seq : markers_) Records::drop_marker(api_, seq);
+    // A record that is missing or cannot be read may name them.
+    if (!had_streams_ || has_unknown_) return;
+    for (const uint64_t seq : unowned_) Records::drop_received(api_, seq, nullptr);
+    for (const std::string& hash : changed_)
+      if (!sessions_.contains(hash)) Records::drop_changes(api_, hash, nullptr);
+    std::set<std::string_view> named;
+    for (const auto& [hash, session] : sessions_) {
+      named.insert(session->consumer);
+      named.insert(session->inherited().begin(), session->inherited().end());
+    }
+    for (const std::string& queue : queues)
+      if (is_queue_name(queue) && !named.contains(queue))
+        realm_.queues().drop(api_, queue, nullptr);
+  }
+
+  // Pipit's own records have replaced those of nats-server.
+  void drop_their_records() {
+    for (const uint64_t seq : aliens_)
+      api_.call(js::api::delete_message(kSessionStream, seq, /*erase=*/true), nullptr);
+    for (const uint64_t seq : their_received_) Records::drop_received(api_, seq, nullptr);
+    if (has_pubrels_) api_.call(js::api::delete_stream(kPubrelStream), nullptr);
+  }
+
+  // Before any client is served, so that what comes next comes after.
+  void copy_missed() {
+    if (!has_unsaved_) drop_their_records();
+    std::set<std::string> patterns;
+    CatchUp what;
+    for (const auto& [hash, session] : sessions_)
+      for (const SessionSubscription& sub : session->subscriptions) {
+        if (!sub.by_queue) continue;
+        for (QueueFilter& wish : wishes_of(sub.filter))
+          if (wish.group.empty())
+            patterns.insert(std::move(wish.pattern));
+          else
+            what.groups[wish.group].push_back({std::move(wish.pattern), hash, sub.since_ns});
+      }
+    what.patterns.assign(patterns.begin(), patterns.end());
+    what.since_unix_ns = copied_until_ns_;
+    what.most = to_size(broker_.settings()->options.mqtt.max_queued_messages);
+    catch_up(api_, realm_.records(), std::move(what),
+             [self = shared_from_this(), now_ns = net::Loop::unix_ns()](bool is_complete) {
+               if (is_complete) Records::save_progress(self->api_, now_ns);
+               self->charge_ = {};
+               for (const auto& [hash, session] : std::exchange(self->sessions_, {}))
+                 self->realm_.sessions().park(session, self->reactor_.now_ns());
+               self->warn_of_excess();
+               self->set_failure({});
+               self->done_(Loaded::kept);
+             });
+  }
+
+  // A session that is not loaded would miss its messages, so all are loaded, also those of a larger machine.
+  void warn_of_excess() {
+    const MemoryOwner& absent = *realm_.absent_owner();
+    const size_t sessions = realm_.sessions().counts().absent;
+    if (sessions == 0 || absent.may_grow(1)) return;
+    broker_.log.line(
+        LogLevel::warning,
+        "MQTT: " + std::to_string(sessions) +
+            " stored sessions are loaded, and new ones are refused: " + absent.refuse(1));
+  }
+
+  MqttAccount& realm_;
+  Reactor& reactor_;
+  Broker& broker_;
+  JsApiClient& api_;
+  const std::function<void(Loaded)> done_;
+  const bool had_streams_;
+  MemoryCharge charge_{realm_.absent_owner(), MemoryKind::mqtt};           // of `sessions_`
+  std::map<std::string, std::shared_ptr<Session>, std::less<>> sessions_;  // by hash
+  std::map<std::string, std::string> releases_;            // by hash, as Records writes them
+  std::set<std::string> changed_;                          // the hashes that changes name
+  std::map<ReceivedPublish*, ReceivedRecord> unreleased_;  // of `sessions_`
+  // Sequences of what is to be deleted: in $MQTT_rmsgs, $MQTT_qos2in and $MQTT_sess.
+  std::vector<uint64_t> markers_, unowned_, aliens_, their_received_;
+  std::set<std::pair<std::string, uint16_t>> pubrels_;  // hash and packet id
+  bool has_pubrels_ = false;                            // kPubrelStream exists
+  std::vector<RetainedRef> unstored_;                   // set before the streams were created
+  int64_t copied_until_ns_ = 0;                         // see Records::save_progress()
+  size_t saving_ = 0;
+  size_t unloaded_ = 0;                             // retained messages
+  bool has_unknown_ = false, has_unsaved_ = false;  // records
+};
+
+}  // namespace
+
+std::string_view missing_stream(const Broker& broker, const Account& account) {
+  if (!has_streams(broker, account.name)) return {};
+  for (size_t which = std::size(kStreams); which-- > 0;)
+    if (!stream_exists(broker, account.name, kStreams[which].name)) return kStreams[which].name;
+  return {};
+}
+
+void create_stream(JsApiClient& api, std::string_view name, uint64_t first_seq,
+                   JsApiClient::Done done) {
+  const StreamSettings& stream = *std::ranges::find(kStreams, name, &StreamSettings::name);
+  api.call(js::api::create_stream(name, stream_json(stream, first_seq)), std::move(done));
+}
+
+void load_realm(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done) {
+  const auto load = [&realm, owner = realm.shared_from_this(), &reactor, done = std::move(done)] {
+    if (!has_streams(reactor.broker(), realm.account().name)) return done(Loaded::in_memory);
+    std::make_shared<Loader>(realm, reactor, done)->create(0);
+  };
+  // The first login of an operator's account comes before the account has its JetStream.
+  if (PIPIT_JETSTREAM && reactor.broker().options.operators.enabled())
+    await_jetstream_accounts(reactor.broker(), load);
+  else
+    load();
+}
+
+}  // namespace pipit::mqtt

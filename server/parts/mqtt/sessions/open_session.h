@@ -1,0 +1,103 @@
+// OpenSession: a session that outlives connections, while one holder has it: a device, or the server. It
+// does all writes for the session, one kind after the other, and goes on with them when the device has closed. The next
+// holder gets the session only when all of them are answered, so no write of one connection can overtake one of the next.
+//
+// Of one reactor, and not for use inside a delivery. Callbacks come later, outside of deliveries.
+//
+//   open_session.cc           the record and the queue
+//   open_session_releases.cc  the second half of QoS 2 towards the client
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "server/client/js_api/js_api_client.h"
+#include "server/parts/mqtt/sessions/session.h"
+#include "server/parts/mqtt/stream_queries.h"
+#include "server/threads/mailbox.h"
+
+namespace pipit::mqtt {
+
+class MqttAccount;
+
+class OpenSession : public std::enable_shared_from_this<OpenSession> {
+ public:
+  // `holder`: as Sessions knows it.
+  OpenSession(MqttAccount& realm, Reactor& reactor, const Origin& holder,
+              std::shared_ptr<Session> session)
+      : realm_(realm), reactor_(reactor), holder_(holder), session_(std::move(session)) {}
+
+  // Until end(); and for a callback between begin_write() and end_write().
+  Session& session() { return *session_; }
+
+  struct Saved {
+    std::string queue_error, record_error;  // empty: none
+    bool is_other_queue = false;            // the one before is gone
+  };
+  // Makes the queue, the SessionCopier and the record agree with the session as it is now. It writes only what differs, and
+  // makes a queue anew that is missing. `done` may be null.
+  void save(std::function<void(const Saved&)> done);
+  // The same, if nothing else has changed since the last save. Its cost follows from `changes`, not from the session's size.
+  void save(const FilterChanges& changes, std::function<void(const Saved&)> done);
+  // Deletes all that is kept of it. Then the session is a new one of the same client, which ends with its connection.
+  void drop(std::function<void()> done);
+  // The holder has gone. The session is saved or dropped, as its expiry says, and then given back to Sessions.
+  void end();
+  bool has_ended() const { return has_ended_; }
+
+  // For a write of the holder's own whose answer changes the session. end_write() may be called inside a delivery.
+  void begin_write() { ++writes_; }
+  void end_write();
+
+  // The client has sent PUBREC. MqttConnection::on_releases() is told when PUBREL may follow.
+  void release(const InflightMessage& flight);
+  // The client has sent PUBCOMP.
+  void complete(uint16_t packet_id);
+  // The queue has sent all messages up to `seq`: it is told to forget the released ones.
+  void settle_releases(uint64_t seq);
+
+ private:
+  JsApiClient& api();
+  void run_next();
+  // `patience_s`: how long it may wait for a missing $MQTT_msgs.
+  void run_save(int patience_s);
+  void set_queue(const QueueStats& look);
+  std::vector<const SessionSubscription*> affected() const;
+  void inherit(const QueueStats& look, uint64_t& start_seq);
+  void write_record();
+  void write_change();
+  void drop_changes();
+  void finish_step();
+  void run_drop();
+  void collect(const QueueFilters& removed, const QueueFilters& added);
+  void write_last_state();
+  void give_back();
+
+  void save_releases();
+  void releases_saved(const std::vector<uint16_t>& written, const std::vector<uint16_t>& left_out);
+  void settle(Release& release);
+
+  struct Change {
+    std::vector<std::string> filters;
+    QueueFilters removed, added;
+  };
+  struct Step {
+    bool drops = false;
+    std::function<void(const Saved&)> done;
+    std::unique_ptr<Change> change = nullptr;  // null: the whole session is saved
+  };
+
+  MqttAccount& realm_;
+  Reactor& reactor_;
+  const Origin holder_;
+  std::shared_ptr<Session> session_;  // null: it was given back
+  std::vector<Step> steps_;           // the first one is under way
+  std::unique_ptr<Saved> saved_;      // of that one
+  uint32_t writes_ = 0;               // under way
+  bool has_ended_ = false, saves_releases_ = false;
+  bool drop_waits_ = false;  // for the writes
+};
+
+}  // namespace pipit::mqtt

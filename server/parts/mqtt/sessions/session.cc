@@ -1,0 +1,61 @@
+#include "server/parts/mqtt/sessions/session.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "protocol/subject.h"
+#include "server/parts/mqtt/own_copy.h"
+
+namespace pipit::mqtt {
+namespace {
+
+constexpr size_t kNodeBytes = 48;  // of a map
+
+}  // namespace
+
+size_t ReceivedPublish::weight() const {
+  return sizeof(*this) + kNodeBytes + weight_of(held.message);
+}
+
+void ReceivedPublish::count_for(std::shared_ptr<MemoryOwner> owner) {
+  charge = {std::move(owner), MemoryKind::mqtt, 0};
+  charge.set(weight());
+}
+
+int64_t weight_of(const SessionSubscription& sub) {
+  // Session::collected, the SessionCopier, the account's trie and the queue each have a copy of the pattern.
+  constexpr size_t kCopies = 4, kOfACopy = 120;
+  const size_t copies = sub.by_queue ? kCopies * (kOfACopy + sub.filter.size()) : 0;
+  return static_cast<int64_t>(sizeof(sub) + kNodeBytes + sub.filter.size() + copies);
+}
+
+int64_t weight_of(const Session& session) {
+  constexpr size_t kEntryBytes = 256;  // in Sessions, and the name of its queue
+  constexpr size_t kQueueBytes = 896;  // an empty one in MemoryQueues
+  size_t bytes = sizeof(session) + kEntryBytes + 2 * session.client_id.size();
+  if (session.record_hash == 0 && !session.consumer.empty()) bytes += kQueueBytes;
+  for (const std::string& pattern : session.readable) bytes += sizeof(std::string) + pattern.size();
+  if (const Unfinished* const rest = session.unfinished.get()) {
+    bytes += sizeof(*rest) + rest->releases.size() * sizeof(Release);
+    for (const DueMessage& due : rest->due) bytes += due.weight();
+    if (rest->will)
+      bytes += sizeof(WillMessage) + rest->will->headers.size() + rest->will->payload.size();
+  }
+  auto sum = static_cast<int64_t>(bytes);
+  for (const SessionSubscription& sub : session.subscriptions) sum += weight_of(sub);
+  return sum;
+}
+
+bool Session::had_before_import(uint64_t seq, std::string_view subject) const {
+  if (unfinished == nullptr) return false;
+  bool had = false;
+  for (const InheritedPlace& place : unfinished->places) {
+    if (!proto::matches(place.pattern, subject)) continue;
+    had = seq <= place.delivered_seq &&
+          !std::ranges::binary_search(place.unacknowledged, static_cast<int64_t>(seq));
+    if (!had) break;
+  }
+  return had;
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,203 @@
+// Session: what the server remembers of an MQTT client between two connections. A plain value: an OpenSession owns it while
+// the client is connected, else Sessions does. What has to outlive the server is in a record (session_record.h).
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/buffers/held_message.h"
+#include "server/buffers/memory/ledger.h"
+#include "server/parts/mqtt/senders.h"
+#include "server/parts/mqtt/sessions/wills.h"
+
+namespace pipit::mqtt {
+
+// All members except the filter can be changed while it is in a SessionSubscriptions.
+struct SessionSubscription {
+  static constexpr uint64_t kNotBegun = UINT64_MAX, kBeginning = kNotBegun - 1;
+
+  std::string filter;       // as in SUBSCRIBE
+  mutable uint32_t id = 0;  // the subscription identifier; 0: none
+  mutable uint8_t qos = 0;
+  mutable bool no_local = false, retain_as_published = false;
+  // Messages with QoS 1 and 2 reach it through the queue of the session. One that is lowered to QoS 0 keeps this way until
+  // its connection ends, so that no message falls between the two ways.
+  mutable bool by_queue = false;
+  // The queue may have earlier messages that match, which were kept for others. A sequence of $MQTT_msgs;
+  // OpenSession::save() replaces kNotBegun, by way of kBeginning.
+  mutable uint64_t after_seq = 0;
+  mutable int64_t since_ns = 0;  // Unix time; for what catch_up() copies
+  // The filter is a shared "a/#", and the user may not read "a". Not stored: each connection finds it out.
+  mutable bool without_parent = false;
+
+  bool operator==(const SessionSubscription&) const = default;
+};
+struct ByFilter {
+  using is_transparent = void;
+  static std::string_view key(std::string_view filter) { return filter; }
+  static std::string_view key(const SessionSubscription& sub) { return sub.filter; }
+  bool operator()(const auto& a, const auto& b) const { return key(a) < key(b); }
+};
+using SessionSubscriptions = std::set<SessionSubscription, ByFilter>;
+// The filters that a packet names, each with its subscription before that packet, if there was one.
+using FilterChanges = std::map<std::string, std::optional<SessionSubscription>>;
+
+// A subject pattern whose messages a session wants in its queue.
+struct QueueFilter {
+  std::string pattern;
+  std::string group;  // the queue group of a shared subscription; empty: it is not shared
+  bool operator==(const QueueFilter&) const = default;
+  bool operator<(const QueueFilter& other) const {
+    return pattern != other.pattern ? pattern < other.pattern : group < other.group;
+  }
+};
+using QueueFilters = std::multiset<QueueFilter>;
+
+// A message that was sent with QoS 1 or 2, and that the client has not acknowledged completely.
+struct InflightMessage {
+  uint64_t stream_seq = 0;  // in the queue; 0: the message is not from there
+  uint16_t packet_id = 0;
+  uint8_t qos = 1;
+  bool received = false;  // QoS 2: PUBREC has come, and PUBREL follows or was sent
+  // Of the SendWindow, for repeats:
+  uint8_t ticks = 0;       // since the message was last sent, or its PUBREC came
+  bool is_passed = false;  // the client has answered a later message
+  bool has_copy = false;
+};
+
+// A message with QoS 2 for which the client has sent PUBREC. Its packet id is not used again as long as this exists.
+struct Release {
+  uint64_t stream_seq = 0;  // as in InflightMessage
+  uint16_t packet_id = 0;
+  bool is_saved = false;      // on the disk, so PUBREL may be sent
+  bool is_settling = false;   // the queue was asked to forget the message,
+  bool is_settled = false;    // and has this on the disk
+  bool is_completed = false;  // PUBCOMP has come
+};
+
+// A message for a client that is not sent yet, or has to be sent again.
+struct DueMessage {
+  HeldMessage held;
+  std::vector<uint32_t> subscription_ids;
+  uint64_t stream_seq = 0;  // as in InflightMessage
+  uint16_t packet_id = 0;   // under which it was sent before; 0: none
+  uint8_t qos = 0;
+  bool retain = false, duplicate = false;
+  bool is_state = false;  // from Retained, which shares its bytes among all who wait for it
+  Sender sender = kNoSender;
+  bool follows_queue = false;  // it waited for messages of the queue when its connection ended
+  // Not 0: it is a further copy of this message of the queue, for another subscription identifier.
+  uint64_t copy_of_seq = 0;
+  int64_t subscribed_ns = 0;  // with `is_state`: the Unix time of the SUBSCRIBE
+
+  // Such a copy shares the bytes of its message, and the queue makes it again for the next connection.
+  bool is_unsent_copy() const { return copy_of_seq != 0 && packet_id == 0; }
+  // The memory that it counts for.
+  size_t weight() const {
+    return sizeof(DueMessage) + (is_state || is_unsent_copy() ? 0 : held.message.payload.size());
+  }
+};
+
+// The copy of a message for the session that was chosen in a queue group.
+struct Share {
+  std::string group;
+  std::string hash;    // of the client id; empty: it is not known any more
+  bool is_due = true;  // false: the queue has got it
+};
+
+// A message that was received with QoS 2. It is published when the client sends PUBREL for it, or before that if a later
+// message of the client would overtake it.
+struct ReceivedPublish {
+  HeldMessage held;
+  bool retain = false;
+  bool is_stored = true;      // false: PUBREC waits until it is
+  bool is_published = false;  // it was routed, but may not be in the queues yet
+  bool is_storing = false;    // its copies are being written
+  bool is_finished = false;   // all copies are written, and only PUBREL is missing
+  bool is_refused = false;    // it was not routed, for lack of the right
+  bool is_queued = false;     // the queues have got its copy for subscriptions that are not shared
+  bool is_in_outbox = false;
+  std::vector<Share> shares = {};
+  std::string mapped = {};   // its subject then, if a mapping has changed it
+  uint32_t answers_due = 0;  // PUBCOMP packets that wait for the disk
+  uint64_t stored_seq = 0;   // in $MQTT_qos2in; 0: it is in memory only
+  MemoryCharge charge = {};
+
+  size_t weight() const;
+  // Counts its memory for `owner` from now on.
+  void count_for(std::shared_ptr<MemoryOwner> owner);
+};
+using ReceivedPublishes = std::map<uint16_t, ReceivedPublish>;  // by packet id
+
+// How far one of nats-server's consumers for a session was. The queue that replaces them begins with the oldest message that
+// any of them had left, so it may have later ones that the client has acknowledged.
+struct InheritedPlace {
+  std::string pattern;
+  uint64_t delivered_seq = 0;
+  std::vector<int64_t> unacknowledged = {};  // rising
+};
+
+// What a session has only with QoS 2, with messages that are not from its queue, with a will that waits, or after an import.
+struct Unfinished {
+  std::vector<Release> releases;
+  std::vector<InflightMessage> unanswered;  // from the queue with QoS 2, by an earlier connection
+  // Unacknowledged messages that are not from the queue, such as retained ones, the oldest first. In memory only.
+  std::vector<DueMessage> due;
+  // The latest message of the queue of which further copies were sent, and how many. Earlier messages have had all of
+  // theirs. In memory only.
+  uint64_t copied_seq = 0;
+  size_t copies_sent = 0;
+  ReceivedPublishes received;
+  // Consumers that nats-server has made for the subscriptions. Session::consumer takes their place.
+  std::vector<std::string> inherited;
+  std::vector<InheritedPlace> places;  // until the queue has passed them all
+  // Of the latest connection, until its delay is over. Null: there is none.
+  std::unique_ptr<WillMessage> will;
+};
+
+struct Session {
+  static constexpr uint32_t kNeverExpires = 0xffffffff;
+  static constexpr uint64_t kOutdated = 2;  // as `record_hash`: it equals the hash of no record
+
+  std::string client_id;
+  SessionSubscriptions subscriptions;
+  // With `filter_subscriptions`, the patterns that its user may read. The queue takes only these, so that other messages do
+  // not use up its limit. Empty: all.
+  std::vector<std::string> readable;
+  QueueFilters collected;                  // what the SessionCopier listens to for it
+  std::unique_ptr<Unfinished> unfinished;  // null: all of it is empty
+  std::string consumer;                    // the name of its queue; empty: it has none
+  uint64_t record_hash = 0;                // of the record on the disk; 0: there is none
+  uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
+  uint32_t stored_changes = 0;    // filters that the changes beside its record name
+  bool has_side_records = false;  // the disk may have releases or received messages of it
+  bool is_unsaved = false;        // the latest save failed, or its will has a new date
+  uint8_t remakes = 0;            // Queues::remakes() when it was last saved
+
+  Unfinished& make_unfinished() {
+    if (unfinished == nullptr) unfinished = std::make_unique<Unfinished>();
+    return *unfinished;
+  }
+  std::span<Release> releases() { return unfinished ? unfinished->releases : std::span<Release>(); }
+  // Whether the client has acknowledged this message of its queue to nats-server.
+  bool had_before_import(uint64_t seq, std::string_view subject) const;
+  WillMessage* will() const { return unfinished ? unfinished->will.get() : nullptr; }
+  std::span<const std::string> inherited() const {
+    return unfinished ? unfinished->inherited : std::span<const std::string>();
+  }
+};
+
+// The memory of a session and of all that is kept for it, roughly, except its consumer, the messages of its queue and the
+// received ones.
+int64_t weight_of(const Session& session);
+// The part of it that one subscription causes.
+int64_t weight_of(const SessionSubscription& sub);
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,377 @@
+#include "server/parts/mqtt/sessions/session_maintenance.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "pipit_config.h"
+#include "protocol/mqtt/topics.h"
+#include "protocol/quote.h"
+#include "protocol/to_size.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/broker/reactor_snapshots.h"
+#include "server/client/js_api/stream_reader.h"
+#include "server/parts/mqtt/message_headers.h"
+#include "server/parts/mqtt/service.h"
+#include "server/parts/mqtt/sessions/open_session.h"
+#include "transport/loop.h"
+#if PIPIT_JETSTREAM
+#include "jetstream/jetstream.h"
+#include "server/parts/mqtt/sessions/queue_sizes.h"
+#endif
+
+namespace pipit::mqtt {
+namespace {
+
+constexpr int64_t kQueuesEveryNs = 2 * kNsPerSecond, kFiguresEveryNs = 10 * kNsPerSecond;
+// How many messages of a queue are dropped at a time.
+constexpr uint64_t kDroppedAtOnce = 50'000;
+
+}  // namespace
+
+void SessionMaintenance::begin(Reactor& reactor) {
+  reactor_ = &reactor;
+  api_ = &realm_.open_api(reactor, [this] { api_ = nullptr; });
+  api_->each_second([this] { tend(); });
+  const std::lock_guard lock(mutex_);
+  collector_ =
+      &SessionCopier::open(reactor, realm_, seats_, [this, owner = realm_.shared_from_this()] {
+        const std::lock_guard closing(mutex_);
+        collector_ = nullptr;
+      });
+}
+
+void SessionMaintenance::end() {
+  if (api_ != nullptr) api_->close(proto::CloseReason::client_closed);
+  for (const std::string& what : failures_) broker_.incidents.set_failure(what, {});
+  std::unique_lock lock(mutex_);
+  SessionCopier* const copier = collector_;
+  lock.unlock();
+  if (copier != nullptr) copier->withdraw();
+}
+
+void SessionMaintenance::collect(std::string_view client_id, const QueueFilters& before,
+                                 const QueueFilters& now, const Origin* device) {
+  const std::lock_guard lock(mutex_);
+  if (collector_ != nullptr) collector_->change(client_id, before, now, device);
+}
+
+uint64_t SessionMaintenance::dropped() const {
+  return dropped_.load(std::memory_order_relaxed) + realm_.queues().memory().dropped();
+}
+
+void SessionMaintenance::tend() {
+  remake_streams();
+  tend_sessions();
+  note_progress();
+  expire_retained();
+  tell_overflows();
+  if (std::vector<uint64_t> cids = realm_.senders().take_retired(); !cids.empty())
+    api_->after_publishes([this, retired = std::move(cids)] { realm_.senders().forget(retired); });
+  if (!looks_ && to_shorten_.empty()) {
+    const bool full = realm_.records().was_full();
+    if (full || reactor_->now_ns() >= look_ns_) look_at_queues(full);
+  }
+  if (reactor_->now_ns() >= figures_ns_) tell_figures();
+}
+
+// One stream at a time. A new $MQTT_msgs would drop the messages of sessions that have no queue in it yet, so publishers
+// wait until all sessions are saved.
+void SessionMaintenance::remake_streams() {
+  if (is_remaking_ || !realm_.is_loaded()) return;
+  const std::string_view stream = missing_stream(broker_, account_);
+  awaits_saves_ = awaits_saves_ && realm_.sessions().has_outdated();
+  if (awaits_saves_) realm_.have_devices_save();
+  if (stream == kQueueStream)
+    realm_.queues().pause(true);
+  else if (!awaits_saves_)
+    realm_.queues().pause(false);
+  if (stream.empty()) return;
+  is_remaking_ = true;
+  // Sessions and message ids still have sequences of the deleted stream, so the new one begins above all of them.
+  // If it began at 1, it would drop new messages with QoS 2 as duplicates.
+  constexpr int64_t kNsPerSequence = 1000;
+  create_stream(*api_, stream, static_cast<uint64_t>(net::Loop::unix_ns() / kNsPerSequence),
+                [this, stream](const std::string& error) { finish_remake(stream, error); });
+}
+
+void SessionMaintenance::finish_remake(std::string_view stream, const std::string& error) {
+  is_remaking_ = false;
+  const std::string which =
+      "MQTT: the stream " + std::string(stream) + " of account " + account_.name;
+  broker_.incidents.set_failure(*failures_.insert(which + " is gone").first, error);
+  if (!std::exchange(remake_failed_, !error.empty()) && remake_failed_)
+    broker_.log.line(LogLevel::error,
+                     which + " is gone, and cannot be made anew for now: " + error);
+  if (remake_failed_) return;
+  broker_.log.line(LogLevel::warning,
+                   which + " was deleted and is made anew, without the messages that it had");
+  if (stream == kQueueStream || stream == kSessionStream) {
+    realm_.queues().count_remake();
+    realm_.sessions().outdate(realm_.queues().remakes());
+    awaits_saves_ = true;
+    tend_sessions();
+    progress_writes_ = 2;
+  }
+  remake_streams();
+}
+
+// Deletes the expired sessions of absent clients, publishes their due wills, and saves the sessions that changed.
+void SessionMaintenance::tend_sessions() {
+  const MqttOptions& options = reactor_->settings().options.mqtt;
+  if (const int64_t offset_ns = broker_.clock.look();
+      std::exchange(clock_offset_ns_, offset_ns) != offset_ns)
+    realm_.sessions().redate_wills(offset_ns);
+  Sessions::Due due =
+      realm_.sessions().take_due(reactor_->now_ns(), options.consumer_inactive_threshold_ns,
+                                 to_size(options.max_absent_sessions));
+  if (due.surplus > 0 && !had_surplus_)
+    broker_.log.line(LogLevel::warning,
+                     "MQTT: more clients are away than max_absent_sessions: the sessions of those "
+                     "that are away longest are deleted, first that of " +
+                         proto::quoted(due.to_drop.back()->client_id) + ", account " +
+                         account_.name);
+  had_surplus_ = due.surplus > 0;
+  for (const auto& session : due.to_drop) {
+    session->expiry_s = 0;
+    shortened_.erase(session->consumer);
+    realm_.publish_will(*api_, *session);
+  }
+  for (const auto& session : due.to_save)
+    if (session->will() != nullptr && session->will()->due_ns <= reactor_->now_ns())
+      realm_.publish_will(*api_, *session);
+  std::vector<std::shared_ptr<Session>>& all = due.to_drop;
+  all.insert(all.end(), due.to_save.begin(), due.to_save.end());
+  if (all.empty()) return;
+  // A will leaves the record only after the streams have got it, so that no kill loses it.
+  api_->after_publishes([this, taken = std::move(all)] {
+    for (const auto& session : taken) {
+      const auto open =
+          std::make_shared<OpenSession>(realm_, *reactor_, Sessions::kServer, session);
+      if (session->expiry_s != 0) open->save(nullptr);
+      open->end();
+    }
+  });
+}
+
+void SessionMaintenance::expire_retained() {
+  constexpr size_t kAtOnce = 5000;
+  if (realm_.is_loading()) return;  // the disk would keep them
+  for (std::string& subject : realm_.retained().remove_expired(unix_time_ms(), kAtOnce))
+    realm_.records().rewrite_retained(*api_, std::move(subject));
+}
+
+// What comes now may be on its way to this reactor for a moment.
+void SessionMaintenance::note_progress() {
+  constexpr int64_t kOnItsWayNs = kNsPerSecond / 2;
+  if (collector_ == nullptr || !realm_.is_loaded()) return;  // catch_up() comes first
+  // The second write is for what has come just before the first one.
+  if (collector_->has_copied()) progress_writes_ = 2;
+  if (progress_writes_ == 0 || collector_->is_copying()) return;
+  --progress_writes_;
+  const int64_t turn_began_ns = net::Loop::unix_ns() - (net::Loop::now_ns() - reactor_->now_ns());
+  Records::save_progress(*api_, turn_began_ns - kOnItsWayNs);
+}
+
+void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
+  look_ns_ = reactor_->now_ns() + kQueuesEveryNs;
+#if PIPIT_JETSTREAM
+  // Before the load is over, a queue may count the messages of others.
+  if (!realm_.is_loaded()) return;
+  js::Manager* const manager = broker_.jetstream->find(account_.name);
+  const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr;
+  if (stream == nullptr) return;
+  const auto stored = stream->store->state(stream->id);
+  const MqttOptions& options = reactor_->settings().options.mqtt;
+  if (!stored) return;
+  // A look costs something for each session. The client of a long queue may hang later, so that is looked at again.
+  const std::pair now(stored.value().last_seq, options.max_queued_messages);
+  const bool has_changed = std::exchange(looked_at_, now) != now;
+  if (!full && (std::cmp_less_equal(stored.value().messages, options.max_queued_messages) ||
+                (!has_changed && !has_long_queues_)))
+    return;
+  looks_ = true;
+  manager->survey_consumers([this, manager, stream, full, began_ns = reactor_->now_ns(),
+                             home = reactor_, owner = realm_.shared_from_this(),
+                             most = full ? 0 : static_cast<uint64_t>(options.max_queued_messages),
+                             stuck_at = reactor_->now() - options.ack_wait_ns](
+                                const js::Manager::ConsumerSurvey& survey) {
+    std::vector<LongQueue> queues;
+    std::vector<const js::ConsumerState*> states;  // of the same
+    if (const auto found = survey.find(std::string(kQueueStream)); found != survey.end())
+      for (const js::ConsumerState& state : found->second) {
+        const js::ConsumerReport& report = state.report;
+        // When shorten() has dropped all that a hanging client was sent, it shows by asking for nothing.
+        const bool is_stuck = (report.ack_pending > 0 || report.waiting == 0) &&
+                              report.acked_at < stuck_at &&
+                              (report.delivered_at < stuck_at || report.redelivered > 0);
+        if (state.pending + report.ack_pending <= most) continue;
+        queues.push_back({state.consumer->name(), state.pending + report.ack_pending, is_stuck});
+        states.push_back(&state);
+      }
+    if (full && !has_larger_stream(*manager, *stream)) {
+      const std::vector<uint64_t> sizes = estimate_bytes(*stream, states);
+      for (size_t i = 0; i < queues.size(); ++i) queues[i].bytes = sizes[i];
+    }
+    home->mailbox().post(
+        [this, owner, queues, full, began_ns] { shorten_all(queues, full, began_ns); });
+  });
+#endif
+}
+
+// A client that is connected and takes its messages loses none. If its queue is the largest, the store will get room by that.
+void SessionMaintenance::shorten_all(const std::vector<LongQueue>& queues, bool full,
+                                     int64_t began_ns) {
+  looks_ = false;
+  if (api_ == nullptr) return;
+  // With very many sessions a look takes its time.
+  look_ns_ = std::max(look_ns_, reactor_->now_ns() + 20 * (reactor_->now_ns() - began_ns));
+  has_long_queues_ = !queues.empty();
+  if (queues.empty()) return;
+  const auto most = static_cast<uint64_t>(reactor_->settings().options.mqtt.max_queued_messages);
+  const auto clients = realm_.sessions().clients();
+  const LongQueue* largest = nullptr;
+  uint64_t largest_in_use = 0;  // bytes
+  const Sessions::Client* its_client = nullptr;
+  for (const LongQueue& queue : queues) {
+    const auto client = clients.find(Queues::hash_in(queue.name));
+    if (client == clients.end()) continue;
+    if (!client->second.is_absent && !queue.is_stuck) {
+      largest_in_use = std::max(largest_in_use, queue.bytes);
+      continue;
+    }
+    if (queue.messages > most) {
+      tell_dropped(queue.name, client->second.id,
+                   "it has more messages than max_queued_messages (" + std::to_string(most) + ")");
+      to_shorten_.push_back({queue.name, queue.messages - most, client->second});
+      full = false;
+    }
+    if (queue.bytes <= (largest == nullptr ? 0 : largest->bytes)) continue;
+    largest = &queue;
+    its_client = &client->second;
+  }
+  if (full && largest != nullptr && largest->bytes >= largest_in_use) {
+    tell_dropped(largest->name, its_client->id,
+                 "the store is full (max_file_store, the limit of the account, or the disk), and "
+                 "its queue is the largest");
+    to_shorten_.push_back({largest->name, (largest->messages + 1) / 2, *its_client});
+  }
+  shorten_next();
+}
+
+// One queue at a time, because the messages to be dropped are read. A client that returns meanwhile waits: if it read
+// the queue at the same time, it would lose every second message in place of the oldest ones.
+void SessionMaintenance::shorten_next() {
+  for (; !to_shorten_.empty(); to_shorten_.pop_back()) {
+    const Shortening& next = to_shorten_.back();
+    if (!next.client.is_absent || realm_.sessions().hold_absent(next.client.id))
+      return shorten(next.queue, next.count);
+  }
+}
+
+void SessionMaintenance::finish_shortening() {
+  api_->after_publishes([this] {
+    if (const Sessions::Client& client = to_shorten_.back().client; client.is_absent)
+      realm_.sessions().release(client.id, Sessions::kServer, nullptr, reactor_->now_ns());
+    to_shorten_.pop_back();
+    shorten_next();
+  });
+}
+
+void SessionMaintenance::overflows(std::vector<std::string> queues, std::string_view why) {
+  if (queues.empty()) return;
+  const std::lock_guard lock(mutex_);
+  for (std::string& queue : queues) overflowing_.emplace_back(std::move(queue), why);
+}
+
+// Together, because finding the clients means looking at all sessions.
+void SessionMaintenance::tell_overflows() {
+  std::unique_lock lock(mutex_);
+  const auto overflowing = std::exchange(overflowing_, {});
+  lock.unlock();
+  if (overflowing.empty()) return;
+  const auto clients = realm_.sessions().clients();
+  for (const auto& [queue, why] : overflowing)
+    if (const auto client = clients.find(Queues::hash_in(queue)); client != clients.end())
+      tell_dropped(queue, client->second.id, why);
+}
+
+void SessionMaintenance::tell_dropped(const std::string& queue, std::string_view client_id,
+                                      std::string_view why) {
+  if (!shortened_.insert(queue).second) return;
+  broker_.log.line(LogLevel::warning, "MQTT: the oldest messages of client " +
+                                          proto::quoted(client_id) + " of account " +
+                                          account_.name + " are dropped: " + std::string(why));
+}
+
+// The oldest messages are acknowledged in place of the client: first those that it was sent.
+void SessionMaintenance::shorten(const std::string& queue, uint64_t count) {
+  realm_.queues().look(*api_, {queue}, [this, queue, count](const QueueStats& look) {
+    if (look.queues.empty()) return finish_shortening();
+    const std::vector<QueueState::Sent>& sent = look.queues.front().unacknowledged;
+    const uint64_t known = std::min<uint64_t>(count, sent.size());
+    for (size_t i = 0; i < known; ++i)
+      realm_.queues().acknowledge(*api_, queue, sent[i].stream_seq);
+    dropped_.fetch_add(known, std::memory_order_relaxed);
+    if (count > known) return drop_next(queue, std::min(count - known, kDroppedAtOnce));
+    finish_shortening();
+  });
+}
+
+void SessionMaintenance::drop_next(const std::string& queue, uint64_t count) {
+  const auto drop = [this](const JsApiClient::Answer& message) {
+    dropped_.fetch_add(1, std::memory_order_relaxed);
+    api_->later([this, ack = std::string(message.reply)] { api_->publish(ack, {}, {}); });
+    return true;
+  };
+  read_consumer(*api_,
+                {std::string(kQueueStream), queue, static_cast<int64_t>(count), 10 * kNsPerSecond,
+                 drop, [this](const std::string&) { finish_shortening(); }});
+}
+
+void SessionMaintenance::tell_figures() {
+  figures_ns_ = reactor_->now_ns() + kFiguresEveryNs;
+  SnapshotRequest request;
+  request.sums = true;
+  collect_snapshots(
+      broker_, request,
+      [this, owner = realm_.shared_from_this()](const std::vector<ReactorSnapshot>& reactors) {
+        if (api_ == nullptr) return;
+        Traffic traffic;
+        uint64_t subscriptions = 0;
+        for (const ReactorSnapshot& each : reactors) {
+          if (account_.index < each.traffic_of_accounts.size())
+            traffic += each.traffic_of_accounts[account_.index];
+          subscriptions += each.open_subscriptions;
+        }
+        const Sessions::Counts sessions = realm_.sessions().counts();
+        const int64_t up_s = (reactor_->now() - broker_.started) / kNsPerSecond;
+        tell("version", std::string("pipit version ") + PIPIT_VERSION);
+        tell("uptime", std::to_string(up_s) + " seconds");
+        tell("clients/connected", std::to_string(sessions.connected));
+        tell("clients/disconnected", std::to_string(sessions.absent));
+        tell("clients/total", std::to_string(sessions.connected + sessions.absent));
+        tell("messages/received", std::to_string(traffic.in_msgs));
+        tell("messages/sent", std::to_string(traffic.out_msgs));
+        tell("bytes/received", std::to_string(traffic.in_bytes));
+        tell("bytes/sent", std::to_string(traffic.out_bytes));
+        tell("publish/messages/dropped", std::to_string(dropped()));
+        tell("retained messages/count", std::to_string(realm_.retained().size()));
+        tell("subscriptions/count", std::to_string(subscriptions));
+      });
+}
+
+// As retained messages, in memory only. Those who have subscribed hear of changes.
+void SessionMaintenance::tell(std::string_view topic, const std::string& value) {
+  std::string& before = told_[std::string(topic)];
+  if (before == value) return;
+  before = value;
+  const std::string subject = proto::mqtt::subject_of_topic("$SYS/broker/" + std::string(topic));
+  (void)realm_.retained().set(subject, {}, plain_headers(0), value, 0,
+                              {INT64_MAX, INT64_MAX, Retained::Memory::granted});
+  api_->publish(subject, plain_headers(0), value);
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,104 @@
+// SessionMaintenance: what the MQTT part of an account does by itself, once a second, on the first reactor: it publishes wills that had
+// to wait, deletes expired sessions and retained messages, keeps the queues of absent clients within their limit, recreates deleted
+// streams, and publishes the $SYS/broker/... topics that Mosquitto has.
+#pragma once
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/broker/stats.h"
+#include "server/client/js_api/js_api_client.h"
+#include "server/parts/mqtt/session_copier.h"
+#include "server/parts/mqtt/sessions/sessions.h"
+#include "server/parts/mqtt/shared_subscriptions.h"
+
+namespace pipit::mqtt {
+
+class MqttAccount;
+
+class SessionMaintenance {
+ public:
+  SessionMaintenance(Broker& broker, const Account& account, MqttAccount& realm)
+      : broker_(broker), account_(account), realm_(realm) {}
+
+  // [the first reactor] Once.
+  void begin(Reactor& reactor);
+  // [the first reactor] The account was removed: closes its endpoints, and ends their interest.
+  void end();
+  // [any thread, after begin()] As SessionCopier::change().
+  void collect(std::string_view client_id, const QueueFilters& before, const QueueFilters& now,
+               const Origin* device);
+  SharedSubscriptions& seats() { return seats_; }
+  // [any thread] These queues in memory have begun to drop messages. `why`: static text.
+  void overflows(std::vector<std::string> queues, std::string_view why);
+  // [any thread] Messages that were dropped, because a client had too many.
+  uint64_t dropped() const;
+
+ private:
+  struct LongQueue {
+    std::string name;
+    uint64_t messages = 0;
+    bool is_stuck = false;  // nothing of it was acknowledged for ack_wait
+    uint64_t bytes = 0;     // estimated, and only if the queues have filled the store
+  };
+  struct Shortening {
+    std::string queue;
+    uint64_t count = 0;  // of the messages to drop
+    Sessions::Client client;
+  };
+
+  void tend();
+  void remake_streams();
+  void finish_remake(std::string_view stream, const std::string& error);
+  void tend_sessions();
+  void expire_retained();
+  // Remembers up to when messages of streams were copied.
+  void note_progress();
+  // `full`: there was no room for a message.
+  void look_at_queues(bool full);
+  void shorten_all(const std::vector<LongQueue>& queues, bool full, int64_t began_ns);
+  void shorten_next();
+  void finish_shortening();
+  void shorten(const std::string& queue, uint64_t count);
+  void drop_next(const std::string& queue, uint64_t count);
+  void tell_overflows();
+  void tell_dropped(const std::string& queue, std::string_view client_id, std::string_view why);
+  void tell_figures();
+  void tell(std::string_view topic, const std::string& value);
+
+  Broker& broker_;
+  const Account& account_;
+  MqttAccount& realm_;
+  SharedSubscriptions seats_;
+  Reactor* reactor_ = nullptr;
+  JsApiClient* api_ = nullptr;          // null: the reactor closes
+  std::mutex mutex_;                    // of what follows
+  SessionCopier* collector_ = nullptr;  // null: the reactor closes, or has not begun
+  std::vector<std::pair<std::string, std::string>>
+      overflowing_;  // queues that the log is to name, and why
+  // Of the reactor:
+  int64_t look_ns_ = 0;                                   // when the queues are looked at next
+  int64_t figures_ns_ = 0;                                // when the figures are told next
+  bool looks_ = false;                                    // at the queues
+  std::map<std::string, std::string, std::less<>> told_;  // the latest value of each topic
+  std::set<std::string> shortened_;                       // queues that the log has named
+  // The last one is being shortened.
+  std::vector<Shortening> to_shorten_;
+  int progress_writes_ = 0;                 // that are due, one a second
+  bool has_long_queues_ = false;            // at the latest look
+  std::pair<uint64_t, int64_t> looked_at_;  // the last sequence and max_queued_messages then
+  int64_t clock_offset_ns_ = 0;             // by which the stored wills are dated
+  std::set<std::string> failures_;          // as Incidents may know them
+  bool had_surplus_ = false;
+  bool is_remaking_ = false, remake_failed_ = false;
+  bool awaits_saves_ = false;  // a stream was recreated, and some sessions may be outdated
+  std::atomic<uint64_t> dropped_{0};
+};
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,240 @@
+#include "server/parts/mqtt/sessions/sessions.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "pipit/options.h"
+#include "protocol/short_hash.h"
+
+namespace pipit::mqtt {
+namespace {
+
+bool is_same(const std::optional<Origin>& a, const Origin& b) {
+  return a && a->cid == b.cid && a->reactor == b.reactor;
+}
+
+}  // namespace
+
+int64_t Sessions::end_of(const Entry& entry, int64_t max_ns) {
+  const uint32_t own = entry.parked->expiry_s;
+  int64_t span_ns = own == Session::kNeverExpires ? INT64_MAX : int64_t{own} * kNsPerSecond;
+  if (max_ns > 0) span_ns = std::min(span_ns, max_ns);
+  return entry.parked_ns + std::min(span_ns, INT64_MAX - entry.parked_ns);
+}
+
+void Sessions::plan(const Entry& entry) {
+  next_due_ns_ = std::min(next_due_ns_, end_of(entry, max_ns_));
+  if (const WillMessage* const will = entry.parked->will())
+    next_due_ns_ = std::min(next_due_ns_, will->due_ns);
+  if (entry.is_outdated || entry.parked->is_unsaved) next_due_ns_ = 0;
+}
+
+Sessions::Claimed Sessions::claim(const std::string& client_id, const Origin& device,
+                                  int64_t now_ns) {
+  const std::lock_guard lock(mutex_);
+  Entry& entry = entries_[client_id];
+  if (!entry.holder) {
+    entry.holder = device;
+    if (entry.parked == nullptr) return {};
+    --absent_;
+    const bool over = end_of(entry, 0) <= now_ns;
+    return {std::move(entry.parked), false, over};
+  }
+  if (entry.waiting) notify_.turn_away(*entry.waiting);
+  entry.waiting = std::make_unique<Origin>(device);
+  if (!is_same(entry.holder, kServer)) notify_.yield(*entry.holder);
+  return {nullptr, true};
+}
+
+std::shared_ptr<Session> Sessions::collect(const std::string& client_id, const Origin& device) {
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find(client_id);
+  if (found == entries_.end() || !is_same(found->second.holder, device)) return nullptr;
+  return std::exchange(found->second.parked, nullptr);
+}
+
+void Sessions::release(const std::string& client_id, const Origin& device,
+                       std::shared_ptr<Session> session, int64_t now_ns) {
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find(client_id);
+  if (found == entries_.end()) return;
+  Entry& entry = found->second;
+  if (entry.waiting && is_same(*entry.waiting, device)) {
+    entry.waiting.reset();
+    return;
+  }
+  if (!is_same(entry.holder, device)) return;
+  if (is_same(entry.holder, kServer))
+    --with_server_;
+  else
+    entry.parked_ns = now_ns;
+  if (entry.parked != nullptr) session = std::move(entry.parked);
+  entry.charge = {};
+  if (session != nullptr) count(entry, *session, absent_owner_);
+  entry.holder.reset();
+  if (const std::unique_ptr<Origin> next = std::move(entry.waiting)) {
+    entry.holder = *next;
+    entry.parked = std::move(session);
+    return notify_.hand_over(*entry.holder);
+  }
+  if (session == nullptr) {
+    entries_.erase(found);
+    return;
+  }
+  entry.parked = std::move(session);
+  ++absent_;
+  plan(entry);
+}
+
+void Sessions::park(std::shared_ptr<Session> session, int64_t now_ns) {
+  const std::lock_guard lock(mutex_);
+  Entry& entry = entries_[session->client_id];
+  if (entry.holder || entry.parked != nullptr) return;
+  count(entry, *session, absent_owner_);
+  entry.parked = std::move(session);
+  entry.parked_ns = now_ns;
+  ++absent_;
+  plan(entry);
+}
+
+void Sessions::count(Entry& entry, Session& session, const std::shared_ptr<MemoryOwner>& owner) {
+  entry.charge = {owner, MemoryKind::mqtt, 0};
+  entry.charge.set(static_cast<size_t>(weight_of(session)));
+  if (session.unfinished == nullptr) return;
+  for (auto& [packet_id, publish] : session.unfinished->received) publish.count_for(owner);
+}
+
+void Sessions::set_weight(const std::string& client_id, int64_t bytes) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = entries_.find(client_id); found != entries_.end())
+    found->second.charge.set(static_cast<size_t>(bytes));
+}
+
+void Sessions::add_weight(const std::string& client_id, int64_t bytes) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = entries_.find(client_id); found != entries_.end())
+    found->second.charge.set(static_cast<size_t>(
+        std::max<int64_t>(static_cast<int64_t>(found->second.charge.bytes()) + bytes, 0)));
+}
+
+void Sessions::set_owner(Session& session, const std::shared_ptr<MemoryOwner>& owner) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = entries_.find(session.client_id); found != entries_.end())
+    count(found->second, session, owner);
+}
+
+Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most) {
+  // Limits the work of each call while the store is full and every save fails.
+  constexpr size_t kRetriesAtOnce = 250;
+  Due due;
+  const std::lock_guard lock(mutex_);
+  if (std::exchange(max_ns_, max_ns) == max_ns && now_ns < next_due_ns_ && absent_ <= most)
+    return due;
+  next_due_ns_ = INT64_MAX;
+  const auto take = [&](Entry& entry, std::vector<std::shared_ptr<Session>>& to) {
+    to.push_back(std::move(entry.parked));
+    entry.holder = kServer;
+    --absent_;
+    ++with_server_;
+  };
+  for (auto& [client_id, entry] : entries_) {
+    if (entry.holder) continue;
+    const WillMessage* const will = entry.parked->will();
+    if (end_of(entry, max_ns) <= now_ns)
+      take(entry, due.to_drop);
+    else if ((will != nullptr && will->due_ns <= now_ns) || entry.is_outdated ||
+             (entry.parked->is_unsaved && due.to_save.size() < kRetriesAtOnce))
+      take(entry, due.to_save);
+    else
+      plan(entry);
+  }
+  if (absent_ <= most) return due;
+  due.surplus = absent_ - most;
+  std::vector<std::pair<int64_t, std::string>> away;
+  for (const auto& [client_id, entry] : entries_)
+    if (!entry.holder) away.emplace_back(entry.parked_ns, client_id);
+  const auto last = away.begin() + static_cast<std::ptrdiff_t>(due.surplus);
+  std::nth_element(away.begin(), last - 1, away.end());
+  for (auto each = away.begin(); each != last; ++each) take(entries_[each->second], due.to_drop);
+  return due;
+}
+
+void Sessions::redate_wills(int64_t clock_offset_ns) {
+  const std::lock_guard lock(mutex_);
+  for (auto& [client_id, entry] : entries_) {
+    WillMessage* const will = entry.holder ? nullptr : entry.parked->will();
+    if (will == nullptr) continue;
+    const int64_t due_ns = will->due_ns + clock_offset_ns;
+    if (std::abs(due_ns - will->due_unix_ns) < kNsPerSecond) continue;
+    will->due_unix_ns = due_ns;
+    entry.parked->is_unsaved = true;
+    next_due_ns_ = 0;
+  }
+}
+
+bool Sessions::hold_absent(const std::string& client_id) {
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find(client_id);
+  if (found == entries_.end() || found->second.holder) return false;
+  found->second.holder = kServer;
+  --absent_;
+  ++with_server_;
+  return true;
+}
+
+void Sessions::outdate(uint8_t remakes) {
+  const std::lock_guard lock(mutex_);
+  remakes_ = remakes;
+  next_due_ns_ = 0;
+  for (auto& [client_id, entry] : entries_) entry.is_outdated = true;
+}
+
+void Sessions::confirm(const std::string& client_id, uint8_t remakes) {
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find(client_id);
+  if (found != entries_.end() && remakes == remakes_) found->second.is_outdated = false;
+}
+
+bool Sessions::has_outdated() const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(entries_, [](const auto& each) { return each.second.is_outdated; });
+}
+
+std::vector<Origin> Sessions::outdated_devices() const {
+  std::vector<Origin> holders;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [client_id, entry] : entries_)
+    if (entry.is_outdated && entry.holder && !is_same(entry.holder, kServer))
+      holders.push_back(*entry.holder);
+  return holders;
+}
+
+Sessions::Counts Sessions::counts() const {
+  const std::lock_guard lock(mutex_);
+  return {entries_.size() - absent_ - with_server_, absent_};
+}
+
+void Sessions::for_each_absent(
+    const std::function<void(const Session&, int64_t since_ns)>& visit) const {
+  const std::lock_guard lock(mutex_);
+  if (absent_ == 0) return;
+  for (const auto& [client_id, entry] : entries_)
+    if (!entry.holder && entry.parked != nullptr) visit(*entry.parked, entry.parked_ns);
+}
+
+std::map<std::string, Sessions::Client, std::less<>> Sessions::clients() const {
+  std::vector<Client> all;
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [client_id, entry] : entries_) all.push_back({client_id, !entry.holder});
+  }
+  std::map<std::string, Client, std::less<>> by_hash;
+  for (Client& client : all) {
+    std::string hash = proto::short_hash(client.id);
+    by_hash.emplace(std::move(hash), std::move(client));
+  }
+  return by_hash;
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,123 @@
+// Sessions: who has the session of each client id, for one account. A second connection with the same id gets the
+// session from the first one, which is closed.
+//
+// Any thread. A device claims a session when it has logged in, and releases it when it is closed. Between the two it is
+// asked to give the session away if somebody else claims it.
+//
+// A returning client gets its unacknowledged messages with the same packet ids, also after a restart. While the store is full,
+// clients can connect and subscribe, and their sessions are written later. A deleted stream of MQTT is recreated within a second;
+// clients and sessions stay.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "server/buffers/memory/ledger.h"
+#include "server/parts/mqtt/sessions/session.h"
+#include "server/threads/mailbox.h"
+
+namespace pipit::mqtt {
+
+class Sessions {
+ public:
+  static constexpr Origin kServer = {};
+
+  // Tells a device something on its own reactor.
+  struct Notify {
+    // Another connection wants its session: it closes, and release() follows.
+    std::function<void(const Origin& holder)> yield;
+    // The session that it waited for is there: collect() follows.
+    std::function<void(const Origin& waiting)> hand_over;
+    // A newer connection waits in its place.
+    std::function<void(const Origin& waiting)> turn_away;
+  };
+  // `absent` is the owner of all sessions that no device holds.
+  Sessions(Notify notify, std::shared_ptr<MemoryOwner> absent)
+      : notify_(std::move(notify)), absent_owner_(std::move(absent)) {}
+
+  struct Claimed {
+    std::shared_ptr<Session> session;  // null: there was none
+    bool waits = false;                // hand_over() or turn_away() follows
+    bool is_over = false;              // its time is: whoever has claimed it drops it
+  };
+  Claimed claim(const std::string& client_id, const Origin& device, int64_t now_ns);
+  // After hand_over(). Null: there is no session, and the device begins a new one.
+  std::shared_ptr<Session> collect(const std::string& client_id, const Origin& device);
+  // The device holds the session no more, or does not wait for it any more. `session`: to be kept; null: it is over.
+  void release(const std::string& client_id, const Origin& device, std::shared_ptr<Session> session,
+               int64_t now_ns);
+  // A session that was read from its record.
+  void park(std::shared_ptr<Session> session, int64_t now_ns);
+  // These set or increase the memory that is counted for a held session; see weight_of().
+  void set_weight(const std::string& client_id, int64_t bytes);
+  void add_weight(const std::string& client_id, int64_t bytes);
+  // The held session counts for `owner` until it is released.
+  void set_owner(Session& session, const std::shared_ptr<MemoryOwner>& owner);
+  struct Due {
+    // Sessions that have expired, followed by `surplus` ones: those absent longest, if there are more than `most`.
+    std::vector<std::shared_ptr<Session>> to_drop;
+    size_t surplus = 0;
+    // Sessions whose will is due, that are outdated, or whose latest save failed.
+    std::vector<std::shared_ptr<Session>> to_save;
+  };
+  // Takes the sessions of absent clients that the server has to drop or save. The caller holds them as kServer, and
+  // releases each when it is done. `max_ns`: the longest absence of any client; 0: no limit.
+  Due take_due(int64_t now_ns, int64_t max_ns, size_t most);
+  // After a step of the system's clock: corrects the dates of delayed wills, so that take_due() has them saved.
+  void redate_wills(int64_t clock_offset_ns);
+  // Holds the session as kServer, so that its client waits for release(). False: the client is not absent.
+  bool hold_absent(const std::string& client_id);
+
+  // A stream was recreated, so each session is outdated until confirm(). `remakes`: as Queues::remakes().
+  void outdate(uint8_t remakes);
+  // The session needs no save, or one has ended that began when Queues::remakes() was `remakes`.
+  void confirm(const std::string& client_id, uint8_t remakes);
+  bool has_outdated() const;
+  // Those that hold an outdated session.
+  std::vector<Origin> outdated_devices() const;
+
+  struct Counts {
+    size_t connected = 0, absent = 0;
+  };
+  Counts counts() const;
+  struct Client {
+    std::string id;
+    bool is_absent = false;
+  };
+  // By the hash of the client id. It takes a moment for each.
+  std::map<std::string, Client, std::less<>> clients() const;
+  // Calls `visit` with the lock held, and with the time since which the client is absent.
+  void for_each_absent(const std::function<void(const Session&, int64_t since_ns)>& visit) const;
+
+ private:
+  struct Entry {
+    std::optional<Origin> holder;
+    std::unique_ptr<Origin> waiting;  // null: nobody waits, as is usual
+    std::shared_ptr<Session> parked;  // null: the holder has it; with a holder: not collected yet
+    int64_t parked_ns = 0;
+    MemoryCharge charge;
+    bool is_outdated = false;
+  };
+  // Of an entry whose session is parked.
+  static int64_t end_of(const Entry& entry, int64_t max_ns);
+  void plan(const Entry& entry);
+  static void count(Entry& entry, Session& session, const std::shared_ptr<MemoryOwner>& owner);
+
+  const Notify notify_;
+  const std::shared_ptr<MemoryOwner> absent_owner_;
+  mutable std::mutex mutex_;
+  std::unordered_map<std::string, Entry> entries_;
+  size_t absent_ = 0, with_server_ = 0;
+  int64_t next_due_ns_ = 0;  // take_due() finds nothing before
+  int64_t max_ns_ = 0;       // of its latest call
+  uint8_t remakes_ = 0;
+};
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,173 @@
+#include "server/parts/mqtt/shared_subscriptions.h"
+
+#include <algorithm>
+#include <span>
+
+#include "protocol/short_hash.h"
+#include "protocol/subject.h"
+#include "server/broker/reactor.h"
+
+namespace pipit::mqtt {
+
+SharedSubscriptions::Choosing::Choosing(SharedSubscriptions& seats, Reactor& reactor,
+                                        uint64_t publisher, std::vector<Share>& shares)
+    : seats_(seats),
+      reactor_(reactor),
+      publisher_(publisher),
+      shares_(shares),
+      known_(shares.size()) {
+  reactor_.delivery().choose_by(this);
+}
+
+SharedSubscriptions::Choosing::~Choosing() { reactor_.delivery().choose_by(nullptr); }
+
+// A connected client with a seat is in its group twice. Its own subscription would pass the message on to the next member,
+// perhaps on another reactor and after the acknowledgement, so it is never chosen.
+std::optional<uint32_t> SharedSubscriptions::Choosing::choose(const router::QueueGroup& group,
+                                                              uint32_t drawn,
+                                                              const Delivery::Parcel& parcel) {
+  // Drawing again gives all members the same chance. Going on to the next one ends in any case.
+  constexpr uint32_t kDraws = 8;
+  if (parcel.by_import || parcel.origin.cid != publisher_) return drawn;
+  const std::span known(shares_.data(), known_);
+  // Earlier releases have stored only the queue.
+  if (std::ranges::any_of(known, [&](const Share& each) {
+        return each.group == group.share || each.group == group.name;
+      }))
+    return {};
+  const std::string_view subject = parcel.message.subject;
+  const std::lock_guard lock(seats_.mutex_);
+  if (!seats_.has_group(group.share)) return drawn;
+  uint32_t at = drawn;
+  for (uint32_t tries = 1; tries < kDraws + group.choice; ++tries) {
+    const router::SubRef& member = group.members[at];
+    if (!seats_.is_seat(member)) {
+      if (!seats_.is_seated(member, group.share, subject) && seats_.is_subscribed(member, subject))
+        return at;
+    } else if (std::string hash = seats_.taker_for(member.sub, subject); !hash.empty()) {
+      shares_.push_back({group.share, std::move(hash)});
+      return {};
+    }
+    at = tries < kDraws ? static_cast<uint32_t>(reactor_.random().below(group.choice))
+                        : (at + 1) % group.choice;
+  }
+  return drawn;
+}
+
+void SharedSubscriptions::begin(Account& account, const router::SubRef& owner) {
+  const std::lock_guard lock(mutex_);
+  account_ = &account;
+  owner_ = owner;
+}
+
+void SharedSubscriptions::add(const QueueFilter& wish, const std::string& hash,
+                              const Origin* device) {
+  const Seat seat{wish.group, wish.pattern, hash};
+  const std::lock_guard lock(mutex_);
+  if (numbers_.contains(seat)) return;
+  router::SubRef ref = owner_;
+  ref.sub = numbers_[seat] = ++last_number_;
+  seats_[ref.sub] = seat;
+  place(seat, device);
+  is_empty_.store(false, std::memory_order_release);
+  account_->interest.insert(wish.pattern, wish.group, ref);
+}
+
+void SharedSubscriptions::remove(const QueueFilter& wish, const std::string& hash) {
+  const std::lock_guard lock(mutex_);
+  const auto found = numbers_.find({wish.group, wish.pattern, hash});
+  if (found == numbers_.end()) return;
+  router::SubRef ref = owner_;
+  ref.sub = found->second;
+  account_->interest.remove(wish.pattern, wish.group, ref);
+  seats_.erase(ref.sub);
+  place(found->first, nullptr);
+  numbers_.erase(found);
+  is_empty_.store(numbers_.empty(), std::memory_order_release);
+}
+
+void SharedSubscriptions::clear() {
+  const std::lock_guard lock(mutex_);
+  router::SubRef ref = owner_;
+  for (const auto& [number, seat] : seats_) {
+    ref.sub = number;
+    account_->interest.remove(std::get<1>(seat), std::get<0>(seat), ref);
+  }
+  seats_.clear();
+  numbers_.clear();
+  is_empty_.store(true, std::memory_order_release);
+}
+
+void SharedSubscriptions::be_present(std::string_view client_id, const QueueFilters& wishes,
+                                     const Origin* device) {
+  for (const QueueFilter& wish : wishes) {
+    if (wish.group.empty()) continue;
+    const Seat seat{wish.group, wish.pattern, proto::short_hash(client_id)};
+    const std::lock_guard lock(mutex_);
+    place(seat, device);
+  }
+}
+
+void SharedSubscriptions::place(const Seat& seat, const Origin* device) {
+  if (const auto before = present_.find(seat); before != present_.end()) {
+    by_place_.erase({before->second, seat});
+    present_.erase(before);
+  }
+  if (device == nullptr) return;
+  const Place now{device->reactor, device->slot};
+  present_.emplace(seat, now);
+  by_place_.emplace(now, seat);
+}
+
+Share SharedSubscriptions::taker(uint32_t number, std::string_view subject) {
+  const std::lock_guard lock(mutex_);
+  std::string hash = taker_for(number, subject);
+  if (hash.empty()) return {};
+  return {std::get<0>(seats_.at(number)), std::move(hash)};
+}
+
+std::string SharedSubscriptions::taker_for(uint32_t number, std::string_view subject) {
+  const auto seat = seats_.find(number);
+  if (seat == seats_.end()) return {};
+  const auto& [group, pattern, hash] = seat->second;
+  if (subject.front() == '$' && (pattern.front() == '*' || pattern.front() == '>')) return {};
+  if (present_.contains(seat->second)) return hash;
+  // Connected members take turns at the messages for an absent member.
+  for (const auto at : {present_.upper_bound({group, pattern, last_taker_}),
+                        present_.lower_bound({group, pattern, {}})})
+    if (at != present_.end() && std::get<0>(at->first) == group &&
+        std::get<1>(at->first) == pattern)
+      return last_taker_ = std::get<2>(at->first);
+  return hash;
+}
+
+bool SharedSubscriptions::is_seat(router::SubRef member) const {
+  member.sub = owner_.sub;
+  return member == owner_;
+}
+
+bool SharedSubscriptions::has_group(const std::string& name) const {
+  const auto first = numbers_.lower_bound({name, {}, {}});
+  return first != numbers_.end() && std::get<0>(first->first) == name;
+}
+
+// Whether the member is a device that has a seat for this message.
+bool SharedSubscriptions::is_seated(const router::SubRef& member, const std::string& group,
+                                    std::string_view subject) const {
+  const Place its{member.reactor, member.connection};
+  for (auto at = by_place_.lower_bound({its, {group, {}, {}}});
+       at != by_place_.end() && at->first == its && std::get<0>(at->second) == group; ++at)
+    if (proto::matches(std::get<1>(at->second), subject)) return true;
+  return false;
+}
+
+// The group was looked up without the mutex. So the member may be a device with a seat that has left since.
+bool SharedSubscriptions::is_subscribed(const router::SubRef& member,
+                                        std::string_view subject) const {
+  const router::MatchRef now = account_->interest.match(subject);
+  return now && std::ranges::any_of(now->groups, [&](const router::QueueGroup& group) {
+           return std::ranges::find(group.members, member) != group.members.end();
+         });
+}
+
+}  // namespace pipit::mqtt

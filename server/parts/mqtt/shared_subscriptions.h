@@ -1,0 +1,91 @@
+// SharedSubscriptions: the places of sessions in the queue groups of one account. A session with a shared subscription of QoS 1 or 2 has a
+// seat in the group, whether its client is connected or not. A message with QoS 1 or 2 for which a seat is chosen is
+// copied into the queue of that session. Other messages reach the client by its own subscription.
+//
+// Any thread.
+//
+// The publisher writes the copy for a chosen seat with its other copies, before it acknowledges. In the trie the name
+// of a group includes a hash of the filter, so filters with one group name stay apart.
+// A member that may not subscribe any more leaves the group, at the latest when it connects again.
+#pragma once
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "server/broker/delivery.h"
+#include "server/parts/mqtt/sessions/session.h"
+
+namespace pipit::mqtt {
+
+class SharedSubscriptions {
+ public:
+  // While it lives, it chooses the members of queue groups for one message with QoS 1 or 2 that `publisher` routes. If it
+  // chooses a seat, the group gets nothing from Delivery, and the publisher has to write the copy that is added to `shares`.
+  // Groups that `shares` names already get nothing either. [the reactor of the publisher]
+  class Choosing final : public Delivery::MemberChooser {
+   public:
+    Choosing(SharedSubscriptions& seats, Reactor& reactor, uint64_t publisher,
+             std::vector<Share>& shares);
+    ~Choosing();
+    Choosing(const Choosing&) = delete;
+    std::optional<uint32_t> choose(const router::QueueGroup& group, uint32_t drawn,
+                                   const Delivery::Parcel& parcel) override;
+
+   private:
+    SharedSubscriptions& seats_;
+    Reactor& reactor_;
+    const uint64_t publisher_;
+    std::vector<Share>& shares_;
+    const size_t known_;
+  };
+
+  // Once, before all else. In the account's trie a seat is `owner`, with the number of the seat as SubRef::sub.
+  void begin(Account& account, const router::SubRef& owner);
+  // `hash`: of the client id. `device`: null if the client is away.
+  void add(const QueueFilter& wish, const std::string& hash, const Origin* device);
+  void remove(const QueueFilter& wish, const std::string& hash);
+  // Removes all seats.
+  void clear();
+  // Call it before a device subscribes to these wishes, and with null after its subscriptions have ended.
+  void be_present(std::string_view client_id, const QueueFilters& wishes, const Origin* device);
+  bool empty() const { return is_empty_.load(std::memory_order_acquire); }
+
+  // The session whose queue gets a message that has reached this seat. Its hash is empty if the seat does not take it.
+  Share taker(uint32_t number, std::string_view subject);
+
+ private:
+  // The group, its pattern, and the hash of the client id.
+  using Seat = std::tuple<std::string, std::string, std::string>;
+  // The reactor and the slot of a device.
+  using Place = std::pair<uint16_t, uint32_t>;
+
+  // All with the mutex.
+  void place(const Seat& seat, const Origin* device);
+  std::string taker_for(uint32_t number, std::string_view subject);
+  bool is_seat(router::SubRef member) const;
+  bool has_group(const std::string& name) const;
+  bool is_seated(const router::SubRef& member, const std::string& group,
+                 std::string_view subject) const;
+  bool is_subscribed(const router::SubRef& member, std::string_view subject) const;
+
+  std::atomic<bool> is_empty_{true};
+  std::mutex mutex_;  // of what follows
+  Account* account_ = nullptr;
+  router::SubRef owner_;
+  std::map<Seat, uint32_t> numbers_;
+  std::map<uint32_t, Seat> seats_;
+  std::map<Seat, Place> present_;
+  std::set<std::pair<Place, Seat>> by_place_;  // the same
+  uint32_t last_number_ = 0;
+  std::string last_taker_;  // the hash of who has got the message of an absent member last
+};
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,265 @@
+#include "server/parts/mqtt/stream_queries.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "pipit_config.h"
+#include "protocol/jetstream/ack_subject.h"
+#include "protocol/subject.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/client/js_api/js_api_client.h"
+#include "server/jetstream_host/setup/jetstream_setup.h"
+#include "server/parts/mqtt/records.h"
+#if PIPIT_JETSTREAM
+#include "jetstream/formats/publish_headers.h"
+#include "jetstream/jetstream.h"
+#include "jetstream/stream/stream.h"
+#include "server/jetstream_host/js_host.h"
+#endif
+
+namespace pipit::mqtt {
+
+const QueueState* QueueStats::find(std::string_view name) const {
+  const auto found = std::ranges::find(queues, name, &QueueState::name);
+  return found == queues.end() ? nullptr : &*found;
+}
+
+bool has_streams(const Broker& broker, std::string_view account) {
+  return PIPIT_JETSTREAM && has_jetstream(broker, account);
+}
+
+bool stream_exists(const Broker& broker, std::string_view account, std::string_view name) {
+  return PIPIT_JETSTREAM && has_stream(broker, account, name);
+}
+
+bool awaits_stream(const JsApiClient& api, std::string_view error) {
+  return error == kNoJetStream && has_streams(api.reactor().broker(), api.account().name);
+}
+
+#if PIPIT_JETSTREAM
+namespace {
+
+js::Manager* manager_of(const Broker& broker, const Account& account) {
+  return broker.jetstream == nullptr ? nullptr : broker.jetstream->find(account.name);
+}
+
+bool takes_all(const js::ConsumerRef& consumer) {
+  return consumer != nullptr &&
+         consumer->filter().patterns() == std::vector{std::string(kQueueSubjects) + ">"};
+}
+
+QueueState state_of(const js::ConsumerSetup& consumer, const js::DeliveryState& delivery) {
+  const js::ConsumerConfig config = consumer.config();
+  QueueState state;
+  state.is_narrowed = consumer.filter().is_narrowed();
+  state.name = config.name;
+  for (const std::string& filter : config.filters())
+    state.patterns.push_back(filter.substr(std::min(kQueueSubjects.size(), filter.size())));
+  std::ranges::sort(state.patterns);
+  state.delivered_seq = delivery.delivered().stream;
+  for (const auto& [seq, pending] : delivery.pending())
+    state.unacknowledged.push_back({seq, pending.consumer_seq});
+  state.start_seq = config.opt_start_seq;
+  state.ack_wait_ns = config.ack_wait_ns;
+  state.max_ack_pending = config.max_ack_pending;
+  state.in_memory = config.mem_storage;
+  return state;
+}
+
+// False: the stream does not live on this reactor.
+bool look_here(Reactor& here, const Account& account, const std::vector<std::string>& names,
+               const std::optional<PatternChange>& change, QueueStats& look) {
+  js::Manager* const manager = manager_of(here.broker(), account);
+  if (manager == nullptr) return false;
+  auto& shard = static_cast<js::Shard&>(manager->guest(here.index()));
+  js::Stream* const stream = shard.find(std::string(kQueueStream));
+  if (stream == nullptr) return false;
+  const js::StreamSetup& setup = stream->setup();
+  if (change) {
+    if (takes_all(setup.consumers->find(names.front())))
+      stream->consumers().narrow(names.front(), change->removed, change->added);
+    // The consumer needs a turn to follow its new filter.
+    if (shard.host() != nullptr) static_cast<JsHost*>(shard.host())->wake();
+    return true;
+  }
+  if (const auto state = setup.store->state_now(setup.id)) look.last_seq = state.value().last_seq;
+  for (const std::string& name : names) {
+    const js::ConsumerRef consumer = setup.consumers->find(name);
+    const auto encoded = stream->consumers().state_of(name);
+    if (consumer == nullptr || !encoded) continue;
+    js::DeliveryState delivery(consumer->rules().ack_policy, 1);
+    if (delivery.decode(*encoded)) look.queues.push_back(state_of(*consumer, delivery));
+  }
+  return true;
+}
+
+}  // namespace
+
+std::vector<std::string> queue_names(const Broker& broker, const Account& account) {
+  std::vector<std::string> names;
+  const js::Manager* const manager = manager_of(broker, account);
+  if (const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr)
+    for (const js::ConsumerRef& each : stream->consumers->all()) names.push_back(each->name());
+  return names;
+}
+
+bool takes_all_messages(const Broker& broker, const Account& account, std::string_view queue) {
+  const js::Manager* const manager = manager_of(broker, account);
+  const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr;
+  return stream != nullptr && takes_all(stream->consumers->find(queue));
+}
+
+void look_at_queued_ids(const Broker& broker, const Account& account,
+                        std::function<void(const HasQueuedId&)> look,
+                        std::function<void(const std::string& fault)> then) {
+  js::Manager* const manager = manager_of(broker, account);
+  Reactor* const first = broker.reactors[0];
+  if (manager == nullptr) return void(first->mailbox().post([then] { then({}); }));
+  manager->run_on_worker([manager, first, look = std::move(look), then = std::move(then)] {
+    std::vector<js::SetupRef> streams = manager->catalogue().all();
+    std::erase_if(streams, [](const js::SetupRef& stream) {
+      return stream->name() != kQueueStream && !stream->config.metadata.contains(js::kOutboxKey);
+    });
+    std::string fault;
+    look([&streams, &fault](std::string_view headers, std::string_view id, int64_t since_unix_ns) {
+      const auto has_key = [&](std::string_view key) {
+        return std::ranges::any_of(streams, [&](const js::SetupRef& stream) {
+          const auto seq = stream->store->find_id(stream->id, key, since_unix_ns);
+          if (!seq && seq.error().code != Errc::invalid_argument) fault = seq.error().text;
+          return seq && seq.value() != 0;
+        });
+      };
+      // Earlier versions have stored ids without their senders.
+      std::string own;
+      return has_key(js::id_key(headers, id, own)) || (!own.empty() && has_key(id));
+    });
+    first->mailbox().post([then, fault] { then(fault); });
+  });
+}
+
+std::string fault_of_queues(const Broker& broker, const Account& account) {
+  const js::Manager* const manager = manager_of(broker, account);
+  const js::SetupRef stream = manager ? manager->catalogue().find(kQueueStream) : nullptr;
+  return stream ? stream->consumers->fault() : std::string();
+}
+
+bool has_stored_sessions(const Broker& broker, const Account& account) {
+  js::Manager* const manager = manager_of(broker, account);
+  const js::SetupRef stream = manager ? manager->catalogue().find(kSessionStream) : nullptr;
+  if (stream == nullptr) return false;
+  js::store::SubjectFilter filter;
+  filter.matches = [](std::string_view subject) {
+    return !subject.ends_with(Records::kProgressToken);
+  };
+  const auto found = stream->store->list(stream->id, filter, 1, 1);
+  return !found || !found.value().empty();  // after a failed read, the load finds out
+}
+
+std::vector<UserStream> user_streams(const Broker& broker, const Account& account) {
+  std::vector<UserStream> found;
+  const js::Manager* const manager = manager_of(broker, account);
+  if (manager == nullptr) return found;
+  for (const js::SetupRef& stream : manager->catalogue().all()) {
+    UserStream one{stream->name(), {}};
+    for (const std::string& subject : stream->config.subjects)
+      if (!subject.starts_with('$')) one.subjects.push_back(subject);
+    if (!one.subjects.empty()) found.push_back(std::move(one));
+  }
+  return found;
+}
+
+bool StreamSubjects::take(const Broker& broker, const Account& account,
+                          const proto::Message& message, int64_t now_ns) {
+  // A consumer delivers under the subject of the stored message, and no stream gets that again.
+  if (message.subject.front() == '$' || message.reply.starts_with(js::kAckPrefix)) return false;
+  if (now_ns >= next_look_ns_) {
+    // Once a turn, but more seldom where there are many streams to compare.
+    constexpr int64_t kRestForEachNs = 1000;
+    const js::Manager* const manager = manager_of(broker, account);
+    const auto all = manager ? manager->catalogue().all() : std::vector<js::SetupRef>();
+    next_look_ns_ = now_ns + 1 + kRestForEachNs * static_cast<int64_t>(all.size());
+    if (!std::equal(all.begin(), all.end(), setups_.begin(), setups_.end())) {
+      setups_.assign(all.begin(), all.end());
+      subjects_.clear();
+      for (const UserStream& stream : user_streams(broker, account))
+        subjects_.insert(subjects_.end(), stream.subjects.begin(), stream.subjects.end());
+    }
+  }
+  return std::ranges::any_of(subjects_, [&](const std::string& pattern) {
+    return proto::matches(pattern, message.subject);
+  });
+}
+#else
+namespace {
+bool look_here(Reactor&, const Account&, const std::vector<std::string>&,
+               const std::optional<PatternChange>&, QueueStats&) {
+  return false;
+}
+}  // namespace
+
+std::vector<std::string> queue_names(const Broker&, const Account&) { return {}; }
+bool takes_all_messages(const Broker&, const Account&, std::string_view) { return false; }
+void look_at_queued_ids(const Broker&, const Account&, std::function<void(const HasQueuedId&)>,
+                        std::function<void(const std::string&)>) {}
+std::string fault_of_queues(const Broker&, const Account&) { return {}; }
+bool has_stored_sessions(const Broker&, const Account&) { return false; }
+std::vector<UserStream> user_streams(const Broker&, const Account&) { return {}; }
+bool StreamSubjects::take(const Broker&, const Account&, const proto::Message&, int64_t) {
+  return false;
+}
+#endif
+
+namespace {
+
+struct Looking {
+  Reactor& asker;
+  const Account& account;
+  std::vector<std::string> names;
+  std::function<void(const QueueStats&)> then;
+  std::optional<PatternChange> change = {};  // it is applied in place of a look
+  QueueStats look = {};
+};
+
+// The reactors are asked in turn, until one has the stream.
+void look_from(const std::shared_ptr<Looking>& looking, size_t index) {
+  const std::vector<Reactor*>& reactors = looking->asker.broker().reactors;
+  if (index == reactors.size()) {
+    looking->asker.mailbox().post([looking] { std::exchange(looking->then, {})(looking->look); });
+    return;
+  }
+  reactors[index]->mailbox().post([looking, index, here = reactors[index], end = reactors.size()] {
+    const bool found =
+        look_here(*here, looking->account, looking->names, looking->change, looking->look);
+    here->mailbox().publish();
+    // On the asker's own reactor, a posted answer would cost another turn.
+    if (found && here == &looking->asker) return std::exchange(looking->then, {})(looking->look);
+    look_from(looking, found ? end : index + 1);
+  });
+}
+
+}  // namespace
+
+void look_at_consumers(Reactor& reactor, const Account& account, std::vector<std::string> names,
+                       std::function<void(const QueueStats&)> then) {
+  reactor.mailbox().publish();
+  look_from(std::make_shared<Looking>(Looking{reactor, account, std::move(names), std::move(then)}),
+            0);
+}
+
+void narrow_consumer(Reactor& reactor, const Account& account, const std::string& name,
+                     PatternChange change, std::function<void()> then) {
+  for (std::string& pattern : change.added) pattern.insert(0, kQueueSubjects);
+  if (change.removed)
+    for (std::string& pattern : *change.removed) pattern.insert(0, kQueueSubjects);
+  reactor.mailbox().publish();
+  look_from(
+      std::make_shared<Looking>(Looking{reactor,
+                                        account,
+                                        {name},
+                                        [done = std::move(then)](const QueueStats&) { done(); },
+                                        std::move(change)}),
+      0);
+}
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,108 @@
+// What MQTT reads of JetStream directly, because the API does not tell it, or only after a wait for the disk. Only
+// narrow_consumer() changes something. In a build without JetStream there are no streams.
+//
+// [a reactor] All of it.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "protocol/message.h"
+#include "protocol/mqtt/queue_name.h"
+#include "server/broker/mqtt_subjects.h"
+
+namespace pipit {
+struct Account;
+struct Broker;
+class JsApiClient;
+class Reactor;
+}  // namespace pipit
+
+namespace pipit::mqtt {
+
+inline constexpr std::string_view kQueueSubjects = kMqttQueued;
+inline constexpr std::string_view kSessionStream = "$MQTT_sess";
+
+// Both are false in a build without JetStream. [a reactor]
+bool has_streams(const Broker& broker, std::string_view account);
+bool stream_exists(const Broker& broker, std::string_view account, std::string_view name);
+
+// True if a write failed because its stream is missing. SessionMaintenance recreates the stream, so the caller should retry.
+bool awaits_stream(const JsApiClient& api, std::string_view error);
+// The names of the consumers of $MQTT_msgs, sorted.
+std::vector<std::string> queue_names(const Broker& broker, const Account& account);
+// Whether this consumer is stored with the filter for all messages.
+bool takes_all_messages(const Broker& broker, const Account& account, std::string_view queue);
+
+// Whether $MQTT_msgs or an outbox has a message with this id that it has got at `since_unix_ns` or later. Of messages that it has deleted
+// it knows only the latest. `headers` name its sender.
+using HasQueuedId =
+    std::function<bool(std::string_view headers, std::string_view id, int64_t since_unix_ns)>;
+// This reads the disk. So it calls `look` on the thread of JetStream's API, and `then` on the first reactor, unless the server
+// stops. `fault` is not empty if the disk has failed, so that `look` may have missed ids.
+void look_at_queued_ids(const Broker& broker, const Account& account,
+                        std::function<void(const HasQueuedId&)> look,
+                        std::function<void(const std::string& fault)> then);
+// Why the consumers of the queues could not be read from the disk yet; empty: they are known.
+std::string fault_of_queues(const Broker& broker, const Account& account);
+// [may wait for the disk] Whether $MQTT_sess has the record of a session.
+bool has_stored_sessions(const Broker& broker, const Account& account);
+
+struct UserStream {
+  std::string name;
+  std::vector<std::string> subjects;
+};
+// The streams of an account, without the server's own.
+std::vector<UserStream> user_streams(const Broker& broker, const Account& account);
+
+// The subjects of user_streams(), for one reactor.
+class StreamSubjects {
+ public:
+  // Whether one of the streams takes this message. Inside a delivery, too.
+  bool take(const Broker& broker, const Account& account, const proto::Message& message,
+            int64_t now_ns);
+
+ private:
+  int64_t next_look_ns_ = 0;
+  std::vector<std::shared_ptr<const void>> setups_;  // of which `subjects_` was made
+  std::vector<std::string> subjects_;
+};
+
+struct QueueState {
+  struct Sent {
+    uint64_t stream_seq = 0, consumer_seq = 0;
+  };
+  std::string name;
+  std::vector<std::string> patterns;  // sorted, without kQueueSubjects
+  bool is_narrowed = false;           // see narrow_consumer()
+  uint64_t delivered_seq = 0;         // it has sent no later message
+  std::vector<Sent> unacknowledged;   // the oldest first
+  // Settings of its consumer.
+  uint64_t start_seq = 0;  // 0: it began with what was new then
+  int64_t ack_wait_ns = 0, max_ack_pending = 0;
+  bool in_memory = false;
+};
+struct QueueStats {
+  uint64_t last_seq = 0;           // of all queued messages
+  std::vector<QueueState> queues;  // those that exist
+  const QueueState* find(std::string_view name) const;
+};
+// [not inside a delivery] Calls `then` on `reactor`, unless the server stops. What it sees includes everything that
+// `reactor` has published or received before.
+void look_at_consumers(Reactor& reactor, const Account& account, std::vector<std::string> names,
+                       std::function<void(const QueueStats&)> then);
+// Patterns without kQueueSubjects. One that was added twice has to be removed twice.
+struct PatternChange {
+  std::optional<std::vector<std::string>> removed;  // nothing: `added` replaces all
+  std::vector<std::string> added;
+};
+// A consumer that is stored with the filter for all messages takes only its changed patterns from now on, until the server
+// ends or the API updates it. Other consumers stay as they are. `then` is called as by look_at_consumers().
+void narrow_consumer(Reactor& reactor, const Account& account, const std::string& name,
+                     PatternChange change, std::function<void()> then);
+
+}  // namespace pipit::mqtt

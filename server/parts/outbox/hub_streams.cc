@@ -1,0 +1,73 @@
+#include "server/parts/outbox/hub_streams.h"
+
+#include <algorithm>
+
+#include "protocol/subject.h"
+
+namespace pipit {
+
+void HubStreams::set(std::vector<Stream> list) {
+  was_set_ = true;
+  list_.clear();
+  for (Stream& stream : list) {
+    const uint32_t number = number_by_name(stream.name);
+    list_.emplace_back(std::move(stream), number);
+  }
+}
+
+const HubStreams::Stream* HubStreams::listed(std::string_view subject) const {
+  for (const auto& each : list_)
+    for (const std::string& pattern : each.first.subjects)
+      if (proto::matches(pattern, subject)) return &each.first;
+  return nullptr;
+}
+
+bool HubStreams::lists_other_than(std::string_view name) const {
+  return std::ranges::any_of(list_, [name](const auto& each) { return each.first.name != name; });
+}
+
+const HubStreams::Stream* HubStreams::republishing(const std::vector<std::string>& patterns) const {
+  for (const auto& [stream, number] : list_)
+    for (const std::string& pattern : patterns)
+      if (!stream.republished.empty() && proto::collide(stream.republished, pattern))
+        return &stream;
+  return nullptr;
+}
+
+uint64_t HubStreams::last_seq(std::string_view subject) const {
+  const Stream* const stream = listed(subject);
+  return stream == nullptr ? 0 : stream->last_seq;
+}
+
+void HubStreams::set_last_seq(uint32_t number, uint64_t seq) {
+  for (auto& [stream, own_number] : list_)
+    if (own_number == number) stream.last_seq = seq;
+}
+
+uint32_t HubStreams::number_of(const std::string& subject) const {
+  if (names_.size() <= 1) return 0;
+  if (const Stream* const stream = listed(subject))
+    for (const auto& each : list_)
+      if (&each.first == stream) return each.second;
+  const auto found = learned_.find(subject);
+  return found == learned_.end() ? 0 : found->second;
+}
+
+uint32_t HubStreams::number_by_name(std::string_view name) {
+  const auto number = static_cast<uint32_t>(std::ranges::find(names_, name) - names_.begin());
+  if (number == names_.size()) names_.emplace_back(name);
+  return number;
+}
+
+bool HubStreams::has_number(std::string_view name) const {
+  return std::ranges::find(names_, name) != names_.end();
+}
+
+bool HubStreams::learn(const std::string& subject, uint32_t number) {
+  if (number == number_of(subject) || listed(subject) != nullptr) return false;
+  if (learned_.size() >= kMostLearned) learned_.clear();
+  learned_[subject] = number;
+  return true;
+}
+
+}  // namespace pipit

@@ -1,0 +1,331 @@
+// This part of Outbox sends messages to the hub and handles its answers.
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "jetstream/formats/publish_headers.h"
+#include "protocol/header_edit.h"
+#include "protocol/headers.h"
+#include "protocol/jetstream/pub_ack_text.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/client/js_api/stream_records.h"
+#include "server/parts/leaf/remotes/outbound_leaf_link.h"
+#include "server/parts/outbox/hub_lookup.h"
+#include "server/parts/outbox/outbox.h"
+
+namespace pipit {
+namespace {
+
+constexpr const char* kDelivery = "outbox";
+// The hub answers at once what it has read, unless its stream has no leader or its disk is slow.
+constexpr int64_t kLongestAnswerNs = 5 * kNsPerSecond, kQuickAnswerNs = kNsPerSecond;
+constexpr int64_t kPauseNs = kNsPerSecond;
+// A chain needs a list of the hub's streams that is not older than this.
+constexpr int64_t kListAgeNs = 60 * kNsPerSecond;
+constexpr size_t kMostOnWay = 16u << 20;
+// More than the outbox adds to a message, apart from ids that publishers have given.
+constexpr size_t kAddedBytes = 256;
+constexpr uint16_t kWrongLastId = 10070, kIsInProcess = 10158, kTooManyRequests = 429;
+// It has the code 500, although the fault lies with one message.
+constexpr uint16_t kRollupFailed = 10111;
+// Errors of a stream that has no room at present, and of one that has no leader.
+constexpr uint16_t kNoRoom[] = {10002, 10023, 10028, 10047, 10077}, kNoLeader[] = {10008, 10118};
+
+// False: it is the reply of some subscriber.
+bool is_of_stream(const js::PubAckText& ack) {
+  return !ack.stream.empty() && (ack.error || ack.is_duplicate || ack.seq != 0);
+}
+
+// The publisher's, without those that were about `stream`, which is the outbox's own, or about an earlier outbox.
+std::string own_headers(const OutboxMessage& message, std::string_view stream,
+                        const OutboxMarks& marks) {
+  std::string headers = message.headers;
+  if (headers.empty()) return headers;
+  proto::remove_headers_beginning(headers, "Nats-Expected-");
+  const std::string_view expected =
+      js::PublishHeaders(message.headers)[js::PublishHeader::expected_stream];
+  if (!expected.empty() && expected != stream)
+    proto::append_header(headers, "Nats-Expected-Stream", expected);
+  // It would delete the newer messages that have passed it.
+  if (marks.is_overtaken(message)) proto::remove_header(headers, "Nats-Rollup");
+  proto::remove_header(headers, OutboxMarks::kHeader);
+  return headers;
+}
+
+}  // namespace
+
+void Outbox::link_up(OutboundLeafLink& link) {
+  if (stopped_) return;
+  // Without answers each message would be sent, and stored, again and again.
+  if (!link.hears(answer_inbox_ + "1")) {
+    is_deaf_ = true;
+    return set_fault(
+        "sends nothing, because the hub could not answer: the user of the remote needs "
+        "the right to subscribe to _INBOX.>",
+        "DENIED");
+  }
+  if (std::exchange(is_deaf_, false)) set_fault({});
+  link_ = &link;
+  paused_until_ns_ = pinged_ns_ = ponged_ns_ = stuck_ns_ = 0;
+  lookup_->set_link(link_);
+  most_on_way_ = 4 * kLeastOnWay;
+  answers_come_ = false;
+  wants_list_ = true;
+  pump();
+}
+
+void Outbox::link_down() {
+  link_ = nullptr;
+  lookup_->set_link(nullptr);
+  not_found_.clear();
+  window_.doubt();
+}
+
+// Nothing is sent for this span, and then one message at first.
+void Outbox::pause(int64_t span_ns) {
+  paused_until_ns_ = home_.now_ns() + span_ns;
+  answers_come_ = false;
+}
+
+void Outbox::pump() {
+  const int64_t now = home_.now_ns();
+  pull();
+  if (link_ == nullptr || !pulled_ || lookup_->is_running() || now < paused_until_ns_) return;
+  if (notice_read_only_disk()) return;
+  if (window_.has_doubts() || (wants_list_ && (window_.count() > 0 || !aside_.empty()))) {
+    if (window_.on_way() == 0) lookup_->begin(options_.subjects);
+    return;
+  }
+  // A subject that can pass again is not overtaken by others.
+  constexpr size_t kProbed = 8;
+  look_at_aside(kProbed);
+  if (rewinds_) return;
+  // A little passes even a link that others keep full.
+  allowed_on_way_ = std::min(
+      most_on_way_, std::max(kLeastOnWay, window_.on_way_bytes() + link_->room_to_forward()));
+  std::string behind;
+  // One at first: there may be no stream, and others who listen.
+  while (link_ != nullptr && window_.on_way_bytes() < allowed_on_way_ &&
+         (answers_come_ || window_.on_way() == 0)) {
+    Entry* const entry = window_.next(behind, now);
+    if (entry == nullptr) break;
+    // A stream may have got `republish` since the last list.
+    if (!behind.empty() && streams_.was_set() && lookup_->hub_lists() &&
+        now - lookup_->begun_ns() > kListAgeNs)
+      wants_list_ = true;
+    if (wants_list_ || !send(*entry, behind)) break;
+  }
+  pull();
+}
+
+// Bytes of headers and payload that the hub takes.
+size_t Outbox::room_for(const std::string& subject) const {
+  const HubStreams::Stream* const stream = streams_.listed(subject);
+  const size_t room = link_->max_message();
+  return stream != nullptr && stream->max_message > 0 ? std::min(room, stream->max_message) : room;
+}
+
+// Whether send() will send `message` right behind `before`.
+bool Outbox::can_follow(const OutboxMessage& message, const OutboxMessage& before) {
+  if (window_.on_way_bytes() + before.size() >= allowed_on_way_ || marks_.is_overtaken(message) ||
+      message.size() + before.id.size() + kAddedBytes > room_for(message.subject))
+    return false;
+  return message.subject == before.subject ||
+         (!aside_.contains(message.subject) && obstacle_of(message.subject) == Obstacle::none);
+}
+
+// False: nothing more can be sent now.
+bool Outbox::send(Entry& entry, const std::string& behind) {
+  const OutboxMessage& message = entry.message;
+  if (!aside_.contains(message.subject))
+    if (const Obstacle obstacle = obstacle_of(message.subject); obstacle != Obstacle::none) {
+      if (waits_for(message.subject, obstacle)) return false;
+      set_aside(message.subject, obstacle, message.seq);
+    }
+  if (leave_aside(message.subject, message.seq)) {
+    drop(entry);
+    return true;
+  }
+  stuck_ns_ = 0;
+  if (entry.may_repeat && is_read_only_) {
+    set_fault("the disk is read-only, and the hub cannot tell which messages it has");
+    return false;
+  }
+  std::string headers = own_headers(message, options_.stream, marks_);
+  proto::set_header(headers, "Nats-Msg-Id", message.id);
+  if (const std::string mark = marks_.header_of(message); !mark.empty())
+    proto::append_header(headers, OutboxMarks::kHeader, mark);
+  if (!behind.empty()) proto::append_header(headers, "Nats-Expected-Last-Msg-Id", behind);
+  // Without the headers of the outbox only its being alone keeps a message in its place.
+  const bool is_bare = headers.size() + message.payload.size() > room_for(message.subject);
+  // A rollup that arrived after later messages would delete them.
+  const bool is_alone =
+      is_bare || marks_.is_overtaken(message) ||
+      (!window_.is_ordered() && proto::header_value(message.headers, "Nats-Rollup"));
+  if (is_alone && window_.on_way() > 0) return false;
+  if (is_bare) headers = own_headers(message, options_.stream, marks_);
+  if (link_->is_too_large(headers, headers.size() + message.payload.size())) {
+    give_up(message.seq, "it is larger than the hub takes");
+    return true;
+  }
+  const Entry* const follower = is_alone ? nullptr : window_.follower();
+  const bool is_silent = follower != nullptr && can_follow(follower->message, message);
+  std::string reply;
+  if (!is_silent)
+    reply = answer_inbox_ + std::to_string(message.seq) + '-' + std::to_string(entry.attempt + 1);
+  link_->forward(
+      {.subject = message.subject, .reply = reply, .headers = headers, .bytes = message.payload});
+  if (entry.may_repeat) count_repeated(entry);
+  marks_.sent(message, streams_.last_seq(message.subject), window_.is_ordered());
+  window_.sent(entry, home_.now_ns(), is_silent);
+  if (is_alone) window_.hold();
+  return true;
+}
+
+void Outbox::count_repeated(const Entry& entry) {
+  if (entry.attempt == 0 && !marks_.is_suspect(entry.message)) {
+    if (may_be_repeated_ == 0) return;
+    --may_be_repeated_;
+  }
+  add_repeated(1);
+}
+
+void Outbox::add_repeated(size_t count) {
+  repeated_ += count;
+  note([count](OutboxInfo& status) { status.repeated += count; });
+  window_.ask_always();
+}
+
+// A slow line may need minutes for a message. So an answer is only late some time after the hub has answered a PING that
+// was sent behind the question.
+void Outbox::look_for_late() {
+  const bool looks = lookup_->is_running();
+  const int64_t now = home_.now_ns(), since = looks ? lookup_->answered_ns() : window_.oldest_ns();
+  const int64_t patience =
+      looks ? kLongestAnswerNs : std::clamp(10 * latency_ns_, kQuickAnswerNs, kLongestAnswerNs);
+  if (since == 0 || (pinged_ns_ != 0 && ponged_ns_ == 0)) return;
+  if (pinged_ns_ <= since) {
+    if (now - since < kQuickAnswerNs) return;
+    pinged_ns_ = now;
+    ponged_ns_ = 0;
+    return link_->after_round_trip([weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->ponged_ns_ = self->home_.now_ns();
+    });
+  }
+  if (now - ponged_ns_ < patience) return;
+  answers_come_ = false;
+  if (looks) return lookup_->time_out();
+  if (hub_was_always_silent()) report_unacknowledged(window_.all().front()->message.subject);
+  window_.doubt_unanswered(pinged_ns_);
+}
+
+// The end of the reply subject: "SEQ-ATTEMPT" of a message, or "?NUMBER" of a question.
+void Outbox::on_answer(const MessageView& message) {
+  if (stopped_ || link_ == nullptr) return;
+  const std::string_view about = message.subject.substr(answer_inbox_.size());
+  if (lookup_->on_answer(about, message)) return;
+  OutboxWindow::Answer answer;
+  const char* const end = about.data() + about.size();
+  const auto first = std::from_chars(about.data(), end, answer.seq);
+  if (first.ptr == end || *first.ptr != '-') return;
+  std::from_chars(first.ptr + 1, end, answer.attempt);
+  const js::PubAckText receipt = js::scan_pub_ack(message.payload);
+  if (is_of_stream(receipt)) {
+    // The last list has failed, or is older than this stream, which may republish.
+    if (lookup_->hub_lists() && !streams_.has_number(receipt.stream)) wants_list_ = true;
+    answer.stream = streams_.number_by_name(receipt.stream);
+  }
+  if (!is_of_stream(receipt)) {
+    if (message.status() != "503") return;
+    on_refusal(answer, Error{Errc::no_responders, 0, kDelivery, "no stream answers"});
+  } else if (!receipt.error) {
+    answer.hub_seq = receipt.is_duplicate ? 0 : receipt.seq;
+    if (answer.hub_seq != 0) streams_.set_last_seq(answer.stream, answer.hub_seq);
+    on_stored(answer);
+  } else if (receipt.error->code != 0) {
+    on_refusal(answer, to_error(*receipt.error, kDelivery));
+  }
+  pump_soon();
+}
+
+void Outbox::on_stored(const OutboxWindow::Answer& answer) {
+  const int64_t now = home_.now_ns(), sent_ns = window_.oldest_ns();
+  stored_.clear();
+  window_.stored(answer, now, stored_);
+  if (stored_.empty()) return;
+  answers_come_ = true;
+  size_t size = 0;
+  size_t following = stored_.size();
+  for (const OutboxMessage& taken : stored_) {
+    // The messages of one answer have consecutive sequences at the hub.
+    if (--following < answer.hub_seq)
+      check_mapping(taken.subject, answer.stream, answer.hub_seq - following);
+    size += taken.size();
+    stream_has_room(taken.subject);
+    done(taken);
+  }
+  if (!status_.fault.empty() && holds_nothing_back()) {
+    set_fault({});
+    say(false, "the hub stores messages again");
+  }
+  // More may be on its way while answers come soon; other messages must not wait behind megabytes on a slow line.
+  if (sent_ns > 0) latency_ns_ += (now - sent_ns - latency_ns_) / 16;
+  const int64_t oldest_ns = window_.oldest_ns();
+  if (oldest_ns == 0 ? now - sent_ns < kNsPerSecond : now - oldest_ns < kNsPerSecond / 2) {
+    most_on_way_ = std::min(most_on_way_ + size, kMostOnWay);
+  } else if (oldest_ns != 0 && now - oldest_ns > 2 * kNsPerSecond &&
+             now - slower_ns_ > 2 * kNsPerSecond) {
+    most_on_way_ = std::max(most_on_way_ / 2, kLeastOnWay);
+    slower_ns_ = now;
+  }
+}
+
+void Outbox::done(const OutboxMessage& message) {
+  marks_.stored(message);
+  (void)client_->publish({.subject = message.taken, .bytes = "+ACK"}, kDelivery);
+  note([](OutboxInfo& status) { ++status.sent; });
+}
+
+void Outbox::on_refusal(const OutboxWindow::Answer& answer, const Error& error) {
+  if (error.api_error == kWrongLastId) {
+    constexpr std::string_view kBefore = "ID: ";
+    const size_t at = error.text.find(kBefore);
+    const std::string last = at == error.text.npos ? "" : error.text.substr(at + kBefore.size());
+    return window_.refused_behind(answer, last, last.starts_with(marks_.name()), home_.now_ns());
+  }
+  if (error.api_error == kIsInProcess || error.api_code == kTooManyRequests) {
+    window_.refused_now(answer);
+    most_on_way_ = kLeastOnWay;
+    return pause(kPauseNs / 10);
+  }
+  const auto is_one_of = [&](const auto& errors) {
+    return std::ranges::find(errors, error.api_error) != std::end(errors);
+  };
+  if (error.code != Errc::no_responders && !is_one_of(kNoRoom) && !is_one_of(kNoLeader) &&
+      (error.api_code < 500 || error.api_error == kRollupFailed))
+    return give_up(answer.seq, error.text);
+  const Entry* const entry = window_.find(answer.seq);
+  if (!is_one_of(kNoRoom) || entry == nullptr || !pass_full_stream(entry->message.subject))
+    pause(kPauseNs);
+  window_.refused_now(answer);
+  set_fault("the hub cannot store messages now: " + error.text,
+            is_one_of(kNoRoom) ? "HUB_FULL" : "");
+}
+
+// The message stays in the outbox, and is tried again later, behind others.
+void Outbox::give_up(uint64_t seq, const std::string& why) {
+  OutboxMessage message;
+  if (!window_.take(seq, false, message)) return;
+  marks_.refused(message);
+  (void)client_->publish({.subject = message.taken, .bytes = "-NAK {\"delay\": 600000000000}"},
+                         kDelivery);
+  note([](OutboxInfo& status) { ++status.refused; });
+  say(true,
+      "the hub refuses message " + std::to_string(seq) + " on " + message.subject +
+          ", which is tried again in 10 minutes: " + why,
+      message.subject + ' ' + why);
+  tell("REFUSED", 1, why);
+}
+
+}  // namespace pipit

@@ -1,0 +1,94 @@
+// This part of Outbox settles messages in doubt by what a HubLookup finds. The hub's window for duplicates may be over before
+// they are sent again.
+#include <algorithm>
+#include <utility>
+
+#include "server/broker/reactor.h"
+#include "server/parts/outbox/hub_lookup.h"
+#include "server/parts/outbox/outbox.h"
+
+namespace pipit {
+
+std::shared_ptr<HubLookup> Outbox::make_lookup() {
+  HubLookup::Events events;
+  events.on_listed = [this] { return on_listed(); };
+  events.on_found = [this](const std::string& subject, OutboxMarks::Findings findings) {
+    settle(subject, std::move(findings));
+  };
+  events.on_done = [this] {
+    if (std::exchange(wants_list_, false)) window_.resume(home_.now_ns());
+    sought_.clear();
+    pump_soon();
+  };
+  events.on_failed = [this](const Error& error, int64_t failing_for_ns) {
+    on_lookup_failed(error, failing_for_ns);
+  };
+  return std::make_shared<HubLookup>(home_, answer_inbox_, streams_, marks_, std::move(events));
+}
+
+// Returns the subjects that have messages in doubt.
+std::vector<std::string> Outbox::on_listed() {
+  const HubStreams::Stream* const republishing = streams_.republishing(options_.subjects);
+  if (options_.ordered && republishing != nullptr && window_.is_ordered())
+    say(false, "the hub's stream '" + republishing->name +
+                   "' republishes its messages, so they are sent as with `ordered: false`");
+  window_.set_ordered(options_.ordered && republishing == nullptr);
+  sought_.clear();
+  for (const Entry* const entry : window_.all())
+    if (entry->state == Entry::State::doubtful)
+      sought_[entry->message.subject].push_back(entry->message.seq);
+  std::vector<std::string> subjects;
+  subjects.reserve(sought_.size());
+  for (const auto& [subject, sequences] : sought_) subjects.push_back(subject);
+  return subjects;
+}
+
+// Another lookup begins soon if messages are in doubt.
+void Outbox::on_lookup_failed(const Error& error, int64_t failing_for_ns) {
+  if (!window_.has_doubts()) {
+    lookup_->forget_failures();
+    wants_list_ = false;
+    return pump_soon();
+  }
+  if (failing_for_ns > 2 * kNsPerSecond && (status_.fault.empty() || !hub_was_always_silent()))
+    set_fault("the hub does not tell which messages it has: " + error.text);
+  pause(kNsPerSecond / 2);
+}
+
+void Outbox::settle(const std::string& subject, OutboxMarks::Findings findings) {
+  marks_.learn(subject, std::move(findings));
+  uint32_t unanswered = 0;
+  for (const uint64_t seq : sought_[subject]) {
+    Entry* const entry = window_.find(seq);
+    if (entry == nullptr) continue;  // its answer has come meanwhile
+    const OutboxMarks::Verdict verdict = marks_.judge(entry->message);
+    if (OutboxMessage message; verdict == OutboxMarks::Verdict::stored) {
+      window_.take(seq, true, message);
+      done(message);
+      continue;
+    }
+    entry->may_repeat = verdict == OutboxMarks::Verdict::unknown;
+    if (!entry->may_repeat) ++not_found_[subject].messages;
+    unanswered = std::max(unanswered, entry->unanswered);
+    window_.send_again(*entry);
+  }
+  // Somebody at the hub subscribes to it, and that is no stream. Without a list, a stream may have lost one message.
+  if (streams_.listed(subject) == nullptr && unanswered >= (lookup_->hub_lists() ? 1 : 2))
+    set_aside(subject, Obstacle::no_answer, sought_[subject].back());
+}
+
+// A lookup finds nothing under a subject that the hub maps to another one. Only the next stored message shows that.
+void Outbox::check_mapping(const std::string& subject, uint32_t stream, uint64_t hub_seq) {
+  const auto entry = not_found_.find(subject);
+  if (entry == not_found_.end() || std::exchange(entry->second.is_checked, true)) return;
+  lookup_->get_subject(streams_.name_of(stream), hub_seq, [this, subject](const std::string& to) {
+    const auto checked = not_found_.extract(subject);
+    if (checked.empty() || to == subject) return;
+    say(true, "the hub maps " + subject + " to " + to +
+                  ", so after an outage the outbox cannot look up which messages it has");
+    marks_.learn(subject, {});
+    add_repeated(std::min(checked.mapped().messages, kMostMessages));
+  });
+}
+
+}  // namespace pipit

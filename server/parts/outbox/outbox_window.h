@@ -1,0 +1,188 @@
+// OutboxWindow: the messages of an outbox that are on their way to the hub, and the order in which they may be sent.
+//
+// If several are on their way, a hub may lose one of them and store those behind it, for example when its stream gets a
+// new leader. There are three paces that keep the order all the same:
+//
+//   single      One message is on its way.
+//   by_subject  One message of each subject is, which keeps the order of each subject. It takes the place of `single` where
+//               others publish to the hub's stream, too.
+//   chain       Each message says which one the hub must have stored last (`Nats-Expected-Last-Msg-Id`). If one is lost, all
+//               behind it are refused, and are sent again from there on. That id is one stream's, so a chain has the
+//               messages of one stream, and streams take turns.
+//
+// A chain also breaks where somebody else publishes in between, and subscribers at the hub get what is sent again twice.
+// So the window only makes chains when messages have waited for a while. Beside other publishers it keeps no more on their
+// way than about twice as many as usually pass between two of theirs.
+//
+// In a chain the answer to one message is an answer to those before it. So most are sent silently, without asking for an
+// answer, as long as nobody else publishes. If something then goes wrong, it is looked up which of them the hub has.
+//
+// A condition stays with a message that the hub passes on to a second stream, which then refuses it. So a window that is not
+// ordered has a fourth pace: many messages are on their way, each without a condition and with an answer of its own.
+//
+// No I/O. One thread.
+//
+// Why each message has an id. The figure is the CPU time of nats-server 2.15.3 for a message of 128 bytes, where a plain
+// publish that is acknowledged costs 1:
+//   an id, and the id of the message before   1.4  This is used.
+//   a mark, and the expected sequence         1.0  Another publisher's message can take the sequence of a lost one.
+//   a fast batch with a mark                  1.2  Needs allow_batched; a hub that cannot be asked stores repeats.
+//   a fast batch with ids                     1.5  Needs allow_batched, and saves nothing.
+//   atomic batches of 100                     5    Needs allow_atomic, and costs more.
+#pragma once
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <string_view>
+#include <unordered_set>
+#include <utility>
+#include <vector>
+
+#include "server/parts/outbox/hub_streams.h"
+#include "server/parts/outbox/outbox_message.h"
+
+namespace pipit {
+
+class OutboxWindow {
+ public:
+  struct Entry {
+    enum class State : uint8_t {
+      waiting,   // to be sent
+      sent,      // the hub has not answered
+      doubtful,  // it was sent, and it is not known whether the hub has it
+      gone,      // it only keeps its place, until those before it are gone
+    };
+    OutboxMessage message;
+    State state = State::waiting;
+    uint32_t attempt = 0;
+    uint32_t unanswered = 0;  // attempts that the hub has read and not answered
+    int64_t added_ns = 0, sent_ns = 0;
+    bool is_silent = false;
+    bool may_repeat = false;  // the hub may have it, and cannot tell
+  };
+  // What a stream of the hub says about a message.
+  struct Answer {
+    uint64_t seq = 0;
+    uint32_t attempt = 0;
+    uint32_t stream = 0;   // HubStreams::number_by_name()
+    uint64_t hub_seq = 0;  // where it is stored; 0: it was refused, or the hub had it before
+  };
+
+  // `streams` outlives this.
+  explicit OutboxWindow(HubStreams& streams) : streams_(streams) {}
+
+  // Takes effect when nothing is on its way.
+  void set_ordered(bool is_ordered) { is_ordered_ = is_ordered; }
+  bool is_ordered() const { return is_ordered_; }
+
+  // `doubtful`: it may have been sent before. One that comes again takes its old place. Entries are valid until the next
+  // call that adds or removes one.
+  Entry& add(OutboxMessage message, bool doubtful, int64_t now_ns);
+  // Null: it is not here.
+  Entry* find(uint64_t seq);
+  // The next message to send; null: none may be sent now. `behind`: the id that the hub must have stored last; empty: any.
+  Entry* next(std::string& behind, int64_t now_ns);
+  // The message that is sent right behind the one of next(), so that this one may be silent; null: it needs an answer.
+  const Entry* follower() const;
+  // The hub does not tell what it has, so from now on it has to answer all messages.
+  void ask_always() { asks_always_ = true; }
+  void sent(Entry& entry, int64_t now_ns, bool is_silent = false);
+  // Nothing more is sent until all that is on its way was answered.
+  void hold() { holds_ = true; }
+
+  // The hub has stored it: moves it to `out`, and what is known to be stored by that.
+  void stored(const Answer& answer, int64_t now_ns, std::vector<OutboxMessage>& out);
+  // Removes it from here: it is given up, or was found at the hub. False: it is not here any more.
+  bool take(uint64_t seq, bool is_stored, OutboxMessage& out);
+  // The hub has refused it because the last message it had stored was `last_id`. `is_own`: this outbox has made that id.
+  void refused_behind(const Answer& answer, std::string_view last_id, bool is_own, int64_t now_ns);
+  // The hub could not take it now.
+  void refused_now(const Answer& answer);
+  // The connection is lost: all that is on its way is doubtful.
+  void doubt();
+  // The hub has read what was sent before `before_ns`, and does not answer: that is doubtful.
+  void doubt_unanswered(int64_t before_ns);
+  // The hub does not have it, or that cannot be known: it is sent again.
+  void send_again(Entry& entry) { change(entry, Entry::State::waiting); }
+  // Messages can pass again. The time until now does not count as waiting.
+  void resume(int64_t now_ns);
+
+  // Oldest first. Doubtful ones are only looked up when nothing is on its way.
+  std::vector<const Entry*> all() const;
+  bool has_doubts() const { return doubtful_ > 0; }
+  size_t on_way() const { return on_way_; }
+  size_t on_way_bytes() const { return on_way_bytes_; }
+  // When the oldest was sent that waits for an answer; 0: none does.
+  int64_t oldest_ns();
+  // With those that only keep their places.
+  size_t count() const { return entries_.size(); }
+  size_t bytes() const { return bytes_; }
+  // The same with the entries, their ids and the subjects of their acknowledgements.
+  size_t memory() const { return bytes_ + entries_.size() * (sizeof(Entry) + 192); }
+  // Forgets all messages.
+  void clear();
+
+ private:
+  enum class Pace : uint8_t { single, by_subject, chain, unordered };
+  // How far unordered messages may be ahead of the oldest one. A lookup has to read about so many from the hub.
+  static constexpr size_t kMostAhead = 512;
+  static constexpr size_t kRemembered = 256;
+  static constexpr size_t kLookedAt = 512;   // waiting messages
+  static constexpr size_t kLeastRun = 8;     // messages that the hub stores one behind the other
+  static constexpr size_t kMisledMost = 16;  // count as much as one message of another publisher
+  static constexpr size_t kSilentMost = 31, kSilentBytes = 32u << 10;  // until an answer is due
+  // Chains begin when so many messages are here, or when one has waited for so long: alone, and beside others.
+  static constexpr size_t kBacklog = 1024;
+  static constexpr int64_t kWaitNs = 250'000'000, kWaitBesideOthersNs = 5'000'000'000;
+  static constexpr int64_t kOthersNs = 60'000'000'000;  // after their last sign
+
+  size_t place_of(uint64_t seq) const;  // of the first entry from `seq` on
+  Entry* on_way(uint64_t seq, uint32_t attempt);
+  void leave_state(const Entry& entry);
+  void change(Entry& entry, Entry::State state);
+  OutboxMessage remove(Entry& entry);
+  void trim();
+  Pace wanted_pace(int64_t now_ns);
+  Entry* next_by_subject();
+  Entry* next_in_chain();
+  void break_chain();
+  void notice_gap(const Answer& answer, size_t count, int64_t now_ns);
+  void notice_others(int64_t now_ns);
+  void collided(bool is_certain, int64_t now_ns);
+  size_t subjects() const;
+
+  HubStreams& streams_;
+  std::deque<Entry> entries_;  // by sequence
+  size_t bytes_ = 0, on_way_ = 0, on_way_bytes_ = 0, silent_on_way_ = 0, doubtful_ = 0;
+  size_t from_ = 0;  // no entry before this one is waiting
+  size_t next_ = 0;  // the place of the entry that next() has returned
+  std::deque<std::pair<uint64_t, uint32_t>>
+      asked_;                             // sequence and attempt, in the order of sending
+  size_t silent_ = 0, silent_bytes_ = 0;  // sent since the last one that the hub has to answer
+  bool is_ordered_ = true;
+  bool asks_always_ = false;
+  bool holds_ = false;
+  Pace pace_ = Pace::single;
+  bool catches_up_ = false;  // messages have waited for long, and more have followed since
+  int64_t resumed_ns_ = 0, added_ns_ = 0;  // the last calls of resume() and add()
+  // Of a chain:
+  uint32_t stream_ = 0;
+  std::string last_id_;    // of the message that was sent last
+  uint64_t last_seq_ = 0;  // of the same
+  uint64_t turn_end_ = 0;  // the last sequence of its turn; 0: no other stream waits
+  bool is_broken_ = false;
+  size_t misled_ = 0;  // chains that broke because a subject is another stream's
+  // About other publishers:
+  bool has_others_ = false;
+  int64_t others_ns_ = 0, collided_ns_ = 0;  // when the last sign came; 0: none did
+  int64_t short_runs_until_ns_ = 0;          // chains are of no use
+  std::deque<std::string> stored_;           // ids that the hub has stored last
+  std::map<uint32_t, uint64_t> hub_seqs_;    // of the last answer, by stream
+  // Messages that the hub has stored since somebody else's last broke a chain, and how many that usually are.
+  size_t run_ = 0, usual_run_ = 256;
+  std::unordered_set<std::string>
+      busy_;  // subjects with a message on its way, at the pace by_subject
+};
+
+}  // namespace pipit

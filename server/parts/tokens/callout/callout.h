@@ -1,0 +1,71 @@
+// Callout: asks a service, which is a client of this server, about another client that wants to log in. The
+// service is sent what that client gave, signed by the server, and answers with a user's JWT. For whom it is
+// asked, and what the answer may say, is for the authenticators: CalloutAuthenticator, and JwtAuthenticator with operators.
+//
+//   ask() -> compose (thread) -> CalloutClient (reactor) -> service -> open (thread) -> Weigh
+//
+// The answer has to be signed by the issuer, for this server and for a key that was made for this request, so it cannot
+// be used again.
+#pragma once
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pipit/options.h"
+#include "pipit/result.h"
+#include "server/auth/login.h"
+#include "server/parts/tokens/callout/callout_client.h"
+#include "server/parts/tokens/jwt/user_claims.h"
+#include "transport/worker_pool.h"
+
+namespace pipit {
+
+class Callout {
+ public:
+  struct Answer {
+    jwt::UserClaims user;
+    // The signer of the answer, and the account that it names. Empty: it was sealed, so the service sent it.
+    std::string signer, issuer_account;
+  };
+  // [the thread] Decides by the answer.
+  using Weigh = std::function<void(const Answer& answer)>;
+  struct Question {
+    std::shared_ptr<const LoginRequest> request;
+    std::shared_ptr<const Settings> settings;
+    std::string account;  // where the service listens
+    std::string subject;  // of the question: the public key of an account
+    std::string xkey;     // seals question and answer; empty: they are not sealed
+    // From the client's JWT, where there are operators.
+    std::string jwt = {}, user = {}, name = {};
+    std::vector<std::string> tags = {};
+  };
+
+  // `broker` outlives this.
+  explicit Callout(Broker& broker) : broker_(broker) {}
+  // [any thread] `decision` is denied here if there is no answer in time, or one that is worth nothing.
+  void ask(Question question, const LoginDecision& decision, Weigh weigh);
+  // [any thread] Nothing is asked or weighed after it.
+  void stop() { thread_.stop(); }
+
+  // Keeps a user of the account where the service listens from reading what others log in with, and from
+  // answering for the service. The service itself only may not ask.
+  static void keep_out(Permissions& permissions, bool is_service);
+
+ private:
+  struct Asked;
+  using AskedRef = std::shared_ptr<Asked>;
+
+  void compose(const AskedRef& asked);
+  void send(const AskedRef& asked, const std::string& headers, const std::string& payload);
+  Result<Answer> open(const Asked& asked, std::string_view answer) const;
+
+  Broker& broker_;
+  net::WorkerPool thread_;
+  // By reactor and account. A reactor uses only its own map.
+  std::vector<std::map<std::string, CalloutClient*>> ports_{Mailbox::kMaxReactors};
+};
+
+}  // namespace pipit

@@ -1,0 +1,122 @@
+#include "server/parts/tokens/openid/claim_template.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+#include "protocol/quote.h"
+#include "protocol/subject.h"
+
+namespace pipit::openid {
+namespace {
+
+Error refused(std::string why) {
+  return {Errc::invalid_argument, 0, "openid::expand", std::move(why)};
+}
+
+// The name in "claim(NAME)". Empty for other calls.
+std::string_view claim_in(std::string_view call) {
+  constexpr std::string_view kClaim = "claim(";
+  if (!call.starts_with(kClaim) || !call.ends_with(')')) return {};
+  return call.substr(kClaim.size(), call.size() - kClaim.size() - 1);
+}
+
+// Whether a value with dots could give this token: it has slashes, all in pairs, and is neither a URL nor padded base64.
+bool looks_escaped(std::string_view value) {
+  if (value.find("://") != value.npos || value.ends_with('=')) return false;
+  size_t slash = value.find('/');
+  if (slash == value.npos) return false;
+  for (; slash != value.npos; slash = value.find('/', slash + 2))
+    if (value.substr(slash, 2) != "//") return false;
+  return true;
+}
+
+// In `sub`, a dot becomes "//", as in a name. No two values may be allowed the same token. So a value with a dot also has its
+// slashes, its '%', a colon before a dot and a final '=' escaped. Empty: it fits no token.
+std::string token_of_claim(std::string_view value, bool is_sub) {
+  if (!is_sub || value.find('.') == value.npos) return fits_token(value) ? std::string(value) : "";
+  std::string token;
+  for (size_t at = 0; at < value.size(); ++at) {
+    if (value[at] == '.')
+      token += "//";
+    else if (value[at] == '/')
+      token += "%2F";
+    else if (value[at] == '%')
+      token += "%25";
+    else if (value.substr(at, 2) == ":.")
+      token += "%3A";
+    else if (value.substr(at) == "=")
+      token += "%3D";
+    else
+      token += value[at];
+  }
+  return fits_token(token) ? token : std::string();
+}
+
+// A value may have added several `deny` rules for reserved subjects, so these do not count.
+size_t count_subjects(const SubjectPermissions& side) {
+  const auto counts = [](const std::string& rule) { return rule.find_first_of("$_") != 0; };
+  return side.allow.size() + static_cast<size_t>(std::ranges::count_if(side.deny, counts));
+}
+
+}  // namespace
+
+std::string fault_of_template(std::string_view text, bool in_permissions) {
+  std::vector<TemplatePart> parts;
+  std::string fault = split_template(text, parts);
+  for (const auto& [before, call] : parts)
+    if (!call.empty() && claim_in(call).empty() && !(in_permissions && ClientNames().values(call)))
+      return proto::quoted(call) + " is not known between {{ and }}: claim(NAME) is due";
+  return fault;
+}
+
+Result<std::string> expand_name(std::string_view text, const TokenClaims& claims) {
+  std::vector<TemplatePart> parts;
+  split_template(text, parts);
+  std::string name;
+  for (const auto& [before, call] : parts) {
+    name += before;
+    if (call.empty()) continue;
+    const std::vector<std::string> values = claims.values(claim_in(call));
+    if (values.size() != 1 || values[0].empty())
+      return refused("its claim " + proto::quoted(claim_in(call)) + " is no name");
+    name += values[0];
+  }
+  return name;
+}
+
+Result<Permissions> expand_permissions(const Permissions& templates, const TokenClaims& claims,
+                                       std::vector<std::string>& left_out, const ClientNames& names,
+                                       std::string_view user_template) {
+  const auto values_of = [&](std::string_view call,
+                             bool in_deny) -> Result<std::vector<std::string>> {
+    if (auto name = names.values(call, in_deny)) return std::move(*name);
+    const std::string_view claim = claim_in(call);
+    const TokenClaims::Values found = claim.empty() ? TokenClaims::Values() : claims.find(claim);
+    if (in_deny && found.texts.empty() && !found.is_empty_list)
+      return refused("a claim is missing that says what is denied");
+    std::vector<std::string> values;
+    for (const std::string& text : found.texts) {
+      std::string token = token_of_claim(text, claim == "sub");
+      if (token.empty() && (in_deny || !found.is_list))
+        return refused("its claim " + proto::quoted(claim) + " cannot stand in a subject");
+      const bool is_ambiguous = claim == "sub" && token == text && looks_escaped(text);
+      if (token.empty() || (is_ambiguous && !in_deny)) continue;
+      // A client may write the dots as they are.
+      if (in_deny && token != text && proto::is_valid_literal(text)) values.push_back(text);
+      values.push_back(std::move(token));
+    }
+    if (values.size() < found.texts.size())
+      left_out.push_back("a value of its claim " + proto::quoted(claim) +
+                         " cannot stand in a subject, and is left out");
+    return values;
+  };
+  Result<Permissions> out = expand_templates(templates, values_of, user_template);
+  if (!out.ok()) return out;
+  for (const SubjectPermissions* side : {&out.value().publish, &out.value().subscribe})
+    if (count_subjects(*side) > kMaxTemplateSubjects)
+      return refused("its claims make too many subjects");
+  return out;
+}
+
+}  // namespace pipit::openid

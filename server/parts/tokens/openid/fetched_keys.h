@@ -1,0 +1,66 @@
+// FetchedKeys: the keys of a provider behind an address. They are fetched when they are old, and when a token
+// names one that is not there. While the provider cannot be reached, the last keys stay in use. Until
+// the first keys have arrived, logins wait, and the keys are requested every second. One thread.
+//
+// Keys are old after 10 minutes. An unknown key causes a fetch at most every 10 seconds.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "pipit/result.h"
+#include "server/parts/tokens/openid/token_keys.h"
+
+namespace pipit::openid {
+
+class FetchedKeys {
+ public:
+  static constexpr int64_t kOldNs = 600'000'000'000;
+  // The least time between two attempts to replace old keys, and between two searches for an unknown one.
+  static constexpr int64_t kAgainNs = 10'000'000'000;
+  // The time between two attempts to get the first keys.
+  static constexpr int64_t kFirstAgainNs = 1'000'000'000;
+  // The same fault is logged again after this time.
+  static constexpr int64_t kTellAgainNs = 600'000'000'000;
+
+  // Begins to fetch the text of a JWKS after a delay. The owner of this object passes the result to take().
+  using Fetch = std::function<void(int64_t delay_ns)>;
+  using Tell = std::function<void(bool fault, const std::string& line)>;
+  // `address` is what errors begin with.
+  FetchedKeys(std::string address, Fetch fetch, Tell tell)
+      : address_(std::move(address)), fetch_(std::move(fetch)), tell_(std::move(tell)) {}
+
+  // Fetches them if they are needed. False: a token whose key has this id may be judged now, as far as
+  // that is possible. True: `ready` is called after the next take(), and has to call wait_for() again.
+  // The number of waiting callbacks has no limit here; the caller has to limit it.
+  bool wait_for(std::string_view key_id, int64_t now_ns, std::function<void()> ready);
+  void take(const Result<std::string>& text, int64_t now_ns);
+  // The settings do not use these keys any more: no take() will follow, and all callbacks are called.
+  void cancel();
+
+  const std::vector<TokenKey>& keys() const { return keys_; }
+  bool has(std::string_view key_id) const;
+  // Whether the last attempt to fetch the keys failed.
+  bool away() const { return !fault_.empty(); }
+  // Another one with each change of the keys.
+  uint64_t version() const { return version_; }
+
+ private:
+  const std::string address_;
+  const Fetch fetch_;
+  const Tell tell_;
+  std::vector<TokenKey> keys_;
+  uint64_t version_ = 0;
+  bool fetching_ = false, seeking_ = false;
+  int64_t taken_ns_ = -kOldNs;     // the last good answer
+  int64_t asked_ns_ = -kAgainNs;   // the last answer
+  int64_t sought_ns_ = -kAgainNs;  // the last answer to a search for an unknown key
+  int64_t told_ns_ = 0;
+  std::string fault_;  // of the last attempt; empty: it succeeded
+  std::vector<std::function<void()>> waiting_;
+};
+
+}  // namespace pipit::openid

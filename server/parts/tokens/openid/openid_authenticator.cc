@@ -1,0 +1,368 @@
+#include "server/parts/tokens/openid/openid_authenticator.h"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "protocol/quote.h"
+#include "protocol/sha256.h"
+#include "server/accounts/topic_rules.h"
+#include "server/accounts/user_identity.h"
+#include "server/broker/broker.h"
+#include "server/parts/tokens/openid/claim_template.h"
+#include "server/parts/tokens/openid/presence_data.h"
+#include "transport/loop.h"
+#include "transport/platform/clock.h"
+
+namespace pipit {
+namespace {
+
+constexpr size_t kMaxRight = 100'000;
+constexpr int64_t kLongestWaitNs = 3600 * kNsPerSecond;  // of a login, whatever the timeout
+
+// With templates for claims still in them.
+const Permissions& permissions_for(const OpenIdProvider& provider, std::string_view account,
+                                   const Settings& settings) {
+  if (provider.permissions != Permissions()) return provider.permissions;
+  const AccountOptions* const found =
+      settings.options_of_account(account.empty() ? Accounts::kGlobal : account);
+  return found == nullptr ? provider.permissions : found->default_permissions;
+}
+
+std::vector<std::string> secrets_of(const OpenIdProvider& provider) {
+  std::vector<std::string> all = provider.other_secrets;
+  if (!provider.secret.empty()) all.insert(all.begin(), provider.secret);
+  return all;
+}
+
+OpenIdProvider without_secrets(OpenIdProvider provider) {
+  provider.secret.clear();
+  provider.other_secrets.clear();
+  return provider;
+}
+
+// Empty: none of the provider's secrets has signed the token.
+std::string signing_secret(const openid::OpenIdToken& token, const OpenIdProvider& provider) {
+  for (const std::string& secret : secrets_of(provider))
+    if (openid::verify({token.algorithm, {}, secret, {}}, token.signed_part, token.signature))
+      return secret;
+  return {};
+}
+
+bool has_claim_templates(const Permissions& permissions) {
+  bool found = false;
+  const ClientNames names;
+  (void)expand_templates(permissions, [&](std::string_view call, bool) {
+    found = found || !names.values(call);
+    return Result<std::vector<std::string>>(std::vector<std::string>{"x"});
+  });
+  return found;
+}
+
+// Only MQTT clients have an id.
+Result<Permissions> permissions_of_client(const Permissions& templates,
+                                          const OpenIdProvider& provider,
+                                          const openid::TokenClaims& claims, ClientNames names,
+                                          std::vector<std::string>& left_out) {
+  return openid::expand_permissions(
+      names.client_id.empty() ? templates : with_topic_rules(templates, Protocol::mqtt), claims,
+      left_out, names, provider.user);
+}
+
+// Holds until the provider's settings change. Of its secrets only the one counts that has signed the token. The claims are
+// not kept, so the default permissions of the account change in place only if they use none.
+class OpenIdProof : public LoginProof {
+ public:
+  OpenIdProof(std::shared_ptr<const OpenIdAuthenticator::Terms> terms, int64_t expires_ns,
+              ClientNames names)
+      : terms_(std::move(terms)), expires_ns_(expires_ns) {
+    if (terms_->provider.permissions == Permissions() && !has_claim_templates(terms_->permissions))
+      names_ = std::make_unique<const Names>(
+          Names{std::string(names.user), std::string(names.client_id)});
+  }
+  State now(int64_t) const override {
+    return {true, {}, proto::CloseReason::client_closed, expires_ns_};
+  }
+  bool holds_with(const Settings& now) const override {
+    const auto accepts = [this](const OpenIdProvider& provider) {
+      const std::vector<std::string> secrets = secrets_of(provider);
+      return (terms_->secret.empty() || std::ranges::count(secrets, terms_->secret) > 0) &&
+             without_secrets(provider) == terms_->provider;
+    };
+    return std::ranges::any_of(now.options.authorization.openid, accepts) &&
+           (templates_in(now) == terms_->permissions ||
+            (names_ != nullptr && !has_claim_templates(templates_in(now))));
+  }
+  bool has_new_rights(const Settings& before, const Settings& now) const override {
+    return names_ != nullptr && templates_in(before) != templates_in(now);
+  }
+  Result<Rights> rights(const Settings& now) const override {
+    if (names_ == nullptr) return Rights();
+    std::vector<std::string> left_out;
+    Result<Permissions> permissions = permissions_of_client(
+        templates_in(now), terms_->provider, {}, {names_->user, names_->client_id}, left_out);
+    if (!permissions) return permissions.take_error();
+    return now.sets->get(permissions.value());
+  }
+
+ private:
+  struct Names {
+    std::string user, client_id;
+  };
+  const Permissions& templates_in(const Settings& settings) const {
+    return permissions_for(terms_->provider, terms_->account, settings);
+  }
+
+  std::unique_ptr<const Names> names_;  // null: the rights do not change in place
+  const std::shared_ptr<const OpenIdAuthenticator::Terms> terms_;
+  const int64_t expires_ns_;
+};
+
+// A class of its own, so that other logins take no memory for the data.
+class OpenIdProofWithData final : public OpenIdProof {
+ public:
+  OpenIdProofWithData(std::shared_ptr<const OpenIdAuthenticator::Terms> terms, int64_t expires_ns,
+                      ClientNames names, std::string_view data)
+      : OpenIdProof(std::move(terms), expires_ns, names), data_(data) {}
+  std::string_view presence_data() const override { return data_; }
+
+ private:
+  const std::string data_;
+};
+
+AuthResult turned_away(std::string reason) {
+  return {AuthResult::Kind::denied, {}, std::move(reason)};
+}
+
+double token_time_s() { return static_cast<double>(net::unix_clock_ns()) / 1e9; }
+
+// NATS's own tokens are for others.
+std::string_view token_in(const proto::Connect& connect) {
+  for (const std::string* text : {&connect.auth_token, &connect.jwt, &connect.password})
+    if (openid::looks_like_token(*text)) return *text;
+  return {};
+}
+
+// For health. An empty `why` ends the failure.
+void set_key_failure(Broker& broker, const web::WebAddress& address, const std::string& why) {
+  broker.incidents.set_failure("No keys for logins come from " + address.shown(), why);
+}
+
+}  // namespace
+
+bool OpenIdAuthenticator::authenticate(const Settings& now,
+                                       const std::shared_ptr<const LoginRequest>& request,
+                                       const LoginDecision& decision) {
+  if (now.options.authorization.openid.empty()) return false;
+  const std::string_view token = token_in(request->connect);
+  if (token.empty()) return false;
+  const std::chrono::nanoseconds time(std::min(now.auth_timeout_ns(request->way), kLongestWaitNs));
+  const LoginRef login = std::make_shared<Login>(
+      Login{std::string(token), std::string(client_id_of(request->way, request->connect.name)),
+            decision, std::chrono::steady_clock::now() + time});
+  thread_.post([this, login] { check(login); });
+  return true;
+}
+
+// So that a wrong address shows at once, not with the first login.
+void OpenIdAuthenticator::prepare(const Settings& now) {
+  for (const OpenIdProvider& provider : now.options.authorization.openid)
+    if (!provider.keys_url.empty())
+      thread_.post([this, provider] {
+        source_of(provider).keys.wait_for({}, net::Loop::now_ns(), nullptr);
+      });
+}
+
+// Fetchers call the thread, and the thread calls them: it ends first.
+void OpenIdAuthenticator::halt() {
+  thread_.stop();
+  for (const auto& [name, source] : sources_) source->fetcher.stop();
+}
+
+OpenIdAuthenticator::Source::Source(OpenIdAuthenticator& owner, const OpenIdProvider& provider,
+                                    const web::WebAddress& at)
+    : authenticator(owner),
+      address(at),
+      keys(
+          at.shown(),
+          [this, url = provider.keys_url](int64_t delay_ns) {
+            if (delay_ns == 0) return fetch();
+            const auto due = std::chrono::steady_clock::now() + std::chrono::nanoseconds(delay_ns);
+            authenticator.thread_.post_at(due, [this, url] {
+              if (authenticator.uses(url)) return fetch();
+              set_key_failure(authenticator.broker_, address, {});
+              keys.cancel();
+            });
+          },
+          [this, &owner](bool fault, const std::string& line) {
+            set_key_failure(owner.broker_, address, fault ? line : std::string());
+            owner.broker_.log.line(fault ? LogLevel::error : LogLevel::info, "openid: " + line);
+          }),
+      fetcher({provider.keys_ca_file, provider.keys_timeout_ns}, 1, 1) {}
+
+void OpenIdAuthenticator::Source::fetch() {
+  const auto done = [this](const Result<std::string>& text) {
+    authenticator.thread_.post([this, text] { take(text, address); });
+  };
+  if (!fetcher.get(address, done))
+    done(Error{Errc::io, 0, "OpenIdAuthenticator",
+               address.shown() + ": there is no thread to fetch it"});
+}
+
+void OpenIdAuthenticator::Source::take(const Result<std::string>& text,
+                                       const web::WebAddress& from) {
+  const std::string next = text.ok() ? openid::keys_address(text.value()) : std::string();
+  if (next.empty() || from != address) return keys.take(text, net::Loop::now_ns());
+  const Result<web::WebAddress> at = web::parse_web_address(next);
+  const bool safe = at.ok() && (at.value().secure || !address.secure);
+  if (!safe)
+    return keys.take(Error{Errc::io, 0, "OpenIdAuthenticator",
+                           address.shown() + ": its jwks_uri is no address of https"},
+                     net::Loop::now_ns());
+  fetcher.get(at.value(), [this, at = at.value()](const Result<std::string>& found) {
+    authenticator.thread_.post([this, found, at] { take(found, at); });
+  });
+}
+
+// Whether a provider of the settings has its keys there.
+bool OpenIdAuthenticator::uses(const std::string& keys_url) const {
+  return std::ranges::any_of(
+      broker_.settings()->options.authorization.openid,
+      [&](const OpenIdProvider& provider) { return provider.keys_url == keys_url; });
+}
+
+OpenIdAuthenticator::Source& OpenIdAuthenticator::source_of(const OpenIdProvider& provider) {
+  std::unique_ptr<Source>& source = sources_[provider.keys_url + '\n' + provider.keys_ca_file];
+  // validate_openid() has seen to it that it is an address.
+  if (source == nullptr)
+    source = std::make_unique<Source>(*this, provider,
+                                      web::parse_web_address(provider.keys_url).value());
+  return *source;
+}
+
+void OpenIdAuthenticator::check(const LoginRef& login) {
+  const LoginDecision& decision = login->decision;
+  if (decision.over()) return;
+  const auto token = openid::parse_token(login->token);
+  if (!token.ok()) return decision.deny(token.error().text);
+  const std::shared_ptr<const Settings> now = broker_.settings();
+  const auto provider =
+      openid::provider_of(token.value().claims, now->options.authorization.openid);
+  if (!provider.ok()) return decision.deny(provider.error().text);
+  if (token.value().algorithm == openid::Algorithm::hs256 ||
+      has_keys(*provider.value(), token.value().key_id, login))
+    decision.answer(weigh(*login, token.value(), *provider.value(), *now));
+}
+
+bool OpenIdAuthenticator::has_keys(const OpenIdProvider& provider, const std::string& key_id,
+                                   const LoginRef& login) {
+  if (provider.keys_url.empty()) return true;
+  Source& source = source_of(provider);
+  const std::string away = "the keys of " + source.address.shown() + " cannot be fetched now";
+  if (source.keys.wait_for(key_id, net::Loop::now_ns(), [this, login] { check(login); })) {
+    if (std::exchange(login->timed, true)) return false;
+    login->decision.keep_time();
+    thread_.post_at(login->until, [decision = login->decision, away] { decision.give_up(away); });
+    return false;
+  }
+  if (source.keys.has(key_id) || !source.keys.away()) return true;
+  login->decision.give_up(away);
+  return false;
+}
+
+// Clients come back again and again with the same claims.
+void OpenIdAuthenticator::warn_once(const std::string& line) {
+  constexpr size_t kMaxLines = 1000;
+  if (warned_.size() >= kMaxLines) warned_.clear();
+  if (warned_.insert(line).second) broker_.log.line(LogLevel::warning, "openid: " + line);
+}
+
+std::shared_ptr<const OpenIdAuthenticator::Terms> OpenIdAuthenticator::shared(Terms terms) {
+  for (const auto& one : shared_)
+    if (*one == terms) return one;
+  std::erase_if(shared_, [](const auto& one) { return one.use_count() == 1; });
+  return shared_.emplace_back(std::make_shared<const Terms>(std::move(terms)));
+}
+
+AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdToken& token,
+                                      const OpenIdProvider& provider, const Settings& now) {
+  const openid::TokenClaims& claims = token.claims;
+  const bool is_by_secret = token.algorithm == openid::Algorithm::hs256;
+  if (is_by_secret && provider.secret.empty() && provider.other_secrets.empty())
+    return turned_away(
+        "the token is signed by none of RS256, ES256 and EdDSA, and HS256 needs a secret");
+  const std::string secret = is_by_secret ? signing_secret(token, provider) : std::string();
+  if (is_by_secret ? secret.empty() : !is_signed_by_key(login.token, token, provider))
+    return turned_away("the signature of the token is not right, or its key is unknown");
+  if (std::string fault = openid::fault_of_claims(claims, provider, token_time_s()); !fault.empty())
+    return {AuthResult::Kind::denied, {}, std::move(fault), {}, false};
+
+  AuthResult verdict{AuthResult::Kind::accepted};
+  auto user = openid::expand_name(provider.user, claims);
+  if (!user.ok()) return turned_away(user.take_error().text);
+  auto account = openid::expand_name(provider.account, claims);
+  if (!account.ok()) return turned_away(account.take_error().text);
+  // No claim opens the account of those who run the server.
+  const bool chosen = account.value() != provider.account;
+  if (!account.value().empty() &&
+      (!now.has_account(account.value()) || (chosen && account.value() == now.system_account())))
+    return turned_away("there is no account " + proto::quoted(account.value()) + " for the token");
+  std::vector<std::string> left_out;
+  const Permissions& templates = permissions_for(provider, account.value(), now);
+  auto permissions =
+      permissions_of_client(templates, provider, claims, {user.value(), login.client_id}, left_out);
+  if (!permissions.ok()) return turned_away(permissions.take_error().text);
+  const std::string data = openid::presence_data(claims, provider.presence_claims, left_out);
+  for (const std::string& what : left_out)
+    warn_once("the token of " + proto::quoted(user.value()) + ": " + what);
+  verdict.grant.user = std::move(user).value();
+  verdict.grant.account = std::move(account).value();
+  if (const std::vector<std::string> subject = claims.values("sub"); subject.size() == 1)
+    verdict.grant.identity = identity_of(provider.issuer, subject.front());
+  verdict.grant.issued_ns = openid::issued_at_ns(claims);
+  verdict.grant.sender.is_named = provider.sender_header;
+  verdict.grant.rights = broker_.permission_sets->get(permissions.value());
+  verdict.grant.expires_ns = openid::end_of_login_ns(claims, provider);
+  const auto terms = shared({verdict.grant.account, without_secrets(provider), templates, secret});
+  const int64_t expires_ns = verdict.grant.expires_ns;
+  const ClientNames names{verdict.grant.user, login.client_id};
+  verdict.grant.proof =
+      data.empty() ? std::make_shared<const OpenIdProof>(terms, expires_ns, names)
+                   : std::make_shared<const OpenIdProofWithData>(terms, expires_ns, names, data);
+  return verdict;
+}
+
+bool OpenIdAuthenticator::is_signed_by_key(std::string_view text, const openid::OpenIdToken& token,
+                                           const OpenIdProvider& provider) {
+  if (provider.keys_url.empty() && provider.keys_file.empty()) return false;
+  const std::vector<openid::TokenKey>* keys = nullptr;
+  std::string source;  // and which keys of it
+  if (!provider.keys_url.empty()) {
+    const openid::FetchedKeys& fetched = source_of(provider).keys;
+    keys = &fetched.keys();
+    // One address may be trusted by one authority and not by another.
+    source =
+        provider.keys_url + '\n' + provider.keys_ca_file + '\n' + std::to_string(fetched.version());
+  } else {
+    openid::KeyFile& file = keys_.try_emplace(provider.keys_file, provider.keys_file).first->second;
+    std::string fault;
+    if (file.refresh(token.key_id, net::Loop::now_ns(), fault))
+      broker_.log.line(LogLevel::error, "openid: " + fault + "; the keys stay as they were");
+    keys = &file.keys();
+    source = provider.keys_file + '\n' + std::to_string(file.version());
+  }
+  if (right_.size() >= kMaxRight) right_.clear();
+  const std::string digest = proto::sha256_hex(source + '\n' + std::string(text));
+  if (right_.contains(digest)) return true;
+  const bool right = std::ranges::any_of(*keys, [&](const openid::TokenKey& key) {
+    return key.algorithm == token.algorithm &&
+           (token.key_id.empty() || key.id.empty() || key.id == token.key_id) &&
+           openid::verify(key, token.signed_part, token.signature);
+  });
+  if (right) right_.insert(digest);
+  return right;
+}
+
+}  // namespace pipit

@@ -1,0 +1,91 @@
+// OpenIdAuthenticator: logins by the token of an OpenID provider (Authorization::openid). It comes as auth_token,
+// jwt or password of CONNECT, or from a cookie. Signatures are checked on a thread of its own, which starts
+// with the first token.
+#pragma once
+#include <chrono>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <unordered_set>
+#include <vector>
+
+#include "server/auth/login.h"
+#include "server/parts/tokens/https/web_address.h"
+#include "server/parts/tokens/https/web_fetcher.h"
+#include "server/parts/tokens/openid/fetched_keys.h"
+#include "server/parts/tokens/openid/key_file.h"
+#include "server/parts/tokens/openid/openid_token.h"
+#include "transport/worker_pool.h"
+
+namespace pipit {
+
+class OpenIdAuthenticator final : public Authenticator {
+ public:
+  // The settings that a login depends on. It ends when a reload changes them.
+  struct Terms {
+    std::string account;
+    OpenIdProvider provider;  // without its secrets
+    Permissions permissions;
+    std::string secret;  // that has signed the token; empty: a key has
+    bool operator==(const Terms&) const = default;
+  };
+
+  explicit OpenIdAuthenticator(Broker& broker) : broker_(broker) {}
+  ~OpenIdAuthenticator() override { halt(); }
+
+  bool authenticate(const Settings& now, const std::shared_ptr<const LoginRequest>& request,
+                    const LoginDecision& decision) override;
+  void prepare(const Settings& now) override;
+  void stop() override { halt(); }
+
+ private:
+  // The keys of one address, and the client that fetches them.
+  struct Source {
+    Source(OpenIdAuthenticator& authenticator, const OpenIdProvider& provider,
+           const web::WebAddress& at);
+    // [the thread]
+    void fetch();
+    // [the thread] The answer of `from`: the keys, or a discovery document with the address of the
+    // keys.
+    void take(const Result<std::string>& text, const web::WebAddress& from);
+
+    OpenIdAuthenticator& authenticator;
+    const web::WebAddress address;
+    openid::FetchedKeys keys;
+    web::WebFetcher fetcher;
+  };
+  // A client that waits for the result of its login.
+  struct Login {
+    std::string token, client_id;
+    LoginDecision decision;
+    std::chrono::steady_clock::time_point until;
+    bool timed = false;  // a timer disconnects the client at `until`
+  };
+  using LoginRef = std::shared_ptr<Login>;
+
+  void halt();
+  void check(const LoginRef& login);
+  // False: the key with this id is not known yet, so `login` waits for it or has been given up.
+  bool has_keys(const OpenIdProvider& provider, const std::string& key_id, const LoginRef& login);
+  bool uses(const std::string& keys_url) const;
+  AuthResult weigh(const Login& login, const openid::OpenIdToken& token,
+                   const OpenIdProvider& provider, const Settings& now);
+  void warn_once(const std::string& line);
+  std::shared_ptr<const Terms> shared(Terms terms);
+  bool is_signed_by_key(std::string_view text, const openid::OpenIdToken& token,
+                        const OpenIdProvider& provider);
+  Source& source_of(const OpenIdProvider& provider);
+
+  Broker& broker_;
+  // The thread's own. Whoever comes back with the same token, perhaps with thousands of others, costs no
+  // second check of its signature: digests of those that were right, with the keys that said so.
+  std::map<std::string, openid::KeyFile> keys_;             // by name of the file
+  std::map<std::string, std::unique_ptr<Source>> sources_;  // by address, and whom it trusts
+  std::unordered_set<std::string> right_;
+  std::unordered_set<std::string> warned_;            // lines that warn_once() has logged
+  std::vector<std::shared_ptr<const Terms>> shared_;  // of the clients that are connected
+  net::WorkerPool thread_;
+};
+
+}  // namespace pipit

@@ -1,0 +1,122 @@
+#include "server/parts/tokens/openid/openid_token.h"
+
+#include <algorithm>
+#include <cmath>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "protocol/base64.h"
+#include "protocol/quote.h"
+
+namespace pipit::openid {
+namespace {
+
+Error no_token(std::string why) {
+  return {Errc::invalid_argument, 0, "openid::parse_token", std::move(why)};
+}
+
+std::optional<Algorithm> algorithm_of(const std::string& name) {
+  if (name == "RS256") return Algorithm::rs256;
+  if (name == "ES256") return Algorithm::es256;
+  if (name == "HS256") return Algorithm::hs256;
+  if (name == "EdDSA" || name == "Ed25519") return Algorithm::eddsa;
+  return std::nullopt;
+}
+
+// For the log. Others choose what their tokens say.
+std::string listed(const std::vector<std::string>& texts) {
+  constexpr size_t kMaxShown = 200;
+  std::string list;
+  for (const std::string& text : texts) {
+    if (!list.empty()) list += ", ";
+    list += proto::quoted(std::string_view(text).substr(0, kMaxShown));
+    if (list.size() > kMaxShown) break;
+  }
+  return list.empty() ? "nothing" : list;
+}
+
+bool is_for(const OpenIdProvider& provider, const std::vector<std::string>& audience) {
+  return std::ranges::find_first_of(audience, provider.audience) != audience.end();
+}
+
+double seconds(int64_t ns) { return static_cast<double>(ns) / static_cast<double>(kNsPerSecond); }
+
+int64_t unix_ns_of(double unix_s) {
+  constexpr double kLastSecond = 9e9;  // the year 2255
+  return static_cast<int64_t>(std::clamp(unix_s, 0.0, kLastSecond) *
+                              static_cast<double>(kNsPerSecond));
+}
+
+}  // namespace
+
+bool looks_like_token(std::string_view text) {
+  if (std::ranges::count(text, '.') != 2) return false;
+  if (text.starts_with("eyJ")) return true;  // {"
+  // A password may have points, too.
+  const auto head = proto::base64url_decode(text.substr(0, text.find('.')));
+  const std::optional<TokenClaims> header = head ? TokenClaims::parse(*head) : std::nullopt;
+  return header && header->has("alg");
+}
+
+Result<OpenIdToken> parse_token(std::string_view text) {
+  const size_t first = text.find('.');
+  const size_t second = first == std::string_view::npos ? first : text.find('.', first + 1);
+  if (second == std::string_view::npos) return no_token("a token has three parts");
+  const auto head = proto::base64url_decode(text.substr(0, first));
+  const auto body = proto::base64url_decode(text.substr(first + 1, second - first - 1));
+  auto signature = proto::base64url_decode(text.substr(second + 1));
+  if (!head || !body || !signature) return no_token("a part of the token is no base64url");
+  const std::optional<TokenClaims> header = TokenClaims::parse(*head);
+  std::optional<TokenClaims> claims = TokenClaims::parse(*body);
+  if (!header || !claims) return no_token("a part of the token is no JSON object");
+  // Extensions that have to be understood.
+  if (header->has("crit")) return no_token("the token needs an extension that is not known");
+  const std::optional<Algorithm> algorithm = algorithm_of(header->text("alg").value_or(""));
+  if (!algorithm) return no_token("the token is signed by none of RS256, ES256, EdDSA and HS256");
+  return OpenIdToken{*algorithm, header->text("kid").value_or(""),
+                     std::string(text.substr(0, second)), std::move(*signature),
+                     std::move(*claims)};
+}
+
+Result<const OpenIdProvider*> provider_of(const TokenClaims& claims,
+                                          const std::vector<OpenIdProvider>& providers) {
+  const std::vector<std::string> issuer = claims.values("iss"), audience = claims.values("aud");
+  std::vector<std::string> issuers, audiences;
+  for (const OpenIdProvider& provider : providers) {
+    issuers.push_back(provider.issuer);
+    if (claims.text("iss") != provider.issuer) continue;
+    if (is_for(provider, audience)) return &provider;
+    audiences.insert(audiences.end(), provider.audience.begin(), provider.audience.end());
+  }
+  const auto refused = [](const char* what, const auto& came, const auto& due) {
+    return Error{
+        Errc::invalid_argument, 0, "openid::provider_of",
+        std::string("the token is ") + what + ": " + listed(came) + " instead of " + listed(due)};
+  };
+  return audiences.empty() ? refused("of another issuer", issuer, issuers)
+                           : refused("for another audience", audience, audiences);
+}
+
+std::string fault_of_claims(const TokenClaims& claims, const OpenIdProvider& provider,
+                            double now_s) {
+  const double leeway = seconds(provider.leeway_ns);
+  if (claims.text("iss") != provider.issuer) return "the token is of another issuer";
+  if (!is_for(provider, claims.values("aud"))) return "the token is for another audience";
+  const std::optional<double> expires = claims.time("exp");
+  if (!expires) return "the token does not say when it expires";
+  if (*expires + leeway <= now_s) return "the token has expired";
+  if (claims.has("nbf") && claims.time("nbf").value_or(INFINITY) - leeway > now_s)
+    return "the token does not hold yet";
+  return {};
+}
+
+int64_t end_of_login_ns(const TokenClaims& claims, const OpenIdProvider& provider) {
+  return unix_ns_of(claims.time("exp").value_or(0) + seconds(provider.leeway_ns));
+}
+
+int64_t issued_at_ns(const TokenClaims& claims) {
+  return unix_ns_of(claims.time("iat").value_or(0));
+}
+
+}  // namespace pipit::openid

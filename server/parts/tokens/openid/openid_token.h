@@ -1,0 +1,47 @@
+// OpenIdToken: a signed token of an OpenID provider (a JWT in compact form, RFC 7519), taken apart.
+// Nothing in it is true before a key has verified it.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "pipit/options.h"
+#include "pipit/result.h"
+#include "server/parts/tokens/openid/token_claims.h"
+#include "server/parts/tokens/openid/token_keys.h"
+
+namespace pipit::openid {
+
+// Whether `text` looks like such a token: three parts separated by points, of which the first is a
+// JSON object that names an algorithm.
+bool looks_like_token(std::string_view text);
+
+struct OpenIdToken {
+  Algorithm algorithm;
+  std::string key_id;  // may be empty
+  std::string signed_part, signature;
+  TokenClaims claims;
+};
+
+// Errc::invalid_argument: it is none, or asks for another algorithm, as "none". The text quotes nothing of
+// it.
+Result<OpenIdToken> parse_token(std::string_view text);
+
+// The provider whose issuer and audience match the token. Several providers may have the same issuer
+// and different audiences. Errc::invalid_argument: none matches. The text names the values of the
+// token and the expected ones.
+Result<const OpenIdProvider*> provider_of(const TokenClaims& claims,
+                                          const std::vector<OpenIdProvider>& providers);
+
+// Whether `provider` issued the token for us, and it holds at `now_s`, in seconds since 1970. Empty, or
+// why not.
+std::string fault_of_claims(const TokenClaims& claims, const OpenIdProvider& provider,
+                            double now_s);
+
+// Unix time at which the login ends that such a token allows.
+int64_t end_of_login_ns(const TokenClaims& claims, const OpenIdProvider& provider);
+// Unix time of the claim "iat"; 0: there is none.
+int64_t issued_at_ns(const TokenClaims& claims);
+
+}  // namespace pipit::openid
