@@ -32,9 +32,9 @@ bool JetStream::disclaim(const Manager& manager) {
          leaving_.insert(&manager).second && claimed_.erase(manager.settings().account) > 0;
 }
 
-Manager& JetStream::add(Settings settings, const std::vector<Home>& homes) {
+Manager& JetStream::add(Settings settings, const Reactors& reactors) {
   const std::string account = settings.account;
-  auto made = std::make_shared<Manager>(std::move(settings), *storage_, homes);
+  auto made = std::make_shared<Manager>(std::move(settings), *storage_, reactors);
   const std::lock_guard lock(mutex_);
   Shared& manager = managers_[account];
   if (manager != nullptr) retired_.push_back({std::move(manager)});

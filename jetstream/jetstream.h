@@ -31,7 +31,7 @@ class JetStream {
   bool claim(const std::string& account);
   bool disclaim(const Manager& manager);
   // `settings`: those of settings(), with the account and its limits. Manager::bring_back() follows.
-  Manager& add(Settings settings, const std::vector<Home>& homes);
+  Manager& add(Settings settings, const Reactors& reactors);
   // [the thread of later()] Its hosts have closed. Streams on the disk stay, those in memory go.
   void retire(Manager& manager);
   // [the thread of later()] Destroys a Manager that has retired, when no task of a reactor refers to it any more.

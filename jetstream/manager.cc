@@ -56,17 +56,12 @@ class Manager::Inlet final : public Receiver {
   Manager& manager_;
 };
 
-Manager::Manager(Settings settings, Storage& storage, const std::vector<Home>& homes)
+Manager::Manager(Settings settings, Storage& storage, const Reactors& reactors)
     : settings_(std::move(settings)),
       storage_(storage),
       rooms_(storage.rooms(settings_.account)),
-      clock_(storage.clock()) {
-  for (const Home& home : homes) {
-    shards_.push_back(
-        std::make_unique<Shard>(settings_, clock_, reader_, storage.batches(), shards_.size()));
-    shards_.back()->move_in(*home.host);
-    homes_.add(*shards_.back(), home.post);
-  }
+      clock_(storage.clock()),
+      homes_(reactors, [this](size_t home) -> Shard& { return make_shard(home); }) {
   assemble();
   storage.add(*this);
 }
@@ -79,9 +74,10 @@ Result<void> Manager::bring_back(bool running) {
     if (shard.host() != nullptr)
       inlet_subscription_ = shard.host()->subscribe(std::string(api::kPrefix) + ">", "", *inlet_);
   });
-  for (size_t home = 0; running && home < homes_.count(); ++home)
-    homes_.post(home, [&shard = homes_.shard(home)] { shard.waiters().wake_all(false); });
-  if (running) started();
+  if (!running) return {};
+  for (Shard* const shard : homes_.used_shards())
+    homes_.post(shard->home(), [shard] { shard->waiters().wake_all(false); });
+  started();
   return {};
 }
 
@@ -94,16 +90,6 @@ void Manager::assemble() {
   catalogue_->tell(*followers_);
   commits_.share(storage_.commits(), [this] { expect_commit(); });
   followers_->progress().share(storage_.commits(), [this] { expect_commit(); });
-  for (const auto& shard : shards_) {
-    shard->watch(storage_.stores().file);
-    shard->use(catalogue_->job_streams());
-    shard->progress().share(storage_.commits(), [this] { expect_commit(); });
-    shard->tell_changes([this] { followers_->wake(); });
-    shard->tell_rousing([this](const std::string& stream) { followers_->rouse(stream); });
-    shard->ask_followers([this](const StreamSetup& stream, uint64_t seq, std::string_view subject) {
-      return followers_->need(stream, seq, subject);
-    });
-  }
   catalogue_->on_change = [this](const std::string& name, std::string_view action) {
     changes_.push_back(stream_advisory(settings_, clock_.wall_ns(), name, action));
     Shard& shard = homes_.shard(homes_.of(name));
@@ -133,6 +119,20 @@ void Manager::assemble() {
       });
 }
 
+Shard& Manager::make_shard(size_t home) {
+  Shard& shard = *shards_.emplace_back(
+      std::make_unique<Shard>(settings_, clock_, reader_, storage_.batches(), home));
+  shard.watch(storage_.stores().file);
+  shard.use(catalogue_->job_streams());
+  shard.progress().share(storage_.commits(), [this] { expect_commit(); });
+  shard.tell_changes([this] { followers_->wake(); });
+  shard.tell_rousing([this](const std::string& stream) { followers_->rouse(stream); });
+  shard.ask_followers([this](const StreamSetup& stream, uint64_t seq, std::string_view subject) {
+    return followers_->need(stream, seq, subject);
+  });
+  return shard;
+}
+
 void Manager::take_limits() {
   const AccountLimits limits = settings_.account_limits();
   rooms_.file.limit = limits.max_storage;
@@ -154,11 +154,12 @@ void Manager::started() {
 }
 
 void Manager::finish_requests() {
-  if (!started_) return;
+  if (!started_) return homes_.open_no_more();
   homes_.run(0, [this](Shard& shard) {
     if (shard.host() != nullptr) shard.host()->unsubscribe(inlet_subscription_);
   });
   worker_->finish();
+  homes_.open_no_more();
 }
 
 void Manager::stop_waiting() {
@@ -305,17 +306,17 @@ void Manager::more_is_safe() {
   expects_ = false;
   if (commits_.wake()) expect_commit();
   if (followers_->progress().wakes()) followers_->wake();
-  for (size_t i = 0; i < shards_.size(); ++i)
-    if (shards_[i]->progress().wakes()) wake(i);
+  for (Shard* const shard : homes_.used_shards())
+    if (shard->progress().wakes()) wake(shard->home());
 }
 
 void Manager::failed(store::Ticket from, store::Ticket through, const Error& error) {
   commits_.failed({from, through, error});
   followers_->progress().failed({from, through, error});
   followers_->wake();
-  for (size_t i = 0; i < shards_.size(); ++i) {
-    shards_[i]->progress().failed({from, through, error});
-    wake(i);
+  for (Shard* const shard : homes_.used_shards()) {
+    shard->progress().failed({from, through, error});
+    wake(shard->home());
   }
   if (error.sys_errno == ENOSPC) {
     // Not for each of those who try again meanwhile.

@@ -1,5 +1,5 @@
 // Manager: JetStream of one account. Brings back its streams, and owns what they run on: a Shard for
-// each reactor, the worker of the API. The store is the server's (storage.h).
+// each reactor that it uses, the worker of the API. The store is the server's (storage.h).
 //
 // Order.   bring_back(); started() when the reactors run; begin_stop() before they close; destroyed when
 //          they have ended.
@@ -36,18 +36,18 @@ namespace pipit::js {
 class Manager final : public StorageUser {
  public:
   // `settings` are those of `storage`, for one account. `storage` outlives this.
-  Manager(Settings settings, Storage& storage, const std::vector<Home>& homes);
+  Manager(Settings settings, Storage& storage, const Reactors& reactors);
   ~Manager() override;
 
-  Guest& guest(size_t home) { return homes_.shard(home); }
-  // [that reactor] Null: it has closed.
-  Host* host(size_t home) { return homes_.shard(home).host(); }
+  // [any thread] Null: the account has never used that reactor.
+  Shard* find_shard(size_t home) const { return homes_.find(home); }
   // The streams come back, and requests of the API are heard. `running`: the reactors are; then started()
   // is part of it. [not a reactor's thread, once those run]
   Result<void> bring_back(bool running);
   // [any thread] The reactors run: requests of the API are executed from now on.
   void started();
   // The account loses JetStream: no more requests of the API are heard, and those that have come are answered.
+  // After that it opens no more hosts.
   // [not a reactor's thread]
   void finish_requests();
   // [any thread] Whoever waits for a reactor or a commit gives up, and requests that wait are dropped.
@@ -103,6 +103,7 @@ class Manager final : public StorageUser {
   class Inlet;
 
   void assemble();
+  Shard& make_shard(size_t home);
   void expect_commit();
   void execute(const ApiRequest& request);
   void answer(const ApiRequest& request, std::string response, std::string headers);
@@ -116,8 +117,8 @@ class Manager final : public StorageUser {
   JsClock& clock_;
   CommitWait commits_;
   std::atomic<bool> started_{false};
-  std::atomic<bool> expects_{false};  // the storage knows that it waits
-  std::vector<std::unique_ptr<Shard>> shards_;
+  std::atomic<bool> expects_{false};            // the storage knows that it waits
+  std::vector<std::unique_ptr<Shard>> shards_;  // only make_shard() touches it
   DirectReader reader_{homes_, settings_.memory};
   Homes homes_;
   std::unique_ptr<Catalogue> catalogue_;

@@ -4,6 +4,7 @@
 // Threads. Every call is made on the host's reactor (or before the reactors run); every callback
 // comes there. A Guest is what JetStream keeps on a reactor; it outlives the host.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -116,12 +117,19 @@ class Host {
   virtual void wake_at(int64_t monotonic_ns) = 0;
 };
 
-// A reactor, as JetStream is given it.
+// A reactor, as one account is given it.
 struct Home {
-  Host* host = nullptr;
+  // [that reactor, or before it runs] Makes the host that serves `guest`. Called at most once.
+  std::function<Host&(Guest& guest)> open;
   // [any thread] Runs something on the reactor, soon, and a turn after it. False: it has closed.
   // May be called as long as the reactors exist, also after the host has gone.
   std::function<bool(std::function<void()>)> post;
+};
+
+// The reactors of the server. An account asks for a Home only when it needs that reactor.
+struct Reactors {
+  size_t count = 0;
+  std::function<Home(size_t index)> make_home;  // [any thread]
 };
 
 }  // namespace pipit::js

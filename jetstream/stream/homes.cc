@@ -11,7 +11,34 @@ namespace pipit::js {
 size_t Homes::of(std::string_view name) const {
   uint32_t hash = 2166136261u;  // FNV-1a
   for (const char c : name) hash = (hash ^ static_cast<unsigned char>(c)) * 16777619u;
-  return hash % homes_.size();
+  return hash % count();
+}
+
+Homes::Each& Homes::use(size_t home) const {
+  const std::lock_guard lock(mutex_);
+  const auto [at, is_new] = homes_.try_emplace(home);
+  Each& each = at->second;
+  if (!is_new) return each;
+  each = {&make_shard_(home), reactors_.make_home(home)};
+  // Posted under the lock, so that no other task of this account comes first.
+  each.home.post([gate = gate_, &each] {
+    if (gate->opens) each.open_once();
+  });
+  return each;
+}
+
+Shard* Homes::find(size_t home) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = homes_.find(home);
+  return found == homes_.end() ? nullptr : found->second.shard;
+}
+
+std::vector<Shard*> Homes::used_shards() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<Shard*> shards;
+  shards.reserve(homes_.size());
+  for (const auto& [home, each] : homes_) shards.push_back(each.shard);
+  return shards;
 }
 
 // A reactor shows its messages to the others at the end of a turn. A task that is posted to it may still run in that
@@ -29,7 +56,9 @@ void Homes::post_behind(size_t home, std::function<void()> fn, std::function<voi
 
 bool Homes::run(size_t home, std::function<void(Shard&)> fn) {
   if (!running_) {
-    fn(*homes_[home].shard);
+    Each& each = use(home);
+    each.open_once();
+    fn(*each.shard);
     return true;
   }
   return wait(home, Behind::no, [fn = std::move(fn)](Shard& shard, const Done& done) {
@@ -81,12 +110,15 @@ void Homes::await_backfill(std::string_view name) {
 
 void Homes::catch_up() {
   // What the first reactor has shown to one, it has shown to all.
-  for (size_t home = 1; running_ && home < count(); ++home)
-    wait(home, home == 1 ? Behind::yes : Behind::no, [](Shard&, const Done& done) { done(); });
+  Behind behind = Behind::yes;
+  for (const Shard* const used : used_shards())
+    if (running_ && used->home() != 0)
+      wait(used->home(), std::exchange(behind, Behind::no),
+           [](Shard&, const Done& done) { done(); });
 }
 
 bool Homes::wait(size_t home, Behind behind, std::function<void(Shard&, Done)> fn) {
-  Shard* const shard = homes_[home].shard;
+  Shard* const shard = use(home).shard;
   const auto done = std::make_shared<bool>(false);
   const Done tell = [gate = gate_, done] {
     const std::lock_guard lock(gate->mutex);
@@ -104,6 +136,7 @@ bool Homes::wait(size_t home, Behind behind, std::function<void(Shard&, Done)> f
 }
 
 void Homes::stop() {
+  open_no_more();
   const std::lock_guard lock(gate_->mutex);
   gate_->stopped = true;
   gate_->changed.notify_all();

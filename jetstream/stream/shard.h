@@ -40,7 +40,7 @@ class Shard final : public Guest {
         size_t home);
   ~Shard() override;
 
-  // Before the reactor runs.
+  // Before its first turn.
   void move_in(Host& host) { host_ = &host; }
   Host* host() { return host_; }
   const Settings& settings() const { return settings_; }
@@ -87,18 +87,18 @@ class Shard final : public Guest {
   bool defers() const { return deferring_.load() != 0; }
   // For Stream: a stream in memory has something new, which no store's thread will tell of.
   void changed() { changed_ = true; }
-  // Before the reactor runs: the store on disk, which may fall behind.
+  // Before its first turn: the store on disk, which may fall behind.
   void watch(const store::Store& store) { watched_ = &store; }
-  // Before the reactor runs: who is told so, once a turn.
+  // Before its first turn: who is told so, once a turn.
   void tell_changes(std::function<void()> tell) { tell_changes_ = std::move(tell); }
   // A Stream calls rouse_followers() for a new message, to wake its idle mirrors and sources. tell_rousing() sets the
-  // function that wakes them, before the reactor runs.
+  // function that wakes them, before the first turn.
   void rouse_followers(const std::string& stream) const { rouse_(stream); }
   void tell_rousing(std::function<void(const std::string& stream)> rouse) {
     rouse_ = std::move(rouse);
   }
   // For Stream: whether mirrors and sources still need a message. ask_followers() sets the function that answers, before the
-  // reactor runs.
+  // first turn.
   using AskFollowers =
       std::function<Interest::Need(const StreamSetup&, uint64_t seq, std::string_view subject)>;
   Interest::Need need_of_followers(const StreamSetup& stream, uint64_t seq,
@@ -107,7 +107,7 @@ class Shard final : public Guest {
   }
   void ask_followers(AskFollowers ask) { followers_ = std::move(ask); }
 
-  // Before the reactor runs. Without it no consumer knows other streams.
+  // Before its first turn. Without it no consumer knows other streams.
   void use(JobStreams& streams) { job_streams_ = &streams; }
   JobStreams* job_streams() const { return job_streams_; }
 

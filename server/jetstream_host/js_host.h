@@ -26,12 +26,12 @@ namespace pipit {
 
 class JsHost final : public InternalEndpoint, public js::Host, private Delivery::MemberChooser {
  public:
-  // JetStream's end of `account` on `reactor`, which owns it. Once, before that runs.
+  // JetStream's end of `account` on `reactor`, which owns it. Call it on that reactor, or before it runs.
   static JsHost& open(Reactor& reactor, std::string_view account);
 
   JsHost(Reactor& reactor, uint32_t slot, uint64_t cid, std::string_view account);
   ~JsHost() override;
-  // Before the reactor runs. Not called after the reactor has ended.
+  // Call it right after open().
   void take_in(js::Guest& guest) {
     guest_ = &guest;
     wake();

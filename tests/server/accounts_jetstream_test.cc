@@ -10,12 +10,14 @@
 #include <utility>
 #include <vector>
 
+#include "jetstream/jetstream.h"
 #include "pipit/jetstream.h"
 #include "server/broker/broker.h"
 #include "server/jetstream_host/js_host.h"
 #include "server/monitor/status_sources.h"
 #include "server/monitor/system/system_account.h"
 #include "server/reactor_loop.h"
+#include "server/server_impl.h"
 #include "tests/server/client_world.h"
 #include "tests/support/temp_dir.h"
 
@@ -290,6 +292,26 @@ TEST_CASE("the server may stop while the streams of an account come back") {
   }
   ThreadsWorld world(2, store.options({account_of("A")}));
   CHECK(Tenant(world, "A").js.streams().value().size() == 40);
+}
+
+TEST_CASE("an account has shards only on the first reactor and on those of its streams") {
+  constexpr uint32_t kReactors = 8;
+  const Store store;
+  const auto shards_of = [](ThreadsWorld& world, const char* account) {
+    const js::Manager& manager = *Server::Impl::broker_of(*world.server).jetstream->find(account);
+    int count = 0;
+    for (size_t i = 0; i < kReactors; ++i) count += manager.find_shard(i) != nullptr;
+    return count;
+  };
+  for (const bool is_restart : {false, true}) {
+    ThreadsWorld world(kReactors, store.options({account_of("A"), account_of("B")}));
+    Tenant idle(world, "A"), busy(world, "B");
+    if (!is_restart) REQUIRE(busy.create("S") == 0);
+    CHECK(busy.publish("S.a", "x") == 0);
+    CHECK(idle.js.streams().value().empty());
+    CHECK(shards_of(world, "A") == 1);
+    CHECK(shards_of(world, "B") == 2);
+  }
 }
 
 TEST_CASE("JetStream that begins while the server stops does not keep it") {

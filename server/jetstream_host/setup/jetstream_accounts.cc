@@ -37,30 +37,35 @@ std::map<std::string, js::AccountLimits> tiers_of(const Broker& broker,
   return tiers;
 }
 
-using Hosts = std::vector<JsHost*>;  // one a reactor
-
-// js::Home::post, which may be called after `host` has ended.
-std::function<bool(std::function<void()>)> poster_for(Reactor& reactor, const JsHost& host) {
-  const Origin place{host.cid(), host.slot(), reactor.index()};
-  return [&reactor, place](std::function<void()> fn) {
+js::Home make_home(Reactor& reactor, const std::string& account) {
+  // Used only on the reactor. Tasks may run before the host has opened, and after it has ended.
+  const auto place = std::make_shared<std::optional<Origin>>();
+  const auto open = [&reactor, account, place](js::Guest& guest) -> js::Host& {
+    JsHost& host = JsHost::open(reactor, account);
+    *place = host.origin();
+    host.take_in(guest);
+    return host;
+  };
+  const auto post = [&reactor, place](std::function<void()> fn) {
     return reactor.mailbox().post([&reactor, place, fn = std::move(fn)] {
       fn();
-      if (Endpoint* const found = reactor.find(place)) static_cast<JsHost*>(found)->wake();
+      const std::optional<Origin>& host = *place;
+      if (Endpoint* const found = host ? reactor.find(*host) : nullptr)
+        static_cast<JsHost*>(found)->wake();
     });
   };
+  return {open, post};
 }
 
-js::Manager& add(Broker& broker, js::JetStream& jetstream, const std::string& account,
-                 const Hosts& hosts) {
+js::Manager& add(Broker& broker, js::JetStream& jetstream, const std::string& account) {
   js::Settings settings = jetstream.settings();
   settings.account = account;
   settings.account_limits = [&broker, account] { return limits_of(broker.accounts, account); };
   settings.account_tiers = [&broker, account] { return tiers_of(broker, account); };
-  std::vector<js::Home> homes;
-  homes.reserve(hosts.size());
-  for (size_t i = 0; i < hosts.size(); ++i)
-    homes.push_back({hosts[i], poster_for(*broker.reactors[i], *hosts[i])});
-  return jetstream.add(std::move(settings), homes);
+  const auto home_on = [&broker, account](size_t i) {
+    return make_home(*broker.reactors[i], account);
+  };
+  return jetstream.add(std::move(settings), {broker.reactors.size(), home_on});
 }
 
 // Has `step` done on every reactor, and `then` on the thread of JetStream that may wait for them.
@@ -77,17 +82,11 @@ void on_reactors(Broker& broker, js::JetStream& jetstream, const std::function<v
 void follow_options(Broker& broker, js::JetStream& jetstream);
 
 void begin(Broker& broker, js::JetStream& jetstream, const std::string& account) {
-  const auto hosts = std::make_shared<Hosts>(broker.reactors.size());
+  // The round waits for the reactors to run, and for an earlier Manager of this name to retire: see end().
   on_reactors(
-      broker, jetstream,
-      [&broker, account, hosts](size_t i) {
-        (*hosts)[i] = &JsHost::open(*broker.reactors[i], account);
-      },
-      [&broker, &jetstream, account, hosts] {
-        js::Manager& manager = add(broker, jetstream, account, *hosts);
-        for (size_t i = 0; i < hosts->size(); ++i)
-          broker.reactors[i]->mailbox().post(
-              [host = (*hosts)[i], &guest = manager.guest(i)] { host->take_in(guest); });
+      broker, jetstream, [](size_t) {},
+      [&broker, &jetstream, account] {
+        js::Manager& manager = add(broker, jetstream, account);
         if (const auto back = manager.bring_back(true); !back)
           broker.log.line(LogLevel::error,
                           "JetStream of account " + account + ": " + back.error().text);
@@ -117,9 +116,10 @@ void end(Broker& broker, js::JetStream& jetstream, js::Manager& manager) {
   on_reactors(
       broker, jetstream,
       [&manager](size_t i) {
-        manager.guest(i).server_stops();
-        // Set by begin(), or at the start.
-        if (auto* const host = static_cast<JsHost*>(manager.host(i)))
+        js::Shard* const shard = manager.find_shard(i);
+        if (shard == nullptr) return;
+        shard->server_stops();
+        if (auto* const host = static_cast<JsHost*>(shard->host()))
           host->close(proto::CloseReason::server_shutdown);
       },
       [&broker, &jetstream, &manager] {
@@ -170,11 +170,7 @@ Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
     });
   for (const std::string& account : accounts_with_jetstream(broker.options, broker.accounts)) {
     (void)jetstream.claim(account);
-    Hosts hosts;
-    for (Reactor* const reactor : broker.reactors)
-      hosts.push_back(&JsHost::open(*reactor, account));
-    js::Manager& manager = add(broker, jetstream, account, hosts);
-    for (size_t i = 0; i < hosts.size(); ++i) hosts[i]->take_in(manager.guest(i));
+    js::Manager& manager = add(broker, jetstream, account);
     PIPIT_TRY(manager.bring_back(false));
     warn_of_streams_without_part(broker, manager);
   }

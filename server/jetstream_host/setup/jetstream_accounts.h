@@ -17,7 +17,7 @@ class JetStream;
 
 js::AccountLimits jetstream_limits(const AccountJetStream& said);
 
-// Before the reactors run: each of them gets a host for every such account, and their streams come back.
+// Before the reactors run: opens the stored streams of all such accounts.
 Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream);
 // After that: creates and updates the streams of the options. Fails, and changes none, only for a mistake that
 // shows without the store, too.

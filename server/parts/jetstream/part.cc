@@ -37,7 +37,7 @@ class JetStreamPart final : public ServerPart {
     context_.on_reactors(
         [this](size_t reactor) {
           for (js::Manager* const account : jetstream_->all())
-            account->guest(reactor).server_stops();
+            if (js::Shard* const shard = account->find_shard(reactor)) shard->server_stops();
         },
         [this, done] {
           context_.on_reactors([this](size_t i) { context_.loops[i]->close_clients(); }, done);
@@ -47,8 +47,10 @@ class JetStreamPart final : public ServerPart {
   void write_last() override {
     if (jetstream_ == nullptr) return;
     for (js::Manager* const account : jetstream_->all()) {
-      account->guest(0).server_stops();
-      account->guest(0).turn();
+      js::Shard* const shard = account->find_shard(0);
+      if (shard == nullptr) continue;
+      shard->server_stops();
+      shard->turn();
     }
   }
 

@@ -72,15 +72,15 @@ bool look_here(Reactor& here, const Account& account, const std::vector<std::str
                const std::optional<PatternChange>& change, QueueStats& look) {
   js::Manager* const manager = manager_of(here.broker(), account);
   if (manager == nullptr) return false;
-  auto& shard = static_cast<js::Shard&>(manager->guest(here.index()));
-  js::Stream* const stream = shard.find(std::string(kQueueStream));
+  js::Shard* const shard = manager->find_shard(here.index());
+  js::Stream* const stream = shard == nullptr ? nullptr : shard->find(std::string(kQueueStream));
   if (stream == nullptr) return false;
   const js::StreamSetup& setup = stream->setup();
   if (change) {
     if (takes_all(setup.consumers->find(names.front())))
       stream->consumers().narrow(names.front(), change->removed, change->added);
     // The consumer needs a turn to follow its new filter.
-    if (shard.host() != nullptr) static_cast<JsHost*>(shard.host())->wake();
+    if (shard->host() != nullptr) static_cast<JsHost*>(shard->host())->wake();
     return true;
   }
   if (const auto state = setup.store->state_now(setup.id)) look.last_seq = state.value().last_seq;
