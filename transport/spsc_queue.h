@@ -11,11 +11,15 @@
 // I4  A producer that finds the queue too long says so in awaited_, then looks at taken_ once more;
 //     the consumer shows its taken_, then looks at awaited_; all seq_cst, so one of them notices the
 //     other.
+// I5  The consumer touches no chunk while the queue is empty. So once taken_ covers all items, the
+//     producer may free the last chunk too, and set read_ with its next item.
 #pragma once
 #include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <new>
 #include <utility>
 
 #include "pipit/result.h"
@@ -37,8 +41,15 @@ class SpscQueue {
 
   // [producer] The item's place, valid until the consumer has taken it.
   T& push(T&& item) {
-    T& slot = write_->items[staged_ % kChunk];
-    slot = std::move(item);
+    return push_result_of([&item] { return std::move(item); });
+  }
+  // [producer] The same for the item that `make` returns, which is built in its place.
+  template <class Make>
+  T& push_result_of(const Make& make) {
+    if (write_ == nullptr) [[unlikely]]
+      read_ = write_ = take_chunk();  // I5
+    // The item that was there owns nothing. Its destructor would fetch it from the consumer's core.
+    T& slot = *new (&write_->items[staged_ % kChunk]) T(make());
     // Linked now, not with the next item: the consumer moves on once it has taken the last one.
     if (++staged_ % kChunk == 0) write_ = write_->next = take_chunk();
     return slot;
@@ -59,6 +70,18 @@ class SpscQueue {
     awaited_.store(true, std::memory_order_seq_cst);  // I4
     return longer_than(count);
   }
+  // [producer] Frees the chunks that hold no item. Returns true if no chunk is left, which is the case once
+  // give_room() has reported all items as taken.
+  bool free_spares() {
+    const bool is_empty = !longer_than(0);
+    free_all(std::exchange(spare_, nullptr));
+    free_all(returned_.exchange(nullptr, std::memory_order_acquire));
+    if (is_empty) {  // I5
+      free_all(write_);
+      read_ = write_ = nullptr;
+    }
+    return is_empty;
+  }
 
   // [consumer] Is there nothing to take?
   bool empty() const { return popped_ == tail_.load(std::memory_order_acquire); }  // I2
@@ -78,7 +101,9 @@ class SpscQueue {
   // [consumer] Requires: front() gave an item.
   void pop() {
     PIPIT_ASSERT(popped_ != tail_seen_);
-    read_->items[popped_ % kChunk] = T();
+    T* const item = &read_->items[popped_ % kChunk];
+    std::destroy_at(item);
+    new (item) T;
     pop_emptied();
   }
   // [consumer] The same for an item that owns nothing. It is not written to, so its cache lines change cores less often.
@@ -107,7 +132,7 @@ class SpscQueue {
   static void free_all(Chunk* chunk) {
     while (chunk != nullptr) delete std::exchange(chunk, chunk->next);
   }
-  Chunk* take_chunk() {
+  [[gnu::noinline]] Chunk* take_chunk() {
     if (spare_ == nullptr) spare_ = returned_.exchange(nullptr, std::memory_order_acquire);
     if (spare_ == nullptr) return new Chunk;
     Chunk* const chunk = std::exchange(spare_, spare_->next);
@@ -131,12 +156,12 @@ class SpscQueue {
   alignas(kCacheLine) std::atomic<uint64_t> tail_{0};
   // The producer's:
   uint64_t staged_ = 0, taken_seen_ = 0;
-  Chunk* write_ = new Chunk;
+  Chunk* write_ = nullptr;  // null: the queue has no chunk
   Chunk* spare_ = nullptr;
   alignas(kCacheLine) std::atomic<uint64_t> taken_{0};
   // The consumer's:
   uint64_t popped_ = 0, tail_seen_ = 0;
-  Chunk* read_ = write_;
+  Chunk* read_ = nullptr;
   uint32_t returned_count_ = 0;  // chunks in returned_, unless the producer has taken them
   alignas(kCacheLine) std::atomic<bool> awaited_{false};
   std::atomic<Chunk*> returned_{nullptr};

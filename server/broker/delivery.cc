@@ -50,19 +50,18 @@ Delivery::Delivery(Reactor& reactor)
           reactor.broker().memory.new_owner({}, "the table of open requests to imported services")),
       area_(reactor.slabs()) {}
 
-MailItem Delivery::mail(MailItem::Kind kind, const router::MatchResult& match,
-                        const Parcel& parcel) {
-  MailItem item;
+[[gnu::always_inline]] inline MailItem& Delivery::mail(uint16_t target, MailItem::Kind kind,
+                                                       const router::MatchResult& match,
+                                                       const Parcel& parcel) {
+  MailItem& item = reactor_.mailbox().send(target, parcel.message, parcel.slab, match);
   item.kind = kind;
-  item.message = parcel.message;
-  item.slab = parcel.slab.share();
-  item.match = router::MatchRef::share(&match);
   item.origin = parcel.origin;
   item.by_import = parcel.by_import;
   item.traced = parcel.traced;
   if (parcel.traced) [[unlikely]]
     MessageTrace::of(item.slab).expect();
-  item.request = parcel.several ? parcel.request.split() : std::move(parcel.request);
+  if (parcel.request)
+    item.request = parcel.several ? parcel.request.split() : std::move(parcel.request);
   return item;
 }
 
@@ -180,9 +179,8 @@ void Delivery::publish_to_links(Endpoint& publisher, const proto::Message& messa
     if (slice.reactor == reactor_.index()) {
       here = match.plain_on(slice);
     } else if (std::ranges::any_of(match.plain_on(slice), is_of_link)) {
-      MailItem item = mail(MailItem::Kind::links, match, parcel);
+      MailItem& item = mail(slice.reactor, MailItem::Kind::links, match, parcel);
       item.slice = index;
-      reactor_.mailbox().send(slice.reactor, std::move(item));
     }
   }
   to_links(match, here, parcel);
@@ -221,9 +219,8 @@ void Delivery::publish_run(std::string_view to, Endpoint& publisher,
   run.payload = {reinterpret_cast<const char*>(messages.data()), messages.size_bytes()};
   const Parcel parcel{run, slab, origin, request, match->slices.size() > 1};
   for (uint32_t slice = 0; slice < match->slices.size(); ++slice) {
-    MailItem item = mail(MailItem::Kind::run, *match, parcel);
+    MailItem& item = mail(match->slices[slice].reactor, MailItem::Kind::run, *match, parcel);
     item.slice = slice;
-    reactor_.mailbox().send(match->slices[slice].reactor, std::move(item));
   }
   for (size_t left = messages.size(); left > 0; --left)
     reactor_.counters().count_fanout(match->plain.size());
@@ -268,9 +265,8 @@ void Delivery::publish_run(std::string_view to, Endpoint& publisher,
       here = &slice;
       continue;
     }
-    MailItem item = mail(MailItem::Kind::plain, match, parcel);
+    MailItem& item = mail(slice.reactor, MailItem::Kind::plain, match, parcel);
     item.slice = static_cast<uint32_t>(&slice - match.slices.data());
-    reactor_.mailbox().send(slice.reactor, std::move(item));
   }
   picked.clear();
   pick_members(match, parcel, picked);
@@ -440,11 +436,10 @@ bool Delivery::to_group(const router::MatchResult& match, uint32_t group, uint32
       if (to_one(ref, parcel)) return true;
       continue;
     }
-    MailItem item = mail(MailItem::Kind::queue, match, parcel);
+    MailItem& item = mail(ref.reactor, MailItem::Kind::queue, match, parcel);
     item.group = group;
     item.member = member;
     item.tries = tries;
-    reactor_.mailbox().send(ref.reactor, std::move(item));
     return false;
   }
   return false;

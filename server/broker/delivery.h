@@ -239,7 +239,9 @@ class Delivery {
   bool traced_to_one(Endpoint& target, const router::SubRef& ref, const Parcel& parcel);
   bool traced_to_server(Endpoint& target, const router::SubRef& ref, const Parcel& parcel);
 
-  static MailItem mail(MailItem::Kind kind, const router::MatchResult& match, const Parcel& parcel);
+  // Sends the message to another reactor. The caller completes the item with the subscribers that it is for.
+  MailItem& mail(uint16_t target, MailItem::Kind kind, const router::MatchResult& match,
+                 const Parcel& parcel);
   bool is_elsewhere(const router::MatchResult& match) const;
   void dispatch(MailItem& item);
   bool to_plain(const router::MatchResult& match, const router::ReactorSlice& slice,

@@ -226,6 +226,7 @@ bool Reactor::prepare_sleep() {
     mailbox_.woke();
     return false;
   }
+  if (mailbox_.has_spares()) memory_.free_spares_later();
   broker_.epoch.offline(index_);
   asleep_ = true;
   return true;

@@ -1,7 +1,7 @@
 // MatchResult: everybody interested in one literal subject, at one moment, grouped by reactor.
 //
-// Immutable once built. Counted: the cache that made it holds one reference, every message that
-// crosses to another reactor holds one more until it is delivered there.
+// Immutable once built. Counted: the cache that made it holds one reference, and each batch of mail
+// to another reactor holds one more until it is delivered there.
 #pragma once
 #include <atomic>
 #include <cstdint>
@@ -90,6 +90,8 @@ class MatchRef {
       delete result_;
     result_ = nullptr;
   }
+  // Gives the reference to the caller.
+  const MatchResult* detach() { return std::exchange(result_, nullptr); }
   const MatchResult* operator->() const { return result_; }
   const MatchResult& operator*() const { return *result_; }
   explicit operator bool() const { return result_ != nullptr; }

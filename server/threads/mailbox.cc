@@ -21,37 +21,80 @@ Mailbox::Mailbox(uint16_t self, uint32_t reactors, std::function<void()> wake, u
       capacity_(capacity > 0 ? capacity : capacity_for(reactors)),
       wake_(std::move(wake)),
       queues_(reactors),
-      windows_(reactors, {.full_items = capacity_}),
-      first_(reactors) {
-  for (uint32_t from = 0; from < reactors; ++from)
-    if (from != self) queues_[from] = std::make_unique<Queue>();
+      outlets_(reactors, {.windows = {.full_items = capacity_}}) {}
+
+[[gnu::noinline]] void Mailbox::make_queue(uint16_t target) {
+  std::unique_ptr<Queue>& queue = all_[target]->queues_[self_];
+  queue = std::make_unique<Queue>();
+  outlets_[target].queue = queue.get();
 }
 
-void Mailbox::send(uint16_t target, MailItem&& item) {
-  Queue& queue = queue_to(target);
-  const uint64_t bit = uint64_t{1} << target;
-  MailItem& sent = queue.push(std::move(item));
-  if ((staged_ & bit) == 0) first_[target] = &sent;
-  staged_ |= bit;
+template <class Make>
+[[gnu::always_inline]] inline MailItem& Mailbox::stage(uint16_t target, const Make& make) {
+  Outlet& outlet = outlets_[target];
+  if (outlet.queue == nullptr) [[unlikely]]
+    make_queue(target);
+  Queue& queue = *outlet.queue;
+  MailItem& sent = queue.push_result_of(make);
+  if (std::exchange(outlet.last, &sent) == nullptr) {
+    outlet.first = &sent;
+    staged_ |= uint64_t{1} << target;
+  }
   // A long read would go on while the other side sleeps.
   if (queue.staged() >= capacity_ / 2) much_ = true;
-  if (queue.longer_than(capacity_)) full_ |= bit;
-  if (window_bytes_ == 0) return;
-  Windows& windows = windows_[target];
+  if (queue.longer_than(capacity_)) full_ |= uint64_t{1} << target;
+  if (window_bytes_ == 0) return sent;
+  Windows& windows = outlet.windows;
   ++windows.open_items;
   windows.open_bytes += sent.message.payload.size();
   if (windows.open_bytes >= window_bytes_) [[unlikely]]
     close_window(target);
+  return sent;
+}
+
+void Mailbox::send(uint16_t target, MailItem&& item) {
+  stage(target, [&item] { return std::move(item); });
+}
+
+MailItem& Mailbox::send(uint16_t target, const proto::Message& message, const net::SlabRef& slab,
+                        const router::MatchResult& match) {
+  // The new item takes each reference over from an earlier item of the batch, or gets a new one. I6
+  if (MailItem* const last = outlets_[target].last;
+      last != nullptr && last->slab.get() == slab.get())
+    last->borrows_slab = true;
+  else
+    slab.share().detach();
+
+  constexpr uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
+  const uint64_t hash = (reinterpret_cast<uintptr_t>(&match) + target) * kGoldenRatio;
+  MatchOwner& owner = match_owners_[static_cast<size_t>(hash >> (64 - kMatchOwnerBits))];
+  const uint64_t batch_and_target = batch_ * kMaxReactors + target;
+  if (owner.batch_and_target == batch_and_target && &*owner.item->match == &match)
+    owner.item->borrows_match = true;
+  else
+    router::MatchRef::share(&match).detach();
+
+  MailItem& sent = stage(target, [&] { return MailItem(message, slab.get(), match); });
+  owner = {batch_and_target, &sent};
+  return sent;
+}
+
+void Mailbox::free_spares() {
+  for (uint64_t left = with_chunks_; left != 0; left &= left - 1) {
+    const auto target = static_cast<uint32_t>(std::countr_zero(left));
+    if (queue_to(target).free_spares()) with_chunks_ &= ~(uint64_t{1} << target);
+  }
 }
 
 void Mailbox::close_window(uint16_t target) {
-  windows_[target] = {.full_items = windows_[target].open_items};
+  Windows& windows = outlets_[target].windows;
+  windows = {.full_items = windows.open_items};
   much_ = true;
   if (queue_to(target).longer_than(allowed_items(target))) full_ |= uint64_t{1} << target;
 }
 
 uint32_t Mailbox::allowed_items(uint32_t target) const {
-  const Windows& windows = windows_[target];
+  const Windows& windows = outlets_[target].windows;
   return static_cast<uint32_t>(
       std::min<uint64_t>(windows.full_items + windows.open_items, capacity_));
 }
@@ -71,11 +114,16 @@ void Mailbox::publish() {
 void Mailbox::commit() {
   const uint64_t targets = std::exchange(staged_, 0);
   much_ = false;
+  with_chunks_ |= targets;
+  ++batch_;
   const uint64_t stamp = stamps().fetch_add(1, std::memory_order_seq_cst) + 1;  // I1
   for (uint64_t left = targets; left != 0; left &= left - 1) {
     const auto target = static_cast<uint32_t>(std::countr_zero(left));
-    first_[target]->stamp = stamp;
-    queue_to(target).publish();
+    Outlet& outlet = outlets_[target];
+    outlet.first->stamp = stamp;
+    outlet.first = outlet.last = nullptr;
+    outlet.queue->publish();
+    all_[target]->senders_.fetch_or(uint64_t{1} << self_, std::memory_order_seq_cst);  // I5
   }
   committed_.store(stamp, std::memory_order_seq_cst);  // I1, I3
   for (uint64_t left = targets; left != 0; left &= left - 1)
@@ -92,18 +140,22 @@ void Mailbox::drain(const std::function<void(MailItem&)>& handle) {
   struct Source {
     Queue* queue;
     Mailbox* sender;
+    uint64_t bit;
     uint64_t until;  // the last stamp to take: a busy sender cannot keep us here
   };
   std::array<Source, kMaxReactors> sources;
   size_t count = 0;
   const uint64_t latest = stamps().load(std::memory_order_seq_cst);  // I2: before any committed_
-  for (size_t from = 0; from < queues_.size(); ++from) {
-    if (queues_[from] == nullptr) continue;
+  unfinished_ |= senders_.exchange(0, std::memory_order_seq_cst);    // I5
+  for (uint64_t left = unfinished_; left != 0; left &= left - 1) {
+    const auto from = static_cast<size_t>(std::countr_zero(left));
     const uint64_t until =
         std::min(latest, all_[from]->committed_.load(std::memory_order_seq_cst));  // I2
     const MailItem* first = queues_[from]->front();
-    if (first != nullptr && first->stamp <= until)
-      sources[count++] = {queues_[from].get(), all_[from], until};
+    if (first == nullptr)
+      unfinished_ &= ~(uint64_t{1} << from);
+    else if (first->stamp <= until)
+      sources[count++] = {queues_[from].get(), all_[from], uint64_t{1} << from, until};
   }
   while (count > 0) {
     Source* oldest = sources.data();
@@ -113,12 +165,16 @@ void Mailbox::drain(const std::function<void(MailItem&)>& handle) {
     MailItem* item = queue.front();
     do {
       handle(*item);
-      queue.pop();
+      if (item->borrows_slab && item->borrows_match && !item->request)
+        queue.pop_emptied();
+      else
+        queue.pop();
       item = queue.front();
     } while (item != nullptr && item->stamp == 0);
     const bool last = item == nullptr || item->stamp > oldest->until;
     if ((last || queue.untold() >= capacity_ / 2) && queue.give_room())
       oldest->sender->wake_if_asleep();
+    if (item == nullptr) unfinished_ &= ~oldest->bit;
     if (last) *oldest = sources[--count];
   }
 }
@@ -126,8 +182,9 @@ void Mailbox::drain(const std::function<void(MailItem&)>& handle) {
 bool Mailbox::prepare_sleep() {
   sleeping_.store(true, std::memory_order_seq_cst);  // I3, I4
   bool busy = posted_.load(std::memory_order_seq_cst);
-  for (size_t from = 0; from < queues_.size() && !busy; ++from) {
-    if (queues_[from] == nullptr) continue;
+  const uint64_t senders = unfinished_ | senders_.load(std::memory_order_seq_cst);  // I5
+  for (uint64_t left = senders; left != 0 && !busy; left &= left - 1) {
+    const auto from = static_cast<size_t>(std::countr_zero(left));
     const uint64_t committed = all_[from]->committed_.load(std::memory_order_seq_cst);  // I3
     const MailItem* first = queues_[from]->front();
     busy = first != nullptr && first->stamp <= committed;

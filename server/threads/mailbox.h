@@ -1,6 +1,7 @@
 // Mailbox: what other reactors have for this one, and what this one has for them.
 //
-// One SpscQueue per ordered pair of reactors, owned by the receiver. send() stages; publish() shows
+// One SpscQueue per ordered pair of reactors, made for its first item and owned by the receiver.
+// send() stages; publish() shows
 // everything staged, to all targets in one step, and wakes only receivers that sleep: one wake per
 // target per loop turn (and one more for each half of `capacity` that the turn sends). Nothing is
 // dropped and nobody blocks: beyond `capacity` items for one target the sender is congested() and
@@ -27,12 +28,19 @@
 //     of them sees the other and no wake is lost.
 // I4  The same for room: a congested sender sets sleeping_, then looks how much still waits; a
 //     receiver tells what it took, then looks whether it is awaited (SpscQueue I4) and at sleeping_.
+// I5  A receiver looks only at the queues of senders that have set their bit in its senders_. A sender
+//     sets it after the tail and before committed_; the receiver reads it before any committed_, and
+//     remembers it until it has emptied that queue. All seq_cst, so I2 and I3 miss no committed batch.
+// I6  Items of one batch to one target share their references: the last item with a slab or a match
+//     owns it, and earlier ones borrow it. So the two threads change a count once for a batch, and the
+//     receiver writes nothing to most items.
 //
 // Stamps of batches cost one atomic addition in a turn that has mail for others. Rejected: a stamp for each message
 // (all reactors would write one cache line each time), one queue for each target (a lock, or a line that all compete
 // for), and waiting for the receivers before a PONG (a round trip between threads each time). A congested sender still
 // sends what it has parsed, because an item that waited at its sender would be overtaken.
 #pragma once
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -73,6 +81,17 @@ struct MailItem {
     interest,  // to leaf links: see InterestUpdates
   };
 
+  MailItem() = default;
+  // Adopts a reference to each of `its_slab`, which may be null, and `its_match`.
+  MailItem(const proto::Message& its_message, net::Slab* its_slab,
+           const router::MatchResult& its_match)
+      : message(its_message), slab(its_slab), match(&its_match) {}
+  MailItem(MailItem&&) = default;
+  ~MailItem() {
+    if (borrows_slab) slab.detach();
+    if (borrows_match) match.detach();
+  }
+
   proto::Message message;  // views into `slab`
   net::SlabRef slab;       // of the message
   router::MatchRef match;  // plain, run, queue
@@ -85,6 +104,8 @@ struct MailItem {
   Kind kind = Kind::none;
   bool by_import = false;  // a service import brought it to the account that it is for
   bool traced = false;     // plain, queue: `slab` names a MessageTrace, which waits for this item
+  // The mailbox's, I6. A handler that keeps `slab` or `match` has to share it, and must not move it.
+  bool borrows_slab = false, borrows_match = false;
   RequestPiece
       request;  // plain, queue: comes back as `nobody` if it is the last and nobody took any
 };
@@ -106,6 +127,10 @@ class Mailbox {
 
   // [this reactor] To another one. Never fails.
   void send(uint16_t target, MailItem&& item);
+  // [this reactor] The same for a message to the subscribers in `match`. The item keeps `slab` and `match` alive. The caller
+  // sets its other fields before the next call.
+  MailItem& send(uint16_t target, const proto::Message& message, const net::SlabRef& slab,
+                 const router::MatchResult& match);
   // [this reactor] Everything that was sent. Cheap if there is nothing.
   void publish();
   // [this reactor] All items of a message were sent. Publishes if much has gathered: the others may
@@ -115,16 +140,15 @@ class Mailbox {
   }
   // [this reactor] More than `capacity` items wait at some target: pause publishers.
   bool congested() const { return full_ != 0; }
+  // [this reactor] True while queues to other reactors have memory. free_spares() frees all of it that holds no item.
+  bool has_spares() const { return with_chunks_ != 0; }
+  void free_spares();
 
   // [this reactor] Takes every item that was visible at the call, oldest first; `handle` may send()
   // and publish(), but not drain().
   void drain(const std::function<void(MailItem&)>& handle);
-  // [this reactor] Is there anything for drain()?
-  bool has_mail() const {
-    for (const auto& queue : queues_)
-      if (queue != nullptr && !queue->empty()) return true;
-    return false;
-  }
+  // [this reactor] False if there is nothing for drain().
+  bool has_mail() const { return (unfinished_ | senders_.load(std::memory_order_seq_cst)) != 0; }
   // [this reactor] Returns false if the reactor must not sleep: messages have arrived, or a queue that
   // was full has room again.
   bool prepare_sleep();
@@ -152,7 +176,24 @@ class Mailbox {
     uint64_t open_items = 0, full_items = 0;
   };
 
-  Queue& queue_to(uint32_t target) { return *all_[target]->queues_[self_]; }
+  // The sender's side of the queue to one target.
+  struct Outlet {
+    Queue* queue = nullptr;
+    MailItem* first = nullptr;  // of the staged items
+    MailItem* last = nullptr;
+    Windows windows;
+  };
+  // The staged item that owns a match, I6.
+  struct MatchOwner {
+    uint64_t batch_and_target = 0;
+    MailItem* item = nullptr;
+  };
+  static constexpr int kMatchOwnerBits = 7;
+
+  Queue& queue_to(uint32_t target) { return *outlets_[target].queue; }
+  template <class Make>
+  MailItem& stage(uint16_t target, const Make& make);
+  void make_queue(uint16_t target);
   std::atomic<uint64_t>& stamps() { return all_.front()->stamps_; }
   void close_window(uint16_t target);
   uint32_t allowed_items(uint32_t target) const;
@@ -163,17 +204,23 @@ class Mailbox {
   const uint16_t self_;
   const uint32_t capacity_;
   const std::function<void()> wake_;
-  std::vector<std::unique_ptr<Queue>> queues_;  // by sender
+  std::vector<std::unique_ptr<Queue>>
+      queues_;  // by sender, which sets it before its bit in senders_
   std::vector<Mailbox*> all_;
   size_t window_bytes_ = 0;
-  std::vector<Windows> windows_;                              // by target
-  std::vector<MailItem*> first_;                              // by target: of what is staged
-  uint64_t staged_ = 0;                                       // bit per target
-  uint64_t full_ = 0;                                         // bit per target: congested
-  bool much_ = false;                                         // is staged for some target
+  std::vector<Outlet> outlets_;  // by target
+  // By a hash of match and target. After a collision, an item takes a reference of its own.
+  std::array<MatchOwner, 1 << kMatchOwnerBits> match_owners_;
+  uint64_t batch_ = 1;        // counts the batches of this sender
+  uint64_t unfinished_ = 0;   // bit per sender: drain() has left items in its queue, I5
+  uint64_t with_chunks_ = 0;  // bit per target: its queue has memory
+  uint64_t staged_ = 0;       // bit per target
+  uint64_t full_ = 0;         // bit per target: congested
+  bool much_ = false;         // is staged for some target
   alignas(net::kCacheLine) std::atomic<uint64_t> stamps_{0};  // I1: the first mailbox's is for all
   alignas(net::kCacheLine) std::atomic<uint64_t> committed_{0};
   alignas(net::kCacheLine) std::atomic<bool> sleeping_{false};
+  std::atomic<uint64_t> senders_{0};  // bit per sender, I5
   std::atomic<bool> posted_{false};
   std::mutex mutex_;
   Tasks tasks_;

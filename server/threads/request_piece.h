@@ -35,7 +35,8 @@ class RequestPiece {
   }
   // Ends this piece. True: it was the last one, and nobody took any.
   bool end(bool taken) {
-    if (!std::exchange(asks_, false)) return false;
+    if (!asks_) return false;
+    asks_ = false;
     Count* const count = std::exchange(count_, nullptr);
     if (count == nullptr) return !taken;
     if (taken) count->taken.store(true, std::memory_order_relaxed);

@@ -5,9 +5,12 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <condition_variable>
+#include <cstring>
+#include <functional>
 #include <initializer_list>
 #include <mutex>
 #include <thread>
@@ -199,6 +202,65 @@ TEST_CASE("an item's references are given back when it was handled") {
   CHECK_FALSE(slab.unique());
   CHECK(office.drain(1).size() == 3);
   CHECK(slab.unique());
+}
+
+TEST_CASE("a batch takes one reference to a slab and to a match for each target") {
+  const net::SlabRef slab = net::make_slab(1);
+  const router::MatchResult match;
+  Office office(3);
+  for (uint16_t target = 1; target <= 2; ++target)
+    for (int i = 0; i < 100; ++i) office[0].send(target, {}, slab, match);
+  office[0].publish();
+  CHECK(slab.get()->refs.load() == 3);
+  CHECK(match.refs.load() == 3);
+  CHECK(office.drain(1).size() == 100);
+  CHECK(office.drain(2).size() == 100);
+  CHECK(slab.unique());
+  CHECK(match.refs.load() == 1);
+}
+
+TEST_CASE("slab and match of each item live until it is handled, or the mailbox is destroyed") {
+  const std::array<net::SlabRef, 3> slabs{net::make_slab(1), net::make_slab(1), {}};
+  const std::vector<router::MatchResult> matches(300);
+  uint64_t unowned = 0, handled = 0;
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    Random random(seed);
+    const auto draw = [&random](size_t count) {
+      return static_cast<uint16_t>(random.below(count));
+    };
+    const auto draw_target = [&draw] { return static_cast<uint16_t>(1 + draw(2)); };
+    Office office(3);
+    for (int step = 0; step < 2000; ++step) {
+      office[0].send(draw_target(), {}, slabs[draw(3)], matches[draw(seed % 2 == 0 ? 4 : 300)]);
+      if (draw(10) == 0) office[0].send(draw_target(), MailItem());
+      if (draw(50) == 0) office[0].publish();
+      if (draw(20) != 0) continue;
+      office[draw_target()].drain([&](const MailItem& item) {
+        ++handled;
+        unowned += (item.slab && item.slab.unique()) || (item.match && item.match->refs == 1);
+      });
+      office[0].free_spares();
+    }
+  }
+  CHECK(handled > 30'000);
+  CHECK(unowned == 0);
+  CHECK(slabs[0].unique());
+  CHECK(slabs[1].unique());
+  for (const router::MatchResult& match : matches) REQUIRE(match.refs.load() == 1);
+}
+
+TEST_CASE("a queue returns its memory once its items are taken, and works on") {
+  Office office(2);
+  for (const size_t count : {1U, 31U, 32U, 1000U, 5U}) {
+    CHECK_FALSE(office[0].has_spares());
+    for (size_t n = 0; n < count; ++n) office[0].send(1, item_of(0, n));
+    office[0].publish();
+    office[0].free_spares();
+    CHECK(office[0].has_spares());
+    CHECK(office.drain(1).size() == count);
+    CHECK_FALSE(office[1].has_mail());
+    office[0].free_spares();
+  }
 }
 
 TEST_CASE("only a sleeper is woken, and once") {
@@ -393,6 +455,60 @@ TEST_CASE("four threads: who takes an item has taken before what its sender had 
   run(0);
   for (std::thread& other : others) other.join();
   CHECK(missed == std::array<uint64_t, kThreads>{});
+}
+
+TEST_CASE("2, 3 and 64 threads keep the order while queues are made, emptied and freed") {
+  for (const uint32_t threads : {2U, 3U, 64U}) {
+    const uint32_t each = 60'000 / (threads * threads);  // from every thread to all others
+    std::vector<Bell> bells(threads);
+    std::vector<std::unique_ptr<Mailbox>> boxes;
+    std::vector<Mailbox*> all;
+    for (uint32_t i = 0; i < threads; ++i) {
+      boxes.push_back(std::make_unique<Mailbox>(static_cast<uint16_t>(i), threads,
+                                                [&bells, i] { bells[i].ring(); }));
+      all.push_back(boxes.back().get());
+    }
+    for (Mailbox* box : all) box->connect(all);
+
+    std::atomic<uint64_t> missed{0};
+    const auto run = [&](uint16_t self) {
+      Mailbox& box = *all[self];
+      const std::vector<uint32_t> everything(threads, each);
+      std::vector<uint32_t> seen(threads), known(threads);  // messages, by their sender
+      const uint32_t bytes = threads * uint32_t{sizeof(uint32_t)};
+      while (true) {
+        box.drain([&](const MailItem& item) {
+          seen[item.origin.reactor] += item.tries;
+          std::memcpy(known.data(), item.slab.bytes(), bytes);
+          if (!item.match->empty() || !std::ranges::equal(known, seen, std::less_equal())) ++missed;
+        });
+        box.free_spares();
+        if (seen[self] < each && !box.congested()) {
+          const net::SlabRef slab = net::make_slab(bytes);
+          const router::MatchRef match(new router::MatchResult);
+          std::memcpy(slab.bytes(), seen.data(), bytes);
+          ++seen[self];
+          for (uint32_t n = 0; n < 2 * threads; ++n) {
+            if (n / 2 == self) continue;
+            // Two items for each target: the first borrows its references, and the second counts.
+            MailItem& item = box.send(static_cast<uint16_t>(n / 2), {}, slab, *match);
+            item.origin.reactor = self;
+            item.tries = n % 2;
+          }
+        }
+        box.publish();
+        if (seen == everything) return;
+        if ((seen[self] == each || box.congested()) && box.prepare_sleep()) {
+          bells[self].wait();
+          box.woke();
+        }
+      }
+    };
+    std::vector<std::thread> running;
+    for (uint32_t i = 0; i < threads; ++i) running.emplace_back(run, static_cast<uint16_t>(i));
+    for (std::thread& thread : running) thread.join();
+    CHECK(missed.load() == 0);
+  }
 }
 
 TEST_CASE("a task that was taken is run, however close behind it the mailbox closes") {

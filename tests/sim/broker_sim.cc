@@ -4,7 +4,9 @@
 // In the end every reactor gets rid of its connections, in whatever state they are, and no interest
 // is left.
 //
-//   broker_sim [first seed] [count]     a failure prints the seed and the command that replays it
+//   broker_sim [first seed] [count] [reactors]
+//
+// Without `reactors`, each seed draws 1 to 5. A failure prints the command that replays it.
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -27,11 +29,11 @@ int64_t sim_clock() { return sim_now_ns; }
 
 class Simulation {
  public:
-  explicit Simulation(uint64_t seed)
+  Simulation(uint64_t seed, uint32_t reactors)
       : random_(seed),
         broker_(make_options()),
         oracle_(clients_, broker_.options.no_fast_producer_stall) {
-    const auto count = static_cast<uint32_t>(1 + random_.below(5));
+    const auto count = reactors != 0 ? reactors : static_cast<uint32_t>(1 + random_.below(5));
     const uint32_t capacities[] = {0, 2, 8, 64};  // 0: as in a server
     const uint32_t mail_capacity = capacities[random_.below(4)];
     std::vector<Mailbox*> mailboxes;
@@ -55,7 +57,9 @@ class Simulation {
     for (uint64_t i = 0; i < steps && oracle_.fault().empty(); ++i) {
       sim_now_ns += static_cast<int64_t>(random_.below(2'000'000));
       if (random_.below(3) == 0) act();
-      step(*lanes_[random_.below(lanes_.size())]);
+      // Most of many reactors have no client, so more of them get a step.
+      for (size_t n = 0; n <= lanes_.size() / 8; ++n) step(*lanes_[random_.below(lanes_.size())]);
+      lanes_[static_cast<size_t>(i % lanes_.size())]->reactor->mailbox().free_spares();
       if (random_.below(20) == 0) check_pending();
     }
     settle();
@@ -375,12 +379,13 @@ class Simulation {
 int main(int argc, char** argv) {
   const uint64_t first = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 1;
   const uint64_t count = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 1;
+  const auto reactors = static_cast<uint32_t>(argc > 3 ? std::strtoul(argv[3], nullptr, 10) : 0);
   for (uint64_t seed = first; seed < first + count; ++seed) {
     pipit::sim::sim_now_ns = 1;
-    const std::string fault = pipit::sim::Simulation(seed).run();
+    const std::string fault = pipit::sim::Simulation(seed, reactors).run();
     if (fault.empty()) continue;
-    std::printf("seed %llu: %s\nreplay: %s %llu\n", static_cast<unsigned long long>(seed),
-                fault.c_str(), argv[0], static_cast<unsigned long long>(seed));
+    std::printf("seed %llu: %s\nreplay: %s %llu 1 %u\n", static_cast<unsigned long long>(seed),
+                fault.c_str(), argv[0], static_cast<unsigned long long>(seed), reactors);
     return 1;
   }
   std::printf("%llu seeds held\n", static_cast<unsigned long long>(count));

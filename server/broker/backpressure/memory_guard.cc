@@ -94,7 +94,11 @@ void MemoryGuard::on_turn() {
   if (is_short)
     reactor_.timers().arm(timer_, now_ns + kWatchPressureNs);
   else if (std::max<uint64_t>(slabs_.bytes(), matches.bytes()) > kKeptWhenIdle / reactors_)
-    reactor_.timers().arm(timer_, now_ns + kReturnEveryNs);
+    free_spares_later();
+}
+
+void MemoryGuard::free_spares_later() {
+  if (!timer_.armed()) reactor_.timers().arm(timer_, reactor_.now_ns() + kReturnEveryNs);
 }
 
 // The turn that follows arms the timer again if there is still much.
@@ -102,6 +106,7 @@ void MemoryGuard::on_timer() {
   next_report_ns_ = 0;
   reactor_.chunks().free_kept();
   slabs_.free_spares();
+  reactor_.mailbox().free_spares();
   // Matches are worth their memory while they are looked up.
   const router::CacheStats stats = reactor_.delivery().cache_stats();
   if (stats.lookups - std::exchange(lookups_, stats.lookups) < stats.entries / 16)

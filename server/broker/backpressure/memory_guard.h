@@ -43,6 +43,8 @@ class MemoryGuard {
   void turn(int64_t now_ns) {
     if (alarm_ || now_ns >= next_report_ns_ || !to_count_.empty()) on_turn();
   }
+  // Makes sure that spare memory is freed within seconds, also if the reactor sleeps from now on.
+  void free_spares_later();
   bool pauses_publishers() const { return in_round_; }
   // The most that a connection should read at once. A client that is paused keeps the rest of its read.
   size_t read_size() const { return read_size_; }
