@@ -4,6 +4,7 @@
     ./dev bench                             measure everything, save the figures as they come, write the pages
     ./dev bench --only PATTERN [--quick]    measure some scenarios and print them; nothing is written
     ./dev bench --storage                   measure bytes on the disk and many sources, and write only their tables
+    ./dev bench --unpinned                  measure the servers on all cores, and write only that table and headline row
     ./dev bench --from FILE                 write the pages from saved figures
     ./dev bench --from FILE --only PATTERN  before that, measure these scenarios again and save them in FILE
     ./dev bench --from FILE --missing       before that, measure what has failed or was not reached
@@ -29,7 +30,7 @@ from pathlib import Path
 
 from bench.figures import CPU, Figures, Run, digits
 from bench.goals import goals_table
-from bench.report import STORAGE_SCENARIOS, write_pages, write_storage
+from bench.report import STORAGE_SCENARIOS, UNPINNED_SCENARIOS, write_pages, write_storage, write_unpinned
 from bench.scenarios import BY_NAME, DISK_SHAPES, FLOOR, MOSQUITTO, NATS, PIPIT, SCENARIOS, SOURCES, Scenario
 from bench.servers import (
     GENERATOR_CORE,
@@ -46,8 +47,8 @@ LOAD_SECONDS = 100
 QUICK_SHRINK = 20  # --quick divides the sizes of buckets and the like by this
 
 
-def result_of(command: list[str]) -> Run:
-    with start_on(GENERATOR_CORE, command, subprocess.PIPE) as process:
+def result_of(command: list[str], core: int | None = GENERATOR_CORE) -> Run:
+    with start_on(core, command, subprocess.PIPE) as process:
         try:
             result: Run = json.loads(process.communicate(timeout=LOAD_SECONDS)[0].decode(errors="replace"))
         except subprocess.TimeoutExpired as error:
@@ -115,7 +116,7 @@ class Bench:
             return {"count": count} | result_of(
                 [load, plan, "--port", str(ports.nats), "--ws-port", str(ports.websocket), "--mqtt-port",
                  str(ports.mqtt), "--leaf-port", str(ports.leaf), "--rate", str(rate), "--count", str(count), *common,
-                 *(["--server", "floor"] if server == FLOOR else [])])
+                 *(["--server", "floor"] if server == FLOOR else [])], GENERATOR_CORE if scenario.is_pinned else None)
 
     def measure(self, scenario: Scenario) -> None:
         """Replaces the figures of the scenario. A server that fails gets no further turn in it."""
@@ -167,7 +168,9 @@ def argument_parser() -> argparse.ArgumentParser:
     parser.add_argument("--nats", default=os.environ.get("NATS_SERVER", "nats-server"))
     parser.add_argument("--mosquitto", default=shutil.which("mosquitto") or "/usr/sbin/mosquitto")
     parser.add_argument("--only", metavar="PATTERN", help="the scenarios of bench/scenarios.py that it matches")
-    parser.add_argument("--storage", action="store_true", help="only the tables of bytes on the disk and of sources")
+    part = parser.add_mutually_exclusive_group()
+    part.add_argument("--storage", action="store_true", help="only the tables of bytes on the disk and of sources")
+    part.add_argument("--unpinned", action="store_true", help="only the figures of servers that may use all cores")
     parser.add_argument("--from", dest="source", type=Path, metavar="FILE", help="begin with these saved figures")
     parser.add_argument("--missing", action="store_true", help="the scenarios for which FILE lacks figures")
     parser.add_argument("--save", type=Path, metavar="FILE", help="default of a whole run: build/bench/figures.json")
@@ -203,10 +206,10 @@ def main() -> int:
         parser.error("--reps is at least 1, and --seconds between 0.01 and 20")
     if arguments.missing and not arguments.source:
         parser.error("--missing needs --from")
-    if arguments.storage:
+    if arguments.storage or arguments.unpinned:
         if arguments.only or arguments.source:
-            parser.error("--storage excludes --only and --from")
-        arguments.only = STORAGE_SCENARIOS
+            parser.error("--storage or --unpinned excludes --only and --from")
+        arguments.only = STORAGE_SCENARIOS if arguments.storage else UNPINNED_SCENARIOS
     is_whole = not (arguments.source or arguments.only or arguments.quick)
     arguments.save = arguments.save or arguments.source or (ROOT / "build/bench/figures.json" if is_whole else None)
     binaries = binaries_of(arguments)
@@ -234,6 +237,8 @@ def main() -> int:
         write_pages(figures, arguments.root)
     elif arguments.storage:
         write_storage(figures, arguments.root)
+    elif arguments.unpinned:
+        write_unpinned(figures, arguments.root)
     if scenarios and arguments.save:
         print(f"Measured in {time.monotonic() - began:.0f} s; the figures are in {arguments.save}")
     return int(any(server == PIPIT for _, server in failed))

@@ -56,6 +56,12 @@ alias_target('benches', benches_built)
 if get_option('tests')
   test('routing of own lists', python, args: [files('../tests/bench/routing_test.py'), bench_routing],
     env: python_env, suite: ['fast', 'deep'], protocol: 'tap', timeout: 60)
+  # Only in the folder of `./dev deep`, which builds that broker first.
+  if meson.project_build_root().endswith('/build/plain')
+    test('instructions of the broker of ./dev build', python,
+      args: [files('../tests/bench/instructions_test.py'), meson.project_source_root() / 'build/release/pipit'],
+      env: python_env, suite: ['release', 'deep'], protocol: 'tap', timeout: 600)
+  endif
   if is_variable('pipit_load') and not sanitized
     test('comparison of servers', python, args: [files('../tests/bench/compare_test.py'), pipit, pipit_load],
       env: python_env, suite: ['genuine', 'deep'], protocol: 'tap', timeout: 120)

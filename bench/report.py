@@ -16,6 +16,7 @@ from bench.scenarios import ALL, BOTH, BROKERS, DISK_SHAPES, FIXED_RATES, NATS, 
 BLOCK = re.compile(r"(<!--bench:(\w+)-->\n).*?(<!--end-->)", re.DOTALL)
 BUSY_PERCENT = 90  # a server that uses less of its core waits for the load generator
 STORAGE_SCENARIOS = f"^(js-disk|{SOURCES})-"
+UNPINNED_SCENARIOS = "^unpinned-"
 LIGHT_LOAD = "delay-tcp-1"
 KB, MB = 1 / 1024, 1 / 1e6
 
@@ -28,10 +29,12 @@ class Row(NamedTuple):
     of_nats: str = ""  # the scenario in which nats-server has its defaults, if that is another one
 
 
+UNPINNED_HEADLINE = Row("CPU time of a message at full load on all cores, µs", "unpinned-128")
 # Each server has its own defaults here. So Pipit syncs before it acknowledges, and nats-server does not.
 HEADLINE = [
     Row("median delay at {rate} messages a second, µs", LIGHT_LOAD, "p50_us"),
     Row("CPU time of a message at full load, µs", "pubsub-128"),
+    UNPINNED_HEADLINE,
     Row("CPU time of an MQTT message with QoS 0 at full load, µs", "mqtt-pubsub-128"),
     Row("storing one message at a time: wait for each, µs", "js-synced1-128", "p50_us", of_nats="js-pub1-128"),
     Row("storing 256 at a time: messages a second", "js-synced256-128", "per_second", of_nats="js-pub256-128"),
@@ -54,6 +57,12 @@ MESSAGES = [
     Row("MQTT, one at a time", "mqtt-single-128"),
     Row("MQTT, QoS 1", "mqtt-qos1-128"),
     Row("MQTT, QoS 1, 1,000 devices", "mqtt-fleet-128"),
+]
+UNPINNED = [
+    Row("CPU time of a message of 16 bytes, µs", "unpinned-16"),
+    Row("CPU time of a message of 128 bytes, µs", "unpinned-128"),
+    Row("million messages of 16 bytes a second", "unpinned-16", "per_second", 1e-6),
+    Row("million messages of 128 bytes a second", "unpinned-128", "per_second", 1e-6),
 ]
 SYNCED = [
     Row("one publish until its acknowledgement, µs", "js-synced1-128", "p50_us"),
@@ -136,6 +145,10 @@ def storage_blocks(figures: Figures) -> dict[str, str]:
             "sources": table(["CPU time, µs", *BOTH], [growth_row(figures, SOURCES, "copy_us", BOTH)])}
 
 
+def unpinned_blocks(figures: Figures) -> dict[str, str]:
+    return {"unpinned": plain_table(figures, "on all cores", UNPINNED)}
+
+
 def write_blocks(page: Path, blocks: dict[str, str]) -> None:
     """The other blocks of the page stay as they are."""
     def replaced(block: re.Match[str]) -> str:
@@ -146,6 +159,17 @@ def write_blocks(page: Path, blocks: dict[str, str]) -> None:
 
 def write_storage(figures: Figures, root: Path) -> None:
     write_blocks(root / "docs/PERFORMANCE.md", storage_blocks(figures))
+
+
+def write_unpinned(figures: Figures, root: Path) -> None:
+    """The other rows of the headline stay as they are."""
+    write_blocks(root / "docs/PERFORMANCE.md", unpinned_blocks(figures))
+    readme = root / "README.md"
+    [old] = (block[0] for block in BLOCK.finditer(readme.read_text(encoding="utf-8")) if block[2] == "headline")
+    lines = [line for line in old.splitlines() if line.startswith("|") and UNPINNED_HEADLINE.what not in line]
+    place = 2 + HEADLINE.index(UNPINNED_HEADLINE)  # A table's head has two lines.
+    lines.insert(place, headline_table(figures).splitlines()[place])
+    write_blocks(readme, {"headline": "\n".join(lines)})
 
 
 def write_pages(figures: Figures, root: Path) -> None:
@@ -162,6 +186,7 @@ def write_pages(figures: Figures, root: Path) -> None:
         "rest": plain_table(figures, "", REST),
         "goals": goals_table(figures),
         **storage_blocks(figures),
+        **unpinned_blocks(figures),
     }
     for page in (root / "docs/PERFORMANCE.md", root / "README.md", root / "bench/GOALS.md"):
         write_blocks(page, blocks)

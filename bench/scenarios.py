@@ -23,6 +23,7 @@ class Scenario:
     once: bool = False  # one run takes long, or runs hardly differ
     longer: int = 1  # times as long as other runs
     pages: str = ""  # arguments of pages.mjs, which then replaces pipit_load
+    is_pinned: bool = True  # False: the server and the load generator share all cores
 
     @property
     def saturation(self) -> str:
@@ -70,6 +71,7 @@ SCENARIOS = [
     *(Scenario(name, WITH_FLOOR) for name in (
         "pubsub-16", "pubsub-128", "pubsub-1k", "pubsub-64k", "fan100-128", "ws-pubsub-128", "wss-pubsub-128",
         "ws-fan1000-128", "rr1-16", "rr64-16")),
+    *(Scenario(f"unpinned-{size}", plan=f"pubsub-{size}", is_pinned=False) for size in (16, 128)),
     *(Scenario(name) for name in ("queue4-128", "subs-100k-mix", "wsz-fan100-1k", "wsz-pubsub-b64-128")),
     *(Scenario(name, once=True) for name in ("pub-16", "nn4-16", "nn4-128")),
     # With --own-ids each page numbers its subscriptions in another way, so that no two are sent the same text.

@@ -1,4 +1,4 @@
-"""Starts a server for one run of a scenario, on a core of its own."""
+"""Starts a server for one run of a scenario, usually on a core of its own."""
 
 import contextlib
 import os
@@ -39,10 +39,11 @@ def free_ports() -> Ports:
         return Ports(*(listener.getsockname()[1] for listener in listeners))
 
 
-def start_on(core: int, command: Sequence[str], output: int | IO[bytes],
+def start_on(core: int | None, command: Sequence[str], output: int | IO[bytes],
              errors: int | None = None) -> "subprocess.Popen[bytes]":
-    return subprocess.Popen(["taskset", "--cpu-list", str(core), *command], stdin=subprocess.DEVNULL, stdout=output,
-                            stderr=errors)
+    """Without a core, the process may use all."""
+    pinning = [] if core is None else ["taskset", "--cpu-list", str(core)]
+    return subprocess.Popen([*pinning, *command], stdin=subprocess.DEVNULL, stdout=output, stderr=errors)
 
 
 def certificate(folder: Path) -> str:
@@ -110,7 +111,7 @@ def prepared(server: str, binary: str, scenario: Scenario) -> Iterator[tuple[lis
 def running(server: str, binary: str, scenario: Scenario) -> Iterator[Running]:
     """The binary of the floor is pipit_load."""
     with prepared(server, binary, scenario) as (command, ports, opened, log), log.open("wb") as sink:
-        process = start_on(SERVER_CORE, command, sink, subprocess.STDOUT)
+        process = start_on(SERVER_CORE if scenario.is_pinned else None, command, sink, subprocess.STDOUT)
         try:
             for port in opened:
                 wait_for_port(process, port, log)

@@ -98,6 +98,19 @@ def storage_tables_are_written_alone():
         equal(len(tree.cells("copying a message, with 1 → 10 sources")), 2)
 
 
+def unpinned_figures_are_written_alone() -> None:
+    row = r"\| CPU time of a message at full load on all cores, µs \| (.*) \| (.*) \|\n"
+
+    def without_them(pages: list[str]) -> list[str]:
+        return [re.sub(rf"(?s:<!--bench:unpinned-->.*?<!--end-->)|{row}", "", page) for page in pages]
+
+    with Tree() as tree:
+        before = tree.pages()
+        tree.compare("--unpinned")
+        equal(without_them(tree.pages()), without_them(before))
+        equal(re.findall(row, tree.pages()[2]), [tuple(tree.cells("CPU time of a message of 128 bytes"))])
+
+
 def bad_arguments_are_named():
     with Tree() as tree:
         tree.figures.write_text("[]")
@@ -113,4 +126,5 @@ if __name__ == "__main__":
     tap([("pages and chart are written from saved figures", pages_come_from_saved_figures),
          ("a failed scenario leaves the others, and is measured again", a_failure_loses_nothing),
          ("the tables of storage are written alone", storage_tables_are_written_alone),
+         ("the figures on all cores are written alone", unpinned_figures_are_written_alone),
          ("bad arguments are named", bad_arguments_are_named)])

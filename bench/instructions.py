@@ -1,0 +1,81 @@
+"""Counts the instructions that all threads of Pipit run for a message, by callgrind. The kernel's are not counted.
+
+The load of the machine hardly changes these counts; the compiler and the processor's architecture do.
+"""
+
+import contextlib
+import json
+import os
+import platform
+import re
+import shutil
+import subprocess
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from bench.workloads import JETSTREAM, LISTEN, WEBSOCKET, Workload, consume, relay, store
+from tests.support.server_process import PATIENCE_S, ServerProcess, build_folder
+
+RECORDED = Path(__file__).with_suffix(".json")
+
+
+class CountedPath(NamedTuple):
+    what: str
+    workload: Workload
+    messages: int
+    reactors: int
+    config: str = ""
+
+
+PATHS = {
+    "within": CountedPath("a message in bulk within a reactor", relay, 50_000, 1),
+    "between": CountedPath("a message in bulk between two reactors", relay, 50_000, 2),
+    "between-subjects": CountedPath("a message in bulk between two reactors, on 100 subjects in turn",
+                                    partial(relay, subjects=100), 50_000, 2),
+    "between-ws": CountedPath("a message in bulk between two reactors, by WebSocket",
+                              partial(relay, by_websocket=True), 50_000, 2, WEBSOCKET),
+    "single-1": CountedPath("a single message, with one reactor", partial(relay, at_once=1), 2000, 1),
+    "single-2": CountedPath("a single message, with 2 reactors", partial(relay, at_once=1), 2000, 2),
+    "single-64": CountedPath("a single message, with 64 reactors", partial(relay, at_once=1), 2000, 64),
+    "store": CountedPath("each of a store's first 300,000 messages", store, 300_000, 1, JETSTREAM),
+    "consume": CountedPath("a consumed message", consume, 50_000, 1, JETSTREAM),
+}
+
+
+@contextlib.contextmanager
+def counting(server: ServerProcess) -> Iterator[None]:
+    def command(word: str) -> None:
+        subprocess.run(["vgdb", f"--vgdb-prefix={server.folder}/vgdb", f"--pid={server.pid}", word], check=True,
+                       capture_output=True, timeout=PATIENCE_S)
+
+    command("zero")
+    yield
+    command("dump")
+
+
+def instructions_each(pipit: str, name: str, profiles: Path | None = None) -> int:
+    """For one message on the path `name`. The folder `profiles` gets a file of that name, for callgrind_annotate."""
+    path = PATHS[name]
+    arguments = ["--tool=callgrind", "--callgrind-out-file=counts", "--vgdb-prefix=./vgdb", os.path.abspath(pipit)]
+    with ServerProcess("valgrind", f"{LISTEN}reactors: {path.reactors}\n{path.config}", arguments) as server:
+        path.workload(server.ready(), path.messages, counting(server))
+        counts = server.folder / "counts.1"
+        if profiles:
+            profiles.mkdir(parents=True, exist_ok=True)
+            shutil.copy(counts, profiles / name)
+        [total] = re.findall(r"^totals: (\d+)", counts.read_text(), re.MULTILINE)
+    return round(int(total) / path.messages)
+
+
+def toolchain(pipit: str) -> str:
+    """Such as "clang 14.0.6 on x86_64". The broker has to be in its build folder."""
+    compiler = json.loads((build_folder(pipit) / "meson-info/intro-compilers.json").read_text())["host"]["cpp"]
+    return f"{compiler['id']} {compiler['version']} on {platform.machine()}"
+
+
+def record(pipit: str) -> None:
+    """Writes the counts that tests/bench/instructions_test.py expects."""
+    recorded = {"toolchain": toolchain(pipit), "counts": {name: instructions_each(pipit, name) for name in PATHS}}
+    RECORDED.write_text(json.dumps(recorded, indent=2) + "\n", encoding="utf-8")
