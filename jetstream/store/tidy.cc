@@ -182,6 +182,7 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   struct Contents {
     uint64_t entries = 0, ids = 0;
     uint32_t of_one_stream = 0;  // the most messages
+    uint64_t older_bytes = 0;    // of the messages in all earlier segments
   };
   std::map<const Segment*, Contents> contents;
   for (const auto& [id, stream] : state_.streams) {
@@ -200,7 +201,18 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
     return std::max(segment.index_bytes * segment.live / std::max<uint64_t>(sum.entries, 1),
                     segment.ids_until_ns > now ? sum.ids * LiveIndex::kIdBytes : 0);
   };
-  const auto small = [&](const Segment& segment) { return segment.live_bytes < usual_bytes / 4; };
+  uint64_t live_bytes = 0;
+  for (const auto& segment : state_.segments) {
+    contents[segment.get()].older_bytes = live_bytes;
+    live_bytes += segment->live_bytes;
+  }
+  // A new segment is about as large as all earlier ones together, up to the usual size. So a young store has only a few
+  // segments below that size, and merging them would copy its first messages several times.
+  const auto small = [&](const Segment& segment) {
+    const uint64_t expected_bytes =
+        std::max(options_.first_segment_bytes, contents[&segment].older_bytes);
+    return segment.live_bytes < std::min(usual_bytes, expected_bytes) / 4;
+  };
   const auto wanting = [&](const Segment& segment) {
     // Faster reads are not worth a sort on the disk for a segment that was written under a higher limit.
     // Nor is a sort worth it for a few messages among those of one stream, such as the notes of its sources.

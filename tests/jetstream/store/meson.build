@@ -1,7 +1,7 @@
 # Unit tests of this floor; one executable.
 store_test_files = files('file_store_test.cc', 'store_cost_test.cc')
 if not only_threads
-  store_test_files += files(
+  store_test_files += files('young_store_test.cc',
     'bloom_filter_test.cc', 'check_test.cc', 'checkpoint_test.cc', 'count_test.cc', 'damage_test.cc', 'format_test.cc',
     'index_test.cc', 'long_question_test.cc',
     'limits_test.cc', 'memory_store_test.cc', 'message_cache_test.cc', 'part_memory_test.cc', 'prefix_test.cc',
