@@ -107,12 +107,9 @@ Consumer::Stop Consumer::deliver() {
       if (old > 0) --old;
       continue;
     }
-    if (old > 0 && is_new) {
-      const auto there = world_.recent().read(world_.stream(), message->seq, old--);
-      if (there.is_gone()) {
-        feed_.pop_gone();
-        continue;
-      }
+    if (old > 0 && is_new && world_.recent().is_gone(world_.stream(), message->seq, old--)) {
+      feed_.pop_gone();
+      continue;
     }
     if (is_new && jobs_ && jobs_->hold(*message, turn_at_)) {
       bytes += message->headers.size() + message->payload.size();

@@ -1,6 +1,7 @@
 #include "jetstream/consumer/message_search.h"
 
 #include <algorithm>
+#include <span>
 #include <string>
 
 #include "jetstream/config/memory_sizes.h"
@@ -17,6 +18,62 @@ constexpr size_t kSubjectsMost = 10'000'000;
 Result<uint64_t> last_of(const StreamSetup& stream, const store::SubjectFilter& filter) {
   return filter.literal.empty() ? stream.store->find_last_match(stream.id, filter)
                                 : stream.store->find_last(stream.id, filter.literal);
+}
+
+// The first sequences, as far as they rise and are so close that it pays to read the messages between them too.
+std::span<const uint64_t> leading_run(std::span<const uint64_t> sequences) {
+  constexpr size_t kApartMost = 4;  // on average
+  size_t count = 1;
+  while (count < sequences.size() && sequences[count] > sequences[count - 1] &&
+         sequences[count] - sequences.front() <=
+             std::min(count * kApartMost, RecentMessages::kAheadMost - 1))
+    ++count;
+  return sequences.first(count);
+}
+
+// Adds the first messages of `run` to `found` by one read. Returns their number, which may be 0.
+size_t read_together(const StreamSetup& stream, std::span<const uint64_t> run,
+                     FoundMessages& found) {
+  const store::BlockRef block = stream.store->read_ahead(
+      stream.id, run.front(), to_size(run.back() - run.front()) + 1, store::Patience::wait);
+  size_t count = 0;
+  for (; block && count < run.size(); ++count) {
+    const store::MessageView* const message = block->find(run[count]);
+    if (message == nullptr) break;
+    found.messages.emplace_back(block, message);
+  }
+  if (count > 0) found.bytes += block->memory_bytes;
+  return count;
+}
+
+// Adds messages to `found` until it has enough bytes or a read fails. Returns how many sequences were read or are gone.
+size_t read_messages(const StreamSetup& stream, std::span<const uint64_t> sequences,
+                     FoundMessages& found) {
+  const bool is_short = lacks_room_to_read_ahead(stream.memory());
+  const size_t max_bytes = is_short ? kShortSearchBytes : kSearchBytes;
+  size_t singly_until = is_short ? sequences.size() : 0;  // One run may exceed the short limit.
+  size_t looked = 0;
+  while (looked < sequences.size() && found.bytes < max_bytes) {
+    if (looked >= singly_until) {
+      const auto run = leading_run(sequences.subspan(looked));
+      if (const size_t count = run.size() > 1 ? read_together(stream, run, found) : 0) {
+        looked += count;
+        continue;
+      }
+      // Single reads tell a deleted message from an unreadable one, and get the messages before a bad block.
+      singly_until = looked + run.size();
+    }
+    auto message = stream.store->read(stream.id, sequences[looked]);
+    if (message.has_failed()) break;
+    ++looked;
+    if (message.is_gone()) {
+      found.missed = true;
+      continue;
+    }
+    found.bytes += message.value().headers.size() + message.value().payload.size();
+    found.messages.push_back(keep(std::move(message).value()));
+  }
+  return looked;
 }
 
 }  // namespace
@@ -134,19 +191,7 @@ FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& sear
     if (!listed) return found.failed = true, found;
     sequences = std::move(listed).value();
   }
-  const size_t max_bytes =
-      lacks_room_to_read_ahead(stream.memory()) ? kShortSearchBytes : kSearchBytes;
-  size_t looked = 0;
-  for (; looked < sequences.size() && found.bytes < max_bytes; ++looked) {
-    auto message = stream.store->read(stream.id, sequences[looked]);
-    if (message.has_failed()) break;
-    if (message.is_gone()) {
-      found.missed = true;
-      continue;
-    }
-    found.bytes += message.value().headers.size() + message.value().payload.size();
-    found.messages.push_back(keep(std::move(message).value()));
-  }
+  const size_t looked = read_messages(stream, sequences, found);
   const auto after = stream.store->state(stream.id);
   found.missed = found.missed || !after || gone_from(after.value()) != found.gone;
   const bool all = looked == sequences.size();

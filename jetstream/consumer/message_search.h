@@ -43,7 +43,7 @@ struct MessageSearch {
 };
 struct FoundMessages {
   std::vector<MessageRef> messages;
-  size_t bytes = 0;     // of their headers and payloads
+  size_t bytes = 0;     // that they keep in memory
   uint64_t next = 0;    // to go on with; of `listed`: how many of them were looked at
   bool at_end = false;  // there is no other one
   std::optional<store::Counted> counted;

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "jetstream/setup/stream_setup.h"
 #include "jetstream/store/message_block.h"
@@ -49,7 +50,7 @@ class RecentMessages {
     // A sequential reader is likely to continue, so each read takes more messages than the last.
     const size_t ahead = std::min(std::max(to_size(likely), run_), kAheadMost);
     if (ahead > 2) {
-      if (auto block = stream.store->read_ahead(stream.id, seq, ahead)) {
+      if (auto block = stream.store->read_ahead(stream.id, seq, ahead, store::Patience::now)) {
         kept.latest = (kept.latest + 1) % kBlocks;
         kept.blocks[kept.latest] = std::move(block);
         return in_block(kept.blocks[kept.latest], seq);
@@ -59,6 +60,20 @@ class RecentMessages {
     if (!found.is_found()) return found.error();
     slot = keep(std::move(found).value());
     return slot;
+  }
+  // True if the message is known to be deleted. For a run of `likely` messages it asks only the index.
+  bool is_gone(const StreamSetup& stream, uint64_t seq, uint64_t likely) {
+    if (!kept_) kept_ = std::make_unique<Kept>();
+    Kept& kept = *kept_;
+    if (!kept.lists(seq) && likely > 2 && !kept.has_read(seq)) {
+      const size_t most = std::min(to_size(likely), kAheadMost);
+      if (auto listed = stream.store->list(stream.id, {}, seq, most, store::Patience::now)) {
+        kept.listed_from = seq;
+        kept.listed = std::move(listed).value();
+      }
+    }
+    return kept.lists(seq) ? !std::ranges::binary_search(kept.listed, seq)
+                           : read(stream, seq).is_gone();
   }
   void forget() {
     kept_.reset();
@@ -71,7 +86,16 @@ class RecentMessages {
     std::array<MessageRef, kSingle> single;
     std::array<store::BlockRef, kBlocks> blocks;
     size_t latest = 0;
+    std::vector<uint64_t> listed;  // the sequences of the first messages from `listed_from` on
+    uint64_t listed_from = 0;
 
+    bool lists(uint64_t seq) const {
+      return !listed.empty() && listed_from <= seq && seq <= listed.back();
+    }
+    bool has_read(uint64_t seq) {
+      const MessageRef& slot = single[seq % kSingle];
+      return (slot && slot->seq == seq) || block_of(seq) != nullptr;
+    }
     const store::BlockRef* block_of(uint64_t seq) {
       if (blocks[latest] && blocks[latest]->covers(seq)) return &blocks[latest];
       for (size_t i = 0; i < kBlocks; ++i)

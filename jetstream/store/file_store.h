@@ -173,11 +173,11 @@ class FileStore final : public Store {
   Lookup<StoredMessage> read(StreamId id, uint64_t seq) override;
   Lookup<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) override;
   Result<std::vector<uint64_t>> list(StreamId id, const SubjectFilter& filter, uint64_t seq,
-                                     size_t most) override;
+                                     size_t most, Patience patience = Patience::wait) override;
   Lookup<StoredMessage> last(StreamId id, std::string_view subject) override;
   Lookup<StoredMessage> read_now(StreamId id, uint64_t seq) override;
   Lookup<StoredMessage> last_now(StreamId id, std::string_view subject) override;
-  BlockRef read_ahead(StreamId id, uint64_t seq, size_t most) override;
+  BlockRef read_ahead(StreamId id, uint64_t seq, size_t most, Patience patience) override;
   Lookup<StoredMessage> last_match(StreamId id, const SubjectFilter& filter) override;
   Result<Counted> count(StreamId id, const SubjectFilter& filter, uint64_t from) override;
   Result<Counted> count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
@@ -488,6 +488,8 @@ class FileStore final : public Store {
   FairMutex mutex_;
   SegmentFiles files_;
   MessageCache messages_;
+  // True while reads that must not wait fail, as they always do on some file systems. Reads that wait then fill messages_.
+  std::atomic<bool> quick_reads_fail_{false};
   State state_;
   std::unordered_set<std::string> names_;  // of its streams; empty: to be gathered again
   std::deque<Batch> pending_;

@@ -279,7 +279,7 @@ Lookup<StoredMessage> MemoryStore::next(StreamId id, const SubjectFilter& filter
 }
 
 Result<std::vector<uint64_t>> MemoryStore::list(StreamId id, const SubjectFilter& filter,
-                                                uint64_t seq, size_t most) {
+                                                uint64_t seq, size_t most, Patience) {
   MemoryStream::Listing listing{seq, ~uint64_t{0}, most};
   if (most > 0)
     PIPIT_TRY(ask(id, [&](MemoryStream& stream) { return stream.list_more(filter, listing); }));

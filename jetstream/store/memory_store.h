@@ -55,7 +55,7 @@ class MemoryStore final : public Store {
   Lookup<StoredMessage> read(StreamId id, uint64_t seq) override;
   Lookup<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) override;
   Result<std::vector<uint64_t>> list(StreamId id, const SubjectFilter& filter, uint64_t seq,
-                                     size_t most) override;
+                                     size_t most, Patience patience = Patience::wait) override;
   Lookup<StoredMessage> last(StreamId id, std::string_view subject) override;
   Lookup<StoredMessage> read_now(StreamId id, uint64_t seq) override { return read(id, seq); }
   Lookup<StoredMessage> last_now(StreamId id, std::string_view subject) override {

@@ -27,6 +27,7 @@ struct MessageBlock {
   std::vector<MessageView> messages;  // by sequence; never none
   // From this sequence up to the last of `messages` there are no others.
   uint64_t first_seq = 0;
+  size_t memory_bytes = 0;  // of `bytes` and `unpacked`
 
   bool covers(uint64_t seq) const { return first_seq <= seq && seq <= messages.back().seq; }
   // Null: there is no such message.

@@ -1,5 +1,5 @@
 // Reads of a FileStore that never wait for the disk: what they need is in memory, the store's or
-// the kernel's, or they are not done.
+// the kernel's, or they are not done. Only read_ahead() may be allowed to wait.
 #include <algorithm>
 #include <array>
 #include <span>
@@ -35,6 +35,7 @@ Lookup<StoredMessage> FileStore::quick_read(StreamId id, const FindPlace& find) 
   const uint64_t clears = messages_.clears();
   lock.unlock();
   auto message = files_.read(*file.value(), format, entry, Patience::now);
+  quick_reads_fail_.store(!message, std::memory_order_relaxed);
   // Moved meanwhile, or damaged: who may wait finds out.
   if (!message) return too_slow();
   if (entry.bytes <= MessageCache::kMessageMax) {
@@ -60,7 +61,7 @@ Lookup<StoredMessage> FileStore::last_now(StreamId id, std::string_view subject)
   return message;
 }
 
-BlockRef FileStore::read_ahead(StreamId id, uint64_t seq, size_t most) {
+BlockRef FileStore::read_ahead(StreamId id, uint64_t seq, size_t most, Patience patience) {
   constexpr uint64_t kBytesMost = 64 * 1024, kGapMost = 4096;  // of other streams, in between
   std::array<IndexEntry, 64> near;
   size_t count = 0;
@@ -82,11 +83,13 @@ BlockRef FileStore::read_ahead(StreamId id, uint64_t seq, size_t most) {
     if (!read) return {};
     const bool whole = part.gone.empty();
     uint64_t first = 0, end = 0;  // of what is to be read
+    uint64_t unpacked = 0;        // Compressed messages take more memory than their records.
     for (size_t at = 0; at < read.value(); ++at) {
       const IndexEntry entry = near[at];
       if (entry.seq > stream->committed_seq) break;
       if (!whole && part.is_gone(entry.seq, View::committed)) continue;
-      if (entry.subject == kNone || entry.bytes > kReadAtOnceBytes) break;
+      unpacked += entry.bytes;
+      if (entry.subject == kNone || unpacked > kReadAtOnceBytes) break;
       const uint64_t offset = entry.offset;
       if (count == 0) first = end = offset;
       if (offset < first || offset > end + kGapMost || offset + entry.bytes - first > kBytesMost)
@@ -100,7 +103,7 @@ BlockRef FileStore::read_ahead(StreamId id, uint64_t seq, size_t most) {
     file = std::move(opened).value();
     format = part.segment->format;
   }
-  return files_.read_now(*file, format, std::span(near).first(count), seq);
+  return files_.read_run(*file, format, std::span(near).first(count), seq, patience);
 }
 
 }  // namespace pipit::js::store

@@ -47,6 +47,17 @@ class NamedRows {
   std::vector<uint32_t> rows_;
 };
 
+// Takes the lock. The message was read without it, and must not enter the cache if its erasure has begun since.
+void keep_if_present(FairMutex& mutex, State& state, MessageCache& cache, StreamId id,
+                     const StoredMessage& message) {
+  if (message.payload.size() > MessageCache::kMessageMax) return;
+  const std::lock_guard lock(mutex);
+  const Stream* const stream = state.find(id);
+  if (stream == nullptr) return;
+  const auto place = state.locate(*stream, message.seq, View::under_way, Patience::now);
+  if (place && place.value()) cache.keep(id, message);
+}
+
 }  // namespace
 
 // Sealed segments are searched without the lock: only whoever searches waits for the disk. The
@@ -108,7 +119,10 @@ Lookup<StoredMessage> FileStore::fetch(std::unique_lock<FairMutex> lock, StreamI
     auto file = files_.data(*segment);
     auto message = file ? files_.read(*file.value(), segment->format, at.index)
                         : Result<StoredMessage>(file.take_error());
-    if (message) return std::move(message).value();
+    if (message) {
+      if (quick_reads_fail_) keep_if_present(mutex_, state_, messages_, id, message.value());
+      return std::move(message).value();
+    }
     // Deleted or moved meanwhile, or it really cannot be read.
     lock.lock();
     auto found = stream_of(id);
@@ -181,11 +195,11 @@ Lookup<StoredMessage> FileStore::next(StreamId id, const SubjectFilter& filter, 
 }
 
 Result<std::vector<uint64_t>> FileStore::list(StreamId id, const SubjectFilter& filter,
-                                              uint64_t seq, size_t most) {
+                                              uint64_t seq, size_t most, Patience patience) {
   auto through = committed(id);
   if (!through) return through.take_error();
   std::vector<IndexEntry> found;
-  auto resume = search(id, filter, {seq, through.value()}, most, found, View::committed);
+  auto resume = search(id, filter, {seq, through.value()}, most, found, View::committed, patience);
   if (!resume) return resume.take_error();
   std::vector<uint64_t> sequences;
   for (const IndexEntry& entry : found) sequences.push_back(entry.seq);
@@ -267,7 +281,10 @@ Lookup<StoredMessage> FileStore::last(StreamId id, std::string_view subject) {
   if (!entry) return next(id, {subject, {}}, through.value() + 1);
   if (auto file = files_.data(*segment)) {
     auto message = files_.read(*file.value(), segment->format, *entry);
-    if (message && message.value().subject == subject) return std::move(message).value();
+    if (message && message.value().subject == subject) {
+      if (quick_reads_fail_) keep_if_present(mutex_, state_, messages_, id, message.value());
+      return std::move(message).value();
+    }
   }
   return last_by_sequence(id, subject);
 }

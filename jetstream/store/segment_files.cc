@@ -183,15 +183,16 @@ Result<StoredMessage> SegmentFiles::read(File& file, const SegmentFormat& format
                        std::string(view.payload)};
 }
 
-BlockRef SegmentFiles::read_now(File& file, const SegmentFormat& format,
-                                std::span<const IndexEntry> entries, uint64_t first_seq) const {
+BlockRef SegmentFiles::read_run(File& file, const SegmentFormat& format,
+                                std::span<const IndexEntry> entries, uint64_t first_seq,
+                                Patience patience) const {
   PIPIT_ASSERT(!entries.empty() && entries.front().offset <= entries.back().offset);
   const uint64_t begin = entries.front().offset;
   const size_t size = to_size(entries.back().offset + most_record_bytes(entries.back()) - begin);
   auto block = std::make_shared<MessageBlock>();
   block->bytes = std::make_unique_for_overwrite<char[]>(size);
   const std::span bytes(reinterpret_cast<std::byte*>(block->bytes.get()), size);
-  const auto n = read_all(file, bytes, begin, Patience::now);
+  const auto n = read_all(file, bytes, begin, patience);
   if (!n) return {};
   const Bytes there = bytes.first(n.value());
   block->first_seq = first_seq;
@@ -206,6 +207,8 @@ BlockRef SegmentFiles::read_now(File& file, const SegmentFormat& format,
     block->messages.push_back(message.value());
   }
   if (block->messages.empty()) return {};
+  block->memory_bytes = size;
+  for (const std::string& each : unpacked) block->memory_bytes += each.size();
   return block;
 }
 

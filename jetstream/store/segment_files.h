@@ -58,11 +58,11 @@ class SegmentFiles {
   // The same, when an index cannot be made again because its segment cannot be read.
   std::function<void(const Error&)> on_unreadable;
 
-  // Messages that are neighbours in the file, by one read that does not wait. Those before the first
-  // that is damaged; null: that is the first, or they are not in memory. Requires: they rise, there is
+  // Messages that are neighbours in the file, by one read. Those before the first
+  // that is damaged; null: that is the first, or the read has failed. Requires: they rise, there is
   // one, and from `first_seq` on none in front of it or in between.
-  BlockRef read_now(File& file, const SegmentFormat& format, std::span<const IndexEntry> entries,
-                    uint64_t first_seq) const;
+  BlockRef read_run(File& file, const SegmentFormat& format, std::span<const IndexEntry> entries,
+                    uint64_t first_seq, Patience patience) const;
   // A message's record, checked to be the one of `seq`.
   Result<StoredMessage> read(File& file, const SegmentFormat& format, const IndexEntry& entry,
                              Patience patience = Patience::wait) const;

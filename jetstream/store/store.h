@@ -294,8 +294,9 @@ class Store {
   // The sequences of the first messages from `seq` on that the filter takes, at most `most`: whoever
   // reads many has the subjects looked through once for all of them. What is replaced during the call
   // may be missing; its successor lies behind the `committed_seq` that state() told before.
+  // With Patience::now it fails where it would have to wait for an index.
   virtual Result<std::vector<uint64_t>> list(StreamId id, const SubjectFilter& filter, uint64_t seq,
-                                             size_t most) = 0;
+                                             size_t most, Patience patience = Patience::wait) = 0;
   // The newest message of a subject.
   virtual Lookup<StoredMessage> last(StreamId id, std::string_view subject) = 0;
   // read() and last() for whoever must not wait: Errc::timeout where the disk or much reading would
@@ -304,8 +305,9 @@ class Store {
   virtual Lookup<StoredMessage> last_now(StreamId id, std::string_view subject) = 0;
   // ... and for whoever reads one after another: the messages from `seq` on, of all subjects, `most` at
   // most, as far as they can be had together, at once. Null: ask for each.
+  // With Patience::wait it waits for their records, but not for an index. Only read() reports failures and damage.
   virtual BlockRef read_ahead([[maybe_unused]] StreamId id, [[maybe_unused]] uint64_t seq,
-                              [[maybe_unused]] size_t most) {
+                              [[maybe_unused]] size_t most, [[maybe_unused]] Patience patience) {
     return {};
   }
   // The newest message that the filter takes. Like the next two it may look at every subject that

@@ -60,10 +60,12 @@ class FaultyStore final : public store::StoreProxy {
       return store::Receipt();
     return StoreProxy::remove(id, range, erase);
   }
-  Result<Seqs> list(Id id, Filter filter, uint64_t seq, size_t most) override {
+  Result<Seqs> list(Id id, Filter filter, uint64_t seq, size_t most,
+                    store::Patience patience) override {
     const bool is_of_key = filter.matches || !filter.literal.empty();
-    return StoreProxy::list(
-        id, filter, seq + (planted_ == Planted::held_job_skipped && is_of_key ? 1 : 0), most);
+    return StoreProxy::list(id, filter,
+                            seq + (planted_ == Planted::held_job_skipped && is_of_key ? 1 : 0),
+                            most, patience);
   }
 
  private:

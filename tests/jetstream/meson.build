@@ -82,6 +82,7 @@ if not only_threads
     'time_zones_test.cc',
     'consumer_test.cc',
     'worker_pool_test.cc',
+    'worker_reads_test.cc',
     'worker_test.cc',
   )
 endif

@@ -22,6 +22,7 @@ class CountingVfs final : public js::store::Vfs {
 
   uint64_t syncs = 0;  // of files
   uint64_t bytes_read = 0, reads = 0;
+  uint64_t quick_reads = 0;  // calls of read_now(), also those that fail
   size_t largest_read = 0, largest_write = 0;
   uint64_t failing_read = ~uint64_t{0};  // a read fails when `reads` has this value
   std::function<void()> on_read;         // before each
@@ -34,7 +35,7 @@ class CountingVfs final : public js::store::Vfs {
                       [&](const auto& each) { return each.first.ends_with(end); }));
   }
   void forget_reads() {
-    bytes_read = reads = 0;
+    bytes_read = reads = quick_reads = 0;
     blocks_.clear();
   }
 
@@ -65,6 +66,7 @@ class CountingVfs final : public js::store::Vfs {
       return counted(offset, file_->read(into, offset));
     }
     Result<size_t> read_now(std::span<std::byte> into, uint64_t offset) override {
+      ++vfs_.quick_reads;
       return counted(offset, file_->read_now(into, offset));
     }
     Result<size_t> write(std::span<const std::byte> bytes, uint64_t offset) override {

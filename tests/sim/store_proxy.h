@@ -38,7 +38,7 @@ class StoreProxy : public Store {
   PIPIT_PASS(std::unique_ptr<Snapshot>, snapshot, (Id a), (a))
   PIPIT_LOOK_UP(read, (Id a, uint64_t b), (a, b))
   PIPIT_LOOK_UP(next, (Id a, Filter b, uint64_t c), (a, b, c))
-  PIPIT_PASS(Seqs, list, (Id a, Filter b, uint64_t c, size_t d), (a, b, c, d))
+  PIPIT_PASS(Seqs, list, (Id a, Filter b, uint64_t c, size_t d, Patience e = Patience::wait), (a, b, c, d, e))
   PIPIT_LOOK_UP(last, (Id a, Text b), (a, b))
   PIPIT_LOOK_UP(read_now, (Id a, uint64_t b), (a, b))
   PIPIT_LOOK_UP(last_now, (Id a, Text b), (a, b))
@@ -62,8 +62,8 @@ class StoreProxy : public Store {
   std::vector<std::pair<Id, std::string>> streams() override { return real_.streams(); }
   bool holds_more(uint64_t bytes) override { return real_.holds_more(bytes); }
   void write_out() override { real_.write_out(); }
-  BlockRef read_ahead(Id id, uint64_t seq, size_t most) override {
-    return real_.read_ahead(id, seq, most);
+  BlockRef read_ahead(Id id, uint64_t seq, size_t most, Patience patience) override {
+    return real_.read_ahead(id, seq, most, patience);
   }
 
  private:
