@@ -46,11 +46,11 @@ PATHS = {
 
 @contextlib.contextmanager
 def counting(server: ServerProcess) -> Iterator[None]:
-    def command(word: str) -> None:
-        subprocess.run(["vgdb", f"--vgdb-prefix={server.folder}/vgdb", f"--pid={server.pid}", word], check=True,
+    def command(text: str) -> None:
+        subprocess.run(["vgdb", f"--vgdb-prefix={server.folder}/vgdb", f"--pid={server.pid}", text], check=True,
                        capture_output=True, timeout=PATIENCE_S)
 
-    command("zero")
+    command("instrumentation on")
     yield
     command("dump")
 
@@ -58,7 +58,8 @@ def counting(server: ServerProcess) -> Iterator[None]:
 def instructions_each(pipit: str, name: str, profiles: Path | None = None) -> int:
     """For one message on the path `name`. The folder `profiles` gets a file of that name, for callgrind_annotate."""
     path = PATHS[name]
-    arguments = ["--tool=callgrind", "--callgrind-out-file=counts", "--vgdb-prefix=./vgdb", os.path.abspath(pipit)]
+    arguments = ["--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=counts", "--vgdb-prefix=./vgdb",
+                 os.path.abspath(pipit)]
     with ServerProcess("valgrind", f"{LISTEN}reactors: {path.reactors}\n{path.config}", arguments) as server:
         path.workload(server.ready(), path.messages, counting(server))
         counts = server.folder / "counts.1"

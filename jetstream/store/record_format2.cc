@@ -25,9 +25,12 @@ constexpr uint64_t kHeaders = 1, kIdInHeaders = 2, kHashedId = 4, kEvicts = 8, k
 constexpr uint64_t kExpires = 32, kGroup = 64, kPacked = 128, kErases = 256;
 constexpr int kKindShift = 9;  // the kind less one
 
-// The bytes before the subject.
+// Writes the bytes before the subject. They are not a member, so that the compiler can keep the size in a register.
 class Front {
  public:
+  using Storage = std::array<char, kMostAroundRecord>;
+  explicit Front(Storage& bytes) : bytes_(bytes) {}
+
   void push_back(char byte) { bytes_[size_++] = byte; }
   void add(uint64_t value) {
     put(&bytes_[size_], value);
@@ -37,7 +40,7 @@ class Front {
   const char* data() const { return bytes_.data(); }
 
  private:
-  std::array<char, kMostAroundRecord> bytes_;
+  Storage& bytes_;
   size_t size_ = 0;
 };
 
@@ -213,7 +216,8 @@ void write_record(std::string& out, const Record& record, const SegmentFormat& f
   const uint64_t flags = flags_of(record);
   const size_t id_bytes = (flags & kHashedId) != 0 ? kHashedIdBytes : 0;
   const size_t size = id_bytes + record.most_size() - kMostAroundRecord;
-  Front front;
+  Front::Storage storage;
+  Front front(storage);
   front.push_back(first_byte(format.key));
   front.add(0);  // the checksum
   put_varint(front, flags);

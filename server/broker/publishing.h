@@ -28,7 +28,8 @@ inline const HeldMessage* Endpoint::mapped(const proto::Message& message,
   return found;
 }
 
-inline Endpoint::Refusal Endpoint::check_subjects(const proto::Message& message, bool by_wire) {
+[[gnu::always_inline]] inline Endpoint::Refusal Endpoint::check_subjects(
+    const proto::Message& message, bool by_wire) {
   const bool has_fronts = account_->has_fronts();
   if (!rights_.may_publish(message.subject, reactor_) ||
       (has_fronts && is_for_fronts_only(message.subject))) [[unlikely]] {

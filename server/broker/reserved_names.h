@@ -1,4 +1,5 @@
 // The subjects, reply subjects and queue groups that only servers may use. Pure, and inline because each publish is checked.
+// Inlining is forced: the linker may otherwise take a copy that was built for size, which needs 600 instructions for an inbox.
 //
 // nats-server routes gateway replies and its Raft groups under these names. A responder publishes with its own rights, so a
 // reply subject must not make it call JetStream or acknowledge a message.
@@ -20,21 +21,22 @@ inline bool may_be_reserved(std::string_view name) {
   return !name.empty() && (name.front() == '$' || name.front() == '_');
 }
 // True if `name` begins with `prefix`, and does not end there.
-inline bool extends_prefix(std::string_view name, std::string_view prefix) {
+[[gnu::always_inline]] inline bool extends_prefix(std::string_view name, std::string_view prefix) {
   return name.size() > prefix.size() && name.starts_with(prefix);
 }
-inline bool is_reserved_subject(std::string_view subject) {
+[[gnu::always_inline]] inline bool is_reserved_subject(std::string_view subject) {
   return extends_prefix(subject, "_GR_.") || extends_prefix(subject, "$GR.") ||
          subject.starts_with("$NRG.");
 }
-inline bool is_reserved_reply(std::string_view reply) {
+[[gnu::always_inline]] inline bool is_reserved_reply(std::string_view reply) {
   return reply.starts_with("_R_.") || extends_prefix(reply, "_GR_.") ||
          extends_prefix(reply, "$GR.") || extends_prefix(reply, "$JS.") ||
          reply.starts_with(ServedSubject::kPrefix);
 }
 
 // True if a client may not publish with this subject or reply subject.
-inline bool has_reserved_name(std::string_view subject, std::string_view reply) {
+[[gnu::always_inline]] inline bool has_reserved_name(std::string_view subject,
+                                                     std::string_view reply) {
   return (may_be_reserved(subject) && is_reserved_subject(subject)) ||
          (may_be_reserved(reply) && is_reserved_reply(reply));
 }
