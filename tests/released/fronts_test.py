@@ -16,6 +16,7 @@ import tempfile
 from contextlib import contextmanager
 from pathlib import Path
 
+from tests.released.documents_store_test import documents_server
 from tests.released.promises import (
     HERE,
     ask,
@@ -40,13 +41,6 @@ authorization {{
   openid {{ issuer: login, audience: chat, secret: ["another secret of thirty-two bytes or more", "{SECRET}"]
            sender_header: true, presence_claims: [aud] }}
 }}"""
-
-DOCUMENT_STREAMS = """max_file_store: 32MB, streams: [ { name: EDITS, subjects: ["doc.*.edits"] }
-  { name: SNAPSHOTS, subjects: ["doc.*.snapshot", "doc.*.parts"] }
-  { name: PRICES, subjects: ["prices.*"], max_msgs_per_subject: 1 } ]"""
-DOCUMENTS = f"""history: [EDITS, SNAPSHOTS, PRICES], websocket {{ listen: "127.0.0.1:-1", no_tls: true }}
-authorization {{ openid {{ issuer: login, audience: chat, secret: "{SECRET}", sender_header: true
-                         permissions {{ publish {{ deny: [secret] }} }} }} }}"""
 
 
 def hub_server(folder):
@@ -136,7 +130,7 @@ def a_released_page_runs():
 
 
 def a_released_document_opens():
-    with unpacked("store-2-documents") as folder, running(folder, DOCUMENTS, DOCUMENT_STREAMS) as server:
+    with unpacked("store-2-documents") as folder, documents_server(folder) as server:
         run_page("page-2.mts", server)
 
 
