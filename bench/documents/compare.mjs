@@ -1,4 +1,4 @@
-// What shared documents cost with Pipit and with y-websocket. Prints the table of docs/APPS.md.
+// What shared documents cost with Pipit and with y-websocket. Prints the table of docs/PERFORMANCE.md.
 //
 //   ./dev bench documents [--documents 50] [--keystrokes 150] [--pause 200] [--alone 3000] [--module FOLDER]
 //

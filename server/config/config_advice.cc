@@ -117,7 +117,7 @@ std::string unknown_key_advice(std::string_view key, std::string_view block,
 
 std::string unsupported_key_advice(std::string_view key) {
   const std::string advice = advice_in(kUnsupportedKeys, {}, key);
-  return advice.empty() ? "; remove it, or see \"Not supported\" in COMPATIBILITY.md" : advice;
+  return advice.empty() ? "; remove it, or see \"Not supported\" in MIGRATING.md" : advice;
 }
 
 std::string type_advice(const ConfigValue& found, ConfigValue::Type expected) {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs docs/examples/fronts ("More than one machine" in OPERATING) in a copy of this machine (sandbox.py): three fronts behind
+"""Runs docs/examples/fronts ("More than one machine" in LEAF_NODES) in a copy of this machine (sandbox.py): three fronts behind
 nginx before a cluster of three. A front is killed while messages flow, and its pages have to get all of them.
 
     fronts_test.py PIPIT     genuine: $NATS_SERVER, else nats-server on the PATH

@@ -52,7 +52,7 @@ def press_the_button():
     context = ssl.create_default_context(cafile="site.pem")
 
     def fetch(path, body=None):
-        request = urllib.request.Request(SITE + urllib.parse.quote(path), body, {"Origin": SITE})
+        request = urllib.request.Request(SITE + urllib.parse.quote(path, safe="/?="), body, {"Origin": SITE})
         return urllib.request.urlopen(request, timeout=PATIENCE_S, context=context)
 
     with fetch("/") as answer:

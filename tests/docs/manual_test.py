@@ -129,6 +129,16 @@ def programs_are_the_examples():
     equal([str(block) for block in shown if block.text not in examples], [])
 
 
+def promises_name_their_tests() -> None:
+    """tests/tidy/tiers.py checks that each file of tests is run."""
+    rows = [row for head, *body in PAGES["docs/GUARANTEES.md"].tables() if head[0].startswith("promise") for row in body]
+    check(rows, "GUARANTEES has no promises")
+    tests = set(project_files(ROOT, "tests/"))
+    for promise, proof in rows:
+        named = {span.strip("`") for span in CODE_SPAN.findall(proof)}
+        check(named and named <= tests, f"no such test: {proof}, for: {promise}")
+
+
 # A name with an underscore, or one with capitals inside: a key, a metric, a function or a class.
 NAME = re.compile(r"\b(?:[A-Za-z]\w*_\w+|[A-Za-z]+[a-z][A-Z]\w*)\b")
 SOURCES = ("server", "jetstream", "protocol", "transport", "bench", "tests", "dev", "meson.build", "meson_options.txt")
@@ -154,6 +164,7 @@ if __name__ == "__main__":
         ("every page can be found from README", every_page_can_be_found),
         ("the headline of README has the figures of PERFORMANCE", headline_is_that_of_performance),
         ("the Debian package has all that its pages link to", the_package_has_what_its_pages_link_to),
+        ("each promise names a test that exists", promises_name_their_tests),
         ("commands exist", commands_exist),
         ("flags exist", flags_exist),
         ("names in code font exist", names_exist),

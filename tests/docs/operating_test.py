@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Follows README, OPERATING and CONFIGURATION to the letter, in a copy of this machine (sandbox.py): writes the files
+"""Follows README, OPERATING, MIGRATING and LEAF_NODES to the letter, in a copy of this machine (sandbox.py): writes the files
 that they show to the paths in their first lines, runs their commands, and connects through their reverse proxies.
 
     operating_test.py PIPIT
@@ -22,6 +22,7 @@ from tests.support.server_process import PATIENCE_S, Skipped, check, equal, genu
 
 PAGES = pages(ROOT)
 OPERATING = PAGES["docs/OPERATING.md"]
+BLOCKS = [*OPERATING.blocks, *PAGES["docs/MIGRATING.md"].blocks]
 EXAMPLES = ROOT / "docs/examples"
 INTEROP = ROOT / "tests/interop"
 AS_A_PAGE = f"node --import {INTEROP / 'page_socket.mjs'}"
@@ -181,7 +182,7 @@ def the_readme_replaces_a_nats_server():
 
 def a_leaf_node_joins_its_hub():
     for name in "hub", "edge":
-        [text] = [block.text for block in PAGES["docs/CONFIGURATION.md"].blocks if block.path == f"{name}.conf"]
+        [text] = [block.text for block in PAGES["docs/LEAF_NODES.md"].blocks if block.path == f"{name}.conf"]
         Path(f"{name}.conf").write_text(text)
     with running("pipit", "-c", "hub.conf"), running("pipit", "-c", "edge.conf", ready=4223), \
             NatsClient(4222, user="office", **{"pass": "secret"}) as office, NatsClient(4223) as shop:
@@ -198,7 +199,7 @@ def a_leaf_node_joins_its_hub():
 
 
 def an_outbox_bridges_an_outage():
-    configurations = {block.path: block.text for block in PAGES["docs/CONFIGURATION.md"].blocks}
+    configurations = {block.path: block.text for block in PAGES["docs/LEAF_NODES.md"].blocks}
     for name in "hub.conf", "van.conf":
         Path(name).write_text(configurations[name])
     with running("pipit", "-c", "van.conf", ready=4224), NatsClient(4224) as van:
@@ -226,8 +227,8 @@ def nats_clients_connect_through_haproxy():
 
 
 def commands(heading):
-    """The command lines that a section of OPERATING shows."""
-    lines = [line for block in OPERATING.blocks if block.heading == heading and block.language == ""
+    """The command lines that a section of OPERATING or MIGRATING shows."""
+    lines = [line for block in BLOCKS if block.heading == heading and block.language == ""
              for line in block.text.splitlines()]
     check(lines, "no commands in", heading)
     return lines
@@ -358,12 +359,13 @@ def no_command_is_forgotten():
     """A test runs the command lines of each section that has some. A new section needs a test, and its name here."""
     run_here = {"In place of nats-server", "All streams", "One stream, while both servers run", "Backups", "Full disks"}
     by_debian_test = {"Pipit", "In a program", "Install", "Containers", "Upgrades and the way back", "The client in your page"}
-    by_browser_test = {"The client in your page", "Without a client", "Pipit for web pages"}
-    with_commands = {block.heading for name in ("README.md", "docs/OPERATING.md", "docs/BROWSERS.md")
+    by_browser_test = {"The client in your page", "Plain HTTP", "Pipit for web pages"}
+    names = ("README.md", "docs/OPERATING.md", "docs/MIGRATING.md", "docs/LEAF_NODES.md", "docs/BROWSERS.md", "docs/HTTP.md")
+    with_commands = {block.heading for name in names
                      for block in PAGES[name].blocks if block.language in ("", "sh") and not block.path}
     equal(sorted(with_commands), sorted(run_here | by_debian_test | by_browser_test))
     # Only `./dev manual` runs these. Run it when one of them changes.
-    others = [line.split("#")[0].strip() for block in OPERATING.blocks if block.language == ""
+    others = [line.split("#")[0].strip() for block in BLOCKS if block.language == ""
               for line in block.text.splitlines() if block.heading not in run_here]
     equal(others, [
         "./dev package", "apt install ./build/package/pipit_*.deb",

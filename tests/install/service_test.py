@@ -117,7 +117,7 @@ def imports_as_the_manual_shows():
         client.request("$JS.API.STREAM.CREATE.OLD", json.dumps({"name": "OLD", "subjects": ["old"]}))
         equal(json.loads(client.request("old", "moved").data)["seq"], 1)
         old.stop()
-    [lines] = [block.text for block in OPERATING.blocks if block.heading == "All streams"]
+    [lines] = [block.text for block in Page(ROOT, "docs/MIGRATING.md").blocks if block.heading == "All streams"]
     shell(lines)
     with NatsClient(4222) as client:
         equal(json.loads(client.request("old", "and a new one").data)["seq"], 2)

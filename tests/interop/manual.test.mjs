@@ -1,4 +1,4 @@
-// The programs of docs/BROWSERS.md run as they stand there: its configurations, and each page in a browser,
+// The programs of docs/BROWSERS.md and docs/HTTP.md run as they stand there: their configurations, and each page in a browser,
 // behind a proxy and with the login service of the example chat.
 // So do the small programs in docs/examples/chat/more that it links to.
 // The comment `// logs: TEXT` at the end of a page says what it logs.
@@ -30,7 +30,8 @@ for (const name of [".bin", "@nats-io", "esbuild"])
 // The module comes from the package that npm makes of it.
 execFileSync("npm", ["pack", "--offline", "--silent", example("../../../server/package/page")], { cwd: folder });
 execSync("tar -xf pipit-page-*.tgz --strip-components=1 -C node_modules/pipit-page", { cwd: folder });
-const text = readFileSync(new URL("../../docs/BROWSERS.md", import.meta.url), "utf8");
+const [browsers, http] = ["BROWSERS", "HTTP"].map((name) => readFileSync(new URL(`../../docs/${name}.md`, import.meta.url), "utf8"));
+const text = browsers + http;
 const files = {};
 for (const [, code] of text.matchAll(/^```\w+\n(.*?)^```$/gms)) {
   const name = /^(?:#|<!--) (\S+\.\w+)(?: -->)?\n/.exec(code)?.[1];
@@ -45,9 +46,8 @@ for (const name of kPrograms.map((program) => `${program}.js`)) {
   writeFileSync(join(folder, "more", name), files[name]);
 }
 
-// The blocks of "Without a client" have no names.
-const blocksOf = (language) => [...text.slice(text.indexOf("\n## Without a client"))
-  .matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, "gms"))].map(([, code]) => code);
+// The blocks of HTTP.md have no names.
+const blocksOf = (language) => [...http.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, "gms"))].map(([, code]) => code);
 const [plainPage, streamPage, tokenPage, ...otherPages] = blocksOf("html");
 const [curlLines, ...otherLines] = blocksOf("sh");
 deepEqual([...otherPages, ...otherLines], []);

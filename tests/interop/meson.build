@@ -46,6 +46,8 @@ if node.found()
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('interop jobs', node, args: ['--test-reporter=tap', files('jobs.test.mjs')], env: interop_env, depends: pipit,
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
+  test('manual for streams', node, args: ['--test-reporter=tap', files('manual_streams.test.mjs')], env: interop_env,
+    depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('interop command_line', node, args: ['--test-reporter=tap', files('command_line.test.mjs'), '4'],
     env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
   test('interop examples', node, args: ['--test-reporter=tap', files('examples.test.mjs'), '4'],

@@ -1,4 +1,4 @@
-// Measures the figures of docs/APPS.md in Chromium with CodeMirror. It is no test.
+// Measures the figures of docs/PERFORMANCE.md in Chromium with CodeMirror. It is no test.
 //
 //   node module_figures.mjs
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,4 @@
-// The page's side of module_frameworks.test.mjs: an editor and React components, as docs/APPS.md shows them.
+// The page's side of module_frameworks.test.mjs: an editor and React components, as the manual shows them.
 import { EditorView } from "@codemirror/view";
 import { createElement, StrictMode, useEffect, useMemo, useState, useSyncExternalStore } from "react";
 import { createRoot } from "react-dom/client";

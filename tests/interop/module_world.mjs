@@ -11,14 +11,16 @@ import { bundleOf, kSecret, tokenFor } from "./module_site.mjs";
 
 const kBackend = "users: [ { user: backend, password: secret } ]";
 
-export const kManual = readFileSync(new URL("../../docs/APPS.md", import.meta.url), "utf8");
+export const kManual = readFileSync(new URL("../../docs/DOCUMENTS.md", import.meta.url), "utf8");
 
 // A server for documents, as the manual has it.
-function configOf(name) {
-  const [, streams, history, openid] = /(streams: \[.*?^ {2}\]).*?^(history: .*?)$.*?(openid \{.*?^ {2}\})/ms.exec(kManual.split(`\n# ${name}\n`)[1]);
+function configOf(text) {
+  const [, streams, history, openid] = /(streams: \[.*?^ {2}\]).*?^(history: .*?)$.*?(openid \{.*?^ {2}\})/ms.exec(text);
   return { streams, more: history, authorization: `${kBackend}\n${openid.replace("$CHAT_SECRET", `"${kSecret}"`)}` };
 }
-export const kDocuments = configOf("documents.conf"), kWorkspaces = configOf("workspaces.conf");
+const kConfig = kManual.split("\n# documents.conf\n")[1];
+// For workspaces, the manual says to insert a wildcard after the second token.
+export const kDocuments = configOf(kConfig), kWorkspaces = configOf(kConfig.replaceAll(/"doc\.[^."]+/g, "$&.*"));
 
 export async function importPackage() {
   // The server writes small frames only to browsers.

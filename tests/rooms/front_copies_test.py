@@ -278,7 +278,7 @@ def test_a_deletion_in_a_full_stream_costs_no_new_copy():
 
 def hub_with_rights(without=None):
     """The front's user has the rights that the manual lists."""
-    manual = (Path(__file__).parents[2] / "docs" / "OPERATING.md").read_text()
+    manual = (Path(__file__).parents[2] / "docs" / "LEAF_NODES.md").read_text()
     rights = re.search(r"^ *(permissions: \{\n *publish: \[\"chat\.\*\".*?\] \})", manual, re.MULTILINE | re.DOTALL)[1]
     check(without is None or without in rights, without)
     rights = rights.replace(without, "other") if without else rights

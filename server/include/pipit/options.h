@@ -80,7 +80,7 @@ struct WebsocketOptions {
   // limit; -1: the limits of Options apply.
   int64_t max_msgs_per_second = -1;
   int64_t max_bytes_per_second = -1;
-  // HTTP requests publish, send requests and read messages: docs/BROWSERS.md.
+  // HTTP requests publish, send requests and read messages: docs/HTTP.md.
   bool http_api = false;
   bool sender_header = false;  // for all clients of this port: see User
   std::string files = {};      // a folder whose files this port serves to everybody; empty: none

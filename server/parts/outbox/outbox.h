@@ -5,7 +5,7 @@
 // A message is removed when a stream of the hub has acknowledged it. On the link it travels as any publish with a reply; its
 // subjects do not pass the link in another way.
 //
-// Rare situations (docs/CONFIGURATION.md has those that lose or repeat messages):
+// Rare situations (docs/GUARANTEES.md has those that lose or repeat messages):
 // - If the subjects go to several streams of the hub, the messages of each stream keep their order.
 // - A subject that the hub does not take waits, and others pass. So does a full stream after 2 s, if the hub lists its streams.
 // - A message that the hub refuses is tried again every 10 minutes, without `Nats-Rollup`.

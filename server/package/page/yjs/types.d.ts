@@ -1,4 +1,4 @@
-// The entry "pipit-page/yjs": a provider for Yjs with the interface of y-websocket. See docs/APPS.md.
+// The entry "pipit-page/yjs": a provider for Yjs with the interface of y-websocket. See docs/DOCUMENTS.md.
 import type { Awareness } from "y-protocols/awareness";
 import type { Doc } from "yjs";
 import type { Pipit } from "../types.js";
