@@ -1,8 +1,10 @@
 # The tree keeps to its floors, and the test that says so finds what is planted.
 test('floors', python, args: [files('floors.py'), meson.project_source_root()], env: python_env, suite: ['fast', 'quick'])
+test('class sizes', python, args: [files('class_sizes.py'), meson.project_source_root()], env: python_env,
+  suite: ['fast', 'quick'])
 foreach name, file : {'floors finds faults': 'floors', 'progress follows a run': 'progress', 'tally counts': 'tally',
                       'matching finds tests': 'matching', 'the runner judges tests': 'run_tests',
-                      'checks read no leftovers': 'project_files'}
+                      'checks read no leftovers': 'project_files', 'class sizes finds faults': 'class_sizes'}
   test(name, python, args: files(file + '_test.py'), env: python_env, suite: 'fast')
 endforeach
 if not sanitized
