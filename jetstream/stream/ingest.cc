@@ -8,7 +8,7 @@
 #include "jetstream/stream/batch_checks.h"
 #include "jetstream/stream/deletions.h"
 #include "jetstream/stream/expiry.h"
-#include "jetstream/stream/stream.h"
+#include "jetstream/stream/stream_answers.h"
 #include "protocol/ascii.h"
 #include "protocol/go_duration.h"
 #include "protocol/header_edit.h"
@@ -202,6 +202,24 @@ Verdict finish_checks(const StreamSetup& setup, Publish& publish) {
 }
 
 }  // namespace
+
+store::NewMessage new_message(const Publish& publish) {
+  store::NewMessage message;
+  message.subject = publish.subject;
+  message.headers = publish.headers;
+  message.payload = publish.payload;
+  message.ts_ns = publish.ts_ns;
+  message.id = publish.id;
+  message.expires_ns = publish.expires_ns;
+  message.rollup = publish.rollup != Publish::Rollup::none;
+  message.needs_earlier = publish.has_note;
+  message.beyond_limits = publish.beyond_limits;
+  message.more_comes = true;
+  message.synced = publish.is_synced;
+  message.replaces = publish.replaces;
+  message.patience = publish.patience;
+  return message;
+}
 
 Verdict Ingest::check(const StreamSetup& setup, Publish& publish, uint64_t failures) {
   const StreamConfig& config = setup.config;

@@ -60,6 +60,9 @@ struct Publish {
       unfinished;  // a result: it was stored, and why its rollup is finished only later
 };
 
+// The result has views of the same texts as `publish`.
+store::NewMessage new_message(const Publish& publish);
+
 struct Verdict {
   enum class Kind : uint8_t {
     store,

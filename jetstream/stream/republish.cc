@@ -1,5 +1,7 @@
 #include "jetstream/stream/republish.h"
 
+#include "jetstream/config/consumer_config_check.h"
+#include "jetstream/stream/ingest.h"
 #include "protocol/header_edit.h"
 
 namespace pipit::js {
@@ -18,6 +20,20 @@ std::string republish_headers(std::string_view stream, std::string_view subject,
   add("Nats-Last-Sequence", std::to_string(place.last_seq));
   if (headers_only) add("Nats-Msg-Size", std::to_string(payload_size));
   return block;
+}
+
+void Republisher::make_copy(const StreamSetup& setup, const Publish& publish,
+                            const StoredPlace& place, Copy& copy) {
+  if (!setup.republish || place.seq == 0) return;
+  if (!setup.republish->apply(publish.subject, copy.subject, random_)) return;
+  // There it would be a request, with more rights than whoever has published.
+  if (is_reserved_destination(copy.subject)) return;
+  const bool headers_only = setup.config.republish->headers_only;
+  copy.headers = republish_headers(setup.name(), publish.subject, publish.headers,
+                                   publish.payload.size(), headers_only, place);
+  copy.texts.subject = copy.subject;
+  copy.texts.headers = copy.headers;
+  if (!headers_only) copy.texts.payload = publish.payload;
 }
 
 }  // namespace pipit::js

@@ -1,13 +1,15 @@
-// What a stream publishes again when it has stored a message: the copy's subject and headers. A
-// pure function.
+// What a stream publishes again when it has stored a message: the copy's subject and headers.
 #pragma once
 #include <cstdint>
 #include <string>
 #include <string_view>
 
 #include "jetstream/setup/stream_setup.h"
+#include "jetstream/stream/ack_queue.h"
 
 namespace pipit::js {
+
+struct Publish;
 
 struct StoredPlace {
   uint64_t seq = 0, last_seq = 0;  // of the message; of the one before it on its subject
@@ -19,5 +21,20 @@ struct StoredPlace {
 std::string republish_headers(std::string_view stream, std::string_view subject,
                               std::string_view headers, size_t payload_size, bool headers_only,
                               const StoredPlace& place);
+
+// Each Stream has one, and uses it on its reactor.
+class Republisher {
+ public:
+  struct Copy {
+    std::string subject, headers;
+    AckTexts texts;  // views of these two, and of the payload of the publish
+  };
+  // Leaves `copy.texts` empty if the stream does not republish this message.
+  void make_copy(const StreamSetup& setup, const Publish& publish, const StoredPlace& place,
+                 Copy& copy);
+
+ private:
+  uint64_t random_ = 0x9e3779b97f4a7c15;  // of {{random(n)}}
+};
 
 }  // namespace pipit::js

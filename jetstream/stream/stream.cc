@@ -1,11 +1,8 @@
 #include "jetstream/stream/stream.h"
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <utility>
 
-#include "jetstream/config/consumer_config_check.h"
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/consumer/later.h"
 #include "jetstream/setup/pattern_set.h"
@@ -16,10 +13,8 @@
 #include "jetstream/stream/outbox_age.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/storage_limits.h"
-#include "protocol/ascii.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/dead_letter.h"
-#include "protocol/jetstream/outbox_copy.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -34,7 +29,7 @@ Stream::Stream(Shard& shard, SetupRef setup)
     : shard_(shard),
       setup_(std::move(setup)),
       memory_(setup_->owner, MemoryKind::store_indexes, 0),
-      acks_(setup_->name(), shard.settings().domain),
+      answers_(shard, *this, setup_->name()),
       ingest_(shard.clock(), shard.zones(), setup_->owner),
       schedules_(shard.zones()),
       batches_(shard.batch_room(), shard.batches().atomic, setup_->owner),
@@ -51,10 +46,7 @@ Stream::~Stream() {
 }
 
 bool Stream::open(const RestoredConsumers* restored) {
-  listen(wanted());
-  const bool all =
-      std::all_of(ears_.begin(), ears_.end(), [](const Ear& ear) { return ear.subscription != 0; });
-  if (!all) {
+  if (!subscriptions_.follow(shard_.host(), *setup_, *this)) {
     close();
     return false;
   }
@@ -66,32 +58,6 @@ bool Stream::open(const RestoredConsumers* restored) {
     consumers_.open();
   plan();
   return true;
-}
-
-// What it listens to, by its configuration.
-std::vector<Stream::Ear> Stream::wanted() {
-  std::vector<Ear> ears;
-  for (const std::string& subject : setup_->config.subjects) ears.push_back({subject, this});
-  if (is_outbox()) ears.push_back({outbox_copy_subject(setup_->name(), ">"), this});
-  return ears;
-}
-
-// Subjects that stay are not interrupted.
-void Stream::listen(std::vector<Ear> wanted) {
-  Host* const host = shard_.host();
-  if (host == nullptr) return;
-  for (Ear& ear : wanted) {
-    const auto had = std::find_if(ears_.begin(), ears_.end(), [&](const Ear& old) {
-      return old.subject == ear.subject && old.receiver == ear.receiver;
-    });
-    if (had != ears_.end())
-      ear.subscription = std::exchange(had->subscription, 0);
-    else
-      ear.subscription = host->subscribe(ear.subject, "", *ear.receiver);
-  }
-  for (const Ear& old : ears_)
-    if (old.subscription != 0) host->unsubscribe(old.subscription);
-  ears_ = std::move(wanted);
 }
 
 void Stream::is_near_origin() {
@@ -109,7 +75,7 @@ void Stream::update(SetupRef setup) {
   setup_ = std::move(setup);
   if (!setup_->config.allow_atomic) batches_.clear();
   if (!setup_->config.allow_batched) fast_.clear();
-  listen(wanted());
+  subscriptions_.follow(shard_.host(), *setup_, *this);
   direct_.follow(setup_);
   answer_for_origin();
   consumers_.stream_changed();
@@ -135,13 +101,13 @@ Instant Stream::instant_of(int64_t date_ns) const {
 }
 
 void Stream::stop_listening() {
-  listen({});
+  subscriptions_.clear(shard_.host());
   direct_.follow(nullptr);
 }
 
 void Stream::close() {
   end_deferred();
-  tell_dropped();
+  answers_.log_dropped();
   batches_.clear();
   fast_.clear();
   consumers_.close();
@@ -189,12 +155,12 @@ void Stream::take(const HostMessage& message, store::Patience patience) {
                     pending_bytes_ >= static_cast<uint64_t>(settings.max_buffered_bytes);
   // Who expects no answer would not learn that it has to come again.
   if (many && !publish.reply.empty()) {
-    too_many(publish.reply);
+    answers_.refuse_too_many(publish.reply);
     return;
   }
   if (setup_->schedules != 0)
     if (const auto fault = check_schedule_permit(publish.headers, settings.server_id))
-      return refuse(publish.reply, *fault);
+      return answers_.refuse(publish.reply, *fault);
   if (is_fast_reply(message.reply)) return take_fast(publish, message.reply, message.reply);
   if (!message.headers.empty())
     if (const std::string given = imported_fast_reply(message.reply, message.headers);
@@ -216,8 +182,8 @@ Schedules::Sent Stream::append(Publish& publish) {
   if (verdict.kind == Verdict::Kind::refused) {
     // The messages of an outbox reach the hub in no other way.
     if (publish.reply.empty() && (is_outbox() || (verdict.is_undecided && !publish.by_stream)))
-      dropped(verdict.error);
-    refuse(publish.reply, verdict.error);
+      answers_.count_dropped(verdict.error);
+    answers_.refuse(publish.reply, verdict.error);
     return verdict.is_undecided ? Schedules::Sent::later : Schedules::Sent::refused;
   }
   if (verdict.kind == Verdict::Kind::duplicate) {
@@ -228,8 +194,8 @@ Schedules::Sent Stream::append(Publish& publish) {
   }
   if (const auto full = find_full(publish)) {
     const ApiError error = api_error(*full);
-    if (publish.reply.empty() && !publish.by_stream) dropped(error);
-    refuse(publish.reply, error);
+    if (publish.reply.empty() && !publish.by_stream) answers_.count_dropped(error);
+    answers_.refuse(publish.reply, error);
     return Schedules::Sent::later;
   }
   StoredPlace place;
@@ -238,11 +204,12 @@ Schedules::Sent Stream::append(Publish& publish) {
     publish.is_cold =
         publish.patience == store::Patience::now && appended.error().code == Errc::timeout;
     if (publish.is_cold) return Schedules::Sent::later;
-    if (publish.reply.empty() && !publish.by_stream) dropped(store_error(appended.error()));
+    if (publish.reply.empty() && !publish.by_stream)
+      answers_.count_dropped(store_error(appended.error()));
     if (appended.error().code == Errc::slow_consumer)
-      too_many(publish.reply);
+      answers_.refuse_too_many(publish.reply);
     else
-      refuse(publish.reply, store_error(appended.error()));
+      answers_.refuse(publish.reply, store_error(appended.error()));
     const bool is_final =
         appended.error().code == Errc::exhausted && !store::is_no_room_in_memory(appended.error());
     return is_final ? Schedules::Sent::refused : Schedules::Sent::later;
@@ -274,24 +241,6 @@ Result<store::Receipt> Stream::put(Publish& publish, const Verdict& verdict, uin
     ingest_.skipped(publish, receipt.seq);
   publish.rolls_up_later = !follow_up(publish, receipt);
   return appended;
-}
-
-store::NewMessage Stream::new_message(const Publish& publish) const {
-  store::NewMessage message;
-  message.subject = publish.subject;
-  message.headers = publish.headers;
-  message.payload = publish.payload;
-  message.ts_ns = publish.ts_ns;
-  message.id = publish.id;
-  message.expires_ns = publish.expires_ns;
-  message.rollup = publish.rollup != Publish::Rollup::none;
-  message.needs_earlier = publish.has_note;
-  message.beyond_limits = publish.beyond_limits;
-  message.more_comes = true;
-  message.synced = publish.is_synced;
-  message.replaces = publish.replaces;
-  message.patience = publish.patience;
-  return message;
 }
 
 std::optional<JsErr> Stream::find_full(const Publish& publish) const {
@@ -380,25 +329,6 @@ bool Stream::follow_up(Publish& publish, store::Receipt& receipt) {
 bool Stream::is_kept(const Verdict& verdict, std::string_view subject) const {
   return verdict.kind == Verdict::Kind::store ||
          (verdict.kind == Verdict::Kind::skip && consumers_.wants(subject));
-}
-
-void Stream::dropped(const ApiError& error) {
-  constexpr int64_t kTellAfterNs = 5'000'000'000;
-  dropped_why_ = error.description;
-  if (++dropped_ > 1) return;
-  tell_dropped_at_ = shard_.clock().now() + kTellAfterNs;
-  shard_.tend_at(*this, tell_dropped_at_);
-}
-
-void Stream::tell_dropped() {
-  tell_dropped_at_ = {};
-  const uint64_t count = std::exchange(dropped_, 0);
-  if (count == 0) return;
-  shard_.settings().log(Settings::Say::warning, "Stream " + setup_->name() + ": " +
-                                                    std::to_string(count) +
-                                                    " messages published without a reply were "
-                                                    "not stored: " +
-                                                    dropped_why_);
 }
 
 // The sequences of messages that are not kept are used up.
@@ -525,7 +455,7 @@ void Stream::have_arrived(store::Ticket ticket) {
 }
 
 void Stream::answer_when_safe(store::Ticket ticket, std::string_view reply) {
-  if (ticket == 0) return answer(reply, {});
+  if (ticket == 0) return answers_.send(reply, {});
   PendingAck ack;
   ack.ticket = ack.through = ticket;
   ack.kind = PendingAck::Kind::consumer;
@@ -575,14 +505,14 @@ Instant Stream::tend(Instant now) {
   }
   for (const auto& gone : batches_.run_out(now.ns())) abandoned(gone.id, gone.reason);
   fast_.run_out(now.ns());
-  if (is_due(tell_dropped_at_)) tell_dropped();
+  if (is_due(answers_.log_dropped_at())) answers_.log_dropped();
   if (is_due(forget_ids_at_)) {
     const Instant wanted = instant_of(setup_->memory_store->forget_ids(setup_->id));
     forget_ids_at_ = wanted ? std::max(wanted, now + kForgetIdsEveryNs) : Instant();
   }
   Instant next;
   for (const Instant at :
-       {instant_of(expiry_.next_ns()), tell_dropped_at_, Instant(batches_.next_ns()),
+       {instant_of(expiry_.next_ns()), answers_.log_dropped_at(), Instant(batches_.next_ns()),
         Instant(fast_.next_ns()), excess_markers_.next_at(), forget_ids_at_})
     next = earlier(next, at);
   if (!rolls_up()) next = earlier(next, rollup_notes_.next_at());
@@ -606,31 +536,18 @@ Instant Stream::schedules_wanted() {
   return later(shard_.clock().now(), std::max<int64_t>(left_ns, 0));
 }
 
-void Stream::republish(const Publish& publish, const StoredPlace& place, Again& again) {
-  if (!setup_->republish || place.seq == 0) return;
-  if (!setup_->republish->apply(publish.subject, again.subject, random_)) return;
-  // There it would be a request, with more rights than whoever has published.
-  if (is_reserved_destination(again.subject)) return;
-  const bool headers_only = setup_->config.republish->headers_only;
-  again.headers = republish_headers(setup_->name(), publish.subject, publish.headers,
-                                    publish.payload.size(), headers_only, place);
-  again.texts.subject = again.subject;
-  again.texts.headers = again.headers;
-  if (!headers_only) again.texts.payload = publish.payload;
-}
-
 void Stream::wait_and_republish(const Publish& publish, const store::Receipt& receipt,
                                 const StoredPlace& place) {
   if (!setup_->republish) return wait(publish, receipt, {});
-  Again again;
-  republish(publish, place, again);
+  Republisher::Copy again;
+  republisher_.make_copy(*setup_, publish, place, again);
   wait(publish, receipt, again.texts);
 }
 
 // Answers, and publishes again, when `receipt` is safe.
 void Stream::wait(const Publish& publish, const store::Receipt& receipt, AckTexts texts) {
   if (publish.unfinished) [[unlikely]]
-    refuse(publish.reply, *publish.unfinished);
+    answers_.refuse(publish.reply, *publish.unfinished);
   else
     texts.reply = publish.reply;
   texts.extra = publish.extra;
@@ -661,11 +578,11 @@ void Stream::stored(const PendingAck& ack, const AckTexts& texts) {
   if (ack.kind == PendingAck::Kind::arrival) return have_arrived(ack.ticket);
   if (ack.kind == PendingAck::Kind::read) return direct_.committed(ack.ticket);
   if (ack.kind == PendingAck::Kind::rollup) return continue_rollup(nullptr);
-  if (ack.kind == PendingAck::Kind::consumer) return answer(texts.reply, {});
+  if (ack.kind == PendingAck::Kind::consumer) return answers_.send(texts.reply, {});
   if (!texts.subject.empty() && shard_.host() != nullptr)
     shard_.host()->publish({texts.subject, {}, texts.headers, texts.payload});
   if (ack.kind != PendingAck::Kind::publish) return stored_fast(ack, texts);
-  answer(texts.reply, acks_.success(ack.seq, texts.extra));
+  answers_.send(texts.reply, answers_.acks().success(ack.seq, texts.extra));
 }
 
 void Stream::failed(const PendingAck& ack, const AckTexts& texts, const Error& error) {
@@ -676,47 +593,7 @@ void Stream::failed(const PendingAck& ack, const AckTexts& texts, const Error& e
   if (ack.kind == PendingAck::Kind::rollup) return continue_rollup(&error);
   if (ack.kind == PendingAck::Kind::consumer) return;  // it is sent again
   if (ack.kind != PendingAck::Kind::publish) return failed_fast(ack, texts, error);
-  refuse(texts.reply, store_error(error));
-}
-
-void Stream::answer(std::string_view reply, std::string_view ack) {
-  if (reply.empty() || shard_.host() == nullptr) return;
-  shard_.host()->publish({reply, {}, {}, ack});
-}
-
-void Stream::refuse(std::string_view reply, const ApiError& error) {
-  setup_->refused->count(error, shard_.clock().now());
-  if (refusal_ != nullptr) *refusal_ = error;
-  answer(reply, acks_.error(error));
-}
-
-void Stream::too_many(std::string_view reply) {
-  const ApiError error = api_error(JsErr::too_many_requests);
-  refuse({}, error);
-  if (reply.empty() || shard_.host() == nullptr) return;
-  // The text begins as nats-server's, because programs that read logs search for it.
-  const Settings& settings = shard_.settings();
-  if (const Instant now = shard_.clock().now(); now >= log_too_many_at_ && settings.log) {
-    constexpr int64_t kLogEveryNs = 5'000'000'000;
-    log_too_many_at_ = now + kLogEveryNs;
-    settings.log(Settings::Say::warning,
-                 "Dropping messages due to excessive stream ingest rate on '" + settings.account +
-                     "' > '" + setup_->name() +
-                     "': publishers get status 429 while too many messages wait to be stored");
-  }
-  shard_.host()->publish({reply, {}, "NATS/1.0 429 Too Many Requests\r\n\r\n", acks_.error(error)});
-}
-
-ApiError store_error(const Error& error) {
-  if (store::is_no_room_in_memory(error)) return insufficient_memory(error.text);
-  // The error text of a store without a disk names the memory owner and its bytes.
-  if (error.sys_errno == 0 || error.text.starts_with("memory_limit"))
-    return api_error(JsErr::store_failed, error.text);
-  // Clients know a full disk by these words, which the locale of a program may translate.
-  std::string text =
-      error.sys_errno == ENOSPC ? "No space left on device" : std::strerror(error.sys_errno);
-  text[0] = proto::lower(text[0]);
-  return api_error(JsErr::store_failed, text);
+  answers_.refuse(texts.reply, store_error(error));
 }
 
 }  // namespace pipit::js

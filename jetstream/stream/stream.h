@@ -17,7 +17,6 @@
 #include <vector>
 
 #include "jetstream/consumer/letter_order.h"
-#include "jetstream/formats/pub_ack.h"
 #include "jetstream/runtime/host.h"
 #include "jetstream/runtime/timer_queue.h"
 #include "jetstream/schedule/schedules.h"
@@ -33,6 +32,8 @@
 #include "jetstream/stream/ingest.h"
 #include "jetstream/stream/republish.h"
 #include "jetstream/stream/rollup_notes.h"
+#include "jetstream/stream/stream_answers.h"
+#include "jetstream/stream/stream_subscriptions.h"
 #include "protocol/instant.h"
 #include "protocol/jetstream/api_errors.h"
 
@@ -126,13 +127,6 @@ class Stream final : public Receiver, private Schedules::Sink {
  private:
   friend class TimerQueue<Stream>;
 
-  // One subscription.
-  struct Ear {
-    std::string subject;
-    Receiver* receiver = nullptr;
-    Host::Subscription subscription = 0;
-  };
-
   // With Patience::now it leaves slow lookups to a worker, and takes the message later.
   void take(const HostMessage& message, store::Patience patience);
   Outcome foresee(const HostMessage& message, bool answers);
@@ -158,11 +152,6 @@ class Stream final : public Receiver, private Schedules::Sink {
   void end_rollup();
   store::Ticket latest_ticket();
 
-  std::vector<Ear> wanted();
-  void listen(std::vector<Ear> wanted);
-  void answer(std::string_view reply, std::string_view ack);
-  void refuse(std::string_view reply, const ApiError& error);
-  void too_many(std::string_view reply);
   Schedules::Sent append(Publish& publish);
   // Where a message was stored; `seq` 0: its sequence is taken, it is not kept.
   Result<store::Receipt> put(Publish& publish, const Verdict& verdict, uint64_t failures,
@@ -189,10 +178,7 @@ class Stream final : public Receiver, private Schedules::Sink {
   uint64_t last_before(const std::vector<Grouped>& group);
   void append_group(std::vector<Grouped>& group, uint64_t failures, CopyOutcome& outcome);
   void answer_for_origin();
-  void dropped(const ApiError& error);
-  void tell_dropped();
   bool is_kept(const Verdict& verdict, std::string_view subject) const;
-  store::NewMessage new_message(const Publish& publish) const;
   // The limit of the server or the account that refuses this one message.
   std::optional<JsErr> find_full(const Publish& publish) const;
   // These two return false if the rollup has more to remove, which needs Publish::may_roll_up_later.
@@ -203,12 +189,6 @@ class Stream final : public Receiver, private Schedules::Sink {
   void count_deletion(Publish& publish, const Result<store::Receipt>& deleted,
                       store::Receipt& receipt);
   Result<store::Receipt> skip(int64_t ts_ns, uint64_t count = 1);
-  // What of a message is published again; the texts view into it.
-  struct Again {
-    std::string subject, headers;
-    AckTexts texts;
-  };
-  void republish(const Publish& publish, const StoredPlace& place, Again& again);
   void wait_and_republish(const Publish& publish, const store::Receipt& receipt,
                           const StoredPlace& place);
   void wait(const Publish& publish, const store::Receipt& receipt, AckTexts texts);
@@ -246,7 +226,8 @@ class Stream final : public Receiver, private Schedules::Sink {
   Shard& shard_;
   SetupRef setup_;
   MemoryCharge memory_;  // of itself
-  PubAckWriter acks_;
+  StreamAnswers answers_;
+  Republisher republisher_;
   Ingest ingest_;
   Expiry expiry_;
   std::unique_ptr<OutboxAge> outbox_age_;  // null: it is not the stream of an outbox
@@ -261,13 +242,8 @@ class Stream final : public Receiver, private Schedules::Sink {
   bool delivers_soon_ = false;
   bool expects_ = false;  // that more messages are committed, for the consumers
   bool has_waiters_ = false;
-  std::vector<Ear> ears_;
+  StreamSubscriptions subscriptions_;
   uint64_t pending_ = 0, pending_bytes_ = 0;
-  // Publishes without a reply that could not be stored, of which only the log can tell.
-  uint64_t dropped_ = 0;
-  std::string dropped_why_;
-  Instant tell_dropped_at_;
-  Instant log_too_many_at_;   // too_many() logs nothing before this time
   Instant forget_ids_at_;     // when a memory stream frees old message ids; none: it has none
   bool near_origin_ = false;  // of a mirror
   struct Deferred {
@@ -281,16 +257,11 @@ class Stream final : public Receiver, private Schedules::Sink {
   bool closed_ = false, stops_ = false;
   bool reads_due_ = false;              // a worker reads what expires next
   std::shared_ptr<LongRollup> rollup_;  // null: none is going on; others have only weak pointers
-  ApiError* refusal_ = nullptr;         // of the message that is just taken, if it is traced
   std::shared_ptr<char> life_ =
       std::make_shared<char>();  // tells a worker's callback whether this is gone
   int64_t due_ns_ = 0;
-  store::Ticket last_ticket_ = 0;         // of the latest append
-  store::Ticket readable_ticket_ = 0;     // all up to here was seen to be committed
-  uint64_t random_ = 0x9e3779b97f4a7c15;  // of {{random(n)}}
+  store::Ticket last_ticket_ = 0;      // of the latest append
+  store::Ticket readable_ticket_ = 0;  // all up to here was seen to be committed
 };
-
-// What a publisher is told of a store that could not: nats-server's texts are Go's.
-ApiError store_error(const Error& error);
 
 }  // namespace pipit::js

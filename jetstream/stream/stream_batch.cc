@@ -21,13 +21,13 @@ bool Stream::take_batch(const Publish& publish) {
   switch (step.kind) {
     case AtomicBatches::Step::Kind::gathered:
       shard_.tend_at(*this, Instant(batches_.next_ns()));
-      answer(publish.reply, {});
+      answers_.send(publish.reply, {});
       break;
     case AtomicBatches::Step::Kind::commit:
       commit_checked(publish, id, std::move(step.messages));
       break;
     case AtomicBatches::Step::Kind::refused:
-      refuse(publish.reply, step.error);
+      answers_.refuse(publish.reply, step.error);
       break;
   }
   return true;
@@ -54,7 +54,8 @@ Result<store::Receipt> Stream::append_all(std::span<const store::NewMessage> mes
 // `last`: of whom the answer is for.
 void Stream::commit(const Publish& last, std::string_view id,
                     const std::vector<AtomicBatches::Message>& messages) {
-  if (!has_room(*setup_)) return refuse(last.reply, api_error(JsErr::insufficient_resources));
+  if (!has_room(*setup_))
+    return answers_.refuse(last.reply, api_error(JsErr::insufficient_resources));
   const uint64_t failures = shard_.progress().failures();
   const auto state = setup_->store->state_now(setup_->id);
   const uint64_t last_seq = state ? state.value().last_seq : 0;
@@ -71,10 +72,10 @@ void Stream::commit(const Publish& last, std::string_view id,
     publish.in_batch = true;
     publish.batch = &so_far;
     const Verdict verdict = ingest_.check(*setup_, publish, failures);
-    if (verdict.kind == Verdict::Kind::refused) return refuse(last.reply, verdict.error);
+    if (verdict.kind == Verdict::Kind::refused) return answers_.refuse(last.reply, verdict.error);
     if (verdict.kind == Verdict::Kind::duplicate)
-      return refuse(last.reply, api_error(JsErr::atomic_duplicate_id));
-    if (const auto fault = so_far.after(publish)) return refuse(last.reply, *fault);
+      return answers_.refuse(last.reply, api_error(JsErr::atomic_duplicate_id));
+    if (const auto fault = so_far.after(publish)) return answers_.refuse(last.reply, *fault);
     kept = kept || is_kept(verdict, publish.subject);
     publish.has_note = RollupNotes::is_needed(*setup_, publish, messages.size() == 1);
     news.push_back(new_message(publish));
@@ -86,12 +87,12 @@ void Stream::commit(const Publish& last, std::string_view id,
   const auto appended = !noted ? Result<store::Receipt>(noted.error())
                         : kept ? append_all(news, full)
                                : skip(last.ts_ns, batch.size());
-  if (full) return refuse(last.reply, api_error(*full));
+  if (full) return answers_.refuse(last.reply, api_error(*full));
   if (!appended) {
     if (appended.error().code == Errc::slow_consumer)
-      too_many(last.reply);
+      answers_.refuse_too_many(last.reply);
     else
-      refuse(last.reply, store_error(appended.error()));
+      answers_.refuse(last.reply, store_error(appended.error()));
     return;
   }
   store::Receipt receipt = appended.value();

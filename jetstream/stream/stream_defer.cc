@@ -121,7 +121,7 @@ void Stream::defer(const HostMessage& message, std::function<void(const HostMess
                     deferred_bytes_ >= std::min(static_cast<uint64_t>(settings.max_buffered_bytes),
                                                 room_in_transit(*settings.memory));
   if (many && may_refuse && !message.reply.empty() && !setup_->config.no_ack)
-    return too_many(message.reply);
+    return answers_.refuse_too_many(message.reply);
   KeptMessage kept(message);
   const size_t bytes = kept.size() + sizeof(kept);
   // Publishers of small messages have to pause, too, before max_buffered_msgs refuses them.

@@ -24,7 +24,8 @@ void Stream::take_fast(Publish& publish, std::string_view reply, std::string_vie
   // It alone holds the batch: nothing of it waits for the disk.
   const bool at_once = batch.held == 1;
   for (const FastAnswer& each : step.answers) tell(batch, reply, each, at_once);
-  if (step.begins) answer(publish.reply, fast_answer({FastAnswer::Kind::flow, 0, batch.flow}));
+  if (step.begins)
+    answers_.send(publish.reply, fast_answer({FastAnswer::Kind::flow, 0, batch.flow}));
   if (step.stores) store_fast(publish, batch, *said, reply);
   fast_.let_go(batch);
 }
@@ -48,7 +49,7 @@ void Stream::store_fast(Publish& publish, FastBatch& batch, const FastReply& sai
     fast_.close(batch);
     std::string extra(PubAckWriter::kDuplicate);
     extra += PubAckWriter::of_batch(batch.id, said.seq);
-    return tell(batch, reply, acks_.success(verdict.seq, extra), false);
+    return tell(batch, reply, answers_.acks().success(verdict.seq, extra), false);
   }
   if (const auto full = find_full(publish))
     return refuse_fast(batch, said, reply, api_error(*full));
@@ -58,11 +59,11 @@ void Stream::store_fast(Publish& publish, FastBatch& batch, const FastReply& sai
     if (appended.error().code != Errc::slow_consumer)
       return refuse_fast(batch, said, reply, store_error(appended.error()));
     fast_.taken_back(batch);
-    return too_many(publish.reply);
+    return answers_.refuse_too_many(publish.reply);
   }
   if (publish.unfinished) return refuse_fast(batch, said, reply, *publish.unfinished);
-  Again again;
-  republish(publish, place, again);
+  Republisher::Copy again;
+  republisher_.make_copy(*setup_, publish, place, again);
   PendingAck ack = pending_ack(publish, appended.value());
   ack.kind = PendingAck::Kind::batched;
   ack.batch_seq = said.seq;
@@ -86,7 +87,7 @@ void Stream::refuse_fast(FastBatch& batch, const FastReply& said, std::string_vi
   const bool is_late = error.is(JsErr::wrong_last_msg_id);
   if (is_late || FastBatches::is_stillborn(batch, said)) {
     if (!is_late || said.operation == FastReply::Operation::commit) fast_.close(batch);
-    return tell(batch, reply, acks_.error(error), at_once);
+    return tell(batch, reply, answers_.acks().error(error), at_once);
   }
   tell(batch, reply, fast_error(said.seq, error), at_once);
   for (const FastAnswer& each : fast_.refused(batch, said)) tell(batch, reply, each, at_once);
@@ -101,14 +102,14 @@ void Stream::tell(FastBatch& batch, std::string_view reply, const FastAnswer& an
   ack.ends_batch = true;
   AckTexts texts;
   texts.reply = reply;
-  if (at_once) return this->answer(reply, batch_ack(batch, answer.seq));
+  if (at_once) return answers_.send(reply, batch_ack(batch, answer.seq));
   ack.batch = &batch;
   wait_behind(ack, texts);
 }
 
 // Behind what is under way, unless `at_once`.
 void Stream::tell(FastBatch& batch, std::string_view reply, std::string_view text, bool at_once) {
-  if (at_once) return answer(reply, text);
+  if (at_once) return answers_.send(reply, text);
   AckTexts texts;
   texts.reply = reply;
   texts.extra = text;
@@ -127,25 +128,25 @@ void Stream::wait_behind(PendingAck ack, const AckTexts& texts) {
 
 // In order with what the publisher is told of messages before.
 void Stream::refuse_behind(std::string_view reply, const ApiError& error) {
-  if (pending_ == 0 || reply.empty()) return refuse(reply, error);
+  if (pending_ == 0 || reply.empty()) return answers_.refuse(reply, error);
   AckTexts texts;
   texts.reply = reply;
-  texts.extra = acks_.error(error);
+  texts.extra = answers_.acks().error(error);
   wait_behind({}, texts);
 }
 
 // The acknowledgement of a whole batch, up to what is safe.
 std::string_view Stream::batch_ack(const FastBatch& batch, uint64_t count) {
-  return acks_.success(batch.safe_seq, PubAckWriter::of_batch(batch.id, count));
+  return answers_.acks().success(batch.safe_seq, PubAckWriter::of_batch(batch.id, count));
 }
 
 void Stream::stored_fast(const PendingAck& ack, const AckTexts& texts) {
-  if (ack.batch == nullptr) return answer(texts.reply, texts.extra);
+  if (ack.batch == nullptr) return answers_.send(texts.reply, texts.extra);
   FastBatch& batch = *ack.batch;
   if (ack.kind == PendingAck::Kind::batched) batch.safe_seq = ack.seq;
   if (!batch.broken) {
-    if (!texts.extra.empty()) answer(texts.reply, texts.extra);
-    if (ack.ends_batch) answer(texts.reply, batch_ack(batch, ack.batch_seq));
+    if (!texts.extra.empty()) answers_.send(texts.reply, texts.extra);
+    if (ack.ends_batch) answers_.send(texts.reply, batch_ack(batch, ack.batch_seq));
   }
   fast_.let_go(batch);
 }
@@ -162,13 +163,13 @@ void Stream::failed_fast(const PendingAck& ack, const AckTexts& texts, const Err
       fast_.close(batch);
     }
     if (!batch.gaps_are_ok && ack.batch_seq == 1) {
-      refuse(texts.reply, why);
+      answers_.refuse(texts.reply, why);
     } else {
-      answer(texts.reply, fast_error(ack.batch_seq, why));
+      answers_.send(texts.reply, fast_error(ack.batch_seq, why));
       if (ends)
-        answer(texts.reply, batch_ack(batch, ack.batch_seq - 1));
+        answers_.send(texts.reply, batch_ack(batch, ack.batch_seq - 1));
       else if (!texts.extra.empty())
-        answer(texts.reply, texts.extra);
+        answers_.send(texts.reply, texts.extra);
     }
   }
   fast_.let_go(batch);

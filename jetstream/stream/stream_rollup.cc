@@ -70,7 +70,7 @@ void Stream::end_rollup() {
   publish.headers = rollup->message.headers;
   publish.payload = rollup->message.payload;
   if (rollup->fault)
-    refuse(publish.reply, store_error(*rollup->fault));
+    answers_.refuse(publish.reply, store_error(*rollup->fault));
   else
     wait_and_republish(publish, receipt, rollup->place);
   if (!closed_) shard_.tend_at(*this, rollup_notes_.next_at());

@@ -55,9 +55,9 @@ bool Stream::receive_traced(const HostMessage& message, bool only, const Tell& t
     Outcome outcome = foresee(traced, only);
     if (!only) {
       ApiError refusal;
-      refusal_ = &refusal;
+      answers_.copy_refusals_to(&refusal);
       take(traced, store::Patience::wait);
-      refusal_ = nullptr;
+      answers_.copy_refusals_to(nullptr);
       if (outcome.error.empty() && refusal.err_code != 0)
         outcome.error = traced_text(refusal, PublishHeaders(traced.headers));
     }
@@ -74,9 +74,9 @@ bool Stream::receive_traced(const HostMessage& message, bool only, const Tell& t
     return true;
   }
   ApiError refusal;
-  refusal_ = &refusal;
+  answers_.copy_refusals_to(&refusal);
   defer(message, search);
-  refusal_ = nullptr;
+  answers_.copy_refusals_to(nullptr);
   if (refusal.err_code != 0)
     tell({setup_->name(), std::string(message.subject), false,
           traced_text(refusal, PublishHeaders(message.headers))});
@@ -108,14 +108,14 @@ Receiver::Outcome Stream::foresee(const HostMessage& message, bool answers) {
   const Verdict verdict = ingest_.check(*setup_, publish, shard_.progress().failures());
   if (verdict.kind == Verdict::Kind::refused) {
     outcome.error = traced_text(verdict.error, publish.asks);
-    answer(publish.reply, acks_.error(verdict.error));
+    answers_.send(publish.reply, answers_.acks().error(verdict.error));
   } else if (verdict.kind == Verdict::Kind::duplicate) {
     outcome.error = "msgid is duplicate";
     publish.extra = PubAckWriter::kDuplicate;
     if (!publish.reply.empty()) wait(publish, {verdict.seq, last_ticket_, last_ticket_}, {});
   } else if (const auto full = find_full(publish)) {
     outcome.error = traced_text(api_error(*full), publish.asks);
-    answer(publish.reply, acks_.error(api_error(*full)));
+    answers_.send(publish.reply, answers_.acks().error(api_error(*full)));
   } else {
     outcome.subject = publish.subject;
     outcome.no_interest = !is_kept(verdict, publish.subject);

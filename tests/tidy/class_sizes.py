@@ -18,7 +18,7 @@ MAX_METHODS = 90
 # These classes are larger already. Lower a ceiling when its class shrinks, and never raise it.
 CEILINGS = {"jetstream/store/file_store.h: FileStore": 162,
             "jetstream/consumer/consumer.h: Consumer": 105,
-            "jetstream/stream/stream.h: Stream": 108,
+            "jetstream/stream/stream.h: Stream": 99,
             "server/parts/mqtt/mqtt_connection.h: MqttConnection": 99}
 
 CLASS_HEAD = re.compile(r"^( *)(?:class|struct) (?:\[\[\w+\]\] |alignas\(\w+\) |PIPIT_\w+ )*([\w:]+)[^;{]*\{$", re.M)
