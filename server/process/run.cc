@@ -364,24 +364,22 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
     say(LogLevel::info, "  Memory:   at most " + megabytes_text(memory_limit) +
                             (shown.memory_limit == 0 ? ", by the control group" : ""));
   for (const std::string& text : notices) say(LogLevel::warning, text);
+  // The person or service that starts the server may not be watching its log.
+  const auto fail = [&](const std::string& why) {
+    say(LogLevel::fatal, why);
+    if (!process.log_file.empty() || log_settings(process).to_syslog())
+      print_before_log(LogLevel::fatal, program, why);
+    return kExitFailed;
+  };
   auto created =
       Server::Impl::create(std::move(options), built_parts(), health_minute_ns, inherited_limit);
-  if (!created.ok()) {
-    say(LogLevel::fatal, with_limit(created.error()));
-    return kExitFailed;
-  }
+  if (!created.ok()) return fail(with_limit(created.error()));
   Server& server = *created.value();
   announce(server, shown, plain_passwords, say);
   // After the ports are bound, so that a second server does not write over the first one's.
   if (!process.pid_file.empty())
-    if (const auto written = write_pid(process); !written.ok()) {
-      say(LogLevel::fatal, written.error().text);
-      return kExitFailed;
-    }
-  if (const auto started = server.start(); !started.ok()) {
-    say(LogLevel::fatal, with_limit(started.error()));
-    return kExitFailed;
-  }
+    if (const auto written = write_pid(process); !written.ok()) return fail(written.error().text);
+  if (const auto started = server.start(); !started.ok()) return fail(with_limit(started.error()));
   start_signals.reset();
   return_free_memory();
   const HeapWatch heap_watch(Server::Impl::memory_of(server));
