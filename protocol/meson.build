@@ -8,7 +8,7 @@ protocol_sources = files('api_subjects.cc', 'base64.cc', 'errors.cc', 'header_ed
   'writer.cc')
 # These run once for each connection, or on request.
 protocol_cold = files('connect_info.cc', 'decimal.cc', 'figure_text.cc', 'go_duration.cc', 'jetstream/api_errors.cc', 'jetstream/api_requests.cc',
-  'leaf/leaf_hello.cc', 'message_ids.cc', 'message_json.cc', 'permit.cc', 'quote.cc', 'time_zone.cc')
+  'jetstream/error_cause.cc', 'leaf/leaf_hello.cc', 'message_ids.cc', 'message_json.cc', 'permit.cc', 'quote.cc', 'time_zone.cc')
 protocol_lib = static_library('pipit_protocol', protocol_sources, kwargs: for_speed,
   cpp_args: cxx.get_supported_arguments('-Wconversion'), dependencies: libmd)
 protocol_cold_lib = static_library('pipit_protocol_cold', protocol_cold, kwargs: for_size,

@@ -2,6 +2,7 @@
 #include "jetstream/api/api.h"
 #include "jetstream/formats/api_types.h"
 #include "jetstream/read/message_lookup.h"
+#include "protocol/jetstream/error_cause.h"
 #include "protocol/rfc3339.h"
 
 namespace pipit::js {
@@ -41,16 +42,15 @@ ApiOutcome Api::message_delete(ApiCall& call) {
   SetupRef stream;
   if (ApiOutcome missing = find(call, stream)) return missing;
   if (stream->config.sealed) return api_error(JsErr::sealed);
-  if (stream->config.deny_delete)
-    return api_error(JsErr::msg_delete_failed, "message delete not permitted");
+  if (stream->config.deny_delete) return api_error(JsErr::msg_delete_failed, kDenyDeleteText);
   const auto state = stream->store->state(stream->id);
   if (!state) return stream_error(JsErr::msg_delete_failed, state.error());
   // nats-server's memory store does not look where a sequence would be.
   const bool memory = stream->config.storage == StorageKind::memory;
   if (request.seq > state.value().last_seq && !memory)
-    return api_error(JsErr::msg_delete_failed, "stream store EOF");
+    return api_error(JsErr::msg_delete_failed, kBeyondEndText);
   if ((request.seq < state.value().first_seq || state.value().messages == 0) && !memory)
-    return api_error(JsErr::msg_delete_failed, "no message found");
+    return api_error(JsErr::msg_delete_failed, kNoMessageText);
   const auto remove = [&] {
     return stream->store->remove(stream->id, {request.seq, request.seq}, !request.no_erase)
         .transform(&store::Receipt::ticket);

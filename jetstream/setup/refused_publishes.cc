@@ -1,20 +1,19 @@
 #include "jetstream/setup/refused_publishes.h"
 
-#include "jetstream/store/refusals.h"
 #include "protocol/jetstream/api_errors.h"
+#include "protocol/jetstream/error_cause.h"
 
 namespace pipit::js {
 
 RefusedPublishes::Why RefusedPublishes::why(const ApiError& error) {
-  if (error.is(JsErr::insufficient_resources) || error.is(JsErr::account_resources_exceeded) ||
-      error.is(JsErr::storage_resources_exceeded) || error.is(JsErr::memory_resources_exceeded))
-    return Why::storage_limit;
+  const Cause cause = cause_of(error.err_code, error.description);
+  if (cause == Cause::storage_limit) return Why::storage_limit;
   if (error.is(JsErr::message_too_large) || error.is(JsErr::headers_too_large))
     return Why::too_large;
   if (!error.is(JsErr::store_failed)) return Why::other;
   // A limit for each subject is often used as a lock, so whoever comes second expects to be refused.
-  if (error.description == store::refused_for_subject().text) return Why::other;
-  return error.description.starts_with("maximum ") ? Why::stream_limit : Why::disk;
+  if (cause == Cause::subject_limit) return Why::other;
+  return cause == Cause::stream_limit ? Why::stream_limit : Why::disk;
 }
 
 void RefusedPublishes::count(const ApiError& error, Instant now) {

@@ -19,6 +19,7 @@
 #include "protocol/ascii.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/dead_letter.h"
+#include "protocol/jetstream/error_cause.h"
 #include "protocol/jetstream/outbox_copy.h"
 #include "protocol/subject.h"
 
@@ -710,11 +711,11 @@ void Stream::too_many(std::string_view reply) {
 ApiError store_error(const Error& error) {
   if (store::is_no_room_in_memory(error)) return insufficient_memory(error.text);
   // The error text of a store without a disk names the memory owner and its bytes.
-  if (error.sys_errno == 0 || error.text.starts_with("memory_limit"))
-    return api_error(JsErr::store_failed, error.text);
+  ApiError verbatim = api_error(JsErr::store_failed, error.text);
+  if (error.sys_errno == 0 || cause_of(verbatim.err_code, error.text) == Cause::memory_limit)
+    return verbatim;
   // Clients know a full disk by these words, which the locale of a program may translate.
-  std::string text =
-      error.sys_errno == ENOSPC ? "No space left on device" : std::strerror(error.sys_errno);
+  std::string text(error.sys_errno == ENOSPC ? kFullDiskText : std::strerror(error.sys_errno));
   text[0] = proto::lower(text[0]);
   return api_error(JsErr::store_failed, text);
 }

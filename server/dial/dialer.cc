@@ -157,7 +157,7 @@ std::string begin_tls(SecureSocket& socket, Dialed& dialed, const LeafTls& tls) 
   socket.extend(within(tls.timeout_ns));
   std::string fault = socket.secure(std::move(context).value(), dialed.url.tls_host());
   if (fault.empty()) return {};
-  dialed.was_hung_up = fault.find("certificate") == fault.npos;
+  dialed.was_hung_up = !socket.tls_failed();
   return "TLS handshake error: " + (socket.timed_out() ? "it takes too long" : fault);
 }
 

@@ -25,6 +25,8 @@ class SecureSocket {
   std::string receive(std::string& out);
 
   bool timed_out() const { return socket_.timed_out(); }
+  // After an error of secure(): true if TLS itself has failed, and not the connection.
+  bool tls_failed() const { return session_ == nullptr || !session_->fault().empty(); }
   void extend(TimedSocket::Clock::time_point deadline) { socket_.extend(deadline); }
 
   // The connection, for a caller that continues to use it.

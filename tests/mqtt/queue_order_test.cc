@@ -18,7 +18,7 @@ struct OrderRig : DeviceRig {
   static constexpr Sender kSender = 11;
 
   OrderRig() {
-    account.queues().set(device.api(), "other", nullptr, 0, {"a"}, 1, [](const std::string&) {});
+    account.queues().set(device.api(), "other", nullptr, 0, {"a"}, 1, [](const Result<void>&) {});
     (void)account.queues().memory().add("a", {}, "on", {10, 1000}, device.reactor().mailbox());
   }
   bool hold(std::string_view payload, Sender sender = kSender) {

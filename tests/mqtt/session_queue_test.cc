@@ -20,10 +20,10 @@ struct QueueRig : DeviceRig {
     device.open_session();
     queue().resume();
     device.add_filter("a/+", {.qos = qos, .way = Way::queue});
-    std::optional<std::string> result;
-    queue().save_session([&](const std::string& error) { result = error; });
+    bool is_saved = false;
+    queue().save_session([&](const Result<void>& result) { is_saved = result.ok(); });
     settle();
-    REQUIRE(result == "");
+    REQUIRE(is_saved);
   }
   SessionQueue& queue() { return *device.queue; }
   void add(std::string_view payload) {

@@ -304,6 +304,37 @@ def a_purge_hides_no_entry(hub):
         wait_until(lambda: is_banned(front, "ben") and is_banned(front, "cat"))
 
 
+def a_purge_in_a_backlog(hub: str, purged: str = "user0") -> None:
+    """nats-server 2.9 moves the consumer to the next entry of the purged key, or to the end if there is none."""
+    with new_site(hub) as site:
+        front = site.front(remote="compression: off")
+        front.line.cut()
+        front.await_line("down")
+        entry = json.dumps({"until": time.time_ns() + HOUR_NS})
+        names = [f"user{n}" for n in range(600)]
+        for name in names:
+            site.backend.request(subject_of("ban", name), entry)
+        seen = bytearray()
+
+        # The line waits for this call, so the purge precedes the second pull.
+        def purge_once(piece: bytes) -> None:
+            seen.extend(piece)
+            if subject_of("ban", "user1").encode() in seen:
+                front.line.on_piece = lambda _: None
+                wait_until(lambda: not any(each["num_waiting"] for each in site.api("CONSUMER.LIST." + BUCKET)["consumers"]))
+                site.api("STREAM.PURGE." + BUCKET, filter=subject_of("ban", purged), seq=2)
+                site.backend.request(subject_of("ban", "last"), entry)
+
+        front.line.on_piece = purge_once
+        front.line.heal()
+        wait_until(lambda: is_banned(front, "last"))
+        equal([name for name in names[5::10] if not is_banned(front, name)], [])
+
+
+def a_purge_of_an_old_value_in_a_backlog(hub: str) -> None:
+    a_purge_in_a_backlog(hub, "user500")
+
+
 def test_a_hub_returns_with_an_older_store():
     with new_site(PIPIT) as site:
         front, hub = site.front(), site.hub
@@ -400,7 +431,8 @@ def test_a_cluster_loses_a_server():
 
 CASES = [(f"{case.__name__.replace('_', ' ')}, {hub}", partial(case, hub))
          for case in (a_frozen_line, a_lost_bucket, a_cut_line, entries_are_lost_on_the_way, changes_reach_every_front,
-                      bans_from_before_rooms, the_bucket_shrinks, unread_changes_of_a_fast_clock, a_purge_hides_no_entry)
+                      bans_from_before_rooms, the_bucket_shrinks, unread_changes_of_a_fast_clock, a_purge_hides_no_entry,
+                      a_purge_in_a_backlog, a_purge_of_an_old_value_in_a_backlog)
          for hub in (GENUINE, PIPIT)]
 CASES += [("changes reach every front, Pipit with pages", partial(changes_reach_every_front, PIPIT_WITH_PAGES)),
           ("a new front waits for the bucket", test_a_new_front_waits_for_the_bucket), ("full disks", test_full_disks),

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "pipit/result.h"
 #include "server/buffers/outgoing.h"
 
 namespace pipit {
@@ -19,7 +20,7 @@ class ApiWindow {
   struct Call {
     uint64_t number = 0;
     std::string subject, reply, body;
-    std::function<void(const std::string& error)> done = nullptr;  // kept for the caller of push()
+    std::function<void(const Result<void>&)> done = nullptr;  // kept for the caller of push()
   };
   enum class Turn : uint8_t {
     now,    // the caller sends the request

@@ -8,39 +8,49 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/headers.h"
 #include "protocol/jetstream/api_errors.h"
 #include "protocol/jetstream/pub_ack_text.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/client/js_api/stream_records.h"
 #include "server/crypto/identity.h"
 
 namespace pipit {
 namespace {
 
 constexpr int64_t kLookForLateNs = kNsPerSecond;
-constexpr std::string_view kNoAnswer = "JetStream did not answer in time";
+constexpr const char* kApiClient = "JsApiClient";
 
 }  // namespace
 
-std::string error_in(const JsApiClient::Answer* answer) {
-  if (answer == nullptr) return std::string(kNoAnswer);
-  if (answer->headers.starts_with("NATS/1.0 503")) return std::string(kNoJetStream);
-  const auto error = js::read_api_error(answer->body);
+Error no_jetstream() { return {Errc::no_responders, 0, kApiClient, "JetStream is not available"}; }
+
+Result<void> result_of(const JsApiClient::Answer* answer) {
+  if (answer == nullptr)
+    return Error{Errc::timeout, 0, kApiClient, "JetStream did not answer in time"};
+  if (proto::header_status(answer->headers) == "503") return no_jetstream();
+  auto error = js::read_api_error(answer->body);
   if (!error) return {};
-  return error->description.empty() ? "unknown error" : error->description;
+  if (error->description.empty()) error->description = "unknown error";
+  return to_error(std::move(*error), kApiClient);
 }
 
-bool is_lack_of_memory(std::string_view error) { return error.starts_with("memory_limit"); }
-
-bool is_lack_of_room(std::string_view error) {
-  return error.starts_with("insufficient") || error.starts_with("resource limits exceeded") ||
-         error.find("o space left") != error.npos || error == "maximum bytes exceeded" ||
-         error == "maximum messages exceeded" || is_lack_of_memory(error);
+js::Cause cause_of(const Result<void>& result) {
+  return js::cause_of(result.error().api_error, result.error().text);
 }
 
-bool may_pass(std::string_view error) {
-  return is_lack_of_room(error) || error == kNoAnswer || error == kNoJetStream ||
-         error == "too many requests";
+bool is_lack_of_room(const Result<void>& result) {
+  using enum js::Cause;
+  const js::Cause cause = cause_of(result);
+  return cause == memory_limit || cause == storage_limit || cause == full_disk ||
+         cause == stream_limit;
+}
+
+bool may_pass(const Result<void>& result) {
+  const Error& error = result.error();
+  return error.code == Errc::timeout || error.code == Errc::no_responders ||
+         js::JsErr{error.api_error} == js::JsErr::too_many_requests || is_lack_of_room(result);
 }
 
 JsApiClient& JsApiClient::open(Reactor& reactor, const Account& account, const Setup& setup,
@@ -102,12 +112,21 @@ void JsApiClient::ask(std::string_view subject, std::string_view headers, std::s
   publish(subject, headers, payload, inbox_ + std::to_string(number));
 }
 
+void JsApiClient::ask_for_body(std::string_view subject, std::string_view headers,
+                               std::string_view payload, int64_t timeout_ns, Replied replied) {
+  ask(subject, headers, payload, timeout_ns,
+      [this, replied = std::move(replied)](const Answer* answer) {
+        const auto body = [answer] { return std::string(answer->body); };
+        later([replied, result = result_of(answer).transform(body)] { replied(result); });
+      });
+}
+
 void JsApiClient::write(std::string_view subject, std::string_view headers,
                         std::string_view payload, Written done) {
   ask(subject, headers, payload, patience_ns(),
       [this, done = std::move(done)](const Answer* answer) {
         const uint64_t seq = answer != nullptr ? js::scan_pub_ack(answer->body).seq : 0;
-        later([done, error = error_in(answer), seq] { done(error, seq); });
+        later([done, result = result_of(answer), seq] { done(result, seq); });
       });
 }
 
@@ -120,28 +139,51 @@ void JsApiClient::send_calls() {
   while (window_.has_next()) {
     ApiWindow::Call next = window_.next();
     write(next.subject, {}, next.body,
-          [this, number = next.number, done = std::move(next.done)](const std::string& error,
+          [this, number = next.number, done = std::move(next.done)](const Result<void>& result,
                                                                     uint64_t) {
             window_.leave(number);
             send_calls();
-            if (done) done(error);
+            if (done) done(result);
           });
   }
 }
 
-uint64_t JsApiClient::pull(const js::api::Request& request, int64_t timeout_ns, Answered answered,
-                           std::string_view api_prefix) {
-  const uint64_t number = expect(timeout_ns, true, std::move(answered));
-  const std::string id = std::to_string(number);
+void JsApiClient::send_pull(const std::shared_ptr<Pulling>& pulling) {
+  const std::string id = std::to_string(next_);
+  expect(pulling->timeout_ns, true, [this, pulling, number = next_](const Answer* answer) {
+    using Step = js::Puller::Step;
+    js::Puller& puller = pulling->puller;
+    Result<bool> is_drained = false;
+    bool wants_more = false;
+    if (answer != nullptr && !answer->reply.empty()) {
+      puller.on_message();
+      wants_more = pulling->take(*answer) && --pulling->most > 0;
+    } else if (const Result<void> answered = result_of(answer); !answered.ok()) {
+      is_drained = answered.error();
+    } else {
+      const js::PullStatus status = js::parse_pull_status(answer->headers);
+      const Step step = puller.on_status(status);
+      const Errc code =
+          status.kind == js::PullStatus::Kind::shutdown ? Errc::closed : Errc::refused;
+      wants_more = step == Step::ask || step == Step::wait;
+      is_drained = true;
+      if (step != Step::drained)
+        is_drained =
+            Error{code, 0, kApiClient, "the consumer answers: " + std::string(status.text)};
+    }
+    if (wants_more && !puller.is_due()) return;
+    waiting_.erase(number);
+    later([this, pulling, number, wants_more, is_drained] {
+      if (SubscriptionRecord* const sub = subscriptions_.find("many " + std::to_string(number)))
+        remove_subscription(*sub);
+      wants_more ? send_pull(pulling) : pulling->done(is_drained);
+    });
+  });
+  const js::PullRequest wanted{
+      .batch = pulling->most, .expires_ns = pulling->wait_ns, .no_wait = pulling->wait_ns == 0};
+  const auto next = js::api::pull(pulling->stream, pulling->consumer, pulling->puller.next(wanted));
   (void)subscribe(many_inbox_ + id, {}, "many " + id);
-  publish(request.subject(api_prefix), {}, request.body, many_inbox_ + id);
-  return number;
-}
-
-void JsApiClient::stop(uint64_t question) {
-  waiting_.erase(question);
-  if (SubscriptionRecord* const sub = subscriptions_.find("many " + std::to_string(question)))
-    remove_subscription(*sub);
+  publish(next.subject(pulling->api_prefix), {}, next.body, many_inbox_ + id);
 }
 
 void JsApiClient::each_second(std::function<void()> tick) {

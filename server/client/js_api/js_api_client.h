@@ -6,12 +6,15 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/api_requests.h"
+#include "protocol/jetstream/error_cause.h"
+#include "protocol/jetstream/puller.h"
 #include "server/broker/internal_endpoint.h"
 #include "server/buffers/outgoing.h"
 #include "server/client/js_api/api_window.h"
@@ -29,9 +32,22 @@ class JsApiClient final : public InternalEndpoint {
   // nothing can be published in it.
   using Answered = std::function<void(const Answer* answer)>;
 
-  // Called later, outside of deliveries, unless the client closes. `error`: empty if JetStream has done it.
-  using Done = std::function<void(const std::string& error)>;
-  using Written = std::function<void(const std::string& error, uint64_t seq)>;
+  // Called later, outside of deliveries, unless the client closes. The errors are those of result_of().
+  using Done = std::function<void(const Result<void>& result)>;
+  using Written = std::function<void(const Result<void>& result, uint64_t seq)>;
+  using Replied = std::function<void(const Result<std::string>& body)>;
+
+  struct Pull {
+    std::string stream, consumer;
+    int64_t most = 0;        // messages
+    int64_t timeout_ns = 0;  // for each answer
+    // Called inside a delivery. False: no further message is wanted.
+    std::function<bool(const Answer& message)> take;
+    // Called like Done. True: the consumer had no more messages. Errc::closed: its server stops.
+    std::function<void(const Result<bool>& is_drained)> done;
+    std::string api_prefix = std::string(js::api::kPrefix);
+    int64_t wait_ns = 0;  // for new messages
+  };
 
   struct Setup {
     std::string inbox_prefix;  // of its reply subjects; ends with a dot
@@ -59,17 +75,15 @@ class JsApiClient final : public InternalEndpoint {
   // One answer.
   void ask(std::string_view subject, std::string_view headers, std::string_view payload,
            int64_t timeout_ns, Answered answered);
+  void ask_for_body(std::string_view subject, std::string_view headers, std::string_view payload,
+                    int64_t timeout_ns, Replied replied);
   // Publishes to a stream.
   void write(std::string_view subject, std::string_view headers, std::string_view payload,
              Written done);
   // Requests are executed in the order of the calls, and only some are sent at a time:
   // the API drops all if too many wait. `done` may be null.
   void call(js::api::Request request, Done done);
-  // Sends a pull request. Passes on any number of messages, each within `timeout_ns` after the one before, until stop() is called with the number that
-  // this returns. A null answer is the last one.
-  uint64_t pull(const js::api::Request& request, int64_t timeout_ns, Answered answered,
-                std::string_view api_prefix = js::api::kPrefix);
-  void stop(uint64_t question);
+  void pull(Pull what) { send_pull(std::make_shared<Pulling>(Pulling{std::move(what)})); }
   // Calls `tick` once a second, outside of deliveries, as long as the client is open.
   void each_second(std::function<void()> tick);
   void in_a_second(std::function<void()> task);
@@ -90,10 +104,14 @@ class JsApiClient final : public InternalEndpoint {
     int64_t until_ns, timeout_ns;
     bool many;
   };
+  struct Pulling : Pull {
+    js::Puller puller = {};
+  };
 
   void on_close() override;
   void on_late_timer();
   void send_calls();
+  void send_pull(const std::shared_ptr<Pulling>& pulling);
   void notify(uint64_t number, const Answer& answer);
   uint64_t expect(int64_t timeout_ns, bool many, Answered answered);
 
@@ -110,15 +128,14 @@ class JsApiClient final : public InternalEndpoint {
   MemberTimer<JsApiClient> late_timer_;
 };
 
-// The error if no stream takes a subject.
-inline constexpr std::string_view kNoJetStream = "JetStream is not available";
-// What JetStream's API has answered. Empty: it has done what was asked; else its error.
-std::string error_in(const JsApiClient::Answer* answer);
-// Whether such an error says that the disk, the store or the account is full.
-bool is_lack_of_room(std::string_view error);
-// One such lack: `memory_limit` does not let a store without a disk grow. Anybody may have taken the memory.
-bool is_lack_of_memory(std::string_view error);
-// Whether the same request may succeed later.
-bool may_pass(std::string_view error);
+// Errc::no_responders: no stream takes the subject, or no JetStream the request.
+Error no_jetstream();
+// The error in an answer, with JetStream's codes. Errc::timeout: there was no answer, so the request may have an effect yet.
+Result<void> result_of(const JsApiClient::Answer* answer);
+js::Cause cause_of(const Result<void>& result);
+// True if the disk, the memory, the account or the stream is full.
+bool is_lack_of_room(const Result<void>& result);
+// True if the request has failed, and may succeed later.
+bool may_pass(const Result<void>& result);
 
 }  // namespace pipit

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "protocol/base64.h"
+#include "protocol/jetstream/error_cause.h"
 #include "protocol/json_reader.h"
 #include "protocol/json_syntax.h"
 #include "protocol/json_writer.h"
@@ -27,7 +28,7 @@ constexpr std::string_view kDelivers[] = {
     "all", "last", "new", "by_start_sequence", "by_start_time", "last_per_subject"};
 constexpr std::string_view kAcks[] = {"explicit", "none", "all"};
 
-constexpr uint16_t kNotFound = 404, kUnavailable = 503;
+constexpr uint16_t kNotFound = 404;
 // Errors that answer a repeated request, or a change by another client.
 constexpr JsErr kConflicts[] = {
     JsErr::consumer_name_exists,
@@ -44,8 +45,7 @@ constexpr JsErr kConflicts[] = {
 bool is_missing(const js::ApiError& error) {
   return error.code == kNotFound || error.is(JsErr::sequence_not_found) ||
          error.is(JsErr::consumer_does_not_exist) ||
-         (error.is(JsErr::msg_delete_failed) &&
-          (error.description == "no message found" || error.description == "stream store EOF"));
+         js::cause_of(error.err_code, error.description) == js::Cause::no_message;
 }
 
 template <size_t N>
@@ -314,7 +314,7 @@ Error to_error(js::ApiError error, const char* where) {
     code = Errc::conflict;
   else if (is_missing(error))
     code = Errc::not_found;
-  else if (error.code == kUnavailable && error.description.find("not enabled") != std::string::npos)
+  else if (error.is(JsErr::not_enabled) || error.is(JsErr::not_enabled_for_account))
     code = Errc::not_built;
   return {code,          0, where, std::move(error.description), static_cast<uint16_t>(error.code),
           error.err_code};

@@ -236,12 +236,6 @@ Delivered Front::deliver(const router::SubRef& ref, const proto::Message& messag
   return Delivered::yes;
 }
 
-void Front::later(std::function<void()> task) {
-  reactor_.mailbox().post([home = &reactor_, self = origin(), task = std::move(task)] {
-    if (home->find(self) != nullptr) task();
-  });
-}
-
 // ---- Health.
 
 void Front::report_settings(FrontStatus& status) const {

@@ -94,7 +94,7 @@ class Front final : public InternalEndpoint {
   void stop_listening(uint64_t number);
 
   // Runs `task` later in this turn or in the next one, outside of deliveries, unless the front closes.
-  void later(std::function<void()> task);
+  void later(std::function<void()> task) { api_->later(std::move(task)); }
   // Publishes the status now, and not only after the next tick.
   void report();
 

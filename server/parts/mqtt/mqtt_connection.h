@@ -164,7 +164,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   void plan_search(const Subscribing& subscribing);
   void finish_subscribe(const Subscribing& subscribing);
   void on_unsubscribe(std::string_view body);
-  void end_moves(Subscribing& subscribing, const std::string& error);
+  void end_moves(Subscribing& subscribing, const Result<void>& result);
   Reason add_filter(const proto::mqtt::RequestedFilter& requested, uint32_t id, Way way);
   bool has_room_for(const proto::mqtt::RequestedFilter& requested);
   Way way_of(const proto::mqtt::RequestedFilter& requested);

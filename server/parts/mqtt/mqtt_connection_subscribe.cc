@@ -80,8 +80,8 @@ void MqttConnection::on_subscribe(std::string_view body) {
   if (queue_ == nullptr) return finish_subscribe(subscribing);
   pauses().pause(Pause::mqtt_session);
   queue_->save_session(
-      [this, subscribing](const std::string& error) mutable {
-        end_moves(subscribing, error);
+      [this, subscribing](const Result<void>& result) mutable {
+        end_moves(subscribing, result);
         finish_subscribe(subscribing);
         pauses().resume(Pause::mqtt_session);
       },
@@ -132,12 +132,12 @@ void MqttConnection::remember_filter(std::string_view filter, Way before) {
 }
 
 // The queue has the new subscriptions, or could not take them.
-void MqttConnection::end_moves(Subscribing& subscribing, const std::string& error) {
+void MqttConnection::end_moves(Subscribing& subscribing, const Result<void>& result) {
   bool is_changed = false;
   for (Subscribing::One& one : subscribing.filters) {
     const SubscriptionRecord* const sub = subscriptions_.find(one.filter);
-    if (error.empty() || (sub != nullptr && filters_.of(*sub).way != Way::joins &&
-                          filters_.of(*sub).way != Way::moves))
+    if (result.ok() || (sub != nullptr && filters_.of(*sub).way != Way::joins &&
+                        filters_.of(*sub).way != Way::moves))
       continue;
     is_changed = remove_filter(one.filter) || is_changed;
     if (!is_error(one.reason)) one = {one.filter, Reason::quota_exceeded, false};
@@ -244,7 +244,7 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
   if (queue_ == nullptr) return void(writes_.send_after_pubacks(answer));
   pauses().pause(Pause::mqtt_session);
   queue_->save_session(
-      [this, answer](const std::string&) {
+      [this, answer](const Result<void>&) {
         if (writes_.send_after_pubacks(answer)) pauses().resume(Pause::mqtt_session);
       },
       &changes);

@@ -13,16 +13,10 @@ using proto::mqtt::Packet;
 using proto::mqtt::Reason;
 using proto::mqtt::Version;
 
-namespace {
-
-constexpr std::string_view kNoRight = "not authorized";  // as StoredPublish::refusal
-
-}  // namespace
-
-Reason reason_of_write(const std::string& store_error) {
-  if (store_error.empty()) return Reason::success;
-  if (store_error == kNoRight) return Reason::not_authorized;
-  return may_pass(store_error) ? Reason::quota_exceeded : Reason::unspecified_error;
+Reason reason_of_write(const Result<void>& result) {
+  if (result.ok()) return Reason::success;
+  if (result.error().code == Errc::denied) return Reason::not_authorized;
+  return may_pass(result) ? Reason::quota_exceeded : Reason::unspecified_error;
 }
 
 void PendingWrites::add_sender() {
@@ -47,10 +41,10 @@ void PendingWrites::store(const Publication& routed, std::vector<Share>&& shares
   // Only version 5 can refuse a message.
   publish->insists = packet_id != 0 && device_.version() != Version::v5;
   publish->done = device_.while_open(
-      [this, packet_id, units = count_unstored(routed.message)](const std::string& error) {
-        count_stored(units, error);
-        if (packet_id != 0 && (error.empty() || device_.version() == Version::v5))
-          device_.acknowledge(Packet::puback, packet_id, reason_of_write(error));
+      [this, packet_id, units = count_unstored(routed.message)](const Result<void>& result) {
+        count_stored(units, result);
+        if (packet_id != 0 && (result.ok() || device_.version() == Version::v5))
+          device_.acknowledge(Packet::puback, packet_id, reason_of_write(result));
       });
   device_.mqtt_account().records().store(device_.api(), publish);
 }
@@ -67,7 +61,7 @@ std::shared_ptr<StoredPublish> PendingWrites::to_store(const Publication& routed
   if (has_to_wait) before->next = publish;
   if (gets_puback) last_stored_ = publish;
   if (routed.is_refused) {
-    if (device_.version() == Version::v5) publish->refusal = kNoRight;
+    publish->is_denied = device_.version() == Version::v5;
     return publish;
   }
   publish->held = {routed.message, routed.slab.share()};
@@ -98,7 +92,7 @@ bool PendingWrites::send_after_pubacks(const std::string& answer, bool has_to_fo
   const auto delayed = std::make_shared<std::string>(answer);
   const auto last = std::make_shared<StoredPublish>();
   last->is_over = last->has_to_wait = true;
-  last->done = device_.while_open([this, delayed](const std::string&) {
+  last->done = device_.while_open([this, delayed](const Result<void>&) {
     device_.post([this, delayed] { send_delayed(*delayed); });
   });
   before->next = last;
@@ -138,13 +132,13 @@ uint32_t PendingWrites::count_unstored(const proto::Message& message) {
   return units;
 }
 
-void PendingWrites::count_stored(uint32_t units, const std::string& error) {
+void PendingWrites::count_stored(uint32_t units, const Result<void>& result) {
   units_ -= units;
   if (units_ == 0) last_stored_.reset();  // frees its memory
   if (units_ <= kMaxUnits / 2 && units_ + units > kMaxUnits / 2)
     device_.post([this] { device_.endpoint().pauses().resume(Pause::mqtt_store); });
-  if (!error.empty() && error != kNoRight)
-    device_.log_refusal("a message could not be stored: " + error);
+  if (!result.ok() && result.error().code != Errc::denied)
+    device_.log_refusal("a message could not be stored: " + result.error().text);
 }
 
 }  // namespace pipit::mqtt

@@ -34,8 +34,7 @@ struct Publication {
   std::string_view subject() const { return mapped.empty() ? message.subject : mapped; }
 };
 
-// The reason code for the error of a write, which may be empty.
-proto::mqtt::Reason reason_of_write(const std::string& store_error);
+proto::mqtt::Reason reason_of_write(const Result<void>& result);
 
 class PendingWrites {
  public:
@@ -63,8 +62,8 @@ class PendingWrites {
 
   // For a write of the caller's own. Returns the units to pass to count_stored().
   uint32_t count_unstored(const proto::Message& message);
-  // Logs `error`, unless it is empty.
-  void count_stored(uint32_t units, const std::string& error);
+  // Logs the error of a failed write.
+  void count_stored(uint32_t units, const Result<void>& result);
 
  private:
   void add_sender();

@@ -42,7 +42,7 @@ void Qos2Publishes::receive(uint16_t packet_id, ReceivedPublish&& publish) {
   if (queue_->session().record_hash != 0) return save(packet_id);
   // Without a record of the session, a restart would not find the message.
   device_.endpoint().pauses().pause(Pause::mqtt_session);
-  queue_->save_session([this, packet_id](const std::string&) {
+  queue_->save_session([this, packet_id](const Result<void>&) {
     save(packet_id);
     device_.endpoint().pauses().resume(Pause::mqtt_session);
   });
@@ -95,15 +95,15 @@ void Qos2Publishes::save(uint16_t packet_id) {
   const proto::Message& message = received()[packet_id].held.message;
   const std::shared_ptr<OpenSession>& open = queue_->open_session();
   const auto answer = device_.while_open(
-      [this, packet_id, units = writes_.count_unstored(message)](const std::string& error) {
-        writes_.count_stored(units, error);
-        on_saved(packet_id, error);
+      [this, packet_id, units = writes_.count_unstored(message)](const Result<void>& result) {
+        writes_.count_stored(units, result);
+        on_saved(packet_id, result);
       });
-  const auto saved = [open, packet_id, answer](const std::string& error, uint64_t seq) {
+  const auto saved = [open, packet_id, answer](const Result<void>& result, uint64_t seq) {
     ReceivedPublish& publish = open->session().make_unfinished().received[packet_id];
-    publish.is_stored = error.empty();
-    publish.stored_seq = error.empty() ? seq : 0;
-    answer(error);
+    publish.is_stored = result.ok();
+    publish.stored_seq = result.ok() ? seq : 0;
+    answer(result);
     open->end_write();
   };
   open->session().has_side_records = true;
@@ -112,17 +112,17 @@ void Qos2Publishes::save(uint16_t packet_id) {
                                                  packet_id, message, saved);
 }
 
-void Qos2Publishes::on_saved(uint16_t packet_id, const std::string& error) {
+void Qos2Publishes::on_saved(uint16_t packet_id, const Result<void>& result) {
   const bool is_v5 = device_.version() == Version::v5;
-  const bool insists = is_v5 ? awaits_stream(device_.api(), error) : may_pass(error);
-  if (error.empty() || (is_v5 && !insists))
-    device_.acknowledge(Packet::pubrec, packet_id, reason_of_write(error));
+  const bool insists = is_v5 ? awaits_stream(device_.api(), result) : may_pass(result);
+  if (result.ok() || (is_v5 && !insists))
+    device_.acknowledge(Packet::pubrec, packet_id, reason_of_write(result));
   if (insists)
     device_.api().in_a_second(device_.while_open([this, packet_id] { save(packet_id); }));
-  else if (!error.empty())
+  else if (!result.ok())
     received().erase(packet_id);
   // Later messages do not wait for a full store.
-  if (!error.empty()) std::erase(unreleased_, packet_id);
+  if (!result.ok()) std::erase(unreleased_, packet_id);
   if (std::exchange(awaits_save_, false)) device_.endpoint().pauses().resume(Pause::mqtt_session);
 }
 
@@ -191,28 +191,28 @@ void Qos2Publishes::store(uint16_t packet_id) {
         open != nullptr ? open->session().make_unfinished().received : received();
     ReceivedPublish& left = all[packet_id];
     left.is_storing = false;
-    left.is_finished = left.is_finished || stored.error.empty();
+    left.is_finished = left.is_finished || stored.result.ok();
     left.is_queued = !stored.to_queues;
     left.is_in_outbox = !stored.to_outbox;
     left.shares = stored.shares;
     left.stored_seq = stored.received_seq;
-    if (is_open) writes_.count_stored(units, stored.error);
+    if (is_open) writes_.count_stored(units, stored.result);
     if (is_open && is_released)
-      complete(packet_id, stored.error);
+      complete(packet_id, stored.result);
     else if (is_open && left.answers_due > 0)
       store(packet_id);
-    if (is_released && stored.error.empty()) all.erase(packet_id);
+    if (is_released && stored.result.ok()) all.erase(packet_id);
     if (open != nullptr) open->end_write();
   };
   JsApiClient& api = device_.api();
-  publish->done = [finish, &api, stored = std::weak_ptr(publish)](const std::string&) {
+  publish->done = [finish, &api, stored = std::weak_ptr(publish)](const Result<void>&) {
     api.later([finish, result = stored.lock()] { finish(*result); });
   };
   device_.mqtt_account().records().store(api, publish);
 }
 
-void Qos2Publishes::complete(uint16_t packet_id, const std::string& error) {
-  if (!error.empty())
+void Qos2Publishes::complete(uint16_t packet_id, const Result<void>& result) {
+  if (!result.ok())
     return device_.fail(Reason::quota_exceeded, "a message with QoS 2 could not be stored",
                         CloseReason::kicked);
   for (uint32_t answers = received()[packet_id].answers_due; answers > 0; --answers)

@@ -41,9 +41,9 @@ class Qos2Publishes {
   bool admit(ReceivedPublish& publish);
   bool fits_max_pending(const ReceivedPublish& publish);
   void save(uint16_t packet_id);
-  void on_saved(uint16_t packet_id, const std::string& error);
+  void on_saved(uint16_t packet_id, const Result<void>& result);
   void store(uint16_t packet_id);
-  void complete(uint16_t packet_id, const std::string& error);
+  void complete(uint16_t packet_id, const Result<void>& result);
 
   Device& device_;
   PendingWrites& writes_;

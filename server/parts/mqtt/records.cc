@@ -25,12 +25,6 @@
 namespace pipit::mqtt {
 namespace {
 
-// Whether the error of a deletion says that another attempt cannot change anything.
-bool is_final_for_deletion(std::string_view error) {
-  return error.ends_with(" found") || error == "stream store EOF" ||
-         error == "message delete not permitted";
-}
-
 // Null: no outbox of the account has this subject.
 const LeafOutbox* outbox_of(const JsApiClient& api, std::string_view subject) {
   Reactor& reactor = api.reactor();
@@ -46,7 +40,8 @@ const LeafOutbox* outbox_of(const JsApiClient& api, std::string_view subject) {
 void answer_in_turn(std::shared_ptr<StoredPublish> publish) {
   publish->is_over = true;
   while (publish != nullptr && publish->is_answered()) {
-    if (publish->done) publish->done(publish->refusal.empty() ? publish->error : publish->refusal);
+    if (publish->is_denied) publish->result = Error{Errc::denied, 0, "mqtt", "not authorized"};
+    if (publish->done) publish->done(publish->result);
     publish = std::exchange(publish->next, nullptr);
     if (publish != nullptr) publish->has_to_wait = false;
   }
@@ -65,12 +60,13 @@ Records::Records(const Broker& broker, Retained& retained, Queues& queues,
                                                                    : broker.options.server_name)) {}
 
 // No queue is shortened for the memory of a neighbour.
-void Records::note(const std::string& error) {
+void Records::note(const Result<void>& result) {
   const auto is_store_largest = [this] {
     const auto largest = retried_->use().largest_owners(1);
     return !largest.empty() && largest.front().owner == kNoDiskOwner;
   };
-  if (is_lack_of_memory(error) ? is_store_largest() : is_lack_of_room(error)) was_full_ = true;
+  if (cause_of(result) == js::Cause::memory_limit ? is_store_largest() : is_lack_of_room(result))
+    was_full_ = true;
 }
 
 // ---- Sessions.
@@ -80,10 +76,10 @@ void Records::save_session(JsApiClient& api, const Session& session, Done done) 
   api.reactor().delivery().expect_seldom(api.account(), subject);
   // Only the first refusal shortens a queue. If other streams fill the store, the retries would empty every queue in vain.
   api.write(subject, {}, write_session_record(session, origin_),
-            [this, is_retry = session.is_unsaved, done = std::move(done)](const std::string& error,
-                                                                          uint64_t) {
-              if (!is_retry) note(error);
-              done(error);
+            [this, is_retry = session.is_unsaved, done = std::move(done)](
+                const Result<void>& result, uint64_t) {
+              if (!is_retry) note(result);
+              done(result);
             });
 }
 
@@ -93,9 +89,9 @@ void Records::save_change(JsApiClient& api, const Session& session,
                               std::string(kChangeToken) + std::to_string(session.stored_changes);
   api.reactor().delivery().expect_seldom(api.account(), subject);
   api.write(subject, {}, write_session_change(session, filters),
-            [this, done = std::move(done)](const std::string& error, uint64_t) {
-              note(error);
-              done(error);
+            [this, done = std::move(done)](const Result<void>& result, uint64_t) {
+              note(result);
+              done(result);
             });
 }
 
@@ -133,7 +129,7 @@ void Records::save_releases(JsApiClient& api, std::string_view client_id,
   }
   api.write(
       std::string(kSessionSubjects) + proto::short_hash(client_id) + std::string(kReleasedToken),
-      {}, text, [done = std::move(done)](const std::string& error, uint64_t) { done(error); });
+      {}, text, [done = std::move(done)](const Result<void>& result, uint64_t) { done(result); });
 }
 
 std::vector<Release> Records::read_releases(std::string_view text) {
@@ -176,9 +172,9 @@ std::string Records::received_headers(const proto::Message& message, std::string
 void Records::save_received(JsApiClient& api, std::string_view client_id, uint16_t packet_id,
                             const proto::Message& message, JsApiClient::Written done) {
   api.write(received_subject(client_id, packet_id), received_headers(message), message.body(),
-            [this, done = std::move(done)](const std::string& error, uint64_t seq) {
-              note(error);
-              done(error, seq);
+            [this, done = std::move(done)](const Result<void>& result, uint64_t seq) {
+              note(result);
+              done(result, seq);
             });
 }
 
@@ -208,7 +204,7 @@ void Records::after_handovers(JsApiClient& api, const std::function<void()>& tas
 // ---- Published messages.
 
 void Records::store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
-  publish->error.clear();
+  if (!publish->result.ok()) publish->result = {};
   if (!queues_.is_kept()) publish->to_retained = false;
   const LeafOutbox* const outbox = publish->to_outbox ? outbox_of(api, publish->subject) : nullptr;
   publish->to_outbox = outbox != nullptr;
@@ -249,11 +245,11 @@ void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish
   if (share != nullptr) subject += own_prefix(share->hash);
   subject += publish->subject;
   bool& part = share == nullptr ? publish->to_queues : share->is_due;
-  if (queues_.is_paused()) return part_done(api, publish, part, std::string(kNoJetStream));
+  if (queues_.is_paused()) return part_done(api, publish, part, no_jetstream());
   if (queues_.is_kept())
     return api.ask(subject, headers, message.body(), api.patience_ns(),
                    [this, &api, publish, &part](const JsApiClient::Answer* answer) {
-                     part_done(api, publish, part, error_in(answer));
+                     part_done(api, publish, part, result_of(answer));
                    });
   const Options& options = api.reactor().settings().options;
   queued_(queues_.memory().add(
@@ -281,7 +277,7 @@ void Records::write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPubl
     proto::append_header(headers, "Nats-Msg-Id", id_of_outbox_copy(publish->received_seq));
   api.ask(js::outbox_copy_subject(stream, publish->subject), headers, message.body(),
           api.patience_ns(), [this, &api, publish](const JsApiClient::Answer* answer) {
-            part_done(api, publish, publish->to_outbox, error_in(answer));
+            part_done(api, publish, publish->to_outbox, result_of(answer));
           });
 }
 
@@ -295,7 +291,7 @@ void Records::write_retained(JsApiClient& api, const std::shared_ptr<StoredPubli
     proto::append_header(headers, kRetainedSource, publish->user);
   api.ask(std::string(kRetained) + publish->subject, headers, message.body(), api.patience_ns(),
           [this, &api, publish](const JsApiClient::Answer* answer) {
-            retained_done(api, publish, error_in(answer));
+            retained_done(api, publish, result_of(answer));
           });
 }
 
@@ -304,15 +300,15 @@ void Records::write_retained(JsApiClient& api, const std::shared_ptr<StoredPubli
 void Records::remove_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   const std::string subject = std::string(kRetained) + publish->subject;
   api.write(subject, retained_headers(publish->subject, {}, 0), {},
-            [this, &api, publish, subject](const std::string& error, uint64_t seq) {
-              if (error.empty()) drop_marker(api, seq);
-              if (!is_lack_of_room(error)) return retained_done(api, publish, error);
+            [this, &api, publish, subject](const Result<void>& result, uint64_t seq) {
+              if (result.ok()) drop_marker(api, seq);
+              if (!is_lack_of_room(result)) return retained_done(api, publish, result);
               // A full store takes no marker. What comes during the purge is written again after it.
               api.call(js::api::purge_stream("$MQTT_rmsgs", subject),
-                       [this, &api, publish](const std::string& failed) {
+                       [this, &api, publish](const Result<void>& purged) {
                          if (!retained_.find(publish->subject).empty())
                            return write_retained(api, publish);
-                         retained_done(api, publish, failed);
+                         retained_done(api, publish, purged);
                        });
             });
 }
@@ -332,29 +328,31 @@ void Records::drop_marker(JsApiClient& api, uint64_t seq) {
 
 // Perhaps inside a delivery.
 void Records::retained_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
-                            const std::string& error) {
+                            const Result<void>& result) {
   if (retained_writes_.end(publish->subject))
     api.later([this, &api, subject = publish->subject] { rewrite_retained(api, subject); });
-  part_done(api, publish, publish->to_retained, error);
+  part_done(api, publish, publish->to_retained, result);
 }
 
 // Perhaps inside a delivery.
 void Records::part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, bool& part,
-                        const std::string& error) {
-  part = !error.empty();
-  if (part) publish->error = error;
+                        const Result<void>& result) {
+  part = !result.ok();
+  if (part) publish->result = result;
   // Retained messages are refused before the store is full, so no queue is shortened for them.
-  if (part && &part != &publish->to_retained) note(error);
+  if (part && &part != &publish->to_retained) note(result);
   if (--publish->left == 0) parts_done(api, publish);
 }
 
 // Perhaps inside a delivery.
 void Records::parts_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
-  if (publish->received_seq == 0 || !publish->error.empty()) return end_attempt(api, publish);
+  if (publish->received_seq == 0 || !publish->result.ok()) return end_attempt(api, publish);
   api.later([this, &api, publish] {
     if (!publish->received_subject.empty()) return mark_published(api, publish);
-    drop_received(api, publish->received_seq, [this, &api, publish](const std::string& error) {
-      if (!is_final_for_deletion(error)) publish->error = error;
+    drop_received(api, publish->received_seq, [this, &api, publish](const Result<void>& result) {
+      // Another attempt cannot help if the record is gone, or must not be deleted.
+      if (result.error().code != Errc::not_found && cause_of(result) != js::Cause::deny_delete)
+        publish->result = result;
       end_attempt(api, publish);
     });
   });
@@ -364,8 +362,8 @@ void Records::parts_done(JsApiClient& api, const std::shared_ptr<StoredPublish>&
 void Records::mark_published(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   const proto::Message& message = publish->held.message;
   api.write(publish->received_subject, received_headers(message, kAllCopies), message.body(),
-            [this, &api, publish](const std::string& error, uint64_t seq) {
-              if (error.empty()) publish->received_seq = seq;
+            [this, &api, publish](const Result<void>& result, uint64_t seq) {
+              if (result.ok()) publish->received_seq = seq;
               end_attempt(api, publish);
             });
 }
@@ -392,8 +390,8 @@ void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>
   constexpr int kMostAttempts = 60;  // one a second
   // Also after an error: a full store gets room only if queues may forget messages.
   if (publish->received_seq != 0) handovers_.end(publish->handover);
-  if (publish->error.empty() ||
-      !(publish->insists ? may_pass(publish->error) : awaits_stream(api, publish->error)) ||
+  if (publish->result.ok() ||
+      !(publish->insists ? may_pass(publish->result) : awaits_stream(api, publish->result)) ||
       ++publish->attempts >= kMostAttempts || !may_keep(api, publish)) {
     // The message before it may wait for a minute.
     if (publish->has_to_wait) api.later([publish] { publish->held = {}; });

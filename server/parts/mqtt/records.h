@@ -52,8 +52,8 @@ struct StoredPublish {
   bool insists = false;
   std::function<bool()> gives_up;  // asked before each new attempt; null: never
   // Null: nobody waits. It may be called inside a delivery, or before store() returns.
-  std::function<void(const std::string& error)> done;
-  std::string refusal;  // for `done`, of a message that is not written at all
+  std::function<void(const Result<void>& result)> done;
+  bool is_denied = false;  // nothing is written, and `done` gets Errc::denied
   // The `done` of a publisher's messages is called in their order: `next` waits for this one.
   std::shared_ptr<StoredPublish> next;
   bool has_to_wait = false, is_over = false;
@@ -64,7 +64,7 @@ struct StoredPublish {
   // While it is under way:
   int left = 0, attempts = 0;
   uint64_t handover = 0;
-  std::string error;
+  Result<void> result;
   MemoryCharge charge;  // of `held`, from the first failed attempt on
 };
 
@@ -132,7 +132,7 @@ class Records {
   bool is_retrying() const { return retrying_ > 0; }
 
  private:
-  void note(const std::string& error);
+  void note(const Result<void>& result);
   // `share`: null for the copy that all other subscriptions have in common.
   void write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, Share* share);
   void write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
@@ -140,9 +140,9 @@ class Records {
   void write_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   void remove_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   void retained_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
-                     const std::string& error);
+                     const Result<void>& result);
   void part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, bool& part,
-                 const std::string& error);
+                 const Result<void>& result);
   void parts_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   void mark_published(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   bool may_keep(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);

@@ -166,9 +166,9 @@ void SessionCopier::flush() {
     copy->from = each.sender;
     ++copying_;
     copying_bytes_.add(bytes);
-    copy->done = [home = &reactor_, self = origin(), bytes](const std::string& error) {
+    copy->done = [home = &reactor_, self = origin(), bytes](const Result<void>& result) {
       if (Endpoint* const found = home->find(self))
-        static_cast<SessionCopier*>(found)->end_copy(bytes, error);
+        static_cast<SessionCopier*>(found)->end_copy(bytes, result);
     };
     realm_.records().store(realm_.api(reactor_), copy);
   }
@@ -189,13 +189,14 @@ void SessionCopier::withdraw() {
     account().interest.remove(pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
 }
 
-void SessionCopier::end_copy(size_t bytes, const std::string& error) {
+void SessionCopier::end_copy(size_t bytes, const Result<void>& result) {
   --copying_;
   copying_bytes_.remove(bytes);
-  if (loses_copies_ || !error.empty()) broker_.incidents.set_failure(failure_name(), error);
-  if (std::exchange(loses_copies_, !error.empty()) || error.empty()) return;
+  if (loses_copies_ || !result.ok())
+    broker_.incidents.set_failure(failure_name(), result.error().text);
+  if (std::exchange(loses_copies_, !result.ok()) || result.ok()) return;
   broker_.log.line(LogLevel::warning, "MQTT: messages for sessions of account " + account().name +
-                                          " are lost: " + error);
+                                          " are lost: " + result.error().text);
 }
 
 void SessionCopier::on_close() {

@@ -67,7 +67,7 @@ class SessionCopier final : public InternalEndpoint {
   void on_close() override;
   void take_retained(const proto::Message& message);
   std::string failure_name() const;
-  void end_copy(size_t bytes, const std::string& error);
+  void end_copy(size_t bytes, const Result<void>& result);
   void add(const QueueFilter& wish, const std::string& hash, const Origin* device);
   void remove(const QueueFilter& wish, const std::string& hash);
   void announce_later(const std::string& pattern);

@@ -33,8 +33,9 @@ bool stream_exists(const Broker& broker, std::string_view account, std::string_v
   return PIPIT_JETSTREAM && has_stream(broker, account, name);
 }
 
-bool awaits_stream(const JsApiClient& api, std::string_view error) {
-  return error == kNoJetStream && has_streams(api.reactor().broker(), api.account().name);
+bool awaits_stream(const JsApiClient& api, const Result<void>& result) {
+  return result.error().code == Errc::no_responders &&
+         has_streams(api.reactor().broker(), api.account().name);
 }
 
 #if PIPIT_JETSTREAM

@@ -32,7 +32,7 @@ bool has_streams(const Broker& broker, std::string_view account);
 bool stream_exists(const Broker& broker, std::string_view account, std::string_view name);
 
 // True if a write failed because its stream is missing. SessionMaintenance recreates the stream, so the caller should retry.
-bool awaits_stream(const JsApiClient& api, std::string_view error);
+bool awaits_stream(const JsApiClient& api, const Result<void>& result);
 // The names of the consumers of $MQTT_msgs, sorted.
 std::vector<std::string> queue_names(const Broker& broker, const Account& account);
 // Whether this consumer is stored with the filter for all messages.

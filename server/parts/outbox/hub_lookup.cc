@@ -151,7 +151,7 @@ void HubLookup::on_streams(const Result<MessageView>& answer) {
   hub_lists_ = hub_lists_ && page.ok();
   if (page.ok()) {
     // A cluster only gives the names of streams that have no leader.
-    if (answer.value().payload.find(R"("missing":[")") != std::string_view::npos) {
+    if (page.value().missing > 0) {
       fail_if_temporary(Error{Errc::timeout, 0, kLookup, "a stream has no leader"});
       return;
     }

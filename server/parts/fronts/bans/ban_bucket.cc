@@ -5,13 +5,13 @@
 #include <utility>
 
 #include "protocol/base64.h"
-#include "protocol/json_reader.h"
 #include "protocol/json_writer.h"
 #include "server/broker/broker.h"
 #include "server/broker/front_subjects.h"
 #include "server/broker/reactor.h"
 #include "server/client/js_api/bucket_stream.h"
 #include "server/client/js_api/stream_records.h"
+#include "server/parts/fronts/history/origin_info.h"
 
 namespace pipit::fronts {
 namespace {
@@ -25,29 +25,6 @@ std::string subject_of_key(const BanKey& key) {
   if (key.identity.empty()) return std::string(kLogoutOfAll);
   return std::string(key.is_logout ? kLogoutSubjects : kBanSubjects) +
          proto::base64url_encode(key.identity);
-}
-
-Result<std::string> result_of_hub(const JsApiClient::Answer* answer) {
-  if (answer == nullptr)
-    return Error{Errc::timeout, 0, kBucketWhere, "the hub did not answer in time"};
-  if (answer->headers.starts_with("NATS/1.0 503"))
-    return Error{Errc::no_responders, 0, kBucketWhere, "the hub's JetStream cannot be reached"};
-  if (std::optional<js::ApiError> error = js::read_api_error(answer->body))
-    return to_error(std::move(*error), kBucketWhere);
-  return std::string(answer->body);
-}
-
-// 0: `info` is no answer to STREAM.INFO.
-int64_t replicas_in(std::string_view info) {
-  static constexpr proto::JsonField<int64_t> kConfig[] = {
-      {"num_replicas", [](proto::JsonReader& json, int64_t& count) { json.read(count); }}};
-  static constexpr proto::JsonField<int64_t> kInfo[] = {
-      {"config", [](proto::JsonReader& json, int64_t& count) {
-         json.read(count, proto::JsonShape<int64_t>{"StreamConfig", kConfig});
-       }}};
-  int64_t count = 0;
-  proto::read_json_request(info, false, count, proto::JsonShape<int64_t>{"StreamInfo", kInfo});
-  return count;
 }
 
 }  // namespace
@@ -69,21 +46,14 @@ std::optional<BanEntry> BanBucket::read_entry(std::string_view subject, std::str
 
 void BanBucket::send(const std::string& subject, std::string_view headers, std::string_view body,
                      Answered answered) const {
-  if (front_.hub_api().empty())
-    return fail(Errc::no_responders, "the hub cannot be reached", std::move(answered));
+  const auto fail = [&](Errc code, const char* text) {
+    front_.later([=] { answered(Error{code, 0, kBucketWhere, text}); });
+  };
+  if (front_.hub_api().empty()) return fail(Errc::no_responders, "the hub cannot be reached");
   // The hub would close the link.
   if (headers.size() + body.size() > front_.max_payload())
-    return fail(Errc::exhausted, "the entry is larger than max_payload", std::move(answered));
-  front_.api().ask(
-      subject, headers, body, kAnswerNs,
-      [front = &front_, answered = std::move(answered)](const JsApiClient::Answer* answer) {
-        front->later([answered, result = result_of_hub(answer)] { answered(result); });
-      });
-}
-
-void BanBucket::fail(Errc code, std::string text, Answered answered) const {
-  front_.later([answered = std::move(answered),
-                error = Error{code, 0, kBucketWhere, std::move(text)}] { answered(error); });
+    return fail(Errc::exhausted, "the entry is larger than max_payload");
+  front_.api().ask_for_body(subject, headers, body, kAnswerNs, std::move(answered));
 }
 
 void BanBucket::ask(const js::api::Request& request, Answered answered) const {
@@ -136,7 +106,8 @@ void BanBucket::count_replicas(std::vector<std::string> streams, int64_t most,
     streams.pop_back();
     return ask(request, [this, streams, most, answered](const Result<std::string>& info) {
       if (!info.ok() && info.error().code != Errc::not_found) return answered(info);
-      count_replicas(streams, std::max(most, info.ok() ? replicas_in(info.value()) : 0), answered);
+      const int64_t replicas = OriginInfo::read(info).value_or(OriginInfo()).config.num_replicas;
+      count_replicas(streams, std::max(most, replicas), answered);
     });
   }
   if (most > 0) return create_with(most, std::move(answered));

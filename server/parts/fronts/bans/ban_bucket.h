@@ -30,7 +30,7 @@ class BanBucket {
 
   // The body of the hub's answer. Errc::timeout: there was none, so the request may have an effect yet. After any other
   // error it has none.
-  using Answered = std::function<void(const Result<std::string>&)>;
+  using Answered = JsApiClient::Replied;
 
   struct Stored {
     uint64_t seq = 0;
@@ -55,7 +55,6 @@ class BanBucket {
  private:
   void send(const std::string& subject, std::string_view headers, std::string_view body,
             Answered answered) const;
-  void fail(Errc code, std::string text, Answered answered) const;
   void count_replicas(std::vector<std::string> streams, int64_t most, Answered answered) const;
   void create_with(int64_t replicas, Answered answered) const;
 

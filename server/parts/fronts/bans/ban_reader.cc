@@ -1,16 +1,13 @@
 #include "server/parts/fronts/bans/ban_reader.h"
 
 #include <algorithm>
-#include <chrono>
 #include <optional>
 #include <utility>
 
-#include "protocol/jetstream/pull_status.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/client/js_api/stream_records.h"
-#include "server/crypto/identity.h"
 #include "transport/platform/clock.h"
 
 namespace pipit::fronts {
@@ -56,11 +53,7 @@ void BanReader::stop() {
 }
 
 void BanReader::fail(std::string why) {
-  ++attempt_;
   is_running_ = false;
-  puller_.forget();
-  if (pull_ != 0) front_.api().stop(std::exchange(pull_, 0));
-  close_consumer();
   fault_ = std::move(why);
   ++failures_;
 }
@@ -68,57 +61,60 @@ void BanReader::fail(std::string why) {
 // A single failure is usual when a link begins, or a cluster elects a leader.
 std::string BanReader::fault() const { return failures_ > 1 ? fault_ : std::string(); }
 
-BanBucket::Answered BanReader::while_running(BanBucket::Answered answered) {
-  return [this, attempt = attempt_,
-          answered = std::move(answered)](const Result<std::string>& answer) {
-    if (attempt == attempt_) answered(answer);
-  };
-}
-
 // ---- The bucket.
 
+// stop() begins another reading, so it voids the answers that are on their way.
 void BanReader::inspect() {
-  const auto on_created = [this](const Result<std::string>& answer) {
-    if (!answer.ok()) return fail("the bucket cannot be created: " + answer.error().text);
-    inspect();
-  };
-  bucket_.ask(js::api::stream_info(BanBucket::kStream),
-              while_running([this, on_created](const Result<std::string>& answer) {
-                if (!answer.ok() && answer.error().code == Errc::not_found) {
-                  // nats-server may still be removing the folder, and would remove the new bucket's, too.
-                  const bool was_there = read_.bucket != 0;
-                  read_again();
-                  if (was_there) return fail("the bucket was deleted");
-                  return bucket_.create(while_running(on_created));
-                }
-                if (!answer.ok()) return fail(answer.error().text);
-                const Result<StreamInfo> info = read_stream_info(answer.value(), kReaderWhere);
-                if (!info.ok()) return fail(info.error().text);
-                on_info(info.value());
-              }));
+  const js::api::Request request = js::api::stream_info(BanBucket::kStream);
+  bucket_.ask(request, [this, reading = reading_](const Result<std::string>& answer) {
+    if (reading != reading_) return;
+    on_info(answer.ok() ? read_stream_info(*answer, kReaderWhere) : answer.error());
+  });
 }
 
-void BanReader::on_info(const StreamInfo& info) {
-  const int64_t created_ns = info.created.time_since_epoch().count();
+void BanReader::on_info(const Result<StreamInfo>& info) {
+  if (!info.ok() && info.error().code == Errc::not_found) {
+    // nats-server may still be removing the folder, and would remove the new bucket's, too.
+    const bool was_there = read_.bucket != 0;
+    read_again();
+    if (was_there) return fail("the bucket was deleted");
+    return bucket_.create([this, reading = reading_](const Result<std::string>& answer) {
+      if (reading != reading_) return;
+      answer.ok() ? inspect() : fail("the bucket cannot be created: " + answer.error().text);
+    });
+  }
+  if (!info.ok()) return fail(info.error().text);
+  const int64_t created_ns = info->created.time_since_epoch().count();
   // A bucket that was restored from a backup has a lower sequence.
-  if (created_ns != read_.bucket || info.last_seq < read_.seq ||
-      (is_current_ && !events_.on_count(info.messages)))
+  if (created_ns != read_.bucket || info->last_seq < read_.seq ||
+      (is_current_ && !events_.on_count(info->messages)))
     read_again();
   read_.bucket = created_ns;
-  last_seq_ = info.last_seq;
-  if (consumer_.empty())
-    open_consumer();
-  else
-    pull();
+  if (reader_ == nullptr)
+    reader_ = std::make_shared<OrderedReader>(
+        front_.api(),
+        StreamRead{.stream = std::string(BanBucket::kStream),
+                   .api_prefix = front_.hub_api(),
+                   .wait_ns = kBanPullNs,
+                   .max_rereads = 3},
+        [this](const JsApiClient::Answer& message) { on_message(message); });
+  const bool was_idle = reader_->is_at_end();
+  reader_->read(kBansOfPull, info->last_seq, [this, was_idle](const Result<void>& result) {
+    if (!result.ok()) return fail(result.error().text);
+    if (was_idle) failures_ = 0;  // a new consumer does not prove yet that the hub answers pulls
+    if (reader_->is_at_end() && !std::exchange(has_caught_up_, true)) merge_soon();
+    inspect();
+  });
 }
 
 void BanReader::read_again() {
-  close_consumer();
+  // Without a line the hub removes the consumer by itself.
+  if (reader_ != nullptr && !front_.hub_api().empty()) reader_->close();
+  reader_ = nullptr;
   entries_.clear();
   charge_.set(0);
   ++version_;
   read_ = {};
-  purged_seq_ = 0;
   has_caught_up_ = is_current_ = false;
   ++reading_;
   // This puts the rest in force, and withdraws the revision.
@@ -133,87 +129,18 @@ void BanReader::forget(const BanKey& key, uint64_t seq) {
   ++version_;
 }
 
-// ---- The consumer.
-
-void BanReader::open_consumer() {
-  constexpr std::chrono::seconds kUnusedTime{20};
-  ConsumerConfig config;
-  config.name = consumer_ = "front_" + make_unique_id();
-  config.durable = false;
-  config.ack = AckPolicy::none;
-  if (read_.seq > 0) {
-    config.deliver = DeliverFrom::sequence;
-    config.start_seq = read_.seq + 1;
-  }
-  config.inactive_threshold = kUnusedTime;
-  config.more = R"("mem_storage":true,"num_replicas":1)";
-  consumer_seq_ = 0;
-  bucket_.ask(js::api::create_consumer({.stream = BanBucket::kStream,
-                                        .name = config.name,
-                                        .config = write_consumer_config(config)}),
-              while_running([this](const Result<std::string>& answer) {
-                if (!answer.ok()) return fail(answer.error().text);
-                const Result<ConsumerInfo> info = read_consumer_info(answer.value(), kReaderWhere);
-                if (!info.ok()) return fail(info.error().text);
-                pending_ = info.value().pending;
-                if (pending_ == 0) {
-                  purged_seq_ = last_seq_;
-                  has_caught_up_ = true;
-                  merge_soon();
-                }
-                pull();
-              }));
-}
-
-// Without a line the hub removes it by itself.
-void BanReader::close_consumer() {
-  const std::string name = std::exchange(consumer_, {});
-  if (!name.empty())
-    bucket_.ask(js::api::delete_consumer(BanBucket::kStream, name),
-                [](const Result<std::string>&) {});
-}
-
-void BanReader::pull() {
-  const js::api::Request request =
-      js::api::pull(BanBucket::kStream, consumer_,
-                    puller_.next({.batch = kBansOfPull, .expires_ns = kBanPullNs}));
-  pull_ = front_.api().pull(
-      request, 2 * kBanPullNs, [this](const JsApiClient::Answer* answer) { on_delivery(answer); },
-      front_.hub_api());
-}
+// ---- Its entries.
 
 // Called inside a delivery.
-void BanReader::on_delivery(const JsApiClient::Answer* answer) {
-  if (puller_.is_due()) return;  // the request has ended
-  if (answer == nullptr) return end_pull([this] { fail("the hub did not answer in time"); });
-  if (answer->reply.empty()) {
-    using Step = js::Puller::Step;
-    const Step step = puller_.on_status(js::parse_pull_status(answer->headers));
-    if (step == Step::wait) return;
-    if (step == Step::drained) return end_pull([this] { on_idle(); });
-    if (step == Step::ask) return end_pull([this] { inspect(); });
-    const std::string status(answer->headers.substr(0, answer->headers.find('\r')));
-    return end_pull([this, status] { fail("the hub answers " + status); });
-  }
-  const js::AckPlace place = answer->place();
-  if (place.consumer_seq != ++consumer_seq_)
-    return end_pull([this] { fail("entries were lost on the way"); });
-  // On nats-server 2.9, purging one key makes a consumer skip the entries that it has not delivered yet.
-  if (pending_ == 0 && place.stream_seq > std::max(read_.seq, purged_seq_) + 1)
-    return end_pull([this] {
-      close_consumer();
-      inspect();
-    });
+void BanReader::on_message(const JsApiClient::Answer& message) {
+  const uint64_t seq = message.place().stream_seq;
   failures_ = 0;
-  read_.seq = place.stream_seq;
-  pending_ = place.pending;
-  if (std::optional<BanEntry> entry = BanBucket::read_entry(answer->subject, answer->body))
-    store(std::move(*entry), place.stream_seq);
-  has_caught_up_ = has_caught_up_ || pending_ == 0 || read_.seq >= last_seq_;
+  read_.seq = std::max(read_.seq, seq);
+  if (std::optional<BanEntry> entry = BanBucket::read_entry(message.subject, message.body))
+    store(std::move(*entry), seq);
+  has_caught_up_ = has_caught_up_ || reader_->is_at_end();
   // Each merge writes the whole file, so a backlog is merged at its end.
   if (has_caught_up_) merge_soon();
-  puller_.on_message();
-  if (puller_.is_due()) end_pull([this] { inspect(); });
 }
 
 void BanReader::store(BanEntry entry, uint64_t seq) {
@@ -227,22 +154,6 @@ void BanReader::store(BanEntry entry, uint64_t seq) {
   ++version_;
   if (!bans_.table()->covers(front_.account().name, entry, net::unix_clock_ns()))
     unmerged_.push_back(std::move(entry));
-}
-
-void BanReader::end_pull(std::function<void()> next) {
-  puller_.forget();
-  front_.later([this, attempt = attempt_, next = std::move(next)] {
-    if (attempt != attempt_) return;
-    front_.api().stop(std::exchange(pull_, 0));
-    next();
-  });
-}
-
-void BanReader::on_idle() {
-  failures_ = 0;
-  // The last entry was lost on the way, or it was purged before it was read. A new consumer finds out.
-  if (read_.seq < last_seq_ && last_seq_ != purged_seq_) close_consumer();
-  inspect();
 }
 
 // ---- Into the table.

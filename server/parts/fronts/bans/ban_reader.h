@@ -1,8 +1,7 @@
 // BanReader: follows the hub's bucket of bans, creates it if it is missing, and puts its entries in force by Bans::merge().
 //
-// It asks STREAM.INFO, pulls for two seconds from a consumer of its own, and begins again. It reads from the first entry
-// after a start or a cut, and when the bucket is another one. Pulls have no max_bytes, for which nats-server may skip a
-// message. If a delivery is lost or skipped, a new consumer begins after the last entry that has arrived.
+// It asks STREAM.INFO, reads for two seconds by an OrderedReader, and begins again. It reads from the first entry
+// after a start or a cut, and when the bucket is another one.
 //
 // Use it on the front's reactor, outside of deliveries.
 #pragma once
@@ -10,13 +9,14 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "pipit/jetstream.h"
-#include "protocol/jetstream/puller.h"
 #include "server/auth/bans/bans.h"
 #include "server/buffers/memory/ledger.h"
+#include "server/client/js_api/ordered_reader.h"
 #include "server/parts/fronts/bans/ban_bucket.h"
 
 namespace pipit::fronts {
@@ -57,22 +57,15 @@ class BanReader {
   // The entry with this sequence is gone.
   void forget(const BanKey& key, uint64_t seq);
 
-  uint64_t lag() const { return pending_ + unmerged_.size(); }
+  uint64_t lag() const { return (reader_ ? reader_->pending() : 0) + unmerged_.size(); }
   // Why the last attempts have failed; empty: they have not.
   std::string fault() const;
 
  private:
-  // Wraps a callback, so that it is dropped after stop().
-  BanBucket::Answered while_running(BanBucket::Answered answered);
   void inspect();
-  void on_info(const StreamInfo& info);
-  void open_consumer();
-  void close_consumer();
-  void pull();
-  void on_delivery(const JsApiClient::Answer* answer);
+  void on_info(const Result<StreamInfo>& info);
+  void on_message(const JsApiClient::Answer& message);
   void store(BanEntry entry, uint64_t seq);
-  void end_pull(std::function<void()> next);
-  void on_idle();
   void fail(std::string why);
   void read_again();
   void merge_soon();
@@ -84,15 +77,8 @@ class BanReader {
   const Events events_;
 
   bool is_running_ = false;
-  uint64_t attempt_ = 0;  // grows when answers that are on their way become void
   uint64_t reading_ = 0;
-  std::string consumer_;  // empty: there is none
-  uint64_t consumer_seq_ = 0;
-  uint64_t pull_ = 0;  // see JsApiClient::pull(); 0: none is open
-  js::Puller puller_;
-  uint64_t pending_ = 0;
-  uint64_t last_seq_ = 0;    // of the bucket, before the current pull
-  uint64_t purged_seq_ = 0;  // a `last_seq_` up to which a new consumer has found nothing
+  std::shared_ptr<OrderedReader> reader_;  // null until the bucket is known
   Revision read_;
   bool has_caught_up_ = false, is_current_ = false;
 

@@ -10,6 +10,7 @@
 #include "jetstream/config/stream_config_json.h"
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/json_writer.h"
+#include "server/client/js_api/js_api_client.h"
 #include "server/client/js_api/stream_records.h"
 #include "server/jetstream_host/setup/stream_requests.h"
 #include "server/parts/history/copy_config.h"
@@ -45,7 +46,8 @@ Result<js::SetupRef> configure_copy(js::Manager& manager, js::StreamConfig wante
   js::SetupRef stream = manager.catalogue().find(wanted.name);
   if (stream != nullptr && is_configured_as(stream->config, wanted)) return stream;
   Result<void> written = write_copy_config(manager, wanted);
-  const bool lacks_room = !written && written.error().text.starts_with("insufficient");
+  const bool lacks_room =
+      cause_of(written) == js::Cause::storage_limit || cause_of(written) == js::Cause::memory_limit;
   // The store may still have room for all copies if none has spare bytes.
   if (lacks_room)
     for (const js::SetupRef& other : manager.catalogue().all())

@@ -62,16 +62,14 @@ constexpr proto::JsonShape<InfoAnswer> kInfoAnswer{"StreamInfo", kInfoAnswerFiel
 
 }  // namespace
 
-Result<OriginInfo> OriginInfo::read(std::string_view json) {
+Result<OriginInfo> OriginInfo::read(const Result<std::string>& reply) {
   const auto failed = [](std::string text) { return Error{Errc::io, 0, "rooms", std::move(text)}; };
   OriginInfo info;
-  if (const std::optional<js::ApiError> error = js::read_api_error(json)) {
-    if (error->is(js::JsErr::stream_not_found)) return info;
-    return failed(error->description);
-  }
+  if (!reply.ok() && js::JsErr{reply.error().api_error} == js::JsErr::stream_not_found) return info;
+  if (!reply.ok()) return reply.error();
   InfoAnswer answer;
   js::StreamConfigRequest request;
-  std::string fault = proto::read_json_request(json, false, answer, kInfoAnswer);
+  std::string fault = proto::read_json_request(*reply, false, answer, kInfoAnswer);
   if (fault.empty()) fault = js::read_stream_request(answer.config.text, false, request);
   if (fault.empty() && (!answer.created || answer.created->unix_ns() <= 0))
     fault = "it has no time of creation";
@@ -79,7 +77,7 @@ Result<OriginInfo> OriginInfo::read(std::string_view json) {
   info.config = std::move(request.config);
   info.created_ns = answer.created->unix_ns();
   info.counts = answer.counts;
-  info.bytes = json.size();
+  info.bytes = reply->size();
   info.has_leader = !answer.cluster || !answer.cluster->leader.empty();
   std::ranges::sort(answer.deleted);
   for (const int64_t number : answer.deleted) {

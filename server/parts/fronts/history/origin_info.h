@@ -31,8 +31,8 @@ struct OriginInfo {
   size_t bytes = 0;        // of the answer
   bool has_leader = true;  // false: the hub's cluster is electing one for the stream
 
-  // The error has the text of the hub's.
-  static Result<OriginInfo> read(std::string_view json);
+  // Passes on the error of `reply`, except that of a missing stream.
+  static Result<OriginInfo> read(const Result<std::string>& reply);
 
   // An estimate of the bytes of an answer that lists the deleted messages.
   uint64_t list_bytes() const;

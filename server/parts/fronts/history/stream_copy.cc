@@ -39,12 +39,6 @@ constexpr uint64_t kSmallStreamBytes = uint64_t{16} << 20, kLargePart = 16;
 constexpr uint64_t kFilledBytesPerSecond = 256 << 10;
 constexpr int kMaxFillDoublings = 10;
 
-Result<OriginInfo> origin_in(const JsApiClient::Answer* answer) {
-  if (answer == nullptr || answer->body.empty())
-    return Error{Errc::io, 0, "rooms", error_in(answer)};
-  return OriginInfo::read(answer->body);
-}
-
 }  // namespace
 
 StreamCopy::StreamCopy(Front& front, Origins& origins, std::string name)
@@ -131,17 +125,13 @@ void StreamCopy::end_round(const std::string& fault) {
 void StreamCopy::ask_hub(std::string_view body, std::function<void(OriginInfo)> then) {
   round_->active_ns = front_.reactor().now_ns();
   JsApiClient& api = front_.api();
-  api.ask(js::api::stream_info(name_).subject(front_.hub_api()), {}, body, api.timeout_ns(),
-          [this, &api, round = std::weak_ptr(round_),
-           then = std::move(then)](const JsApiClient::Answer* answer) {
-            if (round.expired()) return;
-            auto origin = std::make_shared<Result<OriginInfo>>(origin_in(answer));
-            api.later([this, round, then, origin] {
-              if (round.expired()) return;
-              if (!*origin) return end_round(origin->error().text);
-              then(std::move(*origin).value());
-            });
-          });
+  auto replied = [this, round = std::weak_ptr(round_), then = std::move(then)](const auto& answer) {
+    if (round.expired()) return;
+    Result<OriginInfo> origin = OriginInfo::read(answer);
+    origin.ok() ? then(std::move(origin).value()) : end_round(origin.error().text);
+  };
+  api.ask_for_body(js::api::stream_info(name_).subject(front_.hub_api()), {}, body,
+                   api.timeout_ns(), std::move(replied));
 }
 
 void StreamCopy::on_worker(std::function<Result<void>(js::Manager&)> work,
@@ -275,16 +265,16 @@ void StreamCopy::search(const CopyAudit::Search& wanted) {
       round_->origin.counts = origin.counts;
       on_piece({std::move(origin.deleted)}, true);
     });
-  round_->scan = std::make_shared<OriginScan>(
+  round_->scan = std::make_unique<OriginScan>(
       front_.api(), front_.hub_api(), round_->origin, wanted.range,
-      [this](OriginPiece piece, bool is_last) { on_piece(std::move(piece), is_last); },
-      [this](const std::string& error) {
+      [this](Result<OriginPiece> piece, bool is_last) {
+        if (piece.ok()) return on_piece(std::move(piece).value(), is_last);
         round_->scan_fault = "the hub's messages cannot be compared: " +
-                             (denied_for_scans_.empty() ? error : denied_for_scans_);
+                             (denied_for_scans_.empty() ? piece.error().text : denied_for_scans_);
         audit_.on_failed_scan();
         settle();
       });
-  round_->scan->start();
+  round_->scan->read();
   if (is_due_) front_.reactor().timers().arm(ask_timer_, front_.reactor().now_ns());
 }
 

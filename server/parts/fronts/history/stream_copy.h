@@ -47,7 +47,7 @@ class StreamCopy {
     std::optional<js::Resumptions::Unchecked> resumed;  // until it is checked
     bool has_read_resumptions = false;
     PieceRules rules;
-    std::shared_ptr<OriginScan> scan;
+    std::unique_ptr<OriginScan> scan;
     std::string scan_fault;  // the round then does without scans
   };
 

@@ -69,8 +69,8 @@ void Queues::set(JsApiClient& api, const std::string& name, const QueueState* ol
   // narrowed after an error: else it would keep the messages of all sessions.
   if (narrows || was_wide)
     done = [&api, name, wanted = std::move(patterns),
-            then = std::move(done)](const std::string& error) {
-      narrow_queue(api, name, {std::nullopt, wanted}, [then, error] { then(error); });
+            then = std::move(done)](const Result<void>& result) {
+      narrow_queue(api, name, {std::nullopt, wanted}, [then, result] { then(result); });
     };
   if (old != nullptr && old->patterns == stored && old->ack_wait_ns == options.ack_wait_ns &&
       old->max_ack_pending == kNoLimit)
@@ -149,8 +149,9 @@ size_t Queues::size_of(const proto::Message& sent) {
 void Queues::acknowledge(JsApiClient& api, const std::string& name, uint64_t seq, Done done) {
   if (is_kept() && !name.empty()) {
     if (!done) return api.publish(ack_subject(name, seq, 0), {}, {});
-    return api.write(ack_subject(name, seq, 0), {}, {},
-                     [done = std::move(done)](const std::string& error, uint64_t) { done(error); });
+    return api.write(
+        ack_subject(name, seq, 0), {}, {},
+        [done = std::move(done)](const Result<void>& result, uint64_t) { done(result); });
   }
   memory_.acknowledge(name, seq);
   if (done) api.later([done = std::move(done)] { done({}); });

@@ -29,15 +29,15 @@ void SessionQueue::resume() {
   if (!session().consumer.empty()) make_order().begin_backlog(resumed_ns_);
 }
 
-void SessionQueue::save_session(std::function<void(const std::string& queue_error)> then,
+void SessionQueue::save_session(std::function<void(const Result<void>& queue_result)> then,
                                 const FilterChanges* changes) {
   std::function<void(const OpenSession::Saved&)> done =
       device_.while_open([this, then = std::move(then)](const OpenSession::Saved& saved) {
-        const std::string& error =
-            saved.queue_error.empty() ? saved.record_error : saved.queue_error;
-        if (!error.empty()) {
+        const Result<void>& result =
+            saved.queue_result.ok() ? saved.record_result : saved.queue_result;
+        if (!result.ok()) {
           save_later();
-          device_.log_refusal("the session could not be stored yet: " + error);
+          device_.log_refusal("the session could not be stored yet: " + result.error().text);
         }
         if (saved.is_other_queue) {
           close_queue();
@@ -45,7 +45,7 @@ void SessionQueue::save_session(std::function<void(const std::string& queue_erro
           if (session().unfinished != nullptr) session().unfinished->copied_seq = 0;
         }
         open_queue();
-        if (then) then(saved.queue_error);
+        if (then) then(saved.queue_result);
       });
   if (changes == nullptr) return open_->save(std::move(done));
   open_->save(*changes, std::move(done));

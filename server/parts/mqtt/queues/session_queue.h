@@ -47,7 +47,7 @@ class SessionQueue {
   void resume();
   // Saves the session, opens its queue, and calls `then` unless the connection has closed. `then` may be null. A save that
   // fails is repeated each second. `changes`: all that has changed since the last save; null: that is not known.
-  void save_session(std::function<void(const std::string& queue_error)> then,
+  void save_session(std::function<void(const Result<void>& queue_result)> then,
                     const FilterChanges* changes = nullptr);
   // The connection has ended. What the client has not acknowledged is sent again when it is back.
   void leave();

@@ -14,7 +14,7 @@
 #include "server/broker/reactor.h"
 #include "server/buffers/budget/limit_sizes.h"
 #include "server/buffers/content_hash.h"
-#include "server/client/js_api/stream_reader.h"
+#include "server/client/js_api/ordered_reader.h"
 #include "server/parts/mqtt/message_headers.h"
 #include "server/parts/mqtt/own_copy.h"
 #include "server/parts/mqtt/sessions/filters.h"
@@ -86,8 +86,8 @@ void take_missed(CatchingUp& work, const JsApiClient::Answer& message) {
 }
 
 // True for the errors of a stopping server: JetStream cancels open requests, and later requests have no responder.
-bool is_cut_short(const std::string& error) {
-  return is_shutdown(error) || error == kNoJetStream || error.starts_with("NATS/1.0 503");
+bool is_cut_short(const Result<void>& result) {
+  return result.error().code == Errc::closed || result.error().code == Errc::no_responders;
 }
 
 // Some at a time: a stream refuses messages if too many wait for the disk.
@@ -101,7 +101,7 @@ void store_missed(const CatchingUpRef& work, const std::function<void()>& then) 
     const std::shared_ptr<StoredPublish> copy = std::move(work->missed.front());
     work->missed.pop_front();
     copy->insists = false;  // nobody makes room before clients are served
-    copy->done = [work, then](const std::string&) {
+    copy->done = [work, then](const Result<void>&) {
       if (--work->storing == 0) work->api.later([work, then] { store_missed(work, then); });
     };
     work->records.store(work->api, copy);
@@ -110,24 +110,24 @@ void store_missed(const CatchingUpRef& work, const std::function<void()>& then) 
 
 void read_next(const CatchingUpRef& work) {
   if (work->streams.empty()) return work->done(true);
-  StreamRead read;
-  read.stream = work->streams.back().name;
-  read.since_unix_ns = work->what.since_unix_ns;
+  StreamRead read{.stream = work->streams.back().name, .since_unix_ns = work->what.since_unix_ns};
   work->streams.pop_back();
   // Under a limit, copies cannot wait in memory until it is known which are the latest. SessionMaintenance drops the others.
+  ReadPause pause;
   if (const MemoryLedger& memory = work->api.reactor().broker().memory; memory.limit() != 0)
-    read.pause = [work, most = sizes::kMqttUnstored.within(memory.limit(), 16 << 20)](
-                     const std::function<void()>& go_on) {
+    pause = [work, most = sizes::kMqttUnstored.within(memory.limit(), 16 << 20)](
+                const std::function<void()>& go_on) {
       if (work->missed_bytes < most) return go_on();
       store_missed(work, go_on);
     };
   const auto take = [work](const JsApiClient::Answer& message) { take_missed(*work, message); };
   // A stream that cannot be read so, such as a work queue, is for others.
-  read_stream(work->api, read, take, [work](const std::string& error) {
-    if (is_cut_short(error) || error.find("memory_limit") != std::string::npos)
+  const auto done = [work](const Result<void>& result) {
+    if (is_cut_short(result) || cause_of(result) == js::Cause::memory_limit)
       return work->done(false);
     store_missed(work, [work] { read_next(work); });
-  });
+  };
+  read_stream(work->api, std::move(read), take, done, pause);
 }
 
 }  // namespace
@@ -163,9 +163,8 @@ void catch_up(JsApiClient& api, Records& records, CatchUp what,
   if (streams.empty() || what.since_unix_ns == 0) return done(true);
   const auto work = std::make_shared<CatchingUp>(
       CatchingUp{api, records, std::move(streams), std::move(what), std::move(done)});
-  StreamRead copies;
-  copies.stream = kQueueStream;
-  copies.since_unix_ns = work->what.since_unix_ns;
+  const StreamRead copies{.stream = std::string(kQueueStream),
+                          .since_unix_ns = work->what.since_unix_ns};
   const auto take = [work](const JsApiClient::Answer& message) {
     if (!missed_at(message.headers)) return;
     std::string_view subject = message.subject.substr(kQueueSubjects.size());
@@ -173,8 +172,8 @@ void catch_up(JsApiClient& api, Records& records, CatchUp what,
       subject.remove_prefix(subject.find('.', kOwnSubjects.size()) + 1);
     work->copied.insert(copy_key(subject, message.body, group_in(message.headers)));
   };
-  read_stream(api, copies, take, [work](const std::string& error) {
-    if (is_cut_short(error)) return work->done(false);
+  read_stream(api, copies, take, [work](const Result<void>& result) {
+    if (is_cut_short(result)) return work->done(false);
     read_next(work);
   });
 }

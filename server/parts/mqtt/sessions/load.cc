@@ -18,7 +18,7 @@
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/client/js_api/stream_reader.h"
+#include "server/client/js_api/ordered_reader.h"
 #include "server/client/js_api/stream_records.h"
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/parts/mqtt/message_headers.h"
@@ -76,9 +76,9 @@ class Loader : public std::enable_shared_from_this<Loader> {
     const StreamSettings& stream = kStreams[which];
     if (stream_exists(broker_, api_.account().name, stream.name)) return create(which + 1);
     create_stream(api_, stream.name, 0,
-                  [self = shared_from_this(), which](const std::string& error) {
-                    if (error.empty()) return self->create(which + 1);
-                    self->not_created(kStreams[which].name, error);
+                  [self = shared_from_this(), which](const Result<void>& result) {
+                    if (result.ok()) return self->create(which + 1);
+                    self->not_created(kStreams[which].name, result);
                   });
   }
 
@@ -90,12 +90,12 @@ class Loader : public std::enable_shared_from_this<Loader> {
     bool is_outdated = false;  // it does not name all copies, or nats-server has written it
   };
 
-  void not_created(std::string_view stream, const std::string& error) {
+  void not_created(std::string_view stream, const Result<void>& result) {
     const bool has_queues = stream_exists(broker_, api_.account().name, kQueueStream);
-    if (has_queues || (may_pass(error) && !is_lack_of_room(error)))
-      return fail(std::string(stream) + " cannot be created: " + error);
+    if (has_queues || (may_pass(result) && !is_lack_of_room(result)))
+      return fail(std::string(stream) + " cannot be created: " + result.error().text);
     broker_.log.line(LogLevel::warning, "MQTT sessions of account " + api_.account().name +
-                                            " are kept in memory only: " + error);
+                                            " are kept in memory only: " + result.error().text);
     set_failure({});
     done_(Loaded::in_memory);
   }
@@ -106,41 +106,37 @@ class Loader : public std::enable_shared_from_this<Loader> {
   }
 
   void fail(const std::string& why) {
-    if (!is_shutdown(why)) set_failure(why);
-    if (!is_shutdown(why))
-      broker_.log.line(LogLevel::error, "MQTT clients of account " + api_.account().name +
-                                            " are refused for now: " + why);
+    set_failure(why);
+    broker_.log.line(LogLevel::error, "MQTT clients of account " + api_.account().name +
+                                          " are refused for now: " + why);
     done_(Loaded::failed);
   }
 
   void read(size_t which) {
     if (which == kReadAtStart) return read_pubrels();
-    StreamRead what;
-    what.stream = kStreams[which].name;
-    what.filter = kStreams[which].subjects;
-    what.last_of_subject = true;
-    const auto self = shared_from_this();
-    read_stream(
-        api_, what,
-        [self, which](const JsApiClient::Answer& message) { self->take(which, message); },
-        [self, which, stream = what.stream](const std::string& error) {
-          if (!error.empty()) return self->fail(stream + " cannot be read: " + error);
-          self->read(which + 1);
-        });
+    read_all(
+        {.stream = std::string(kStreams[which].name),
+         .filter = std::string(kStreams[which].subjects),
+         .last_of_subject = true},
+        [this, which](const auto& message) { take(which, message); },
+        [this, which] { read(which + 1); });
   }
 
   void read_pubrels() {
     has_pubrels_ = stream_exists(broker_, api_.account().name, kPubrelStream);
     if (!has_pubrels_) return find_copies();
-    const auto self = shared_from_this();
-    read_stream(
-        api_, {std::string(kPubrelStream)},
-        [self](const JsApiClient::Answer& message) { self->take_pubrel(message); },
-        [self](const std::string& error) {
-          if (!error.empty())
-            return self->fail(std::string(kPubrelStream) + " cannot be read: " + error);
-          self->find_copies();
-        });
+    read_all(
+        {std::string(kPubrelStream)}, [this](const auto& message) { take_pubrel(message); },
+        [this] { find_copies(); });
+  }
+
+  void read_all(const StreamRead& what, TakeMessage each, const std::function<void()>& then) {
+    const auto done = [self = shared_from_this(), name = what.stream, then](const auto& result) {
+      if (result.ok()) return then();
+      if (result.error().code == Errc::closed) return self->done_(Loaded::failed);
+      self->fail(name + " cannot be read: " + result.error().text);
+    };
+    read_stream(api_, what, std::move(each), done);
   }
 
   void take_pubrel(const JsApiClient::Answer& message) {
@@ -294,9 +290,9 @@ class Loader : public std::enable_shared_from_this<Loader> {
     const proto::Message& message = received.held.message;
     ++saving_;
     api_.write(subject, Records::received_headers(message, names), message.body(),
-               [self = shared_from_this(), &received](const std::string& error, uint64_t seq) {
-                 if (error.empty()) received.stored_seq = seq;
-                 self->has_unsaved_ |= !error.empty();
+               [self = shared_from_this(), &received](const Result<void>& result, uint64_t seq) {
+                 if (result.ok()) received.stored_seq = seq;
+                 self->has_unsaved_ |= !result.ok();
                  if (--self->saving_ == 0) self->copy_missed();
                });
   }
@@ -311,8 +307,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
     session.has_side_records = true;
     ++saving_;
     realm_.records().save_releases(api_, session.client_id, session.unfinished->releases,
-                                   [self = shared_from_this()](const std::string& error) {
-                                     self->has_unsaved_ |= !error.empty();
+                                   [self = shared_from_this()](const Result<void>& result) {
+                                     self->has_unsaved_ |= !result.ok();
                                      if (--self->saving_ == 0) self->copy_missed();
                                    });
   }
@@ -362,7 +358,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
       ++saving_;
       std::make_shared<OpenSession>(realm_, reactor_, Origin(), session)
           ->save([self = shared_from_this()](const OpenSession::Saved& saved) {
-            self->has_unsaved_ |= !saved.queue_error.empty() || !saved.record_error.empty();
+            self->has_unsaved_ |= !saved.queue_result.ok() || !saved.record_result.ok();
             if (--self->saving_ == 0) self->copy_missed();
           });
     }

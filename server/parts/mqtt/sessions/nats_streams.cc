@@ -18,7 +18,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/json_writer.h"
 #include "protocol/subject.h"
-#include "server/client/js_api/stream_reader.h"
+#include "server/client/js_api/ordered_reader.h"
 #include "server/parts/mqtt/own_copy.h"
 #include "server/parts/mqtt/records.h"
 #include "server/parts/mqtt/sessions/nats_records.h"
@@ -136,10 +136,12 @@ class Conversion : public std::enable_shared_from_this<Conversion> {
     for (size_t count = 0; count < kWrittenAtOnce && !undivided_.empty(); ++count) {
       const RetainedRecord record = std::move(undivided_.extract(undivided_.begin()).mapped());
       const HeldMessage held = own_copy(record.subject, {}, {}, record.payload);
-      api_.write(
-          std::string(kMqttRetained) + record.subject,
-          records_.retained_headers(record.subject, held.message, record.qos), record.payload,
-          [done = awaited(kRetainedStream)](const std::string& error, uint64_t) { done(error); });
+      api_.write(std::string(kMqttRetained) + record.subject,
+                 records_.retained_headers(record.subject, held.message, record.qos),
+                 record.payload,
+                 [done = awaited(kRetainedStream)](const Result<void>& result, uint64_t) {
+                   done(result);
+                 });
     }
     then(&Conversion::write_divided);
   }
@@ -149,15 +151,15 @@ class Conversion : public std::enable_shared_from_this<Conversion> {
   // The callback of a request that the next step waits for.
   JsApiClient::Done awaited(std::string_view stream) {
     ++waiting_;
-    return [self = shared_from_this(), name = std::string(stream)](const std::string& error) {
+    return [self = shared_from_this(), name = std::string(stream)](const Result<void>& result) {
       // After a failure the old records have to stay.
       const bool is_repeated =
-          !error.empty() && name == kRetainedStream && std::exchange(self->has_failed_, true);
-      if (!error.empty() && !is_repeated && !is_shutdown(error))
+          !result.ok() && name == kRetainedStream && std::exchange(self->has_failed_, true);
+      if (!result.ok() && !is_repeated && result.error().code != Errc::closed)
         warn_of_store(
             self->api_,
             name + " cannot be converted from the form of nats-server before the next start: " +
-                error);
+                result.error().text);
       if (--self->waiting_ == 0) self->then(self->next_);
     };
   }

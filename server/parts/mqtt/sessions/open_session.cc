@@ -143,9 +143,9 @@ void OpenSession::set_queue(const QueueStats& look) {
   const std::string name = !has_queue  ? std::string()
                            : was_named ? session.consumer
                                        : Queues::new_name(session.client_id);
-  const auto then = [self = shared_from_this(), name, begins, wishes](const std::string& error) {
-    if (!error.empty() && !name.empty()) {
-      self->saved_->queue_error = error;
+  const auto then = [self = shared_from_this(), name, begins, wishes](const Result<void>& result) {
+    if (!result.ok() && !name.empty()) {
+      self->saved_->queue_result = result;
       return self->finish_step();
     }
     self->session_->consumer = name;
@@ -197,9 +197,9 @@ void OpenSession::write_record() {
   const uint64_t hash = hash_of_record(*session_);
   if (hash == session_->record_hash && session_->stored_changes == 0) return finish_step();
   realm_.records().save_session(
-      api(), *session_, [self = shared_from_this(), hash](const std::string& error) {
-        self->saved_->record_error = error;
-        if (!error.empty()) return self->finish_step();
+      api(), *session_, [self = shared_from_this(), hash](const Result<void>& result) {
+        self->saved_->record_result = result;
+        if (!result.ok()) return self->finish_step();
         self->session_->record_hash = hash;
         if (Unfinished* const rest = self->session_->unfinished.get())
           for (const std::string& theirs : std::exchange(rest->inherited, {}))
@@ -213,13 +213,13 @@ void OpenSession::write_change() {
   if (filters.empty()) return finish_step();
   session_->stored_changes += static_cast<uint32_t>(filters.size());
   realm_.records().save_change(
-      api(), *session_, filters, [self = shared_from_this()](const std::string& error) {
+      api(), *session_, filters, [self = shared_from_this()](const Result<void>& result) {
         // A whole save updates the consumer. That fails on a failing disk, and refuses the SUBSCRIBE; a full store allows it.
-        if (!error.empty() && self->session_->subscriptions.size() <= kListedFiltersMost) {
+        if (!result.ok() && self->session_->subscriptions.size() <= kListedFiltersMost) {
           self->steps_.front().change = nullptr;
           return self->run_save(0);
         }
-        self->saved_->record_error = error;
+        self->saved_->record_result = result;
         self->finish_step();
       });
 }
@@ -229,7 +229,7 @@ void OpenSession::write_change() {
 void OpenSession::drop_changes() {
   if (session_->stored_changes == 0) return finish_step();
   Records::drop_changes(api(), proto::short_hash(session_->client_id),
-                        [self = shared_from_this()](const std::string&) {
+                        [self = shared_from_this()](const Result<void>&) {
                           self->session_->stored_changes = 0;
                           self->finish_step();
                         });
@@ -237,7 +237,7 @@ void OpenSession::drop_changes() {
 
 void OpenSession::finish_step() {
   const std::unique_ptr<Saved> saved = std::move(saved_);
-  session_->is_unsaved = !saved->queue_error.empty() || !saved->record_error.empty();
+  session_->is_unsaved = !saved->queue_result.ok() || !saved->record_result.ok();
   realm_.sessions().confirm(session_->client_id, session_->remakes);
   if (steps_.front().change == nullptr)
     realm_.sessions().set_weight(session_->client_id, weight_of(*session_));
@@ -256,7 +256,7 @@ void OpenSession::run_drop() {
   drop_waits_ = writes_ > 0;
   if (drop_waits_) return;
   collect(QueueFilters(session_->collected), {});
-  realm_.records().drop_session(api(), *session_, [self = shared_from_this()](const std::string&) {
+  realm_.records().drop_session(api(), *session_, [self = shared_from_this()](const Result<void>&) {
     Session over = std::exchange(*self->session_, {});
     self->session_->client_id = std::move(over.client_id);
     for (const std::string& name : over.inherited())
@@ -299,14 +299,14 @@ void OpenSession::write_last_state() {
     begin_write();
     realm_.records().save_releases(
         api(), session_->client_id, {releases.begin(), releases.end()},
-        [self = shared_from_this()](const std::string&) { self->end_write(); });
+        [self = shared_from_this()](const Result<void>&) { self->end_write(); });
   }
   if (session_->will() == nullptr) return;
   begin_write();
   realm_.records().save_session(
       api(), *session_,
-      [self = shared_from_this(), hash = hash_of_record(*session_)](const std::string& error) {
-        if (error.empty()) self->session_->record_hash = hash;
+      [self = shared_from_this(), hash = hash_of_record(*session_)](const Result<void>& result) {
+        if (result.ok()) self->session_->record_hash = hash;
         self->end_write();
       });
 }

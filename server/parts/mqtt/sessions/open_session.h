@@ -33,8 +33,8 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   Session& session() { return *session_; }
 
   struct Saved {
-    std::string queue_error, record_error;  // empty: none
-    bool is_other_queue = false;            // the one before is gone
+    Result<void> queue_result, record_result;
+    bool is_other_queue = false;  // the one before is gone
   };
   // Makes the queue, the SessionCopier and the record agree with the session as it is now. It writes only what differs, and
   // makes a queue anew that is missing. `done` may be null.

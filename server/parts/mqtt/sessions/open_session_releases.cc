@@ -48,7 +48,7 @@ void OpenSession::save_releases() {
   // An error changes nothing: a full store gets room only if clients can take their messages.
   realm_.records().save_releases(
       api(), session_->client_id, kept,
-      [self = shared_from_this(), written, left_out](const std::string&) {
+      [self = shared_from_this(), written, left_out](const Result<void>&) {
         self->releases_saved(written, left_out);
         self->end_write();
       });
@@ -80,7 +80,7 @@ void OpenSession::settle_releases(uint64_t seq) {
 void OpenSession::settle(Release& release) {
   release.is_settling = true;
   const Queues::Done settled = [self = shared_from_this(),
-                                packet_id = release.packet_id](const std::string&) {
+                                packet_id = release.packet_id](const Result<void>&) {
     if (self->has_ended_) return;
     for (Release& each : self->session_->releases())
       if (each.packet_id == packet_id) each.is_settled = true;

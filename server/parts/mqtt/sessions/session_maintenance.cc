@@ -12,7 +12,6 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/broker/reactor_snapshots.h"
-#include "server/client/js_api/stream_reader.h"
 #include "server/parts/mqtt/message_headers.h"
 #include "server/parts/mqtt/service.h"
 #include "server/parts/mqtt/sessions/open_session.h"
@@ -94,17 +93,17 @@ void SessionMaintenance::remake_streams() {
   // If it began at 1, it would drop new messages with QoS 2 as duplicates.
   constexpr int64_t kNsPerSequence = 1000;
   create_stream(*api_, stream, static_cast<uint64_t>(net::Loop::unix_ns() / kNsPerSequence),
-                [this, stream](const std::string& error) { finish_remake(stream, error); });
+                [this, stream](const Result<void>& result) { finish_remake(stream, result); });
 }
 
-void SessionMaintenance::finish_remake(std::string_view stream, const std::string& error) {
+void SessionMaintenance::finish_remake(std::string_view stream, const Result<void>& result) {
   is_remaking_ = false;
   const std::string which =
       "MQTT: the stream " + std::string(stream) + " of account " + account_.name;
-  broker_.incidents.set_failure(*failures_.insert(which + " is gone").first, error);
-  if (!std::exchange(remake_failed_, !error.empty()) && remake_failed_)
+  broker_.incidents.set_failure(*failures_.insert(which + " is gone").first, result.error().text);
+  if (!std::exchange(remake_failed_, !result.ok()) && remake_failed_)
     broker_.log.line(LogLevel::error,
-                     which + " is gone, and cannot be made anew for now: " + error);
+                     which + " is gone, and cannot be made anew for now: " + result.error().text);
   if (remake_failed_) return;
   broker_.log.line(LogLevel::warning,
                    which + " was deleted and is made anew, without the messages that it had");
@@ -326,9 +325,8 @@ void SessionMaintenance::drop_next(const std::string& queue, uint64_t count) {
     api_->later([this, ack = std::string(message.reply)] { api_->publish(ack, {}, {}); });
     return true;
   };
-  read_consumer(*api_,
-                {std::string(kQueueStream), queue, static_cast<int64_t>(count), 10 * kNsPerSecond,
-                 drop, [this](const std::string&) { finish_shortening(); }});
+  api_->pull({std::string(kQueueStream), queue, static_cast<int64_t>(count), 10 * kNsPerSecond,
+              drop, [this](const Result<bool>&) { finish_shortening(); }});
 }
 
 void SessionMaintenance::tell_figures() {

@@ -55,7 +55,7 @@ class SessionMaintenance {
 
   void tend();
   void remake_streams();
-  void finish_remake(std::string_view stream, const std::string& error);
+  void finish_remake(std::string_view stream, const Result<void>& result);
   void tend_sessions();
   void expire_retained();
   // Remembers up to when messages of streams were copied.
