@@ -13,6 +13,9 @@ struct Message {
   uint32_t header_size = 0;                      // 0: PUB
   // A server has sent it to a subject that a client chose: see api_subjects.h.
   bool for_client = false;
+  bool is_pulled = false;  // a consumer of this server delivers it for a pull request
+  // Of a pull request and its deliveries: the inbox had a subscriber without wildcards when the request was published.
+  bool literal_inbox = false;
   // Of a program that hands its bytes over: the header block lies here and `payload` is the body.
   const char* block_apart = nullptr;
   // Of a message that a consumer delivers: the subject by which subscribers are found. Imports rename this one, and

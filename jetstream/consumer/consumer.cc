@@ -86,7 +86,9 @@ void Consumer::send_status(std::string_view subject, std::string_view headers) {
   world_.publish({subject, {}, headers, {}});
 }
 
-bool Consumer::is_heard(std::string_view subject) { return world_.is_heard(subject); }
+bool Consumer::is_heard(std::string_view inbox, bool is_literal) {
+  return is_literal ? world_.has_receiver(inbox) : world_.is_heard(inbox);
+}
 
 bool Consumer::is_backed_up(std::string_view subject) {
   if (!world_.is_backed_up(subject)) return false;

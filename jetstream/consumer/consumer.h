@@ -82,6 +82,7 @@ class Consumer final : private PullQueue::Wire {
     // Does somebody listen where this push consumer delivers? With a group: one of its members.
     virtual bool is_bound(const ConsumerRules& push) { return is_heard(push.deliver_subject); }
     // As in Host.
+    virtual bool has_receiver(std::string_view inbox) { return is_heard(inbox); }
     virtual uint64_t pause_of(std::string_view) { return 0; }
     virtual bool lasts(uint64_t) { return false; }
     virtual bool is_backed_up(std::string_view) { return false; }
@@ -122,7 +123,8 @@ class Consumer final : private PullQueue::Wire {
   void update(ConsumerRef setup);
 
   // As they arrive, inside a delivery; run() does the rest.
-  void pull(std::string_view reply, std::string_view body, std::string_view headers = {});
+  void pull(std::string_view reply, std::string_view body, std::string_view headers = {},
+            bool literal_inbox = false);
   void ack(const HostMessage& message);
   void flow(const HostMessage& message);
 
@@ -216,6 +218,7 @@ class Consumer final : private PullQueue::Wire {
 
   struct Arrived {
     std::string reply, body, permit;
+    bool literal_inbox = false;
     uint64_t stream_end = UINT64_MAX;  // the stream's last sequence when accept_all() first saw it
   };
   enum class Stop : uint8_t { nobody, at_end, stalled, backed_up, searching, budget };
@@ -250,7 +253,7 @@ class Consumer final : private PullQueue::Wire {
 
   // PullQueue::Wire
   void send_status(std::string_view subject, std::string_view headers) override;
-  bool is_heard(std::string_view subject) override;
+  bool is_heard(std::string_view inbox, bool is_literal) override;
   bool is_backed_up(std::string_view subject) override;
   bool is_revoked(std::string_view permit) override;
 

@@ -343,6 +343,8 @@ bool Consumer::send(const store::MessageView& message, From from) {
     taker = next_taker(size, place.pending + 1, may_repeat);
     if (!taker) return false;
     out.to = taker->reply;
+    out.is_pulled = true;
+    out.literal_inbox = taker->literal_inbox;
     if (config().priority_policy == PriorityPolicy::pinned_client) {
       if (headers.empty()) headers = out.headers;
       proto::append_header(headers, "Nats-Pin-Id", pin() ? pin()->id : std::string());

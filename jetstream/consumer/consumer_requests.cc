@@ -19,11 +19,12 @@
 namespace pipit::js {
 
 // Only queued here: inside a delivery the router cannot say whether anybody listens to `reply`.
-void Consumer::pull(std::string_view reply, std::string_view body, std::string_view headers) {
+void Consumer::pull(std::string_view reply, std::string_view body, std::string_view headers,
+                    bool literal_inbox) {
   if (reply.empty()) return;
   const std::string_view permit = proto::header_value(headers, proto::kPermitHeader).value_or("");
   transient_.make().arrived.push_back(
-      {.reply = std::string(reply), .body = std::string(body), .permit = std::string(permit)});
+      {std::string(reply), std::string(body), std::string(permit), literal_inbox});
   world_.wake(*this);
 }
 
@@ -128,7 +129,8 @@ bool Consumer::accept(const Arrived& arrived, bool may_search) {
     if (request.heartbeat_ns == 0) refuse("409 Exceeded MaxWaiting");
     return true;
   }
-  waiting_.add(arrived.reply, request, now, arrived.stream_end, arrived.permit);
+  waiting_.add(arrived.reply, request, now, arrived.stream_end, arrived.permit,
+               arrived.literal_inbox);
   return true;
 }
 
@@ -153,7 +155,7 @@ void Consumer::ack(const HostMessage& message) {
     take_ack(*place, word, world_.now());
   }
   if (word.kind == AckKind::next)
-    pull(message.reply, word.rest, message.headers);
+    pull(message.reply, word.rest, message.headers, message.literal_inbox);
   else if (!message.reply.empty() && !ahead)
     transient_.make().answers.emplace_back(message.reply);
   world_.wake(*this);

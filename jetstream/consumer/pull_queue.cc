@@ -37,7 +37,7 @@ bool PullQueue::is_due(Instant now) const {
 }
 
 void PullQueue::add(std::string_view reply, const PullRequest& request, Instant now,
-                    uint64_t stream_end, std::string_view permit) {
+                    uint64_t stream_end, std::string_view permit, bool literal_inbox) {
   Waiting& waiting = waiting_.emplace_back();
   waiting.reply = std::string(reply);  // assigning the view would reserve more
   waiting.messages_left = request.batch;
@@ -49,6 +49,7 @@ void PullQueue::add(std::string_view reply, const PullRequest& request, Instant 
   if (request.heartbeat_ns > 0) waiting.beats_at = now + request.heartbeat_ns;
   waiting.no_wait = request.no_wait;
   waiting.stream_end = stream_end;
+  waiting.literal_inbox = literal_inbox;
   if (!permit.empty()) waiting.permit.make() = permit;
   if (!request.group.empty() || !request.pin_id.empty() || request.min_pending != 0 ||
       request.min_ack_pending != 0)
@@ -113,7 +114,7 @@ std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, Instant now, Wir
     } else if (first->bytes_left > 0 && bytes > static_cast<uint64_t>(first->bytes_left)) {
       wire.send_status(first->reply, status_headers("409 Message Size Exceeds MaxBytes",
                                                     first->messages_left, first->bytes_left));
-    } else if (wire.is_heard(first->reply)) {
+    } else if (wire.is_heard(first->reply, first->literal_inbox)) {
       if (first->bytes_left > 0) {
         first->bytes_left -= static_cast<int64_t>(bytes);
         if (first->bytes_left == 0) first->messages_left = 1;
@@ -124,6 +125,7 @@ std::optional<PullQueue::Taker> PullQueue::take(uint64_t bytes, Instant now, Wir
       active_at_ = now;
       Taker taker{first->reply, first->messages_left, first->bytes_left, {}, false};
       if (first->permit) taker.permit = first->permit.make();
+      taker.literal_inbox = first->literal_inbox;
       taker.repeats_at = &first->repeats_at;
       if (first->member) taker.group = first->member->group;
       if (turn.policy == PriorityPolicy::pinned_client && turn.pinned.empty() &&
@@ -157,7 +159,7 @@ PullQueue::Swept PullQueue::sweep(bool at_end, Instant now, const SequencePair& 
       wire.send_status(each->reply, status_headers("404 No Messages"));
       active_at_ = now;
     }
-    if (expired || gives_up || !wire.is_heard(each->reply)) {
+    if (expired || gives_up || !wire.is_heard(each->reply, each->literal_inbox)) {
       each = waiting_.erase(each);
       continue;
     }

@@ -28,7 +28,7 @@ class PullQueue {
    public:
     virtual ~Wire() = default;
     virtual void send_status(std::string_view subject, std::string_view headers) = 0;
-    virtual bool is_heard(std::string_view subject) = 0;
+    virtual bool is_heard(std::string_view inbox, bool is_literal) = 0;
     // True: a request with this reply subject gets no message now, and keeps its place.
     virtual bool is_backed_up(std::string_view) { return false; }
     // True: a request with this permit gets no more messages.
@@ -40,6 +40,7 @@ class PullQueue {
     int64_t messages_left = 0, bytes_left = 0;
     std::string_view group;         // as the request named it
     bool is_pinned_now = false;     // as Turn::new_pin says
+    bool literal_inbox = false;     // as in HostMessage
     std::string_view permit = {};   // as in add()
     Instant* repeats_at = nullptr;  // the caller may set it: the request takes no repeat before
     // The request has ended with this message, though it would have taken more bytes.
@@ -78,7 +79,7 @@ class PullQueue {
   // `stream_end`: the stream's last sequence when the request came. A request with no_wait gets the messages up to
   // there, also those that were not committed yet. `permit`: the text of its proto::Permit; empty: it has none.
   void add(std::string_view reply, const PullRequest& request, Instant now, uint64_t stream_end = 0,
-           std::string_view permit = {});
+           std::string_view permit = {}, bool literal_inbox = false);
   // The request whose turn it is, for a message that weighs `bytes`. Nothing: nobody takes it.
   std::optional<Taker> take(uint64_t bytes, Instant now, Wire& wire, const Turn& turn);
   std::optional<Taker> take(uint64_t bytes, Instant now, Wire& wire);
@@ -109,7 +110,7 @@ class PullQueue {
     Lazy<Member> member;
     Lazy<std::string> permit;
     int32_t priority = 0;  // as in PullRequest
-    bool no_wait = false, got_some = false;
+    bool no_wait = false, got_some = false, literal_inbox = false;
   };
   using Waits = std::list<Waiting>;
 

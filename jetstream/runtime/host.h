@@ -29,6 +29,7 @@ struct HostMessage {
   bool only_by_links = false;
   // Set when a message is delivered that another server has passed on.
   bool by_link = false;
+  bool is_pulled = false, literal_inbox = false;  // as in proto::Message
 };
 
 // Whom a subscription is for.
@@ -95,6 +96,8 @@ class Host {
   virtual bool is_backed_up([[maybe_unused]] std::string_view subject) { return false; }
   // Does anybody listen to `subject`, at this moment? Not inside Receiver::receive().
   virtual bool has_interest(std::string_view subject) = 0;
+  // The same for the inbox of a pull request with `literal_inbox`, where subscribers with wildcards only watch.
+  virtual bool has_receiver(std::string_view inbox) { return has_interest(inbox); }
   // True if a subscription names `subject` without wildcards, and is in the queue group `group`, or in none if that is
   // empty. Other subscribers may only be watching the traffic.
   virtual bool has_literal_interest(std::string_view subject,

@@ -82,6 +82,10 @@ bool Consumers::is_heard(std::string_view subject) {
   return shard_.host() != nullptr && shard_.host()->has_interest(subject);
 }
 
+bool Consumers::has_receiver(std::string_view inbox) {
+  return shard_.host() != nullptr && shard_.host()->has_receiver(inbox);
+}
+
 uint64_t Consumers::pause_of(std::string_view subject) {
   return shard_.host() == nullptr ? 0 : shard_.host()->pause_of(subject);
 }
@@ -437,14 +441,14 @@ bool Consumers::receive(const HostMessage& message) {
     const std::string_view refusal = refusal_of_pull(*one, message);
     const auto pull = [this](const HostMessage& kept) {
       if (Consumer* const still = find(token_before_end(kept.subject, 0)))
-        still->pull(kept.reply, kept.payload, kept.headers);
+        still->pull(kept.reply, kept.payload, kept.headers, kept.literal_inbox);
     };
     if (!refusal.empty()) {
       if (!message.reply.empty()) publish({message.reply, {}, refusal, {}});
     } else if (stream_.defers()) {
       stream_.defer(message, pull, false);  // it has to find what was published before it
     } else {
-      one->pull(message.reply, message.payload, message.headers);
+      one->pull(message.reply, message.payload, message.headers, message.literal_inbox);
     }
     return true;
   }

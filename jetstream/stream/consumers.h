@@ -132,6 +132,7 @@ class Consumers final : public Receiver, public Consumer::World {
   const ClockOffset& clock() const override;
   void publish(const HostMessage& message) override;
   bool is_heard(std::string_view subject) override;
+  bool has_receiver(std::string_view inbox) override;
   uint64_t pause_of(std::string_view subject) override;
   bool lasts(uint64_t pause) override;
   bool is_backed_up(std::string_view subject) override;

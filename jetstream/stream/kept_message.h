@@ -15,15 +15,17 @@ struct KeptMessage {
         headers(message.headers),
         payload(message.payload),
         from(message.from),
-        by_link(message.by_link) {}
+        by_link(message.by_link),
+        literal_inbox(message.literal_inbox) {}
   HostMessage view() const {
-    return {subject, reply, headers, payload, {}, from, false, false, by_link};
+    return {subject, reply, headers, payload, {},           from,
+            false,   false, by_link, false,   literal_inbox};
   }
   size_t size() const { return subject.size() + reply.size() + headers.size() + payload.size(); }
 
   std::string subject, reply, headers, payload;
   uint64_t from;
-  bool by_link;
+  bool by_link, literal_inbox;
 };
 
 }  // namespace pipit::js

@@ -5,7 +5,7 @@
 namespace pipit {
 
 enum class Delivered : uint8_t {
-  no,  // the subscription is gone, or the publisher's own and echo is off
+  no,  // the subscription is gone, or it refuses the message
   yes,
   // Delivered, and the publisher has to pause, because this subscriber is far behind:
   behind,       // it still reads

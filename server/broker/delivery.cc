@@ -28,14 +28,9 @@ bool names_group(std::string_view names, std::string_view name) {
 
 bool is_of_link(const router::SubRef& ref) { return ref.import >= router::kByLink; }
 
-// False if all subscriptions of `match` were on `reactor`, outside of queue groups, and have ended.
-bool may_have_subscriber(const router::MatchResult& match, Reactor& reactor) {
-  const auto may_exist = [&reactor](const router::SubRef& ref) {
-    if (ref.reactor != reactor.index()) return true;
-    Endpoint* const target = reactor.at(ref.connection);
-    return target != nullptr && target->subscriptions().at(ref.sub, ref.generation) != nullptr;
-  };
-  return !match.groups.empty() || std::ranges::any_of(match.plain, may_exist);
+bool is_pull_request(const proto::Message& message) {
+  return message.subject.starts_with("$JS.API.CONSUMER.MSG.NEXT.") ||
+         (message.subject.starts_with("$JS.ACK.") && message.body().starts_with("+NXT"));
 }
 
 }  // namespace
@@ -143,16 +138,38 @@ bool Delivery::to_importer_here(Endpoint& target, const router::SubRef& ref,
 
 void Delivery::publish(Endpoint& publisher, const proto::Message& message,
                        const net::SlabRef& slab) {
-  if (domain_.covers(message.subject)) [[unlikely]] {
-    const proto::Message resolved = domain_.resolve(message);
-    return publish_to(resolved.subject, publisher, resolved, slab);
-  }
+  if (message.subject.starts_with('$') &&
+      (!message.reply.empty() || domain_.covers(message.subject))) [[unlikely]]
+    return publish_to_api(publisher, message, slab);
   route_from(publisher, message.subject, message, slab);
+}
+
+// The inbox of a pull is looked up here, because its subscription may end before the stream's reactor has the request.
+[[gnu::noinline]] void Delivery::publish_to_api(Endpoint& publisher, proto::Message message,
+                                                const net::SlabRef& slab) {
+  if (domain_.covers(message.subject)) message = domain_.resolve(message);
+  if (is_pull_request(message) && !message.reply.empty()) {
+    const router::MatchResult& inbox = *cache_of(publisher.account()).find(message.reply);
+    message.literal_inbox = inbox.has_literal && !inbox.crosses_border();
+  }
+  publish_to(message.subject, publisher, message, slab);
 }
 
 void Delivery::publish_to(std::string_view to, Endpoint& publisher, const proto::Message& message,
                           const net::SlabRef& slab) {
-  route_from(publisher, to, message, slab);
+  if (!message.is_pulled) return route_from(publisher, to, message, slab);
+  busy_ = true;
+  publisher.pauses().count_message();
+  route(cache_of(publisher.account()).find(to), to, publisher.account(), &publisher, message, slab);
+}
+
+bool Delivery::has_receiver(const Account& account, std::string_view inbox) {
+  const router::MatchResult& match = *cache_of(account).find(inbox);
+  const auto has_far = [](const auto& refs) {
+    return std::ranges::any_of(refs, &router::SubRef::import);
+  };
+  return match.has_literal || has_far(match.plain) ||
+         std::ranges::any_of(match.groups, has_far, &router::QueueGroup::members);
 }
 
 void Delivery::publish_by_link(std::string_view to, Endpoint& link, const proto::Message& message,
@@ -207,19 +224,19 @@ bool Delivery::is_elsewhere(const router::MatchResult& match) const {
 void Delivery::publish_run(std::string_view to, Endpoint& publisher,
                            std::span<const proto::Message> messages, const net::SlabRef& slab) {
   const router::MatchResult* const match = cache_of(publisher.account()).find(to);
-  if (messages.size() == 1 || !is_elsewhere(*match)) {
+  // Only a reactor that has all the subscribers can report that a message of the run was not delivered.
+  if (messages.size() == 1 || !is_elsewhere(*match) ||
+      (match->slices.size() > 1 && std::ranges::any_of(messages, &proto::Message::is_pulled))) {
     for (size_t left = messages.size(); left > 0; --left)
       publish_to(to, publisher, messages[left - 1], slab);
     return;
   }
   busy_ = true;
-  // Only a reactor that has all the subscribers can report that a message of the run was not delivered.
-  const bool asks = publisher.wants().no_responders && match->slices.size() == 1;
-  RequestPiece request = asks ? RequestPiece::whole() : RequestPiece();
+  RequestPiece request;
   const Origin origin = origin_of(&publisher);
   proto::Message run;
   run.payload = {reinterpret_cast<const char*>(messages.data()), messages.size_bytes()};
-  const Parcel parcel{run, slab, origin, request, match->slices.size() > 1};
+  const Parcel parcel{run, slab, origin, request};
   for (uint32_t slice = 0; slice < match->slices.size(); ++slice) {
     MailItem item = mail(MailItem::Kind::run, *match, parcel);
     item.slice = slice;
@@ -303,8 +320,8 @@ void Delivery::route(const router::MatchResult* match, std::string_view to, Acco
   if (match->crosses_border()) [[unlikely]]
     return route_across(to, account, publisher, message, slab, groups);
   RequestPiece request;
-  const bool asks =
-      publisher != nullptr && publisher->wants().no_responders && !message.reply.empty();
+  const bool asks = !message.reply.empty() && publisher != nullptr &&
+                    (publisher->wants().no_responders || message.is_pulled);
   if (asks) request = RequestPiece::whole();
   bool taken = false;
   if (!match->empty()) {
@@ -370,8 +387,9 @@ void Delivery::dispatch(MailItem& item) {
       const auto* const messages =
           reinterpret_cast<const proto::Message*>(item.message.payload.data());
       for (size_t left = item.message.payload.size() / sizeof(proto::Message); left > 0; --left) {
-        const Parcel one{messages[left - 1], item.slab, item.origin, item.request};
-        if (!to_plain(*item.match, item.match->slices[item.slice], one) && item.request)
+        RequestPiece piece = messages[left - 1].is_pulled ? RequestPiece::whole() : RequestPiece();
+        const Parcel one{messages[left - 1], item.slab, item.origin, piece};
+        if (piece.end(to_plain(*item.match, item.match->slices[item.slice], one)))
           found_nobody(one);
       }
       return;
@@ -397,6 +415,13 @@ void Delivery::dispatch(MailItem& item) {
 bool Delivery::to_plain(const router::MatchResult& match, const router::ReactorSlice& slice,
                         const Parcel& parcel) {
   match_ = &match;
+  if (parcel.message.is_pulled) {
+    for (const router::SubRef& ref : match.plain_on(slice)) {
+      to_puller(ref, parcel);
+      reactor_.memory().check();
+    }
+    return false;
+  }
   if (slice.end - slice.begin >= SharedText::kMany && !parcel.traced &&
       reactor_.shared_text().begin(parcel.message))
     return to_many(match.plain_on(slice), parcel);
@@ -437,7 +462,8 @@ bool Delivery::to_group(const router::MatchResult& match, uint32_t group, uint32
   for (; tries < count; ++tries, member = member + 1 == count ? 0 : member + 1) {
     const router::SubRef& ref = members[member];
     if (ref.reactor == reactor_.index()) {
-      if (to_one(ref, parcel)) return true;
+      const bool is_pulled = parcel.message.is_pulled;
+      if (is_pulled ? to_puller(ref, parcel) : to_one(ref, parcel)) return !is_pulled;
       continue;
     }
     MailItem item = mail(MailItem::Kind::queue, match, parcel);
@@ -456,6 +482,19 @@ bool Delivery::to_one(const router::SubRef& ref, const Parcel& parcel) {
   if (parcel.traced) [[unlikely]]
     return traced_to_one(*target, ref, parcel);
   return hand_over(*target, ref, parcel);
+}
+
+bool Delivery::to_puller(const router::SubRef& ref, const Parcel& parcel) {
+  Endpoint* const target = reactor_.at(ref.connection);
+  if (target == nullptr) return false;
+  const SubscriptionRecord* const sub = target->subscriptions().at(ref.sub, ref.generation);
+  // The server's own endpoints also listen without subscriptions.
+  const bool listens = sub != nullptr || target->way() == kInternal;
+  const bool watches = parcel.message.literal_inbox && ref.import == 0 && sub != nullptr &&
+                       sub->subject() != parcel.message.to;
+  const bool taken = hand_over(*target, ref, parcel);
+  if (!watches && (taken || (listens && !target->closing()))) parcel.request.end(true);
+  return taken;
 }
 
 bool Delivery::hand_over(Endpoint& target, const router::SubRef& ref, const Parcel& parcel) {
@@ -489,9 +528,6 @@ void Delivery::hold_back(const Origin& origin, Delivered why) {
 
 // All whom a request was for have gone while it was on its way.
 void Delivery::found_nobody(const Parcel& parcel) {
-  // A consumer must not repeat a delivery that a subscriber has refused, and JsHost cannot check that in other accounts.
-  if (parcel.by_import && !parcel.message.to.empty() && may_have_subscriber(*match_, reactor_))
-    return;
   if (parcel.origin.reactor == reactor_.index()) {
     if (Endpoint* publisher = reactor_.find(parcel.origin))
       answer_no_responders(*publisher, parcel.message);
@@ -508,6 +544,7 @@ void Delivery::found_nobody(const Parcel& parcel) {
 // To the first of the publisher's own subscriptions on the reply subject, queue groups aside.
 // Looked up in the trie: the publisher may have very many.
 void Delivery::answer_no_responders(Endpoint& publisher, const proto::Message& request) {
+  if (request.is_pulled) return publisher.on_undelivered(request);
   // The request as its client sent it, if it has crossed the border of an account.
   const std::optional<ReplyMap::Asked> asked = answers_.asked(request.reply);
   proto::Message message = request;

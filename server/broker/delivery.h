@@ -19,6 +19,10 @@
 // A request without a subscriber gets the reply 503 in order. If the members of a queue group on other reactors have
 // left meanwhile, the last RequestPiece returns to the publisher's reactor for that reply.
 //
+// A pulled message (Message::is_pulled) returns in the same way if all its receivers are gone, to
+// Endpoint::on_undelivered(). A receiver that refuses it is not gone, and would refuse a new delivery too. With
+// Message::literal_inbox, subscribers with wildcards get the message but are no receivers, except behind imports and links.
+//
 // Rejected: a mail item for each subscriber; formatting by the sender, which would need the subscription ids and
 // counters of the target; and an endpoint that subscribes in one account and publishes in another, whose messages would
 // wait for the end of the turn and be overtaken.
@@ -98,7 +102,7 @@ class Delivery {
     return is_elsewhere(*cache_of(account).find(to));
   }
   // Does the same as a publish_to() for each, the oldest message last. All lie in `slab`, the list included, so
-  // that another reactor gets one mail item. The publisher gets no 503 reply if the subscribers are on several reactors.
+  // that another reactor gets one mail item. The publisher gets no 503 replies.
   void publish_run(std::string_view to, Endpoint& publisher,
                    std::span<const proto::Message> messages, const net::SlabRef& slab);
   // The same for a message of a leaf link. The server at its other end has chosen the queue groups that get it,
@@ -158,6 +162,8 @@ class Delivery {
     const router::MatchResult& match = *cache_of(account).find(subject);
     return match.crosses_border() ? has_interest_across(account, subject) : !match.empty();
   }
+  // The same for the receivers of a message with Message::literal_inbox.
+  bool has_receiver(const Account& account, std::string_view inbox);
 
   // Where a message to `subject` would go now, also through service imports and as an answer to them. Accounts without
   // interest are left out. Of weighted mappings it draws one.
@@ -185,6 +191,7 @@ class Delivery {
     std::string subject, json;
   };
 
+  void publish_to_api(Endpoint& publisher, proto::Message message, const net::SlabRef& slab);
   // route() for what a client publishes, with a lane of its own for most of it.
   void route_from(Endpoint& publisher, std::string_view to, const proto::Message& message,
                   const net::SlabRef& slab, const std::string_view* groups = nullptr);
@@ -250,6 +257,8 @@ class Delivery {
   bool to_group(const router::MatchResult& match, uint32_t group, uint32_t member, uint32_t tries,
                 const Parcel& parcel);
   bool to_one(const router::SubRef& ref, const Parcel& parcel);
+  // to_one() for a pulled message. Only this ends its RequestPiece as taken, so to_plain() and to_group() return false.
+  bool to_puller(const router::SubRef& ref, const Parcel& parcel);
   bool hand_over(Endpoint& target, const router::SubRef& ref, const Parcel& parcel);
   bool to_importer_here(Endpoint& target, const router::SubRef& ref, const Endpoint& publisher,
                         const proto::Message& message, const net::SlabRef& slab);

@@ -10,7 +10,11 @@ proto::Message Outgoing::write(TextCursor& at, bool apart) const {
   proto::Message m;
   m.subject = at.put(subject);
   m.reply = at.put(reply);
-  if (!to.empty()) m.to = at.put(to);
+  if (!to.empty()) {
+    m.to = at.put(to);
+    m.is_pulled = is_pulled;
+    m.literal_inbox = literal_inbox;
+  }
   m.for_client = for_client;
   m.size_text = at.put_uint(size());
   if (!headers.empty()) {

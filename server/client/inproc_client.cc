@@ -215,10 +215,7 @@ void InprocClient::change(SubscriptionState& state) {
 }
 
 void InprocClient::on_removed(const SubscriptionRecord& sub) {
-  SubscriptionState& state = *std::exchange(states_[sub.slot], nullptr);
-  // Perhaps inside a delivery, where nothing can be published.
-  if (state.own.gives_back) unseen_.has_ended({slot(), sub.slot, sub.generation, reactor_.index()});
-  has_ended(state);
+  has_ended(*std::exchange(states_[sub.slot], nullptr));
 }
 
 std::vector<std::shared_ptr<SubscriptionState>> InprocClient::live_subscriptions() const {
@@ -231,11 +228,7 @@ std::vector<std::shared_ptr<SubscriptionState>> InprocClient::live_subscriptions
 Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message& message,
                                 const net::SlabRef& slab, uint64_t origin_cid) {
   SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
-  if (sub == nullptr) {
-    if (!unseen_.has_missed(ref, message.reply)) return Delivered::no;
-    make_due();
-    return Delivered::yes;  // else the consumer would take it back a second time
-  }
+  if (sub == nullptr) return Delivered::no;
   const bool with_headers = message.header_size > 0 && wants_.headers;
   if (late_ != nullptr && keep_late(ref, *sub, message)) return Delivered::yes;
   SubscriptionState& state = *states_[sub->slot];
@@ -300,7 +293,6 @@ size_t InprocClient::run_callbacks(size_t budget) {
   // What came before these messages and goes to other reactors must be on its way before the
   // program sees them. What comes meanwhile waits for the next call.
   reactor_.mailbox().publish();
-  for (const std::string& reply : unseen_.take()) give_back(reply);
   const uint64_t through = inbox_.pushed(), commands_before = commands_run_;
   size_t ran = 0;
   const auto steps = [&] { return ran + to_size(commands_run_ - commands_before); };
@@ -350,8 +342,6 @@ void InprocClient::end() {
   InprocClients::of(reactor_).last_purges().send(account(), link_->transfers);
   end_requests();
   drop_inbox();
-  lingers_ = !unseen_.all_arrived(reactor_, link_);
-  if (lingers_) return;
   link_->client = nullptr;
   finish();
 }

@@ -12,7 +12,6 @@
 #include "server/client/callback_backlog.h"
 #include "server/client/callback_pace.h"
 #include "server/client/client_home.h"
-#include "server/client/unseen_messages.h"
 
 namespace pipit {
 
@@ -45,7 +44,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   size_t run_callbacks(size_t budget);
   // After add_full(): runs the callbacks for which publishers wait, however many that are.
   void work_off_backlog();
-  bool waiting() const { return !inbox_.empty() || (closing_ && !lingers_); }
+  bool waiting() const { return !inbox_.empty() || closing_; }
   // Its callbacks have used up their time for this turn (CallbackPace).
   bool is_out_of_time() const;
   // A slow consumer gets one row of callbacks in a turn, so that it does not set the pace of its reactor.
@@ -167,10 +166,8 @@ class InprocClient final : public Endpoint, public ClientHome {
   std::vector<SubscriptionState*> states_;  // by slot of their records
   std::deque<Fence> fences_;
   MemberTimer<InprocClient> expiry_timer_{*this, &InprocClient::on_expiry};
-  UnseenMessages unseen_;
-  bool lingers_ = false;  // closed, and waits for messages that it has to return to consumers
-  size_t ahead_ = 0;      // bytes published while a mailbox or inbox was full
-  uint64_t pass_ = 0;     // bytes of commands that have shared a pause
+  size_t ahead_ = 0;   // bytes published while a mailbox or inbox was full
+  uint64_t pass_ = 0;  // bytes of commands that have shared a pause
   uint64_t commands_run_ = 0;
   bool in_burst_ = false;        // the last row of commands was a full one
   int64_t yields_until_ns_ = 0;  // 0: it has not yielded since that row

@@ -1,7 +1,7 @@
 client_fast += files('call_queue.cc', 'cancellable.cc', 'client.cc', 'client_home.cc', 'client_link.cc',
   'client_link_queue.cc', 'consumption.cc', 'deliveries.cc', 'feed.cc', 'inproc_client.cc', 'inproc_clients.cc',
   'inproc_commands.cc', 'inproc_slow.cc', 'message.cc', 'pending_request.cc', 'remote_state.cc',
-  'unseen_messages.cc', 'wire_text.cc')
+  'wire_text.cc')
 client_fast += files('job_scope.cc')  # needs exceptions
 client_cold += files('client_drain.cc', 'jetstream_calls.cc', 'key_value/key_value.cc', 'key_value/key_watch.cc',
   'inproc_backlog.cc', 'last_calls.cc',

@@ -43,7 +43,8 @@ bool is_renamed_by_import(const StreamImports* imports, const router::SubRef& re
 }
 
 // Changes the message to what `receiver` gets of it. False: it gets nothing.
-bool adapt_for(const js::Receiver& receiver, const router::SubRef& ref, js::HostMessage& passed) {
+bool adapt_for(const js::Receiver& receiver, const router::SubRef& ref,
+               const proto::Message& message, js::HostMessage& passed) {
   const uint64_t origin_cid = passed.from;
   // The response topic of an MQTT request is for its responder, and must not get the acknowledgement of a stream.
   if ((origin_cid & (kOfLink | kStoresOwnMessages)) != 0 && !passed.reply.empty() &&
@@ -55,6 +56,7 @@ bool adapt_for(const js::Receiver& receiver, const router::SubRef& ref, js::Host
       (origin_cid & (kOfHub | kStoresOwnMessages)) != 0 || passed.subject.starts_with('$');
   if (!is_special) [[likely]]
     return true;
+  passed.literal_inbox = message.literal_inbox && ref.import == 0;
   // MQTT's client of the API shares this bit with devices. All that devices publish, also a will, has the header.
   passed.by_server = (origin_cid & kStoresOwnMessages) != 0 && ref.import == 0 &&
                      passed.subject.starts_with('$') &&
@@ -116,7 +118,6 @@ JsHost::JsHost(Reactor& reactor, uint32_t slot, uint64_t cid, std::string_view a
     : InternalEndpoint(reactor, slot, cid), wake_timer_(*this, &JsHost::on_wake_timer) {
   // A stream may capture what another one republishes.
   wants_.echo = wants_.headers = true;
-  wants_.no_responders = true;
   pauses().never_stall();
   enter(account);
 }
@@ -134,7 +135,7 @@ JsHost::~JsHost() { reactor_.timers().cancel(wake_timer_); }
   if (!message.to.empty() &&
       is_renamed_by_import(reactor_.delivery().imports(account()), ref, message)) [[unlikely]]
     passed.to = message.to;
-  return adapt_for(*receiver, ref, passed) ? receiver : nullptr;
+  return adapt_for(*receiver, ref, message, passed) ? receiver : nullptr;
 }
 
 Delivered JsHost::deliver(const router::SubRef& ref, const proto::Message& message,
@@ -175,7 +176,9 @@ void JsHost::publish(const js::HostMessage& message) {
                      .headers = message.headers,
                      .bytes = message.payload,
                      .to = message.to,
-                     .for_client = !message.by_server};
+                     .for_client = !message.by_server,
+                     .is_pulled = message.is_pulled,
+                     .literal_inbox = message.literal_inbox};
   if (reactor_.memory().has_limit() && !message.to.empty()) {
     progress_.resize(broker_.reactors.size());
     delivered_bytes_ += message.subject.size() + message.reply.size() + message.headers.size() +
@@ -183,9 +186,7 @@ void JsHost::publish(const js::HostMessage& message) {
   }
   const bool now = !reactor_.delivery().busy() && waiting_.empty() && !pauses().any();
   if (now && in_turn_ && !message.to.empty() && !message.only_by_links && gather(out)) return;
-  if (!run_.empty()) send_run();
-  // gather() leaves what is for this reactor, and what is for nobody any more.
-  if (now && !message.to.empty() && !has_interest(message.to)) return take_back(message.reply);
+  if (!run_.empty() && !reactor_.delivery().busy()) send_run();
   Composed composed = compose(out, area_, !now);
   // What a stream publishes while it takes this may begin a new area.
   net::SlabRef slab = composed.own ? std::move(composed.own) : area_.slab().share();
@@ -211,28 +212,12 @@ bool JsHost::gather(const Outgoing& message) {
 }
 
 void JsHost::send_run() {
-  if (!has_interest(run_to_)) [[unlikely]] {
-    std::vector<std::string> replies;
-    for (const proto::Message& message : run_.messages()) replies.emplace_back(message.reply);
-    run_.clear();
-    for (size_t left = replies.size(); left > 0; --left) take_back(replies[left - 1]);
-    return;
-  }
   reactor_.delivery().publish_run(run_to_, *this, run_.messages(), run_.slab());
   run_.clear();
 }
 
-void JsHost::take_back(std::string_view reply) {
-  if (reply.starts_with(js::kAckPrefix))
-    publish({.subject = reply, .payload = js::kUnseenNak, .by_server = true});
-}
-
-// The subscription can end while the message is on its way to the subscriber's reactor.
-bool JsHost::send_no_responders(const router::SubRef&, const proto::Message& message) {
-  if (message.to.empty() || !message.reply.starts_with(js::kAckPrefix)) return false;
-  undelivered_.push_back({std::string(message.to), std::string(message.reply)});
-  wake();
-  return true;
+void JsHost::on_undelivered(const proto::Message& message) {
+  publish({.subject = message.reply, .payload = js::kUnseenNak, .by_server = true});
 }
 
 void JsHost::send(const proto::Message& message, const net::SlabRef& slab, bool only_by_links) {
@@ -366,6 +351,10 @@ bool JsHost::has_interest(std::string_view subject) {
   return reactor_.delivery().has_interest(account(), subject);
 }
 
+bool JsHost::has_receiver(std::string_view inbox) {
+  return reactor_.delivery().has_receiver(account(), inbox);
+}
+
 bool JsHost::has_literal_interest(std::string_view subject, std::string_view group) {
   return account().interest.has_literal(subject, group);
 }
@@ -419,9 +408,6 @@ void JsHost::wake() {
 void JsHost::work() {
   const uint64_t before = delivered_bytes_;
   drain();
-  // If the subscription still exists, it has refused the message, and would refuse a new delivery too.
-  for (const Undelivered& each : std::exchange(undelivered_, {}))
-    if (!has_interest(each.to)) take_back(each.reply);
   const bool has_drained = !pauses().any();
   is_due_ = has_news_ = false;
   in_turn_ = true;
@@ -441,10 +427,7 @@ void JsHost::drain() {
   for (size_t left = waiting_.size(); left > 0 && !pauses().any(); --left) {
     const Waiting next = std::move(waiting_.front());
     waiting_.pop_front();
-    if (!next.message.to.empty() && !has_interest(next.message.to))
-      take_back(next.message.reply);
-    else
-      send(next.message, next.slab, next.only_by_links);
+    send(next.message, next.slab, next.only_by_links);
   }
 }
 

@@ -47,6 +47,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   bool lasts(uint64_t pause) override;
   bool is_backed_up(std::string_view subject) override;
   bool has_interest(std::string_view subject) override;
+  bool has_receiver(std::string_view inbox) override;
   bool has_literal_interest(std::string_view subject, std::string_view group) override;
   Subscription subscribe(std::string_view subject, std::string_view queue,
                          js::Receiver& receiver) override;
@@ -61,8 +62,8 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
                     const net::SlabRef& slab, uint64_t origin_cid) override;
   Delivered deliver_traced(const router::SubRef& ref, const proto::Message& message,
                            const net::SlabRef& slab, uint64_t origin_cid) override;
-  // Notes a consumer's delivery that reached no subscriber. work() returns it to the consumer if the subscription has ended.
-  bool send_no_responders(const router::SubRef&, const proto::Message& message) override;
+  // Returns the message to its consumer, which delivers it again at once, and does not count this delivery.
+  void on_undelivered(const proto::Message& message) override;
   void wait_for_link(const Origin& link) override;
   void link_has_room(const Origin& link) override;
   bool works() const override { return true; }
@@ -75,10 +76,6 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
     proto::Message message;
     net::SlabRef slab;
     bool only_by_links = false;  // as in js::HostMessage
-  };
-
-  struct Undelivered {
-    std::string to, reply;
   };
 
   struct FullLink {
@@ -103,9 +100,6 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
                             js::HostMessage& passed);
   bool gather(const Outgoing& message);
   void send_run();
-  // The message with this reply subject could not be delivered, because the client that requested it has
-  // disconnected. Returns it to its consumer, which delivers it again at once, like nats-server.
-  void take_back(std::string_view reply);
   void send(const proto::Message& message, const net::SlabRef& slab, bool only_by_links);
   void drain();
   bool is_full_client(const router::SubRef& ref) const;
@@ -124,7 +118,6 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   js::Guest* guest_ = nullptr;
   std::vector<js::Receiver*> receivers_;  // by slot of the subscription's record
   std::deque<Waiting> waiting_;
-  std::vector<Undelivered> undelivered_;
   std::vector<FullLink> full_links_;
   uint64_t last_pause_ = 0;
   uint64_t delivered_bytes_ = 0;    // by consumers; counted only under a memory limit

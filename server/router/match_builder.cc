@@ -100,6 +100,7 @@ void merge(std::vector<NamedGroup>& named, std::vector<QueueGroup>& groups) {
 
 void MatchBuilder::fill(MatchResult& result) const {
   PIPIT_ASSERT(result.plain.empty() && result.groups.empty());
+  result.has_literal = has_literal;
   std::vector<NamedGroup> named;
   for_each_leaf([&](const Leaf& leaf) {
     append(result.plain, leaf);

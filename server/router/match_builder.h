@@ -23,6 +23,8 @@ class MatchBuilder {
   // Requires: `result` is empty; what its vectors can hold is used again.
   void fill(MatchResult& result) const;
 
+  bool has_literal = false;  // as in MatchResult
+
  private:
   template <typename Visit>
   void for_each_leaf(Visit visit) const {

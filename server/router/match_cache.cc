@@ -325,7 +325,8 @@ MatchRef MatchCache::Impl::walk(std::string_view subject) {
   // One subscription with a wildcard may get very many subjects. Their entries share its result.
   const SubRef& ref = result->plain.front();
   MatchRef& single = singles[(ref.connection + ref.sub) % singles.size()];
-  if (!single || single->plain.front() != ref) single = std::move(result);
+  if (!single || single->plain.front() != ref || single->has_literal != result->has_literal)
+    single = std::move(result);
   return MatchRef::share(&*single);
 }
 

@@ -51,6 +51,7 @@ struct MatchResult {
   std::vector<ReactorSlice> slices;  // one per reactor that has plain members, ascending
   std::vector<QueueGroup> groups;    // one per queue name
   mutable std::atomic<uint32_t> refs{1};
+  bool has_literal = false;  // a subscription names the subject without wildcards
   // The record of the first subscriber that got a message. Only for prefetching, by the reactor whose cache has this result.
   mutable const void* first_record = nullptr;
 

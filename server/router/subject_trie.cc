@@ -109,12 +109,15 @@ size_t walk(const Node* root, const TokenPath& subject, MatchBuilder& found) {
   };
 
   Branch at{root, 0};
+  const Node* exact = root;  // the last node that was reached without a wildcard
   do {
     const Node& node = *at.node;
     const size_t i = at.next;
     if (i == subject.size()) {
-      if (const Link here = node.here.load(std::memory_order_acquire); !here.empty())
-        found.add(here.leaf());
+      const Link here = node.here.load(std::memory_order_acquire);
+      if (here.empty()) continue;
+      found.add(here.leaf());
+      found.has_literal |= &node == exact;
       continue;
     }
     const bool wildcards = i > 0 || !hidden;
@@ -124,12 +127,19 @@ size_t walk(const Node* root, const TokenPath& subject, MatchBuilder& found) {
       follow(pwc, pwc.is_leaf() ? pwc.leaf()->text() : std::string_view(), i + 1);
     if (node.literals.load(std::memory_order_acquire).empty()) continue;
     deciding = std::max(deciding, i + 1);
-    if (const Link child =
-            find_child<ChildName::kFirstToken>(node.literals, subject.token(i), subject.hash(i))
-                .child;
-        !child.empty())
-      follow(child, child.is_leaf() ? after_first_token(child.leaf()->text()) : std::string_view(),
-             i + 1);
+    const Link child =
+        find_child<ChildName::kFirstToken>(node.literals, subject.token(i), subject.hash(i)).child;
+    if (child.empty()) continue;
+    if (child.is_node()) {
+      if (&node == exact) exact = child.node();
+      branches.push({child.node(), i + 1});
+    } else if (&node == exact && child.leaf()->text() == subject.tail(i)) {
+      found.add(child.leaf());
+      found.has_literal = true;
+      deciding = subject.size();
+    } else {
+      follow(child, after_first_token(child.leaf()->text()), i + 1);
+    }
   } while (branches.pop(at));
   return deciding;
 }

@@ -25,7 +25,7 @@ struct Fixture : PullQueue::Wire {
     told.push_back(std::string(subject) + ' ' +
                    std::string(headers.substr(begin, headers.find('\r') - begin)));
   }
-  bool is_heard(std::string_view subject) override { return !gone.contains(subject); }
+  bool is_heard(std::string_view subject, bool) override { return !gone.contains(subject); }
 
   void ask(std::string_view reply, std::string_view body, int64_t now = 0) {
     PullRequest request;

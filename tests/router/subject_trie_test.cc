@@ -37,6 +37,16 @@ TEST_CASE_FIXTURE(Fixture, "a literal is found by itself alone") {
   CHECK(trie.match("foo.bar")->plain.front() == ref(1));
 }
 
+TEST_CASE_FIXTURE(Fixture, "a match says whether a subscription has no wildcards") {
+  for (const char* pattern : {">", "a", "a.b.c", "a.*", "*.x", "*.x.y", "b.*", "c.d.e"})
+    REQUIRE(trie.insert(pattern, "", ref(1)));
+  REQUIRE(trie.insert("a.q", "crew", ref(2)));
+  for (const char* subject : {"a", "a.b.c", "a.q", "c.d.e"})
+    CHECK_MESSAGE(trie.match(subject)->has_literal, subject);
+  for (const char* subject : {"a.b", "a.x", "a.x.y", "b", "b.1", "c.d", "c.d.e.f"})
+    CHECK_MESSAGE(!trie.match(subject)->has_literal, subject);
+}
+
 TEST_CASE_FIXTURE(Fixture, "a literal subscription is told from patterns, and by its group") {
   for (const char* pattern : {"a.*", "a.>", "a.b.c", "a"})
     REQUIRE(trie.insert(pattern, "", ref(1)));

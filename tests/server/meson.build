@@ -12,6 +12,9 @@ if not only_threads
     'pauses_test.cc', 'read_receipts_test.cc', 'short_turns_test.cc', 'system_time_zone_test.cc',
     'memory_owner_test.cc', 'message_run_test.cc', 'message_trace_test.cc', 'trace_request_test.cc', 'trace_test.cc',
     '../monitor/figures_test.cc')
+  if get_option('jetstream')
+    server_test_files += files('take_back_test.cc')
+  endif
   if get_option('mqtt').allowed()
     server_test_files += files('../mqtt/device_test.cc', '../mqtt/granted_filters_test.cc', '../mqtt/pending_writes_test.cc',
       '../mqtt/qos2_publishes_test.cc', '../mqtt/queue_order_test.cc', '../mqtt/send_window_test.cc', '../mqtt/session_queue_test.cc')

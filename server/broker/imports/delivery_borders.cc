@@ -31,6 +31,10 @@ bool needs_import_mark(const Endpoint* publisher, const proto::Message& message)
          message.header_size > 0;
 }
 
+bool is_service(const router::SubRef& ref) {
+  return ref.reactor == router::kBorder && ref.connection != 0;
+}
+
 bool is_same_service(const ServiceRoute& a, const ServiceRoute& b) {
   return a.to == b.to && a.service.subject == b.service.subject;
 }
@@ -62,7 +66,8 @@ Delivery::Named Delivery::named(const proto::Message& message, const net::SlabRe
                .headers = headers,
                .bytes = message.body(),
                .to = to,
-               .for_client = message.for_client};
+               .for_client = message.for_client,
+               .is_pulled = message.is_pulled};
   Payload body;
   if (out.bytes.size() > kInlinePayloadMax) {
     const auto release = [](void* held) { net::SlabRef(static_cast<net::Slab*>(held)).reset(); };
@@ -107,7 +112,8 @@ void Delivery::deliver_legs(std::deque<AccountHop>& legs, Endpoint* publisher,
                             const std::string_view* groups) {
   const proto::Message& message = legs.front().named.message;
   RequestPiece request;
-  if (publisher != nullptr && publisher->wants().no_responders && !message.reply.empty())
+  if (publisher != nullptr && (publisher->wants().no_responders || message.is_pulled) &&
+      !message.reply.empty())
     request = RequestPiece::whole();
   const Origin origin = origin_of(publisher);
   const auto parcel = [&](const AccountHop& leg) {
@@ -122,6 +128,8 @@ void Delivery::deliver_legs(std::deque<AccountHop>& legs, Endpoint* publisher,
   };
   for (AccountHop& leg : legs) {
     if (leg.ends || leg.match->empty()) continue;
+    // An imported service counts as a receiver even without subscribers, as in has_interest().
+    if (message.is_pulled && std::ranges::any_of(leg.match->plain, is_service)) request.end(true);
     leg.here = to_others(*leg.match, parcel(leg), leg.picked);
     leg.taken = leg.goes_elsewhere();
   }

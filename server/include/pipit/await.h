@@ -23,8 +23,8 @@
 //             sends no further step. What it has sent may still take effect, and it still cleans up.
 //             A put before its last step leaves the old object, and get_file() the old file. The
 //             message of a Feed stays there. next() and fetch() of a consumer return their messages by
-//             JetStream::give_back(). Their request stays open while another client subscribes to its
-//             inbox, as by ">": what the consumer delivers to it returns only after ack_wait.
+//             JetStream::give_back(). Through an import or a leaf link, a subscriber of ">" keeps their request
+//             open: what the consumer delivers to it returns only after ack_wait.
 //             drain() closes at once, as at its timeout. Calls of Server go on.
 #pragma once
 #include <pipit/cancellation.h>
