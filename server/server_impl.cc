@@ -6,6 +6,7 @@
 
 #include "pipit_config.h"
 #include "server/auth/logins.h"
+#include "server/broker/visit_reactors.h"
 #include "server/client/inproc_clients.h"
 #include "server/config/config_memory.h"
 #include "server/config/reload_check.h"
@@ -386,21 +387,16 @@ void Server::Impl::lame_duck(std::function<void()> done) {
   loops_[0]->reactor().mailbox().post([this] {
     close_listeners();
     stop_parts(StopStep::lame_duck);
-    // The program's clients may serve the others, and cannot move to another server.
-    const auto close_own = [this, left = std::make_shared<std::atomic<size_t>>(loops_.size())] {
-      if (--*left > 0) return;
-      for (const auto& loop : loops_)
-        loop->reactor().mailbox().post(
-            [&reactor = loop->reactor()] { InprocClients::of(reactor).last_calls().close_all(); });
+    const auto close_others = [](Reactor& reactor, const VisitDone& closed) {
+      const Options& options = reactor.settings().options;
+      reactor.lame_duck(options.lame_duck_grace_period_ns, options.lame_duck_duration_ns, closed);
     };
-    for (auto& loop : loops_) {
-      Reactor& reactor = loop->reactor();
-      reactor.mailbox().post([&reactor, close_own] {
-        const Options& options = reactor.settings().options;
-        reactor.lame_duck(options.lame_duck_grace_period_ns, options.lame_duck_duration_ns,
-                          close_own);
-      });
-    }
+    // The program's clients may serve the others, and cannot move to another server.
+    visit_reactors(loops_[0]->reactor(), close_others, [this] {
+      for (Reactor* const reactor : broker_.reactors)
+        reactor->mailbox().post(
+            [reactor] { InprocClients::of(*reactor).last_calls().close_all(); });
+    });
     if (broker_.connections.load(std::memory_order_relaxed) == 0) last_gone();
   });
 }
@@ -430,15 +426,11 @@ void Server::Impl::stop_serving() {
     all_run = all_run_;
   }
   if (!all_run) return stop_services(false);
-  const auto left = std::make_shared<std::atomic<size_t>>(loops_.size());
-  const auto purged = [this, left] {
-    if (--*left == 0) loops_[0]->reactor().mailbox().post([this] { stop_services(true); });
+  const auto finish_calls = [](Reactor& reactor, const VisitDone& purged) {
+    InprocClients& clients = InprocClients::of(reactor);
+    clients.last_calls().run_all([&clients, purged] { clients.last_purges().send_all(purged); });
   };
-  for (const auto& loop : loops_)
-    loop->reactor().mailbox().post([&reactor = loop->reactor(), purged] {
-      InprocClients& clients = InprocClients::of(reactor);
-      clients.last_calls().run_all([&clients, purged] { clients.last_purges().send_all(purged); });
-    });
+  visit_reactors(loops_[0]->reactor(), finish_calls, [this] { stop_services(true); });
 }
 
 // On reactor 0. First slow checks, whose answers go to reactors; then clients.

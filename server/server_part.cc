@@ -1,20 +1,14 @@
 #include "server/server_part.h"
 
-#include <atomic>
-
+#include "server/broker/visit_reactors.h"
 #include "server/config/left_out.h"
 
 namespace pipit {
 
 void PartContext::on_reactors(const std::function<void(size_t reactor)>& step,
                               const std::function<void()>& then) const {
-  const auto left = std::make_shared<std::atomic<size_t>>(loops.size());
-  for (size_t i = 0; i < loops.size(); ++i)
-    loops[i]->reactor().mailbox().post([this, i, step, then, left] {
-      step(i);
-      loops[i]->reactor().mailbox().publish();
-      if (--*left == 0) loops[0]->reactor().mailbox().post(then);
-    });
+  const auto by_index = [step](Reactor& each) { step(each.index()); };
+  visit_reactors(loops[0]->reactor(), by_index, then);
 }
 
 Result<PartList> complete_parts(PartList parts) {

@@ -1,6 +1,5 @@
 #include "server/broker/client_lookup.h"
 
-#include <atomic>
 #include <memory>
 #include <string_view>
 #include <utility>
@@ -11,6 +10,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
+#include "server/broker/visit_reactors.h"
 #include "transport/platform/clock.h"
 
 namespace pipit {
@@ -33,25 +33,15 @@ void write_subjects(proto::JsonWriter& json, std::string_view name,
 
 void with_client(Broker& broker, uint64_t cid, std::function<std::string(Endpoint&)> act,
                  std::function<void(std::optional<std::string>)> then) {
-  struct Search {
-    std::function<std::string(Endpoint&)> act;
-    std::function<void(std::optional<std::string>)> then;
-    std::optional<std::string> result;  // written by the one reactor that has the client
-    std::atomic<size_t> missing;
+  // Only the reactor that has the client writes the result.
+  const auto result = std::make_shared<std::optional<std::string>>();
+  const auto search = [cid, result, act = std::move(act)](Reactor& reactor) {
+    Endpoint* client = reactor.find_client(cid);
+    if (client == nullptr) client = reactor.find_link(cid);
+    if (client != nullptr) *result = act(*client);
   };
-  const auto search = std::make_shared<Search>();
-  search->act = std::move(act);
-  search->then = std::move(then);
-  search->missing = broker.reactors.size();
-  for (Reactor* const reactor : broker.reactors)
-    reactor->mailbox().post([&broker, reactor, cid, search] {
-      Endpoint* client = reactor->find_client(cid);
-      if (client == nullptr) client = reactor->find_link(cid);
-      if (client != nullptr) search->result = search->act(*client);
-      // acq_rel: the last one must see what another has found.
-      if (search->missing.fetch_sub(1, std::memory_order_acq_rel) > 1) return;
-      broker.reactors[0]->mailbox().post([search] { search->then(std::move(search->result)); });
-    });
+  visit_reactors(*broker.reactors[0], search,
+                 [result, then = std::move(then)] { then(std::move(*result)); });
 }
 
 std::string user_json(const Broker& broker, const Endpoint& client) {

@@ -1,7 +1,6 @@
 #include "server/broker/reactor_snapshots.h"
 
 #include <algorithm>
-#include <atomic>
 #include <cstddef>
 #include <memory>
 #include <utility>
@@ -9,6 +8,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
+#include "server/broker/visit_reactors.h"
 
 namespace pipit {
 namespace {
@@ -17,30 +17,18 @@ namespace {
 constexpr size_t kSnapshotWorkPerTurn = 4096, kWorkOfSlot = 8, kWorkOfConnection = 8;
 
 struct SnapshotCollection {
-  SnapshotCollection(Broker& shared, const SnapshotRequest& wanted,
-                     std::function<void(std::vector<ReactorSnapshot>)> next)
-      : broker(shared), request(wanted), then(std::move(next)) {}
-
-  Broker& broker;
-  const SnapshotRequest request;
-  const std::function<void(std::vector<ReactorSnapshot>)> then;
-  std::vector<ReactorSnapshot> snapshots = std::vector<ReactorSnapshot>(broker.reactors.size());
-  std::vector<SnapshotPlace> places = std::vector<SnapshotPlace>(broker.reactors.size());
-  std::atomic<size_t> missing{broker.reactors.size()};
+  SnapshotRequest request;
+  std::vector<ReactorSnapshot> snapshots;
+  std::vector<SnapshotPlace> places = std::vector<SnapshotPlace>(snapshots.size());
 };
 
-void collect_from(const std::shared_ptr<SnapshotCollection>& all, size_t index) {
-  Reactor& reactor = *all->broker.reactors[index];
-  ReactorSnapshot& own = all->snapshots[index];
-  SnapshotPlace& place = all->places[index];
+void collect_from(const std::shared_ptr<SnapshotCollection>& all, Reactor& reactor,
+                  const VisitDone& done) {
+  ReactorSnapshot& own = all->snapshots[reactor.index()];
+  SnapshotPlace& place = all->places[reactor.index()];
   if (place.work == 0) own = reactor.snapshot_of_counters(all->request);
-  if (!reactor.add_connections(own, all->request, place)) {
-    reactor.mailbox().post([all, index] { collect_from(all, index); });
-    return;
-  }
-  // acq_rel: the last reactor must see what all others stored.
-  if (all->missing.fetch_sub(1, std::memory_order_acq_rel) > 1) return;
-  all->broker.reactors[0]->mailbox().post([all] { all->then(std::move(all->snapshots)); });
+  if (reactor.add_connections(own, all->request, place)) return done();
+  reactor.mailbox().post([all, &reactor, done] { collect_from(all, reactor, done); });
 }
 
 }  // namespace
@@ -119,9 +107,10 @@ bool Reactor::add_connections(ReactorSnapshot& s, const SnapshotRequest& request
 
 void collect_snapshots(Broker& broker, const SnapshotRequest& request,
                        std::function<void(std::vector<ReactorSnapshot>)> then) {
-  const auto all = std::make_shared<SnapshotCollection>(broker, request, std::move(then));
-  for (size_t i = 0; i < broker.reactors.size(); ++i)
-    broker.reactors[i]->mailbox().post([all, i] { collect_from(all, i); });
+  const auto all = std::make_shared<SnapshotCollection>(
+      SnapshotCollection{request, std::vector<ReactorSnapshot>(broker.reactors.size())});
+  visit_reactors(*broker.reactors[0], std::bind_front(collect_from, all),
+                 [all, then = std::move(then)] { then(std::move(all->snapshots)); });
 }
 
 }  // namespace pipit

@@ -1,13 +1,13 @@
 #include "server/monitor/client_scan.h"
 
 #include <algorithm>
-#include <atomic>
 #include <memory>
 #include <utility>
 
 #include "protocol/ascii.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/broker/visit_reactors.h"
 
 namespace pipit {
 namespace {
@@ -53,7 +53,6 @@ struct ClientScan {
   const ClientsWanted wanted;
   const std::function<void(ClientsSeen)> then;
   std::vector<Part> parts{broker.reactors.size()};
-  std::atomic<size_t> missing{broker.reactors.size()};
 
   static bool lower_last(const Ranked& a, const Ranked& b) { return a.rank > b.rank; }
 
@@ -99,12 +98,12 @@ struct ClientScan {
   }
 };
 
-void scan_some(const std::shared_ptr<ClientScan>& scan, Reactor& reactor) {
+void scan_some(const std::shared_ptr<ClientScan>& scan, Reactor& reactor, const VisitDone& done) {
   ClientScan::Part& part = scan->parts[reactor.index()];
   part.slot = reactor.for_some_clients(part.slot, kSlotsAtOnce,
                                        [&](const Endpoint& client) { scan->look(client, part); });
   if (part.slot != 0) {
-    reactor.mailbox().post([scan, &reactor] { scan_some(scan, reactor); });
+    reactor.mailbox().post([scan, &reactor, done] { scan_some(scan, reactor, done); });
     return;
   }
   const auto& traffic = reactor.counters().traffic;
@@ -113,9 +112,7 @@ void scan_some(const std::shared_ptr<ClientScan>& scan, Reactor& reactor) {
   part.seen.unheard = reactor.counters().unheard;
   part.seen.forbidden = reactor.counters().forbidden;
   part.seen.longest_turn_us = reactor.longest_turn_us();
-  // acq_rel: whoever is last must see what all others stored.
-  if (scan->missing.fetch_sub(1, std::memory_order_acq_rel) == 1)
-    scan->broker.reactors[0]->mailbox().post([scan] { scan->finish(); });
+  done();
 }
 
 }  // namespace
@@ -144,8 +141,7 @@ std::optional<ClientOrder> client_order(std::string_view name) {
 void scan_clients(Broker& broker, ClientsWanted wanted, std::function<void(ClientsSeen)> then) {
   wanted.text = proto::lowered(wanted.text);
   const auto scan = std::make_shared<ClientScan>(broker, std::move(wanted), std::move(then));
-  for (Reactor* const reactor : broker.reactors)
-    reactor->mailbox().post([scan, reactor] { scan_some(scan, *reactor); });
+  visit_reactors(*broker.reactors[0], std::bind_front(scan_some, scan), [scan] { scan->finish(); });
 }
 
 }  // namespace pipit

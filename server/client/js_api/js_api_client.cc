@@ -1,7 +1,6 @@
 #include "server/client/js_api/js_api_client.h"
 
 #include <algorithm>
-#include <atomic>
 #include <charconv>
 #include <cstring>
 #include <memory>
@@ -12,6 +11,7 @@
 #include "protocol/jetstream/pub_ack_text.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/broker/visit_reactors.h"
 #include "server/crypto/identity.h"
 
 namespace pipit {
@@ -161,23 +161,11 @@ void JsApiClient::later(std::function<void()> task) {
 }
 
 void JsApiClient::after_publishes(std::function<void()> task) {
-  struct Round {
-    std::atomic<size_t> left;
-    std::function<void()> task;
-  };
-  // A posted task never runs in the middle of a publish, and runs after the mail that was visible before it.
-  const auto round = std::make_shared<Round>();
-  round->left = broker_.reactors.size();
-  round->task = std::move(task);
-  const auto finish = [round, home = &reactor_, self = origin()] {
-    const std::function<void()> then = std::exchange(round->task, {});
-    if (home->find(self) != nullptr) then();
-  };
-  for (Reactor* const each : broker_.reactors)
-    each->mailbox().post([each, round, finish, home = &reactor_] {
-      each->mailbox().publish();
-      if (--round->left == 0) home->mailbox().post(finish);
-    });
+  visit_reactors(
+      reactor_, [](Reactor&) {},
+      [home = &reactor_, self = origin(), task = std::move(task)] {
+        if (home->find(self) != nullptr) task();
+      });
 }
 
 Delivered JsApiClient::deliver(const router::SubRef& ref, const proto::Message& message,

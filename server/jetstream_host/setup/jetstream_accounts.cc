@@ -15,6 +15,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/operator_service.h"
 #include "server/broker/reactor.h"
+#include "server/broker/visit_reactors.h"
 #include "server/jetstream_host/js_host.h"
 #include "server/jetstream_host/setup/configured_streams.h"
 #include "server/jetstream_host/setup/streams_of_parts.h"
@@ -66,12 +67,8 @@ js::Manager& add(Broker& broker, js::JetStream& jetstream, const std::string& ac
 // Has `step` done on every reactor, and `then` on the thread of JetStream that may wait for them.
 void on_reactors(Broker& broker, js::JetStream& jetstream, const std::function<void(size_t)>& step,
                  const std::function<void()>& then) {
-  const auto left = std::make_shared<std::atomic<size_t>>(broker.reactors.size());
-  for (size_t i = 0; i < broker.reactors.size(); ++i)
-    broker.reactors[i]->mailbox().post([&jetstream, i, step, then, left] {
-      step(i);
-      if (left->fetch_sub(1, std::memory_order_acq_rel) == 1) jetstream.later(then);
-    });
+  const auto by_index = [step](Reactor& each) { step(each.index()); };
+  visit_reactors(*broker.reactors[0], by_index, [&jetstream, then] { jetstream.later(then); });
 }
 
 void follow_options(Broker& broker, js::JetStream& jetstream);
