@@ -48,6 +48,7 @@ ReactorLoop::~ReactorLoop() { abandon(); }
 
 void ReactorLoop::run() {
   const ReactorThread::Working working;
+  const ThreadOwner::Claim claim(reactor_.owner());
   settle();
   if (!ended_) loop_.run();
 }
@@ -55,6 +56,7 @@ void ReactorLoop::run() {
 void ReactorLoop::poll() {
   if (ended_) return;
   const ReactorThread::Working working;
+  const ThreadOwner::Claim claim(reactor_.owner());
   reactor_.skip_time_between_turns();
   const bool own_work = !reactor_.asleep();
   if (own_work && reactor_.now_ns() - looked_ns_ < kLookNs) {

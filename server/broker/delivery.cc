@@ -63,6 +63,12 @@ MailItem Delivery::mail(MailItem::Kind kind, const router::MatchResult& match,
 
 Delivery::~Delivery() { reactor_.timers().cancel(answers_timer_); }
 
+void Delivery::begin() {
+  PIPIT_ASSERT(reactor_.owner().allows_caller());
+  PIPIT_ASSERT(!busy_);
+  busy_ = true;
+}
+
 router::MatchCache& Delivery::new_cache(const Account& account) {
   if (caches_.size() <= account.index) caches_.resize(account.index + 1);
   caches_[account.index] = std::make_unique<router::MatchCache>(
@@ -97,7 +103,7 @@ router::CacheStats Delivery::cache_stats() const {
                                                         const proto::Message& message,
                                                         const net::SlabRef& slab,
                                                         const std::string_view* groups) {
-  busy_ = true;
+  begin();
   const router::MatchResult* const match = cache_of(publisher.account()).find(to);
   if (!match->only_plain_on(reactor_.index()) || match->plain.size() >= SharedText::kMany) {
     if (!match->empty()) publisher.pauses().count_message();
@@ -158,7 +164,7 @@ void Delivery::publish(Endpoint& publisher, const proto::Message& message,
 void Delivery::publish_to(std::string_view to, Endpoint& publisher, const proto::Message& message,
                           const net::SlabRef& slab) {
   if (!message.is_pulled) return route_from(publisher, to, message, slab);
-  busy_ = true;
+  begin();
   publisher.pauses().count_message();
   route(cache_of(publisher.account()).find(to), to, publisher.account(), &publisher, message, slab);
 }
@@ -184,7 +190,7 @@ void Delivery::publish_by_link(std::string_view to, Endpoint& link, const proto:
 
 void Delivery::publish_to_links(Endpoint& publisher, const proto::Message& message,
                                 const net::SlabRef& slab) {
-  busy_ = true;
+  begin();
   const router::MatchResult& match = *cache_of(publisher.account()).find(message.routed_subject());
   if (std::ranges::any_of(match.plain, is_of_link)) publisher.pauses().count_message();
   RequestPiece request;
@@ -231,7 +237,7 @@ void Delivery::publish_run(std::string_view to, Endpoint& publisher,
       publish_to(to, publisher, messages[left - 1], slab);
     return;
   }
-  busy_ = true;
+  begin();
   RequestPiece request;
   const Origin origin = origin_of(&publisher);
   proto::Message run;
@@ -364,7 +370,7 @@ bool Delivery::reaches_others(const Endpoint& link, bool only_links) const {
 }
 
 void Delivery::handle(MailItem& item) {
-  busy_ = true;
+  begin();
   dispatch(item);
   if (item.traced) [[unlikely]]
     MessageTrace::of(item.slab).done();

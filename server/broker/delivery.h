@@ -191,6 +191,8 @@ class Delivery {
     std::string subject, json;
   };
 
+  // Begins busy(). Requires: the reactor's thread calls it, outside another delivery.
+  void begin();
   void publish_to_api(Endpoint& publisher, proto::Message message, const net::SlabRef& slab);
   // route() for what a client publishes, with a lane of its own for most of it.
   void route_from(Endpoint& publisher, std::string_view to, const proto::Message& message,

@@ -40,6 +40,7 @@
 #include "server/crypto/identity.h"
 #include "server/threads/doorbell.h"
 #include "server/threads/mailbox.h"
+#include "server/threads/thread_owner.h"
 #include "transport/timer_heap.h"
 
 namespace pipit {
@@ -225,7 +226,12 @@ class Reactor {
     InterestObserver* const observer = interest_observer_.get();
     return observer != nullptr && observer->observes(account) ? observer : nullptr;
   }
-  net::TimerHeap& timers() { return timers_; }
+  net::TimerHeap& timers() {
+    PIPIT_ASSERT(owner_.allows_caller());
+    return timers_;
+  }
+  // turn() claims it, and so does a loop while it serves the sockets.
+  ThreadOwner& owner() { return owner_; }
   MemoryGuard& memory() { return memory_; }
   net::SlabPool& slabs() { return memory_.slabs(); }
   ChunkPool& chunks() { return chunks_; }
@@ -262,6 +268,7 @@ class Reactor {
   int64_t clock_offset_ns_;    // that its endpoints know of
   uint32_t generation_ = 0;
   bool asleep_ = true;  // and so not in the epoch, until the first turn
+  ThreadOwner owner_;
   net::TimerHeap timers_;
   MemoryGuard memory_;
   ReadArea read_area_{slabs()};

@@ -371,7 +371,7 @@ void Delivery::publish_in(Account& account, std::string_view subject, std::strin
   const Outgoing out{.subject = subject, .bytes = payload, .for_client = true};
   Composed composed = compose(out, area_, true);
   const net::SlabRef slab = composed.own ? std::move(composed.own) : area_.slab().share();
-  busy_ = true;
+  begin();
   const std::string_view to = composed.message.subject;
   route(cache_of(account).find(to), to, account, nullptr, composed.message, slab);
 }

@@ -50,7 +50,7 @@ size_t Delivery::publish_traced(Endpoint& publisher, const proto::Message& messa
                                 MessageTrace& trace) {
   const proto::Message resolved =
       domain_.covers(message.subject) ? domain_.resolve(message) : message;
-  busy_ = true;
+  begin();
   std::deque<AccountHop> legs;
   AccountHop first;
   first.account = &publisher.account();
