@@ -6,7 +6,6 @@
 
 #include "pipit_config.h"
 #include "server/auth/logins.h"
-#include "server/broker/visit_reactors.h"
 #include "server/client/inproc_clients.h"
 #include "server/config/config_memory.h"
 #include "server/config/reload_check.h"
@@ -387,12 +386,12 @@ void Server::Impl::lame_duck(std::function<void()> done) {
   loops_[0]->reactor().mailbox().post([this] {
     close_listeners();
     stop_parts(StopStep::lame_duck);
-    const auto close_others = [](Reactor& reactor, const VisitDone& closed) {
+    const auto close_others = [](Reactor& reactor, const Reactor::Done& closed) {
       const Options& options = reactor.settings().options;
       reactor.lame_duck(options.lame_duck_grace_period_ns, options.lame_duck_duration_ns, closed);
     };
     // The program's clients may serve the others, and cannot move to another server.
-    visit_reactors(loops_[0]->reactor(), close_others, [this] {
+    loops_[0]->reactor().visit_all(close_others, [this] {
       for (Reactor* const reactor : broker_.reactors)
         reactor->mailbox().post(
             [reactor] { InprocClients::of(*reactor).last_calls().close_all(); });
@@ -426,11 +425,11 @@ void Server::Impl::stop_serving() {
     all_run = all_run_;
   }
   if (!all_run) return stop_services(false);
-  const auto finish_calls = [](Reactor& reactor, const VisitDone& purged) {
+  const auto finish_calls = [](Reactor& reactor, const Reactor::Done& purged) {
     InprocClients& clients = InprocClients::of(reactor);
     clients.last_calls().run_all([&clients, purged] { clients.last_purges().send_all(purged); });
   };
-  visit_reactors(loops_[0]->reactor(), finish_calls, [this] { stop_services(true); });
+  loops_[0]->reactor().visit_all(finish_calls, [this] { stop_services(true); });
 }
 
 // On reactor 0. First slow checks, whose answers go to reactors; then clients.

@@ -1,14 +1,12 @@
 #include "server/server_part.h"
 
-#include "server/broker/visit_reactors.h"
 #include "server/config/left_out.h"
 
 namespace pipit {
 
 void PartContext::on_reactors(const std::function<void(size_t reactor)>& step,
                               const std::function<void()>& then) const {
-  const auto by_index = [step](Reactor& each) { step(each.index()); };
-  visit_reactors(loops[0]->reactor(), by_index, then);
+  loops[0]->reactor().visit_all([step](Reactor& each) { step(each.index()); }, then);
 }
 
 Result<PartList> complete_parts(PartList parts) {

@@ -10,7 +10,6 @@
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
-#include "server/broker/visit_reactors.h"
 #include "transport/platform/clock.h"
 
 namespace pipit {
@@ -40,8 +39,8 @@ void with_client(Broker& broker, uint64_t cid, std::function<std::string(Endpoin
     if (client == nullptr) client = reactor.find_link(cid);
     if (client != nullptr) *result = act(*client);
   };
-  visit_reactors(*broker.reactors[0], search,
-                 [result, then = std::move(then)] { then(std::move(*result)); });
+  broker.reactors[0]->visit_all(search,
+                                [result, then = std::move(then)] { then(std::move(*result)); });
 }
 
 std::string user_json(const Broker& broker, const Endpoint& client) {

@@ -1,6 +1,7 @@
 #include "server/broker/reactor.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cstdlib>
 #include <utility>
 
@@ -248,6 +249,26 @@ void Reactor::end_turn(int64_t end_ns) {
 
 int64_t Reactor::next_deadline_ns() const { return timers_.next_deadline_ns(); }
 
+void Reactor::visit_all(std::function<void(Reactor&)> step, Done then) {
+  const auto at_once = [step = std::move(step)](Reactor& reactor, const Done& done) {
+    step(reactor);
+    done();
+  };
+  visit_all(at_once, std::move(then));
+}
+
+void Reactor::visit_all(const std::function<void(Reactor&, const Done&)>& step, Done then) {
+  const auto left = std::make_shared<std::atomic<size_t>>(broker_.reactors.size());
+  const auto last = std::make_shared<Done>(std::move(then));
+  for (Reactor* const reactor : broker_.reactors) {
+    const auto done = [this, reactor, left, last] {
+      reactor->mailbox_.publish();
+      if (--*left == 0) mailbox_.post([last] { std::exchange(*last, nullptr)(); });
+    };
+    reactor->mailbox_.post([reactor, step, done] { step(*reactor, done); });
+  }
+}
+
 void Reactor::close_clients() {
   if (local_clients_ != nullptr) local_clients_->shut();
   for (size_t i = 0; i < slots_.size(); ++i)
@@ -288,7 +309,6 @@ void Reactor::on_lame_duck_timer() {
     open.pop_back();
   }
   if (!open.empty()) return timers_.arm(lame_duck_timer_, after(lame_duck_step_ns_));
-  mailbox_.publish();
   if (lame_duck_done_) std::exchange(lame_duck_done_, nullptr)();
 }
 

@@ -71,6 +71,7 @@ struct ReactorCounters {
 class Reactor {
  public:
   using Clock = int64_t (*)();  // monotonic nanoseconds
+  using Done = std::function<void()>;
   // Of a closed client's subscriptions: a million of them at once would keep everybody waiting.
   static constexpr size_t kDropsPerTurn = 2048;
   // `mail_capacity`: see Mailbox.
@@ -115,6 +116,12 @@ class Reactor {
   // When to be called again at the latest.
   int64_t next_deadline_ns() const;
 
+  // [any thread] Posts `step` to each reactor of the server. Afterwards this reactor delivers all that they had published by
+  // the end of their steps, and calls and destroys `then`. If a reactor has ended, `then` is never called.
+  void visit_all(std::function<void(Reactor&)> step, Done then);
+  // The same for a step that may take several turns. It calls its Done once, on its reactor and outside a delivery.
+  void visit_all(const std::function<void(Reactor&, const Done&)>& step, Done then);
+
   // Closes what is a client's, as the server stops; the rest goes on.
   void close_clients();
   // Closes every connection; the reactor is idle once connection_count() is 0.
@@ -123,7 +130,7 @@ class Reactor {
   // Without the server's own: by which new ones are placed.
   size_t client_count() const { return open_ - own_; }
   // Lame duck: INFO to all now, after `grace` close them one by one over `duration`. Clients in the process stay.
-  // `done` may be null; it is called when the others are closed, and their messages are on the way to other reactors.
+  // `done` may be null; it is called when the others are closed.
   void lame_duck(int64_t grace_ns, int64_t duration_ns, std::function<void()> done = nullptr);
   ReactorSnapshot snapshot(const SnapshotRequest& request) const;
   // The same in steps. add_connections() does the work of one turn from `at` on. True: it has added the last connection, and

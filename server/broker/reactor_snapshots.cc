@@ -8,7 +8,6 @@
 #include "server/broker/broker.h"
 #include "server/broker/link_id.h"
 #include "server/broker/reactor.h"
-#include "server/broker/visit_reactors.h"
 
 namespace pipit {
 namespace {
@@ -23,7 +22,7 @@ struct SnapshotCollection {
 };
 
 void collect_from(const std::shared_ptr<SnapshotCollection>& all, Reactor& reactor,
-                  const VisitDone& done) {
+                  const Reactor::Done& done) {
   ReactorSnapshot& own = all->snapshots[reactor.index()];
   SnapshotPlace& place = all->places[reactor.index()];
   if (place.work == 0) own = reactor.snapshot_of_counters(all->request);
@@ -109,8 +108,8 @@ void collect_snapshots(Broker& broker, const SnapshotRequest& request,
                        std::function<void(std::vector<ReactorSnapshot>)> then) {
   const auto all = std::make_shared<SnapshotCollection>(
       SnapshotCollection{request, std::vector<ReactorSnapshot>(broker.reactors.size())});
-  visit_reactors(*broker.reactors[0], std::bind_front(collect_from, all),
-                 [all, then = std::move(then)] { then(std::move(all->snapshots)); });
+  broker.reactors[0]->visit_all(std::bind_front(collect_from, all),
+                                [all, then = std::move(then)] { then(std::move(all->snapshots)); });
 }
 
 }  // namespace pipit

@@ -7,7 +7,6 @@
 #include "protocol/ascii.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/broker/visit_reactors.h"
 
 namespace pipit {
 namespace {
@@ -46,12 +45,10 @@ struct ClientScan {
     std::vector<Ranked> top;  // a heap, the lowest first
     size_t slot = 0;
   };
-  ClientScan(Broker& server, ClientsWanted what, std::function<void(ClientsSeen)> next)
-      : broker(server), wanted(std::move(what)), then(std::move(next)) {}
+  ClientScan(Broker& server, ClientsWanted what) : broker(server), wanted(std::move(what)) {}
 
   Broker& broker;
   const ClientsWanted wanted;
-  const std::function<void(ClientsSeen)> then;
   std::vector<Part> parts{broker.reactors.size()};
 
   static bool lower_last(const Ranked& a, const Ranked& b) { return a.rank > b.rank; }
@@ -75,7 +72,7 @@ struct ClientScan {
     std::ranges::push_heap(part.top, lower_last);
   }
 
-  void finish() {
+  ClientsSeen finish() {
     ClientsSeen all;
     std::vector<Ranked> top;
     for (Part& part : parts) {
@@ -94,11 +91,12 @@ struct ClientScan {
     if (top.size() > wanted.most)
       top.erase(top.begin() + static_cast<ptrdiff_t>(wanted.most), top.end());
     for (Ranked& each : top) all.top.push_back(std::move(each.client));
-    then(std::move(all));
+    return all;
   }
 };
 
-void scan_some(const std::shared_ptr<ClientScan>& scan, Reactor& reactor, const VisitDone& done) {
+void scan_some(const std::shared_ptr<ClientScan>& scan, Reactor& reactor,
+               const Reactor::Done& done) {
   ClientScan::Part& part = scan->parts[reactor.index()];
   part.slot = reactor.for_some_clients(part.slot, kSlotsAtOnce,
                                        [&](const Endpoint& client) { scan->look(client, part); });
@@ -140,8 +138,9 @@ std::optional<ClientOrder> client_order(std::string_view name) {
 
 void scan_clients(Broker& broker, ClientsWanted wanted, std::function<void(ClientsSeen)> then) {
   wanted.text = proto::lowered(wanted.text);
-  const auto scan = std::make_shared<ClientScan>(broker, std::move(wanted), std::move(then));
-  visit_reactors(*broker.reactors[0], std::bind_front(scan_some, scan), [scan] { scan->finish(); });
+  const auto scan = std::make_shared<ClientScan>(broker, std::move(wanted));
+  broker.reactors[0]->visit_all(std::bind_front(scan_some, scan),
+                                [scan, then = std::move(then)] { then(scan->finish()); });
 }
 
 }  // namespace pipit

@@ -1,10 +1,9 @@
-// Proves that a reactor has one owning thread at a time, and the order in which visit_reactors() continues.
+// Proves that a reactor has one owning thread at a time, and the order in which Reactor::visit_all() continues.
 #include <doctest/doctest.h>
 
 #include <string>
 #include <thread>
 
-#include "server/broker/visit_reactors.h"
 #include "tests/server/recording_endpoint.h"
 #include "tests/server/small_broker.h"
 
@@ -35,13 +34,13 @@ TEST_CASE("a visit continues after the last step, and after the messages of that
   SmallBroker small(2);
   auto& listener = test::RecordingEndpoint::open(small[1]);
   REQUIRE(!listener.subscribe("news", "", "1"));
-  VisitDone slow;
-  const auto step = [&slow](Reactor& reactor, const VisitDone& done) {
+  Reactor::Done slow;
+  const auto step = [&slow](Reactor& reactor, const Reactor::Done& done) {
     if (reactor.index() == 1) return done();
     slow = done;
   };
   std::string counts;
-  visit_reactors(small[1], step, [&] { counts += std::to_string(listener.received.size()); });
+  small[1].visit_all(step, [&] { counts += std::to_string(listener.received.size()); });
   small.settle();
   CHECK(counts.empty());
   small[0].awake();
@@ -55,8 +54,7 @@ TEST_CASE("a visit does not continue if a reactor has ended") {
   SmallBroker small(2);
   small[1].mailbox().close();
   std::string calls;
-  visit_reactors(
-      small[0], [&](Reactor&) { calls += "step"; }, [&] { calls += "then"; });
+  small[0].visit_all([&](Reactor&) { calls += "step"; }, [&] { calls += "then"; });
   small.settle();
   CHECK(calls == "step");
 }

@@ -11,7 +11,6 @@
 #include "protocol/jetstream/pub_ack_text.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
-#include "server/broker/visit_reactors.h"
 #include "server/crypto/identity.h"
 
 namespace pipit {
@@ -161,11 +160,10 @@ void JsApiClient::later(std::function<void()> task) {
 }
 
 void JsApiClient::after_publishes(std::function<void()> task) {
-  visit_reactors(
-      reactor_, [](Reactor&) {},
-      [home = &reactor_, self = origin(), task = std::move(task)] {
-        if (home->find(self) != nullptr) task();
-      });
+  reactor_.visit_all([](Reactor&) {},
+                     [home = &reactor_, self = origin(), task = std::move(task)] {
+                       if (home->find(self) != nullptr) task();
+                     });
 }
 
 Delivered JsApiClient::deliver(const router::SubRef& ref, const proto::Message& message,

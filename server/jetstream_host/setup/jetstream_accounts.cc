@@ -15,7 +15,6 @@
 #include "server/broker/broker.h"
 #include "server/broker/operator_service.h"
 #include "server/broker/reactor.h"
-#include "server/broker/visit_reactors.h"
 #include "server/jetstream_host/js_host.h"
 #include "server/jetstream_host/setup/configured_streams.h"
 #include "server/jetstream_host/setup/streams_of_parts.h"
@@ -68,7 +67,7 @@ js::Manager& add(Broker& broker, js::JetStream& jetstream, const std::string& ac
 void on_reactors(Broker& broker, js::JetStream& jetstream, const std::function<void(size_t)>& step,
                  const std::function<void()>& then) {
   const auto by_index = [step](Reactor& each) { step(each.index()); };
-  visit_reactors(*broker.reactors[0], by_index, [&jetstream, then] { jetstream.later(then); });
+  broker.reactors[0]->visit_all(by_index, [&jetstream, then] { jetstream.later(then); });
 }
 
 void follow_options(Broker& broker, js::JetStream& jetstream);
