@@ -1,7 +1,6 @@
 #include "server/monitor/client_scan.h"
 
 #include <algorithm>
-#include <atomic>
 #include <memory>
 #include <utility>
 
@@ -46,14 +45,11 @@ struct ClientScan {
     std::vector<Ranked> top;  // a heap, the lowest first
     size_t slot = 0;
   };
-  ClientScan(Broker& server, ClientsWanted what, std::function<void(ClientsSeen)> next)
-      : broker(server), wanted(std::move(what)), then(std::move(next)) {}
+  ClientScan(Broker& server, ClientsWanted what) : broker(server), wanted(std::move(what)) {}
 
   Broker& broker;
   const ClientsWanted wanted;
-  const std::function<void(ClientsSeen)> then;
   std::vector<Part> parts{broker.reactors.size()};
-  std::atomic<size_t> missing{broker.reactors.size()};
 
   static bool lower_last(const Ranked& a, const Ranked& b) { return a.rank > b.rank; }
 
@@ -76,7 +72,7 @@ struct ClientScan {
     std::ranges::push_heap(part.top, lower_last);
   }
 
-  void finish() {
+  ClientsSeen finish() {
     ClientsSeen all;
     std::vector<Ranked> top;
     for (Part& part : parts) {
@@ -95,16 +91,17 @@ struct ClientScan {
     if (top.size() > wanted.most)
       top.erase(top.begin() + static_cast<ptrdiff_t>(wanted.most), top.end());
     for (Ranked& each : top) all.top.push_back(std::move(each.client));
-    then(std::move(all));
+    return all;
   }
 };
 
-void scan_some(const std::shared_ptr<ClientScan>& scan, Reactor& reactor) {
+void scan_some(const std::shared_ptr<ClientScan>& scan, Reactor& reactor,
+               const Reactor::Done& done) {
   ClientScan::Part& part = scan->parts[reactor.index()];
   part.slot = reactor.for_some_clients(part.slot, kSlotsAtOnce,
                                        [&](const Endpoint& client) { scan->look(client, part); });
   if (part.slot != 0) {
-    reactor.mailbox().post([scan, &reactor] { scan_some(scan, reactor); });
+    reactor.mailbox().post([scan, &reactor, done] { scan_some(scan, reactor, done); });
     return;
   }
   const auto& traffic = reactor.counters().traffic;
@@ -113,9 +110,7 @@ void scan_some(const std::shared_ptr<ClientScan>& scan, Reactor& reactor) {
   part.seen.unheard = reactor.counters().unheard;
   part.seen.forbidden = reactor.counters().forbidden;
   part.seen.longest_turn_us = reactor.longest_turn_us();
-  // acq_rel: whoever is last must see what all others stored.
-  if (scan->missing.fetch_sub(1, std::memory_order_acq_rel) == 1)
-    scan->broker.reactors[0]->mailbox().post([scan] { scan->finish(); });
+  done();
 }
 
 }  // namespace
@@ -143,9 +138,9 @@ std::optional<ClientOrder> client_order(std::string_view name) {
 
 void scan_clients(Broker& broker, ClientsWanted wanted, std::function<void(ClientsSeen)> then) {
   wanted.text = proto::lowered(wanted.text);
-  const auto scan = std::make_shared<ClientScan>(broker, std::move(wanted), std::move(then));
-  for (Reactor* const reactor : broker.reactors)
-    reactor->mailbox().post([scan, reactor] { scan_some(scan, *reactor); });
+  const auto scan = std::make_shared<ClientScan>(broker, std::move(wanted));
+  broker.reactors[0]->visit_all(std::bind_front(scan_some, scan),
+                                [scan, then = std::move(then)] { then(scan->finish()); });
 }
 
 }  // namespace pipit
