@@ -117,7 +117,7 @@ void Reactor::add(std::unique_ptr<Endpoint> endpoint) {
 }
 
 void Reactor::turn() {
-  const ThreadOwner::Claim claim(owner_);
+  const ThreadOwner::Claim claim(owner());
   awake();
   polled_ns_ = std::exchange(now_ns_, clock_());
   if (now_ns_ >= clock_look_ns_) [[unlikely]]

@@ -234,11 +234,11 @@ class Reactor {
     return observer != nullptr && observer->observes(account) ? observer : nullptr;
   }
   net::TimerHeap& timers() {
-    PIPIT_ASSERT(owner_.allows_caller());
+    PIPIT_ASSERT(owner().allows_caller());
     return timers_;
   }
   // turn() claims it, and so does a loop while it serves the sockets.
-  ThreadOwner& owner() { return owner_; }
+  ThreadOwner& owner() { return mailbox_.owner(); }
   MemoryGuard& memory() { return memory_; }
   net::SlabPool& slabs() { return memory_.slabs(); }
   ChunkPool& chunks() { return chunks_; }
@@ -275,7 +275,6 @@ class Reactor {
   int64_t clock_offset_ns_;    // that its endpoints know of
   uint32_t generation_ = 0;
   bool asleep_ = true;  // and so not in the epoch, until the first turn
-  ThreadOwner owner_;
   net::TimerHeap timers_;
   MemoryGuard memory_;
   ReadArea read_area_{slabs()};

@@ -31,6 +31,7 @@ Mailbox::Mailbox(uint16_t self, uint32_t reactors, std::function<void()> wake, u
 
 template <class Make>
 [[gnu::always_inline]] inline MailItem& Mailbox::stage(uint16_t target, const Make& make) {
+  PIPIT_ASSERT(owner_.allows_caller());
   Outlet& outlet = outlets_[target];
   if (outlet.queue == nullptr) [[unlikely]]
     make_queue(target);

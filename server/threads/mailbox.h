@@ -51,6 +51,7 @@
 #include "protocol/message.h"
 #include "server/router/match_result.h"
 #include "server/threads/request_piece.h"
+#include "server/threads/thread_owner.h"
 #include "transport/cache_line.h"
 #include "transport/slab.h"
 #include "transport/spsc_queue.h"
@@ -124,6 +125,9 @@ class Mailbox {
   // The sender is also congested while more than once or twice `bytes` of payloads wait at one target. Before any thread
   // runs. 0: only items count.
   void limit_bytes(size_t bytes) { window_bytes_ = bytes; }
+
+  // The reactor's thread claims it, and send() asserts that no other thread calls.
+  ThreadOwner& owner() { return owner_; }
 
   // [this reactor] To another one. Never fails.
   void send(uint16_t target, MailItem&& item);
@@ -207,6 +211,7 @@ class Mailbox {
   std::vector<std::unique_ptr<Queue>>
       queues_;  // by sender, which sets it before its bit in senders_
   std::vector<Mailbox*> all_;
+  ThreadOwner owner_;
   size_t window_bytes_ = 0;
   std::vector<Outlet> outlets_;  // by target
   // By a hash of match and target. After a collision, an item takes a reference of its own.
