@@ -204,6 +204,21 @@ TEST_CASE("ordered reader: it ends although each consumer skips") {
   CHECK(std::ranges::count(rig.taken, 12U) == 3);
 }
 
+TEST_CASE("ordered reader: it ends although the last message is replaced before each delivery") {
+  Rig rig;
+  rig.hub->on_answer = [&](int) {
+    rig.hub->stored.erase(rig.hub->last_seq);
+    rig.hub->stored.insert(++rig.hub->last_seq);
+    return true;
+  };
+  for (int reads = 0; rig.taken.empty() || rig.taken.back() < 12; ++reads) {
+    REQUIRE(reads < 10);
+    REQUIRE(rig.read().ok());
+  }
+  rig.taken.resize(7);
+  CHECK(rig.taken == Sequences{2, 3, 5, 6, 7, 10, 11});
+}
+
 TEST_CASE("ordered reader: a refused pull has a code, and reading can go on") {
   Rig rig;
   REQUIRE(rig.read().ok());

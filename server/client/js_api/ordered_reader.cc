@@ -63,7 +63,8 @@ void OrderedReader::open(int64_t most, JsApiClient::Done done) {
   config.inactive_threshold = std::chrono::seconds(what_.wait_ns > 0 ? 20 : 60);
   config.more = R"("mem_storage":true,"num_replicas":1)";
   deliveries_ = gap_seq_ = 0;
-  has_lost_ = has_jumped_ = false;
+  has_lost_ = false;
+  follows_jump_ = std::exchange(has_jumped_, false);
   older_seq_ = last_seq_.value_or(UINT64_MAX);
   const js::api::Request request = js::api::create_consumer(
       {.stream = what_.stream, .name = consumer_, .config = write_consumer_config(config)});
@@ -100,7 +101,8 @@ bool OrderedReader::on_message(const JsApiClient::Answer& message) {
   const bool is_gap = place.stream_seq > expected_seq;
   if (last_seq_) last_seq_ = std::max(*last_seq_, place.stream_seq);
   has_lost_ = place.consumer_seq != ++deliveries_ || place.stream_seq < expected_seq;
-  has_jumped_ = is_gap && place.stream_seq > older_seq_;
+  // A second consumer that begins after the gap confirms it. Else a subject that is replaced quickly would stop the reader.
+  has_jumped_ = is_gap && place.stream_seq > older_seq_ && !(follows_jump_ && deliveries_ == 1);
   if (has_lost_ || has_jumped_) return false;
   if (is_gap && gap_seq_ == 0) gap_seq_ = expected_seq;
   if (place.pending == 0) gap_seq_ = 0;

@@ -83,14 +83,18 @@ void BanReader::on_info(const Result<StreamInfo>& info) {
       answer.ok() ? inspect() : fail("the bucket cannot be created: " + answer.error().text);
     });
   }
-  if (!info.ok()) return fail(info.error().text);
+  if (!info.ok()) {
+    if (reader_ != nullptr) reader_->close();  // the hub may remove an idle consumer meanwhile
+    return fail(info.error().text);
+  }
   const int64_t created_ns = info->created.time_since_epoch().count();
   // A bucket that was restored from a backup has a lower sequence.
   if (created_ns != read_.bucket || info->last_seq < read_.seq ||
       (is_current_ && !events_.on_count(info->messages)))
     read_again();
   read_.bucket = created_ns;
-  if (reader_ == nullptr)
+  if (reader_ == nullptr) {
+    backlog_end_ = info->last_seq;
     reader_ = std::make_shared<OrderedReader>(
         front_.api(),
         StreamRead{.stream = std::string(BanBucket::kStream),
@@ -98,6 +102,7 @@ void BanReader::on_info(const Result<StreamInfo>& info) {
                    .wait_ns = kBanPullNs,
                    .max_rereads = 3},
         [this](const JsApiClient::Answer& message) { on_message(message); });
+  }
   const bool was_idle = reader_->is_at_end();
   reader_->read(kBansOfPull, info->last_seq, [this, was_idle](const Result<void>& result) {
     if (!result.ok()) return fail(result.error().text);
@@ -139,8 +144,8 @@ void BanReader::on_message(const JsApiClient::Answer& message) {
   if (std::optional<BanEntry> entry = BanBucket::read_entry(message.subject, message.body))
     store(std::move(*entry), seq);
   has_caught_up_ = has_caught_up_ || reader_->is_at_end();
-  // Each merge writes the whole file, so a backlog is merged at its end.
-  if (has_caught_up_) merge_soon();
+  // Each merge writes the whole file, so a backlog is merged at its end. New entries may keep the reader from catching up.
+  if (has_caught_up_ || seq > backlog_end_) merge_soon();
 }
 
 void BanReader::store(BanEntry entry, uint64_t seq) {

@@ -80,6 +80,7 @@ class BanReader {
   uint64_t reading_ = 0;
   std::shared_ptr<OrderedReader> reader_;  // null until the bucket is known
   Revision read_;
+  uint64_t backlog_end_ = 0;  // the last sequence of the bucket when this reading began
   bool has_caught_up_ = false, is_current_ = false;
 
   Entries entries_;
