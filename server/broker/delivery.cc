@@ -489,10 +489,9 @@ bool Delivery::to_puller(const router::SubRef& ref, const Parcel& parcel) {
   Endpoint* const target = reactor_.at(ref.connection);
   if (target == nullptr) return false;
   const SubscriptionRecord* const sub = target->subscriptions().at(ref.sub, ref.generation);
-  // The server's own endpoints also listen without subscriptions.
-  const bool listens = sub != nullptr || target->way() == kInternal;
-  const bool watches = parcel.message.literal_inbox && ref.import == 0 && sub != nullptr &&
-                       sub->subject() != parcel.message.to;
+  const bool listens = sub != nullptr || target->has_bare_entries();
+  const bool watches = parcel.message.literal_inbox && ref.import == 0 && listens &&
+                       (sub == nullptr || sub->subject() != parcel.message.to);
   const bool taken = hand_over(*target, ref, parcel);
   if (!watches && (taken || (listens && !target->closing()))) parcel.request.end(true);
   return taken;

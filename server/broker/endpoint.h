@@ -144,6 +144,8 @@ class Endpoint : private Pauses::Reader {
   }
   // Sends 503 for its request to the subscription. False: that is gone, or the protocol has no such reply.
   virtual bool send_no_responders(const router::SubRef&, const proto::Message&) { return false; }
+  // True if it listens by entries of the trie that have no subscription. Such an entry is never the inbox of a pull.
+  virtual bool has_bare_entries() const { return false; }
   // Called inside a delivery for a pulled message of this endpoint whose receivers were all gone: see delivery.h.
   virtual void on_undelivered(const proto::Message&) {}
   // deliver() of a message that is traced, to an end of the server's own: a stream notes what it does with it.

@@ -28,6 +28,7 @@ class ServerSubscriber final : public InternalEndpoint {
   void stop_listening(Account& account, std::string_view subject);
 
   // Endpoint
+  bool has_bare_entries() const override { return true; }
   Delivered deliver(const router::SubRef& ref, const proto::Message& message, const net::SlabRef&,
                     uint64_t origin_cid) override;
 

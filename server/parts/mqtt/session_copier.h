@@ -50,6 +50,7 @@ class SessionCopier final : public InternalEndpoint {
   bool has_copied() { return std::exchange(has_copied_, false); }
 
   // Endpoint
+  bool has_bare_entries() const override { return true; }
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
   void flush() override;

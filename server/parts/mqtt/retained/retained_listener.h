@@ -23,6 +23,7 @@ class RetainedListener final : public InternalEndpoint {
   void follow_accounts(const std::vector<Account*>& removed);
 
   // Endpoint
+  bool has_bare_entries() const override { return true; }
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
                     const net::SlabRef& slab, uint64_t origin_cid) override;
   void on_settings(const Settings&) override { follow_accounts({}); }
