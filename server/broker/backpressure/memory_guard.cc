@@ -90,8 +90,7 @@ void MemoryGuard::on_turn() {
     reactor_.chunks().free_kept();
     slabs_.free_spares();
   }
-  if (timer_.armed()) return;
-  if (is_short)
+  if (is_short && (!timer_.armed() || timer_.deadline_ns() > now_ns + kWatchPressureNs))
     reactor_.timers().arm(timer_, now_ns + kWatchPressureNs);
   else if (std::max<uint64_t>(slabs_.bytes(), matches.bytes()) > kKeptWhenIdle / reactors_)
     free_spares_later();
