@@ -114,6 +114,14 @@ std::vector<Manager*> JetStream::all() const {
   return all;
 }
 
+bool JetStream::is_behind() const {
+  if (storage_->stores().file.is_behind()) return true;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [account, manager] : managers_)
+    if (manager->reader().is_behind()) return true;
+  return false;
+}
+
 SetupRef JetStream::find_stream(std::string_view account, std::string_view stream) const {
   const std::lock_guard lock(mutex_);
   const auto found = managers_.find(account);

@@ -53,6 +53,8 @@ class JetStream {
   std::vector<Manager*> all() const;  // by name
   const Settings& settings() const { return storage_->settings(); }
   const Storage& storage() const { return *storage_; }
+  // [any thread] True while so much waits for writes or reads of the disk that publishers to streams have to pause.
+  bool is_behind() const;
   void set_batch_limits(const BatchLimits& limits) {
     storage_->batches().atomic.set_limits(limits);
     storage_->batches().fast.set_limits(limits);

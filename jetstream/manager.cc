@@ -122,7 +122,6 @@ void Manager::assemble() {
 Shard& Manager::make_shard(size_t home) {
   Shard& shard = *shards_.emplace_back(
       std::make_unique<Shard>(settings_, clock_, reader_, storage_.batches(), home));
-  shard.watch(storage_.stores().file);
   shard.use(catalogue_->job_streams());
   shard.progress().share(storage_.commits(), [this] { expect_commit(); });
   shard.tell_changes([this] { followers_->wake(); });

@@ -67,8 +67,6 @@ class Guest {
   virtual void turn() = 0;
   // The time of Host::wake_at() has come, or the system's clock was set; turn() follows.
   virtual void alarm() {}
-  // So much waits for the disk that whoever publishes to streams should pause.
-  virtual bool is_behind() const { return false; }
   // The server is about to close its clients: those who wait for an answer get one.
   virtual void server_stops() {}
   // The last call: the reactor closes, the host is gone when this returns.
@@ -84,7 +82,7 @@ class Host {
   virtual void publish(const HostMessage& message) = 0;
   // True while messages of publish() wait in the host, because a subscriber has made it pause.
   virtual bool has_unsent() const { return false; }
-  // Only inside Receiver::receive(): whoever published that message pauses until Guest::is_behind()
+  // Only inside Receiver::receive(): whoever published that message pauses until JetStream::is_behind()
   // says no, on whatever reactor it lives.
   virtual void hold_back() {}
   // Messages to `subject` have to pause, as they wait for a slow line. Returns a number for this pause; 0: there is none.

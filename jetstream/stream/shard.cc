@@ -196,10 +196,6 @@ void Shard::bury() {
   std::erase_if(closing_, [](const auto& stream) { return stream->pending() == 0; });
 }
 
-bool Shard::is_behind() const {
-  return (watched_ != nullptr && watched_->is_behind()) || reader_.is_behind();
-}
-
 void Shard::server_stops() {
   // Records a recent clock step now. The next start would take it for downtime.
   (void)clock_.wall_ns();

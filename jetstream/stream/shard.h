@@ -87,8 +87,6 @@ class Shard final : public Guest {
   bool defers() const { return deferring_.load() != 0; }
   // For Stream: a stream in memory has something new, which no store's thread will tell of.
   void changed() { changed_ = true; }
-  // Before its first turn: the store on disk, which may fall behind.
-  void watch(const store::Store& store) { watched_ = &store; }
   // Before its first turn: who is told so, once a turn.
   void tell_changes(std::function<void()> tell) { tell_changes_ = std::move(tell); }
   // A Stream calls rouse_followers() for a new message, to wake its idle mirrors and sources. tell_rousing() sets the
@@ -114,7 +112,6 @@ class Shard final : public Guest {
   // Guest
   void turn() override;
   void alarm() override;
-  bool is_behind() const override;
   void server_stops() override;
   void closed() override;
 
@@ -148,8 +145,7 @@ class Shard final : public Guest {
   uint64_t failures_ = 0;  // that streams know of
   uint64_t failures_told_ = 0;
   uint64_t clock_steps_ = clock_.system_steps();  // that streams know of
-  const store::Store* watched_ = nullptr;
-  store::Store* to_write_ = nullptr;  // there is one that writes
+  store::Store* to_write_ = nullptr;              // there is one that writes
   std::atomic<int> deferring_{0};
   bool changed_ = false;
   std::function<void()> tell_changes_;

@@ -3,6 +3,7 @@
 #pragma once
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -103,6 +104,7 @@ struct Broker {
   OperatorService* operators = nullptr;    // null: the options name no operator
   fronts::FrontService* fronts = nullptr;  // null: the part is missing
   js::JetStream* jetstream = nullptr;      // null: not enabled
+  std::function<bool()> disk_is_behind;    // [any reactor] set together with `jetstream`
   const StreamReports* streams =
       nullptr;  // null: JetStream is not enabled, or monitoring is missing
   // These two are set before the reactors run.

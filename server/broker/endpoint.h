@@ -178,14 +178,12 @@ class Endpoint : private Pauses::Reader {
   virtual void count_buffers() {}  // calls MemoryGuard::charge()
 
   // ---- Work of its own.
-  // Has work of its own, as the next three say. The answer never changes.
+  // Has work of its own, as the next two say. The answer never changes.
   virtual bool works() const { return false; }
   // After Reactor::work_soon(): late in the turn, before what is published leaves.
   virtual void work() {}
   // Something is left for the next turn: the reactor may not sleep.
   virtual bool busy() const { return false; }
-  // So much that was published waits for its disk that publishers wait, too.
-  virtual bool is_behind() const { return false; }
 
   // ---- Life cycle.
   void close(proto::CloseReason reason);

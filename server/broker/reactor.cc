@@ -108,7 +108,6 @@ uint32_t Reactor::take_slot() {
 }
 
 void Reactor::add(std::unique_ptr<Endpoint> endpoint) {
-  if (endpoint->works()) workers_.push_back(endpoint.get());
   if (!endpoint->is_client()) ++own_;
   cids_.resize(slots_.size());
   cids_[endpoint->slot()] = endpoint->cid();
@@ -157,10 +156,7 @@ void Reactor::clear_graveyard() {
     const bool none = endpoint.drop_subscriptions(left);
     left -= had - endpoint.subscriptions().size();
     if (none) {
-      if (endpoint.works()) {
-        std::erase(workers_, &endpoint);
-        std::erase(due_workers_, &endpoint);
-      }
+      if (endpoint.works()) std::erase(due_workers_, &endpoint);
       if (!endpoint.is_client()) --own_;
       slots_[slot].reset();
       free_slots_.push_back(slot);
@@ -201,10 +197,7 @@ void Reactor::hold_congested(Endpoint& endpoint) {
   endpoint.pauses().pause(Pause::congestion);
 }
 
-bool Reactor::disk_is_behind() const {
-  return std::any_of(workers_.begin(), workers_.end(),
-                     [](const Endpoint* worker) { return worker->is_behind(); });
-}
+bool Reactor::disk_is_behind() const { return broker_.disk_is_behind && broker_.disk_is_behind(); }
 
 void Reactor::resume_congested() {
   std::vector<Origin> waiting;

@@ -294,7 +294,6 @@ class Reactor {
   std::vector<std::unique_ptr<Endpoint>> slots_;
   std::vector<uint64_t> cids_;  // by slot, of who is or was there
   std::vector<uint32_t> free_slots_;
-  std::vector<Endpoint*> workers_;                // those of the slots that work()
   std::vector<Endpoint*> due_workers_, working_;  // for the next turn, and of this one
   std::vector<Endpoint*> dirty_, flushing_;
   std::vector<Origin> congested_;

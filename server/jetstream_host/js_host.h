@@ -69,7 +69,6 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   bool works() const override { return true; }
   void work() override;
   bool busy() const override { return has_news_ || (!waiting_.empty() && !pauses().any()); }
-  bool is_behind() const override { return guest_ != nullptr && guest_->is_behind(); }
 
  private:
   struct Waiting {

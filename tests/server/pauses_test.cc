@@ -4,33 +4,14 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <string>
 #include <utility>
 
 #include "server/broker/broker.h"
-#include "server/broker/internal_endpoint.h"
 #include "server/broker/reactor.h"
 
 namespace pipit {
 namespace {
-
-// Stands for JetStream, whose disk may be behind.
-class SlowDisk final : public InternalEndpoint {
- public:
-  using InternalEndpoint::InternalEndpoint;
-  Delivered deliver(const router::SubRef&, const proto::Message&, const net::SlabRef&,
-                    uint64_t) override {
-    return Delivered::no;
-  }
-  bool works() const override { return true; }
-  bool is_behind() const override { return behind; }
-
-  bool behind = false;
-
- private:
-  void on_close() override { finish(); }
-};
 
 // A reactor whose time the test moves, and a reader that notes "p" for each pause and "r" for each resumption.
 class PausedReader final : private Pauses::Reader {
@@ -38,9 +19,7 @@ class PausedReader final : private Pauses::Reader {
   explicit PausedReader(bool is_internal = false) : pauses(reactor, *this, is_internal) {
     reactor.mailbox().connect({&reactor.mailbox()});
     broker.reactors = {&reactor};
-    auto made = std::make_unique<SlowDisk>(reactor, reactor.take_slot(), 1);
-    disk = made.get();
-    reactor.add(std::move(made));
+    broker.disk_is_behind = [this] { return disk_is_behind; };
     pass(0);
   }
   ~PausedReader() {
@@ -58,7 +37,7 @@ class PausedReader final : private Pauses::Reader {
   Broker broker{Options()};
   Reactor reactor{broker, 0, 1, [] {}, [] { return now_ns; }};
   Pauses pauses;
-  SlowDisk* disk = nullptr;
+  bool disk_is_behind = false;
   std::string calls;
   std::function<void()> on_next_resume;
 
@@ -120,13 +99,13 @@ TEST_CASE("pauses: a stall ends by itself, and comes twice for each read") {
 
 TEST_CASE("pauses: a wait for the disk lasts until that has caught up, and is counted") {
   PausedReader reader;
-  reader.disk->behind = true;
+  reader.disk_is_behind = true;
   reader.pauses.stall();
   reader.pauses.wait_for_disk();
   reader.pass(Pauses::kStallNs);
   CHECK(reader.calls == "p");
   CHECK(reader.disk_waits().waiting == 1);
-  reader.disk->behind = false;
+  reader.disk_is_behind = false;
   reader.pass(Pauses::kStallNs);
   CHECK(reader.calls == "pr");
   CHECK(reader.disk_waits().total_ns == 2 * Pauses::kStallNs);

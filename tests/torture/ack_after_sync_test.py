@@ -10,13 +10,14 @@ stream with `persist_mode: async`. There the early ack has to be found.
 """
 import json
 import threading
+import time
 
 from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import tap, wait_until
 from tests.torture.gated import Gated
 
 MESSAGES = 20
-PUBLISHERS = 2  # one on each reactor
+PUBLISHERS = 4  # one on each reactor, also on those without a stream
 FLOOD = 6000  # messages of each, together more than may wait for the disk
 
 
@@ -131,7 +132,7 @@ def fast_batch_ends():
 
 def flood_is_held_back():
     """Publishes without a reply, while nothing is synced: nobody would learn that one was dropped."""
-    with Gated() as it:
+    with Gated(reactors=PUBLISHERS) as it:
         it.api("STREAM.CREATE.S", '{"name":"S"}')
         it.shut()
         port, frames = it.server.port(), NatsClient.frame("S", bytes(8192)) * 100
@@ -142,14 +143,22 @@ def flood_is_held_back():
                     client.send(frames)
                 client.flush()
 
+        def reads_nothing():
+            before = it.server.json("/varz")["in_msgs"]
+            time.sleep(0.1)  # a paused publisher asks for the state of the disk many times meanwhile
+            return it.server.json("/varz")["in_msgs"] == before
+
         publishers = [threading.Thread(target=publish) for _ in range(PUBLISHERS)]
         for publisher in publishers:
             publisher.start()
         wait_until(lambda: it.server.json("/varz")["stalled_clients"] >= PUBLISHERS
                    or not any(publisher.is_alive() for publisher in publishers))
+        wait_until(reads_nothing)
+        held_back = sum(publisher.is_alive() for publisher in publishers)
         it.open()
         for publisher in publishers:
             publisher.join()
+        assert held_back == PUBLISHERS, held_back
         messages = it.api("STREAM.INFO.S")["state"]["messages"]
         assert messages == PUBLISHERS * FLOOD, messages
 

@@ -12,7 +12,7 @@ from tests.support.server_process import PATIENCE_S, Missing, ServerProcess
 
 PIPIT, GATE = (str(Path(argument).resolve()) for argument in sys.argv[1:3])
 CONFIG = """
-listen: "127.0.0.1:-1", http: "127.0.0.1:-1", reactors: 2
+listen: "127.0.0.1:-1", http: "127.0.0.1:-1", reactors: {}
 jetstream {{ store_dir: "@DIR@/store"{} }}
 """
 ROUNDS = 50  # of PING and PONG, in which what was on its way between threads arrives
@@ -21,13 +21,13 @@ ROUNDS = 50  # of PING and PONG, in which what was on its way between threads ar
 class Gated:
     """with Gated() as server: its syncs pass until shut()."""
 
-    def __init__(self, more: str = "") -> None:
+    def __init__(self, more: str = "", reactors: int = 2) -> None:
         self.asked, asked = os.pipe()
         self.gate: IO[str] | None = None
         path = Path(os.environ.get("TMPDIR", "/tmp")) / f"pipit-gate-{os.getpid()}"
         path.write_text("")
         self.path = path
-        self.server = ServerProcess(PIPIT, config=CONFIG.format(more), pass_fds=(asked,), env={
+        self.server = ServerProcess(PIPIT, config=CONFIG.format(reactors, more), pass_fds=(asked,), env={
             **os.environ, "LD_PRELOAD": GATE, "SYNC_GATE": str(path), "SYNC_GATE_ASKED": str(asked)})
         os.close(asked)
         self.client = NatsClient(self.server.ready().port())

@@ -89,6 +89,7 @@ class JetStreamPart final : public ServerPart {
     jetstream_ = std::move(opened).value();
     if (jetstream_->settings().folder == kNoDisk) descriptors_.reset();
     broker_.jetstream = jetstream_.get();
+    broker_.disk_is_behind = [this] { return jetstream_->is_behind(); };
 #if PIPIT_MONITOR
     if (broker_.parts.has(PartId::monitor))
       broker_.streams = &reports_.emplace(broker_, *jetstream_);
@@ -101,6 +102,7 @@ class JetStreamPart final : public ServerPart {
     const std::lock_guard lock(mutex_);
     closing = std::move(jetstream_);
     broker_.jetstream = nullptr;
+    broker_.disk_is_behind = nullptr;
     broker_.streams = nullptr;
   }
 
