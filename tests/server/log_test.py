@@ -208,6 +208,16 @@ def log_file_that_cannot_be():
         check("/no/such/folder/log" in err, err)
 
 
+def a_failed_start_is_on_stderr_once() -> None:
+    with ServerProcess(PIPIT, args=LOCAL) as first:
+        port = first.ready().port()
+        for flags in ([], ["--log", "log"]):
+            with ServerProcess(PIPIT, args=["-a", "127.0.0.1", "-p", port, *flags]) as second:
+                code, err = second.end()
+                equal((code, err.count(f"cannot listen on 127.0.0.1:{port}")), (1, 1))
+                check("[FTL] cannot listen" in ((second.folder / "log").read_text() if flags else err))
+
+
 def log_rotates():
     text = ('listen: "127.0.0.1:-1"\nports_file_dir: "@DIR@"\ndebug: true\n'
             'log_file: "@DIR@/log"\nlog_size_limit: 500\nlog_max_num: 3\n')
@@ -400,6 +410,7 @@ CASES = [
     ("SIGUSR1 goes on with the old log file where the new one cannot be opened", log_file_that_cannot_reopen),
     ("SIGUSR1 without a log file does nothing", reopen_without_a_file),
     ("a log file that cannot be written ends it with 1", log_file_that_cannot_be),
+    ("the error of a start is on stderr once, also with a log file", a_failed_start_is_on_stderr_once),
     ("the log rotates by size and keeps so many files", log_rotates),
     ("a log that nobody reads stops no client, and says what it lost", a_log_that_nobody_reads),
     ("it ends though nobody reads its log", it_ends_without_a_reader),

@@ -147,12 +147,6 @@ def second_server_on_a_port():
             equal(code, 1)
             check(re.search(rf"\[FTL\] .*127\.0\.0\.1:{first.port()}.*[Aa]ddress already in use", log), log)
             check(not (second.folder / "pid").exists())
-            equal(log.count("cannot listen"), 1)
-        with ServerProcess(PIPIT, args=["-a", "127.0.0.1", "-p", first.port(), "--log", "log"]) as second:
-            code, err = second.end()
-            equal(code, 1)
-            check(f"cannot listen on 127.0.0.1:{first.port()}" in err, err)
-            check("[FTL] cannot listen" in (second.folder / "log").read_text())
         Client(first.port()).flush()
 
 
