@@ -153,8 +153,8 @@ void Stream::stored_fast(const PendingAck& ack, const AckTexts& texts) {
 
 // A message was taken back: the batch ends before it, unless gaps are ok.
 void Stream::failed_fast(const PendingAck& ack, const AckTexts& texts, const Error& error) {
-  FastBatch& batch = *ack.batch;
   if (ack.kind != PendingAck::Kind::batched) return stored_fast(ack, texts);
+  FastBatch& batch = *ack.batch;
   if (!batch.broken) {
     const ApiError why = store_error(error);
     const bool ends = ack.ends_batch || !batch.gaps_are_ok;
