@@ -64,6 +64,7 @@ bool BlockCache::read(const Place& place, size_t from, std::span<std::byte> into
 
 void BlockCache::put(const Place& place, std::span<const std::byte, kBlock> bytes) {
   const std::lock_guard lock(mutex_);
+  if (blocks_max_ == 0) return;
   const auto there = by_place_.find({place.segment, place.number});
   if (there != by_place_.end()) {
     there->second->place = place;
@@ -93,7 +94,7 @@ void BlockCache::forget(uint64_t segment) {
 
 void BlockCache::set_size(size_t bytes) {
   const std::lock_guard lock(mutex_);
-  blocks_max_ = std::max<size_t>(bytes / kBlock, 8);
+  blocks_max_ = bytes == 0 ? 0 : std::max<size_t>(bytes / kBlock, 8);
   for (; order_.size() > blocks_max_; order_.pop_back())
     by_place_.erase({order_.back().place.segment, order_.back().place.number});
 }

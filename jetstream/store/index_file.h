@@ -35,7 +35,7 @@ class BlockCache {
   bool read(const Place& place, size_t from, std::span<std::byte> into);
   void put(const Place& place, std::span<const std::byte, kBlock> bytes);
   void forget(uint64_t segment);
-  // Frees the oldest blocks beyond that size. There is always room for eight.
+  // Frees the oldest blocks beyond that size. There is room for at least eight, except that 0 turns the cache off.
   void set_size(size_t bytes);
   size_t bytes();  // of the blocks
 

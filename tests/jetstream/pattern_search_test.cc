@@ -184,7 +184,7 @@ TEST_CASE("a purge keeps as many as it is told to, though older messages are dam
 }
 
 TEST_CASE("patterns find what is left when an index file is made again with fewer subjects") {
-  FileChat f(8000, 0);  // the entries do not fit into the smallest cache
+  FileChat f(8000, 1);  // the entries do not fit into the smallest cache
   f.fill(8500);
   f.chat.check({"chat.*.pinned"}, 1);
   f.damage_first_segment();

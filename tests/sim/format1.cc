@@ -55,7 +55,7 @@ std::optional<std::string> converted_batches(FileWindow& old, const SegmentForma
 
 // Adds the ids of deleted messages, which only the old index has.
 void add_outliving_ids(Vfs& vfs, const State& state, const Segment& segment, LiveParts& parts) {
-  BlockCache cache(0);
+  BlockCache cache(8 * BlockCache::kBlock);
   auto file = vfs.open(SegmentFiles::index_name(segment.id), Vfs::Mode::existing);
   if (!file) return;
   const auto opened = IndexFile::open(file.value(), segment.id, segment.format.key, segment.end,

@@ -88,10 +88,14 @@ class SimJetStream final : js::store::StoreListener, js::Host {
  public:
   static constexpr int64_t kSecondNs = 1'000'000'000;
 
+  // Without a cache, each look into the index of a sealed segment is a call to the disk.
+  enum class Cache : uint8_t { least, none };
+
   // Null: the store cannot be opened. `vfs` and `clock` outlive the result.
-  static std::unique_ptr<SimJetStream> start(Vfs& vfs, SimClock& clock) {
+  static std::unique_ptr<SimJetStream> start(Vfs& vfs, SimClock& clock,
+                                             Cache cache = Cache::least) {
     std::unique_ptr<SimJetStream> server(new SimJetStream(clock));
-    return server->open(vfs) ? std::move(server) : nullptr;
+    return server->open(vfs, cache) ? std::move(server) : nullptr;
   }
 
   // The response. `endpoint` follows "$JS.API.".
@@ -104,10 +108,10 @@ class SimJetStream final : js::store::StoreListener, js::Host {
     settle();
     return response;
   }
-  // `headers`: lines, each with its end. Returns the subject to which answers come.
+  // `headers`: lines, each with its end. Returns the subject to which answers come, which has the given ending.
   std::string send(const std::string& subject, const std::string& payload,
-                   const std::string& headers = {}) {
-    std::string reply = "inbox." + std::to_string(++inboxes_);
+                   const std::string& headers = {}, const std::string& ending = {}) {
+    std::string reply = "inbox." + std::to_string(++inboxes_) + ending;
     const std::string block = headers.empty() ? headers : "NATS/1.0\r\n" + headers + "\r\n";
     for (const auto& [number, each] : std::map(subscriptions_))
       if (proto::matches(each.first, subject))
@@ -187,10 +191,10 @@ class SimJetStream final : js::store::StoreListener, js::Host {
     });
   }
 
-  bool open(Vfs& vfs) {
+  bool open(Vfs& vfs, Cache cache) {
     js::store::FileStoreOptions options;
     options.segment_bytes = 16U << 10;
-    options.cache_bytes = 0;  // the least that it takes
+    options.cache_bytes = cache == Cache::none ? 0 : 1;
     auto opened = js::store::FileStore::open(vfs, clock_, *this, options);
     if (!opened) return false;
     files_ = std::move(opened).value();

@@ -73,7 +73,7 @@ TEST_CASE_FIXTURE(StoreFixture, "a key costs the same blocks in a bucket of many
   }
   REQUIRE(store->close().ok());
   store.reset();
-  options.cache_bytes = 0;
+  options.cache_bytes = 8 * BlockCache::kBlock;
   bool has_room = true;
   SUBCASE("with filters") {}
   SUBCASE("unless there is no room for them") {

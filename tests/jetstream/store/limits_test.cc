@@ -139,7 +139,7 @@ TEST_CASE_FIXTURE(Limited,
   constexpr uint64_t kKeys = 8000, kLookups = 200;
   options.segment_records = 200;
   options.segment_bytes = 64u << 10;
-  options.cache_bytes = 0;
+  options.cache_bytes = 8 * BlockCache::kBlock;
   options.filter_bytes = kKeys * 5 / 4;
   REQUIRE(restart().ok());
   make({.max_msgs_per_subject = 1});
@@ -163,7 +163,7 @@ TEST_CASE_FIXTURE(Limited, "filters count as free, yield to owners, and come bac
   MemoryUse& memory = *options.memory;
   memory.limit = kLimit;
   options.segment_records = 200;
-  options.cache_bytes = 0;
+  options.cache_bytes = 8 * BlockCache::kBlock;
   REQUIRE(restart().ok());
   make({.max_msgs_per_subject = 1});
   for (uint64_t i = 0; i < kKeys; ++i) {

@@ -191,7 +191,7 @@ TEST_CASE_FIXTURE(Fixture, "a pattern's last message is looked for among what is
 
 TEST_CASE_FIXTURE(Fixture, "after a few deletions not all subjects are counted again") {
   options.segment_bytes = 256u << 10;
-  options.cache_bytes = 0;  // every look at an index is seen
+  options.cache_bytes = 8 * BlockCache::kBlock;  // every look at an index is seen
   open(1);
   const auto add = [this](int subject) {
     REQUIRE(store->append(ids[0], {"s." + std::to_string(subject), {}, "x"}).ok());
