@@ -46,6 +46,7 @@ if not only_threads
     'direct_answer_test.cc',
     'direct_request_test.cc',
     'expiry_test.cc',
+    'failing_gets_test.cc',
     'fast_batches_test.cc',
     'fast_reply_test.cc',
     'followers_test.cc',

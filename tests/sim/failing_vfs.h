@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "jetstream/store/vfs.h"
 
@@ -17,10 +18,11 @@ class FailingVfs final : public js::store::Vfs {
   using File = js::store::File;
   enum class Outage : uint8_t {
     none,
-    once,   // only that call fails
-    reads,  // from that call on, all that read or open fail
-    all,    // from that call on, all fail
-    full,   // from that call on, all that need space fail with ENOSPC
+    once,      // only that call fails
+    shortage,  // only that call fails, with ENOMEM, which the store does not answer by reading again
+    reads,     // from that call on, all that read or open fail
+    all,       // from that call on, all fail
+    full,      // from that call on, all that need space fail with ENOSPC
   };
 
   explicit FailingVfs(Vfs& vfs) : vfs_(vfs) {}
@@ -29,9 +31,11 @@ class FailingVfs final : public js::store::Vfs {
   void plan(Outage outage, uint64_t call = 0) {
     outage_ = outage;
     first_ = call;
-    calls_ = 0;
+    reads_.clear();
   }
-  uint64_t calls() const { return calls_; }
+  uint64_t calls() const { return reads_.size(); }
+  // For each of these calls: true if it only reads or opens.
+  const std::vector<bool>& reads() const { return reads_; }
   const std::string& struck() const { return struck_; }  // the first call that has failed
   // True if a read of these bytes fails, whatever the plan is.
   std::function<bool(const std::string& file, uint64_t begin, uint64_t end)> is_bad;
@@ -114,20 +118,23 @@ class FailingVfs final : public js::store::Vfs {
   }
 
   Result<void> meet(Kind kind, const char* call, std::string_view file) {
-    const uint64_t number = calls_++;
+    const uint64_t number = calls();
+    reads_.push_back(kind == Kind::read);
     if (outage_ == Outage::none || number < first_ ||
-        (outage_ == Outage::once && number > first_) ||
+        ((outage_ == Outage::once || outage_ == Outage::shortage) && number > first_) ||
         (outage_ == Outage::reads && kind != Kind::read) ||
         (outage_ == Outage::full && kind != Kind::grow))
       return {};
-    Error fault = error(outage_ == Outage::full ? ENOSPC : EIO, call, file);
+    const int cause = outage_ == Outage::shortage ? ENOMEM : EIO;
+    Error fault = error(outage_ == Outage::full ? ENOSPC : cause, call, file);
     if (number == first_) struck_ = fault.text;
     return fault;
   }
 
   Vfs& vfs_;
   Outage outage_ = Outage::none;
-  uint64_t first_ = 0, calls_ = 0;
+  uint64_t first_ = 0;
+  std::vector<bool> reads_;
   std::string struck_;
 };
 

@@ -278,7 +278,7 @@ class Watches final : public Scene {
   Worker watcher_{"K", "w"};
 };
 
-// The first rollup finds cold indexes, and so takes the long way. The second is short, and the third is part of a batch.
+// Without a cache, the first two rollups take the long way. The third is part of a batch.
 class Rollups final : public Scene {
   void prepare(SimJetStream& server) override {
     create(
@@ -524,9 +524,80 @@ class Deletions final : public Scene {
   bool is_deleted_ = false, has_consumer_ = true;
 };
 
+// A mirror and a source that republishes repeat the rollup of their origin.
+class CopiedRollups final : public Scene {
+  void prepare(SimJetStream& server) override {
+    const std::string allows = R"("allow_rollup_hdrs":true)";
+    create(server, "O", allows);
+    create(server, "M", allows + R"(,"mirror":{"name":"O"})");
+    create(
+        server, "C",
+        allows +
+            R"(,"sources":[{"name":"O"}],"max_msgs":9,"republish":{"src":">","dest":"again.>"})");
+    fill(server, "O.a", {"m1", "m2"});
+  }
+  void act(SimJetStream& server) override { (void)roll_up(server); }
+  void finish(SimJetStream& server) override {
+    must(roll_up(server));
+    server.pass(2);
+    for (const char* const stream : {"O", "M", "C"}) expect_payloads(server, stream, {"sum"});
+  }
+  static std::string roll_up(SimJetStream& server) {
+    return server.request("O.a", "sum", "Nats-Rollup: all\r\nNats-Msg-Id: sum\r\n");
+  }
+};
+
+// The acknowledgement of a batch counts only stored messages, or follows an error for each gap. The refusal of an unknown batch
+// waits for the same commit as the first messages.
+class FastBatches final : public Scene {
+  void prepare(SimJetStream& server) override {
+    for (const char* const gaps : {"fail", "ok"}) create(server, gaps, R"("allow_batched":true)");
+  }
+  void act(SimJetStream& server) override {
+    for (const char* const gaps : {"fail", "ok"}) send_batch(server, gaps);
+  }
+  void finish(SimJetStream& server) override {
+    for (const auto& [stream, payload] : confirmed_)
+      expect(has(payloads(server, stream), payload), payload + " is acknowledged, and missing");
+    const Texts found = payloads(server, "fail");
+    expect(found == numbered("m", static_cast<int>(found.size())),
+           "a batch has a gap:" + joined(found));
+  }
+  // The stream is named after the batch's policy for gaps.
+  void send_batch(SimJetStream& server, const std::string& gaps) {
+    const auto send = [&](const std::string& batch, const std::string& seq, const char* operation) {
+      return server.send(gaps + ".a", 'm' + seq, {},
+                         '.' + batch + ".10." + gaps + '.' + seq + '.' + operation + ".$FI");
+    };
+    Texts inboxes{send("b", "1", "0"), send("b", "2", "1")};
+    const std::string unknown = send("unknown", "9", "1");
+    server.settle();
+    expect(server.take(unknown).size() == 1, "an unknown batch has no answer");
+    inboxes.push_back(send("b", "3", "2"));
+    server.settle();
+    Texts answers;
+    for (const std::string& inbox : inboxes) {
+      answers.emplace_back();
+      for (const Received& each : server.take(inbox)) answers.back() += each.payload;
+    }
+    expect(!answers.back().empty(), "the end of a batch has no answer");
+    for (size_t count = 1; count <= answers.size(); ++count) {
+      if (!has(answers.back(), "\"count\":" + std::to_string(count))) continue;
+      for (size_t i = 0; i < count; ++i)
+        if (!has(answers[i], "\"error\"")) confirmed_.emplace(gaps, 'm' + std::to_string(i + 1));
+    }
+  }
+  std::multimap<std::string, std::string> confirmed_;
+};
+
 template <class T>
 NamedScene named(const char* name) {
   return {name, [] { return std::unique_ptr<Scene>(std::make_unique<T>()); }};
+}
+
+template <class T>
+NamedScene uncached(const char* name) {
+  return {std::string("uncached_") + name, named<T>(name).make, SimJetStream::Cache::none};
 }
 
 }  // namespace
@@ -546,7 +617,23 @@ std::vector<NamedScene> failure_scenes() {
           named<Schedules>("schedules"),
           named<Backups>("backups"),
           named<Compaction>("compaction"),
-          named<Deletions>("deletions")};
+          named<Deletions>("deletions"),
+          named<FastBatches>("batches"),
+          uncached<CopiedRollups>("copies"),
+          uncached<Conditions>("conditions"),
+          uncached<Duplicates>("duplicates"),
+          uncached<Counters>("counters"),
+          uncached<Rollups>("rollups"),
+          uncached<Limits>("limits"),
+          uncached<Expiry>("expiry"),
+          uncached<Schedules>("schedules"),
+          uncached<Backups>("backups"),
+          uncached<Jobs>("jobs"),
+          uncached<DeadLetters>("letters"),
+          uncached<Watches>("watches"),
+          uncached<Sources>("sources"),
+          uncached<Start>("start"),
+          uncached<Compaction>("compaction")};
 }
 
 }  // namespace pipit::sim

@@ -27,6 +27,7 @@ class Scene {
 struct NamedScene {
   std::string name;
   std::function<std::unique_ptr<Scene>()> make;
+  SimJetStream::Cache cache = SimJetStream::Cache::least;
 };
 std::vector<NamedScene> failure_scenes();
 

@@ -4,12 +4,16 @@
 //
 //   failure_sweep [STEP [SCENE [WAY CALL]]]
 //
+// The scenes named "uncached_..." have no cache for indexes while the disk fails, so each step of a search can fail.
+//
 // With STEP n, each call fails in every n-th of the ways. A failure prints the arguments that repeat it.
 #include <array>
 #include <cstdio>
 #include <cstdlib>
 #include <optional>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "tests/sim/failing_vfs.h"
 #include "tests/sim/failure_scenes.h"
@@ -31,6 +35,10 @@ constexpr std::array kWays{Way{"once", Outage::once, Way::Then::recovers},
                            Way{"kill", Outage::all, Way::Then::kill},
                            Way{"power", Outage::all, Way::Then::power_cut}};
 
+// A scene without a cache makes many reads. These leave the disk as it is, so crashes are tried only at the other calls.
+constexpr std::array kWaysOfUncachedRead{Way{"shortage", Outage::shortage, Way::Then::recovers},
+                                         Way{"reads", Outage::reads, Way::Then::recovers}};
+
 struct Prepared {
   SimVfs disk{1};
   SimClock clock;
@@ -39,18 +47,21 @@ struct Prepared {
 class Run {
  public:
   Run(const Prepared& prepared, const NamedScene& scene, uint64_t seed)
-      : disk_(prepared.disk, seed), clock_(prepared.clock), scene_(scene.make()) {}
+      : disk_(prepared.disk, seed),
+        clock_(prepared.clock),
+        scene_(scene.make()),
+        cache_(scene.cache) {}
 
-  // Returns the number of calls that could have failed.
-  uint64_t play(const Way& way, uint64_t call) {
+  // Returns FailingVfs::reads() for the calls that could have failed.
+  std::vector<bool> play(const Way& way, uint64_t call) {
     if (!scene_->includes_start()) {
       start();
       server_->chill();
     }
     failing_.plan(way.outage, call);
-    if (scene_->includes_start()) server_ = SimJetStream::start(failing_, clock_);
+    if (scene_->includes_start()) server_ = SimJetStream::start(failing_, clock_, cache_);
     if (server_) scene_->act(*server_);
-    const uint64_t calls = failing_.calls();
+    std::vector<bool> reads = failing_.reads();
     failing_.plan(Outage::none);
     if (way.then != Way::Then::recovers || !server_) crash(way.then == Way::Then::power_cut);
     finish();
@@ -60,17 +71,18 @@ class Run {
       expect(way.then == Way::Then::power_cut || way.outage != Outage::reads ||
                  server_->files().lost(id).value().empty(),
              "messages of " + name + " count as lost");
-    return calls;
+    return reads;
   }
   const std::string& struck() const { return failing_.struck(); }
 
  private:
   void start() {
-    server_ = SimJetStream::start(failing_, clock_);
+    server_ = SimJetStream::start(failing_, clock_, cache_);
     expect(server_ != nullptr, "the store does not open on a sound disk");
   }
   void crash(bool cuts_power) {
     server_.reset();
+    cache_ = SimJetStream::Cache::least;
     if (cuts_power)
       disk_.power_cut();
     else
@@ -86,6 +98,7 @@ class Run {
   FailingVfs failing_{disk_};
   SimClock clock_;
   const std::unique_ptr<Scene> scene_;
+  SimJetStream::Cache cache_;
   std::unique_ptr<SimJetStream> server_;
 };
 
@@ -98,19 +111,23 @@ struct Choice {
 // Returns the number of runs that have failed.
 uint64_t sweep(const NamedScene& scene, const Choice& choice) {
   constexpr uint64_t kShownMost = 4;
+  const bool has_cache = scene.cache != SimJetStream::Cache::none;
   Prepared prepared;
   {
     const auto server = SimJetStream::start(prepared.disk, prepared.clock);
-    server->add_ballast();
+    if (has_cache) server->add_ballast();
     scene.make()->prepare(*server);
     expect(server->close(), "the store does not close");
   }
-  const uint64_t calls =
+  const std::vector<bool> reads =
       Run(prepared, scene, 0).play({"sound", Outage::none, Way::Then::recovers}, 0);
+  const uint64_t calls = reads.size();
   uint64_t runs = 0, failures = 0;
-  for (uint64_t call = 0; call < calls; ++call) {
-    for (size_t i = 0; i < kWays.size(); ++i) {
-      const Way& way = kWays[i];
+  for (size_t call = 0; call < calls; ++call) {
+    std::span<const Way> ways = kWays;
+    if (!has_cache && reads[call]) ways = kWaysOfUncachedRead;
+    for (size_t i = 0; i < ways.size(); ++i) {
+      const Way& way = ways[i];
       if (choice.way.empty() ? (call + i) % choice.step != 0
                              : choice.way != way.name || choice.call != call)
         continue;

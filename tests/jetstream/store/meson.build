@@ -3,7 +3,7 @@ store_test_files = files('file_store_test.cc', 'store_cost_test.cc')
 if not only_threads
   store_test_files += files(
     'bloom_filter_test.cc', 'check_test.cc', 'checkpoint_test.cc', 'count_test.cc', 'damage_test.cc', 'format_test.cc',
-    'index_test.cc', 'long_question_test.cc',
+    'failing_calls_test.cc', 'index_test.cc', 'long_question_test.cc',
     'limits_test.cc', 'memory_store_test.cc', 'message_cache_test.cc', 'part_memory_test.cc', 'prefix_test.cc',
     windows ? 'windows_vfs_test.cc' : 'posix_vfs_test.cc',
     'record_test.cc', 'recovery_test.cc', 'scrub_test.cc', 'sequence_set_test.cc', 'snapshot_test.cc',
