@@ -4,6 +4,7 @@
 #include <cstring>
 #include <utility>
 
+#include "jetstream/config/memory_sizes.h"
 #include "jetstream/store/refusals.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
