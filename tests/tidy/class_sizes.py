@@ -21,7 +21,8 @@ CEILINGS = {"jetstream/store/file_store.h: FileStore": 162,
             "jetstream/stream/stream.h: Stream": 99,
             "server/parts/mqtt/mqtt_connection.h: MqttConnection": 99}
 
-CLASS_HEAD = re.compile(r"^( *)(?:class|struct) (?:\[\[\w+\]\] |alignas\(\w+\) |PIPIT_\w+ )*([\w:]+)[^;{]*\{$", re.M)
+CLASS_HEAD = re.compile(r"^( *)(?:class|struct) (?:\[\[\w+\]\] |alignas\(\w+\) |PIPIT_\w+ )*([\w:]+)[^;{]*\{$",
+                        re.MULTILINE)
 
 
 def is_method(member: str) -> bool:
