@@ -547,6 +547,27 @@ class CopiedRollups final : public Scene {
   }
 };
 
+// The start finds the note of a rollup, and must not delete the later value. Then an atomic batch has to read what it replaces.
+class Notes final : public Scene {
+  bool includes_start() const override { return true; }
+  void prepare(SimJetStream& server) override {
+    create(server, "K", R"("max_msgs_per_subject":2,"allow_rollup_hdrs":true,"allow_atomic":true)");
+    fill(server, "K.a", {"old"});
+    must(server.request("K.a", "sum", "Nats-Rollup: sub\r\n"));
+    fill(server, "K.a", {"later"});
+  }
+  void act(SimJetStream& server) override {
+    const std::string batch = "Nats-Batch-Id: b\r\nNats-Batch-Sequence: ";
+    (void)server.request("K.b", "b1", batch + "1\r\n");
+    is_stored_ = is_success(server.request("K.a", "b2", batch + "2\r\nNats-Batch-Commit: 1\r\n"));
+  }
+  void finish(SimJetStream& server) override {
+    const bool has_batch = is_stored_ || has(payloads(server, "K"), "b1");
+    expect_payloads(server, "K", has_batch ? Texts{"later", "b1", "b2"} : Texts{"sum", "later"});
+  }
+  bool is_stored_ = false;
+};
+
 // The acknowledgement of a batch counts only stored messages, or follows an error for each gap. The refusal of an unknown batch
 // waits for the same commit as the first messages.
 class FastBatches final : public Scene {
@@ -633,6 +654,7 @@ std::vector<NamedScene> failure_scenes() {
           uncached<Watches>("watches"),
           uncached<Sources>("sources"),
           uncached<Start>("start"),
+          uncached<Notes>("notes"),
           uncached<Compaction>("compaction")};
 }
 
