@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench.workloads import JETSTREAM, LISTEN, WEBSOCKET, Workload, consume, relay, store
-from tests.support.server_process import PATIENCE_S, ServerProcess, build_folder
+from tests.support.server_process import PATIENCE_S, ServerProcess
 
 RECORDED = Path(__file__).with_suffix(".json")
 
@@ -40,7 +40,8 @@ PATHS = {
     "single-2": CountedPath("a single message, with 2 reactors", partial(relay, at_once=1), 2000, 2),
     "single-64": CountedPath("a single message, with 64 reactors", partial(relay, at_once=1), 2000, 64),
     "store": CountedPath("each of a store's first 300,000 messages", store, 300_000, 1, JETSTREAM),
-    "consume": CountedPath("a consumed message", consume, 50_000, 1, JETSTREAM),
+    # These end in the middle of a segment, so that no index is still being written when the count begins.
+    "consume": CountedPath("a consumed message", consume, 40_000, 1, JETSTREAM),
 }
 
 
@@ -71,9 +72,10 @@ def instructions_each(pipit: str, name: str, profiles: Path | None = None) -> in
 
 
 def toolchain(pipit: str) -> str:
-    """Such as "clang 14.0.6 on x86_64". The broker has to be in its build folder."""
-    compiler = json.loads((build_folder(pipit) / "meson-info/intro-compilers.json").read_text())["host"]["cpp"]
-    return f"{compiler['id']} {compiler['version']} on {platform.machine()}"
+    """Such as "clang version 14.0.6 on x86_64". Compilers leave their names in a program, GCC also in those of clang."""
+    program = Path(pipit).read_bytes()
+    compiler = re.search(rb"clang version [\d.]+", program) or re.search(rb"GCC: [ -~]+", program)
+    return f"{compiler[0].decode() if compiler else 'an unknown compiler'} on {platform.machine()}"
 
 
 def record(pipit: str) -> None:
