@@ -16,6 +16,7 @@
 #include "server/client/client_link.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "tests/server/small_broker.h"
+#include "transport/loop.h"
 
 namespace take_back_test {
 namespace {
@@ -61,6 +62,8 @@ Options shop_options() {
 // Two reactors, the stream S, and its consumer c.
 struct Shop {
   Shop() {
+    settle();
+    admin = small.client(0, "SUB answer 1\r\n");
     start_jetstream(small.broker, *jetstream);
     call("$JS.API.STREAM.CREATE.S", R"({"name":"S","subjects":["S.*"],"storage":"memory"})");
     call("$JS.API.CONSUMER.CREATE.S.c", R"({"stream_name":"S","config":{"durable_name":"c",
@@ -76,10 +79,15 @@ struct Shop {
     small.settle();
   }
 
+  // JetStream sets its timers by the real clock.
+  void settle() {
+    SmallBroker::now_ns() = net::Loop::now_ns();
+    small.settle();
+  }
   // JetStream has threads of its own, for which settle() does not wait.
   void run_until(const std::function<bool()>& is_done) {
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20);
-    for (small.settle(); !is_done() && std::chrono::steady_clock::now() < deadline; small.settle())
+    for (settle(); !is_done() && std::chrono::steady_clock::now() < deadline; settle())
       std::this_thread::yield();
     REQUIRE(is_done());
   }
@@ -100,7 +108,7 @@ struct Shop {
 
   SmallBroker small{2, shop_options()};
   std::unique_ptr<js::JetStream> jetstream = open_jetstream(small.broker, 0).value();
-  Pipe admin = small.client(0, "SUB answer 1\r\n");
+  Pipe admin;
 };
 
 enum class Leaves : uint8_t { unsubscribe, drain, close };
@@ -132,7 +140,7 @@ class Worker {
       pipe_ = shop.small.connect(row.reactor);
       pipe_->feed(R"(CONNECT {"verbose":false,"pass":"pw","user":")" + user + "\"}\r\nSUB " +
                   pattern + ' ' + row.queue + " 1\r\n");
-      shop.small.settle();
+      shop.settle();
       pipe_->feed(frame(pull, "jobs.1", "10"));
       return;
     }
@@ -141,7 +149,7 @@ class Worker {
     options.password = "pw";
     link_ = make_client(shop.small.broker, home_, options).value();
     link_->open();
-    shop.small.settle();
+    shop.settle();
     home_.doorbell()->settle();
     const auto note = [seen = seen_](const MessageView& job) { *seen += job.payload; };
     subscription_ = link_->subscribe(pattern, row.queue, note, {.gives_back = true}).value();
@@ -184,7 +192,7 @@ void check_leaving(Shop& shop, const Row& row) {
       Worker worker(shop, row, "jobs.1");
       for (size_t turn = 0; turn < turns; ++turn) shop.small.turn((row.reactor + turn) % 2);
       worker.leave(how);
-      shop.small.settle();
+      shop.settle();
       shop.call("S.a", "#5");
       const std::string remaining = shop.remaining_jobs();
       CHECK(jobs_in(worker.seen() + remaining) == "12345");
