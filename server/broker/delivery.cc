@@ -64,8 +64,7 @@ MailItem Delivery::mail(MailItem::Kind kind, const router::MatchResult& match,
 Delivery::~Delivery() { reactor_.timers().cancel(answers_timer_); }
 
 void Delivery::begin() {
-  PIPIT_ASSERT(reactor_.owner().allows_caller());
-  PIPIT_ASSERT(!busy_);
+  PIPIT_ASSERT(reactor_.owner().allows_caller() && !busy_);
   busy_ = true;
 }
 
@@ -95,6 +94,20 @@ router::CacheStats Delivery::cache_stats() const {
     sum.bytes += one.bytes;
   }
   return sum;
+}
+
+[[gnu::always_inline]] inline bool Delivery::to_puller(const router::SubRef& ref,
+                                                       const Parcel& parcel) {
+  Endpoint* const target = reactor_.at(ref.connection);
+  if (target == nullptr) return false;
+  const SubscriptionRecord* const sub = target->subscriptions().at(ref.sub, ref.generation);
+  // The server's own endpoints also listen without subscriptions.
+  const bool listens = sub != nullptr || target->way() == kInternal;
+  const bool watches = parcel.message.literal_inbox && ref.import == 0 && sub != nullptr &&
+                       sub->subject() != parcel.message.to;
+  const bool taken = hand_over(*target, ref, parcel);
+  if (!watches && (taken || (listens && !target->closing()))) parcel.request.end(true);
+  return taken;
 }
 
 // Most messages are for a few plain subscribers of this reactor alone: there is nothing to send to others,
@@ -166,7 +179,16 @@ void Delivery::publish_to(std::string_view to, Endpoint& publisher, const proto:
   if (!message.is_pulled) return route_from(publisher, to, message, slab);
   begin();
   publisher.pauses().count_message();
-  route(cache_of(publisher.account()).find(to), to, publisher.account(), &publisher, message, slab);
+  match_ = cache_of(publisher.account()).find(to);
+  if (!match_->only_plain_on(reactor_.index()) || match_->plain.size() > 1)
+    return route(match_, to, publisher.account(), &publisher, message, slab);
+  RequestPiece piece = RequestPiece::whole();
+  to_puller(match_->plain.front(), {message, slab, origin_of(&publisher), piece});
+  if (piece) publisher.on_undelivered(message);
+  reactor_.counters().count_fanout(1);
+  if (reactor_.mailbox().congested()) reactor_.hold_congested(publisher);
+  reactor_.memory().check(&publisher);
+  busy_ = false;
 }
 
 bool Delivery::has_receiver(const Account& account, std::string_view inbox) {
@@ -395,8 +417,8 @@ void Delivery::dispatch(MailItem& item) {
       for (size_t left = item.message.payload.size() / sizeof(proto::Message); left > 0; --left) {
         RequestPiece piece = messages[left - 1].is_pulled ? RequestPiece::whole() : RequestPiece();
         const Parcel one{messages[left - 1], item.slab, item.origin, piece};
-        if (piece.end(to_plain(*item.match, item.match->slices[item.slice], one)))
-          found_nobody(one);
+        to_plain(*item.match, item.match->slices[item.slice], one);
+        if (piece) found_nobody(one);
       }
       return;
     }
@@ -488,19 +510,6 @@ bool Delivery::to_one(const router::SubRef& ref, const Parcel& parcel) {
   if (parcel.traced) [[unlikely]]
     return traced_to_one(*target, ref, parcel);
   return hand_over(*target, ref, parcel);
-}
-
-bool Delivery::to_puller(const router::SubRef& ref, const Parcel& parcel) {
-  Endpoint* const target = reactor_.at(ref.connection);
-  if (target == nullptr) return false;
-  const SubscriptionRecord* const sub = target->subscriptions().at(ref.sub, ref.generation);
-  // The server's own endpoints also listen without subscriptions.
-  const bool listens = sub != nullptr || target->way() == kInternal;
-  const bool watches = parcel.message.literal_inbox && ref.import == 0 && sub != nullptr &&
-                       sub->subject() != parcel.message.to;
-  const bool taken = hand_over(*target, ref, parcel);
-  if (!watches && (taken || (listens && !target->closing()))) parcel.request.end(true);
-  return taken;
 }
 
 bool Delivery::hand_over(Endpoint& target, const router::SubRef& ref, const Parcel& parcel) {

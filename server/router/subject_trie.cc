@@ -99,15 +99,7 @@ size_t walk(const Node* root, const TokenPath& subject, MatchBuilder& found) {
                          !root->pwc.load(std::memory_order_acquire).empty();
   const bool hidden = any_first && is_bookkeeping(subject, deciding);
   Branches branches;
-  // Follows a child that was reached by using the tokens before `next`. Every load of a link here
-  // acquires what the writer released (T1).
-  const auto follow = [&](Link child, std::string_view leaf_text, size_t next) {
-    if (child.is_node())
-      branches.push({child.node(), next});
-    else if (text_matches(leaf_text, subject, next, deciding))
-      found.add(child.leaf());
-  };
-
+  // Every load of a link here acquires what the writer released (T1).
   Branch at{root, 0};
   const Node* exact = root;  // the last node that was reached without a wildcard
   do {
@@ -123,8 +115,12 @@ size_t walk(const Node* root, const TokenPath& subject, MatchBuilder& found) {
     const bool wildcards = i > 0 || !hidden;
     if (const Link fwc = node.fwc.load(std::memory_order_acquire); wildcards && !fwc.empty())
       found.add(fwc.leaf());
-    if (const Link pwc = node.pwc.load(std::memory_order_acquire); wildcards && !pwc.empty())
-      follow(pwc, pwc.is_leaf() ? pwc.leaf()->text() : std::string_view(), i + 1);
+    if (const Link pwc = node.pwc.load(std::memory_order_acquire); wildcards && !pwc.empty()) {
+      if (pwc.is_node())
+        branches.push({pwc.node(), i + 1});
+      else if (text_matches(pwc.leaf()->text(), subject, i + 1, deciding))
+        found.add(pwc.leaf());
+    }
     if (node.literals.load(std::memory_order_acquire).empty()) continue;
     deciding = std::max(deciding, i + 1);
     const Link child =
@@ -137,8 +133,8 @@ size_t walk(const Node* root, const TokenPath& subject, MatchBuilder& found) {
       found.add(child.leaf());
       found.has_literal = true;
       deciding = subject.size();
-    } else {
-      follow(child, after_first_token(child.leaf()->text()), i + 1);
+    } else if (text_matches(after_first_token(child.leaf()->text()), subject, i + 1, deciding)) {
+      found.add(child.leaf());
     }
   } while (branches.pop(at));
   return deciding;
