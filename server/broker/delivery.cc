@@ -350,10 +350,18 @@ void Delivery::route(const router::MatchResult* match, std::string_view to, Acco
   if (!match->empty()) {
     // The cached result lives until the next find(), and delivering publishes nothing.
     const Origin origin = origin_of(publisher);
-    const bool several = match->slices.size() + match->groups.size() > 1;
-    const Parcel parcel{message, slab, origin, request, several, false, false, groups};
-    const router::ReactorSlice* const here = send_to_others(*match, parcel, picked_here_);
-    taken = deliver_here(*match, here, picked_here_, parcel);
+    if (match->slices.size() == 1 && match->groups.empty() &&
+        match->slices.front().reactor != reactor_.index()) {
+      // With several reactors this is the usual case, and it needs no loop.
+      mail(match->slices.front().reactor, MailItem::Kind::plain, *match,
+           {message, slab, origin, request});
+      reactor_.counters().count_fanout(match->plain.size());
+    } else {
+      const bool several = match->slices.size() + match->groups.size() > 1;
+      const Parcel parcel{message, slab, origin, request, several, false, false, groups};
+      const router::ReactorSlice* const here = send_to_others(*match, parcel, picked_here_);
+      taken = deliver_here(*match, here, picked_here_, parcel);
+    }
     reactor_.mailbox().end_message();
     if (publisher != nullptr && reactor_.mailbox().congested()) reactor_.hold_congested(*publisher);
     reactor_.memory().check(publisher);
