@@ -317,7 +317,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
           const std::vector<std::string>& notices, const std::string& program,
           int64_t health_minute_ns, uint64_t inherited_limit) {
   const uint64_t memory_limit = memory_limit_of(options, inherited_limit);
-  tune_allocator(memory_limit);
+  tune_allocator(memory_limit, options.reactors);
   LogFile log(log_settings(process));
   const Say say = [&log](LogLevel level, const std::string& text) { log.write(level, text); };
   std::optional<StartSignals> start_signals(std::in_place, [&](const char* name) {

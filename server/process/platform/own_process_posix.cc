@@ -41,11 +41,15 @@ void raise_descriptor_limit() {
 void ignore_broken_pipes() { signal(SIGPIPE, SIG_IGN); }
 
 // By default glibc keeps up to 64 MB at the end of each thread's heap, which malloc_trim() does not return.
-void tune_allocator([[maybe_unused]] uint64_t memory_limit) {
+void tune_allocator([[maybe_unused]] uint64_t memory_limit, [[maybe_unused]] uint32_t reactors) {
 #ifdef __GLIBC__
   constexpr size_t kMostKept = 4 * 1024 * 1024;
   const auto kept = static_cast<int>(sizes::kFreeHeap.within(memory_limit, kMostKept));
-  mallopt(M_TRIM_THRESHOLD, kept);
+  // Each reactor has a heap of its own, so many of them keep less. With 128 KB, consuming messages of 64 KB took 40 % more
+  // CPU time, because the heap shrank after each read.
+  constexpr size_t kLeastKept = kMostKept / 4;
+  const size_t share = std::max(2 * kMostKept / std::max(reactors, 1U), kLeastKept);
+  mallopt(M_TRIM_THRESHOLD, std::min(kept, static_cast<int>(share)));
   // The buffers of a client that is closed for the limit have to leave the process at once.
   mallopt(M_MMAP_THRESHOLD, memory_limit == 0 ? kept : kept / 4);
 #endif
