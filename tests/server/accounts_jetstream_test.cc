@@ -304,13 +304,13 @@ TEST_CASE("an account has shards only on the first reactor and on those of its s
     return count;
   };
   for (const bool is_restart : {false, true}) {
-    ThreadsWorld world(kReactors, store.options({account_of("A"), account_of("B")}));
-    Tenant idle(world, "A"), busy(world, "B");
+    ThreadsWorld world(kReactors, store.options({account_of("A"), account_of("C")}));
+    Tenant idle(world, "A"), busy(world, "C");
     if (!is_restart) REQUIRE(busy.create("S") == 0);
     CHECK(busy.publish("S.a", "x") == 0);
     CHECK(idle.js.streams().value().empty());
     CHECK(shards_of(world, "A") == 1);
-    CHECK(shards_of(world, "B") == 2);
+    CHECK(shards_of(world, "C") == 2);
   }
 }
 
