@@ -100,14 +100,14 @@ void Server::Impl::on_accounts_removed(const std::vector<Account*>& removed) {
   // The last messages and subscriptions of the parts would fill the caches again.
   await_accounts([this, removed] {
     for (Account* const account : removed) account->interest.forget_changes();
-    context_.on_reactors([this](size_t i) { loops_[i]->reactor().delivery().drop_idle_caches(); },
-                         [this] { broker_.epoch.collect(); });
+    broker_.reactors[0]->visit_all([](Reactor& each) { each.delivery().drop_idle_caches(); },
+                                   [this] { broker_.epoch.collect(); });
   });
 }
 
 void Server::Impl::await_accounts(const std::function<void()>& done) {
-  context_.on_reactors(
-      [](size_t) {},
+  broker_.reactors[0]->visit_all(
+      [](Reactor&) {},
       [this, done] {
         await_parts([](ServerPart& part, const auto& then) { part.await_accounts(then); }, done);
       });
@@ -349,8 +349,8 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   if (!removed.empty()) on_accounts_removed(removed);
   // All copies of the callback share one reference, so that it can give that away.
   const auto former = std::make_shared<std::shared_ptr<const Settings>>(std::move(before));
-  context_.on_reactors(
-      [](size_t) {},
+  broker_.reactors[0]->visit_all(
+      [](Reactor&) {},
       [this, former, done = done ? std::move(done) : std::function([] {})] {
         await_parts([&](ServerPart& part, const auto& then) { part.finish_reload(**former, then); },
                     [this, done] { await_accounts(done); });

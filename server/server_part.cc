@@ -4,11 +4,6 @@
 
 namespace pipit {
 
-void PartContext::on_reactors(const std::function<void(size_t reactor)>& step,
-                              const std::function<void()>& then) const {
-  loops[0]->reactor().visit_all([step](Reactor& each) { step(each.index()); }, then);
-}
-
 Result<PartList> complete_parts(PartList parts) {
   constexpr const char* kWhere = "Server::create_with";
   std::array<const PartType*, kPartNames.size()> by_id = {};

@@ -56,10 +56,6 @@ struct PartContext {
   std::shared_ptr<LinkOutbox> (*make_outbox)(Broker&, Reactor&, const LeafRemote&) = nullptr;
   bool (*is_healthy)(const Broker&) = nullptr;  // set when the part is made
   int monitor_port = 0;
-
-  // [any thread] Each reactor does `step`. Then reactor 0 does `then`, after what the others have sent.
-  void on_reactors(const std::function<void(size_t reactor)>& step,
-                   const std::function<void()>& then) const;
 };
 
 // On the thread of the program. An error in one of the first four fails Server::create(), and only StopStep::destroy follows.

@@ -68,61 +68,56 @@ js::Manager& add(Broker& broker, js::JetStream& jetstream, const std::string& ac
   return jetstream.add(std::move(settings), {broker.reactors.size(), home_on});
 }
 
-// Has `step` done on every reactor, and `then` on the thread of JetStream that may wait for them.
-void on_reactors(Broker& broker, js::JetStream& jetstream, const std::function<void(size_t)>& step,
-                 const std::function<void()>& then) {
-  const auto by_index = [step](Reactor& each) { step(each.index()); };
-  broker.reactors[0]->visit_all(by_index, [&jetstream, then] { jetstream.later(then); });
+// Runs `step` on every reactor, and then `then` on the thread of JetStream that may wait for them.
+void after_round(
+    Broker& broker, js::JetStream& jetstream, const std::function<void()>& then,
+    const std::function<void(Reactor&)>& step = [](Reactor&) {}) {
+  broker.reactors[0]->visit_all(step, [&jetstream, then] { jetstream.later(then); });
 }
 
 void follow_options(Broker& broker, js::JetStream& jetstream);
 
 void begin(Broker& broker, js::JetStream& jetstream, const std::string& account) {
   // The round waits for the reactors to run, and for an earlier Manager of this name to retire: see end().
-  on_reactors(
-      broker, jetstream, [](size_t) {},
-      [&broker, &jetstream, account] {
-        js::Manager& manager = add(broker, jetstream, account);
-        if (const auto back = manager.bring_back(true); !back)
-          broker.log.line(LogLevel::error,
-                          "JetStream of account " + account + ": " + back.error().text);
-        warn_of_streams_without_part(broker, manager);
-        manager.run_on_worker([&broker, &manager] { settle_configured_streams(broker, manager); });
-        if (broker.owner != nullptr) broker.owner->on_streams_opened(account);
-        // A reload that came meanwhile found nothing to end.
-        follow_options(broker, jetstream);
-      });
+  after_round(broker, jetstream, [&broker, &jetstream, account] {
+    js::Manager& manager = add(broker, jetstream, account);
+    if (const auto back = manager.bring_back(true); !back)
+      broker.log.line(LogLevel::error,
+                      "JetStream of account " + account + ": " + back.error().text);
+    warn_of_streams_without_part(broker, manager);
+    manager.run_on_worker([&broker, &manager] { settle_configured_streams(broker, manager); });
+    if (broker.owner != nullptr) broker.owner->on_streams_opened(account);
+    // A reload that came meanwhile found nothing to end.
+    follow_options(broker, jetstream);
+  });
 }
 
 // Destroys a Manager that has retired. Tasks that refer to it may still wait in the mailboxes of the reactors, and each may
 // post another one: the longest chain asks all reactors who has sent a request, for an audit.
 void destroy_later(Broker& broker, js::JetStream& jetstream, js::Manager& manager, int rounds = 4) {
-  on_reactors(
-      broker, jetstream, [](size_t) {},
-      [&broker, &jetstream, &manager, rounds] {
-        if (rounds > 1)
-          destroy_later(broker, jetstream, manager, rounds - 1);
-        else
-          jetstream.destroy(manager);
-      });
+  after_round(broker, jetstream, [&broker, &jetstream, &manager, rounds] {
+    if (rounds > 1)
+      destroy_later(broker, jetstream, manager, rounds - 1);
+    else
+      jetstream.destroy(manager);
+  });
 }
 
 void end(Broker& broker, js::JetStream& jetstream, js::Manager& manager) {
   manager.finish_requests();  // their answers leave before the hosts close
-  on_reactors(
-      broker, jetstream,
-      [&manager](size_t i) {
-        js::Shard* const shard = manager.find_shard(i);
-        if (shard == nullptr) return;
-        shard->server_stops();
-        if (auto* const host = static_cast<JsHost*>(shard->host()))
-          host->close(proto::CloseReason::server_shutdown);
-      },
-      [&broker, &jetstream, &manager] {
-        jetstream.retire(manager);
-        broker.incidents.set_unapplied_streams(manager.settings().account, {});
-        destroy_later(broker, jetstream, manager);
-      });
+  const auto close_host = [&manager](Reactor& each) {
+    js::Shard* const shard = manager.find_shard(each.index());
+    if (shard == nullptr) return;
+    shard->server_stops();
+    if (auto* const host = static_cast<JsHost*>(shard->host()))
+      host->close(proto::CloseReason::server_shutdown);
+  };
+  const auto retire = [&broker, &jetstream, &manager] {
+    jetstream.retire(manager);
+    broker.incidents.set_unapplied_streams(manager.settings().account, {});
+    destroy_later(broker, jetstream, manager);
+  };
+  after_round(broker, jetstream, retire, close_host);
 }
 
 // [the thread of later()]
@@ -139,10 +134,7 @@ void follow_options(Broker& broker, js::JetStream& jetstream) {
 // Runs `task` on the thread of later(). A new account has its Manager after one round of the reactors: see begin().
 void after_account_changes(Broker& broker, js::JetStream& jetstream,
                            const std::function<void()>& task) {
-  jetstream.later([&broker, &jetstream, task] {
-    on_reactors(
-        broker, jetstream, [](size_t) {}, task);
-  });
+  jetstream.later([&broker, &jetstream, task] { after_round(broker, jetstream, task); });
 }
 
 }  // namespace

@@ -34,14 +34,13 @@ class JetStreamPart final : public ServerPart {
   // Clients close on all reactors before JetStream ends on one. Else it would refuse their last requests.
   void close_clients(const Done& done) override {
     if (jetstream_ == nullptr) return done();
-    context_.on_reactors(
-        [this](size_t reactor) {
-          for (js::Manager* const account : jetstream_->all())
-            if (js::Shard* const shard = account->find_shard(reactor)) shard->server_stops();
-        },
-        [this, done] {
-          context_.on_reactors([this](size_t i) { context_.loops[i]->close_clients(); }, done);
-        });
+    const auto end_requests = [this](Reactor& each) {
+      for (js::Manager* const account : jetstream_->all())
+        if (js::Shard* const shard = account->find_shard(each.index())) shard->server_stops();
+    };
+    const auto close_all = [this](Reactor& each) { context_.loops[each.index()]->close_clients(); };
+    Reactor& first = *broker_.reactors[0];
+    first.visit_all(end_requests, [&first, close_all, done] { first.visit_all(close_all, done); });
   }
 
   void write_last() override {

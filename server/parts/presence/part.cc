@@ -18,11 +18,11 @@ class PresencePart final : public ServerPart {
 
   // When their clients have left on all reactors.
   void on_accounts_removed(const std::vector<Account*>& removed) override {
-    context_.on_reactors([](size_t) {},
-                         [this, removed] {
-                           const auto table = presence::table_of(context_.loops[0]->reactor());
-                           for (const Account* const account : removed) table->drop(*account);
-                         });
+    Reactor& first = context_.loops[0]->reactor();
+    const auto drop_rooms = [&first, removed] {
+      for (const Account* const account : removed) presence::table_of(first)->drop(*account);
+    };
+    first.visit_all([](Reactor&) {}, drop_rooms);
   }
 
  private:
