@@ -5,11 +5,9 @@
 #include <signal.h>
 #include <sys/inotify.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
-extern "C" {  // glibc 2.36 forgot to say so itself
-#include <sys/pidfd.h>
-}
 
 #include <cerrno>
 #include <cstdio>
@@ -50,7 +48,8 @@ std::string ServerProcess::start(const std::string& binary, std::string_view con
   int inotify = ::inotify_init1(IN_CLOEXEC);
   ::inotify_add_watch(inotify, dir_.path().c_str(), IN_CLOSE_WRITE | IN_MOVED_TO);
   pid_ = spawn(binary.c_str(), file.c_str(), (dir_.path() / "log").c_str());
-  pidfd_ = pid_ > 0 ? ::pidfd_open(pid_, 0) : -1;
+  // Neither musl nor glibc before 2.36 has a function for this call.
+  pidfd_ = pid_ > 0 ? static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)) : -1;
   bool listening = pidfd_ >= 0 && wait_for_ports_file(inotify, deadline);
   ::close(inotify);
   if (listening) return {};
@@ -85,7 +84,7 @@ uint16_t ServerProcess::port_of(std::string_view kind) const {
 }
 
 void ServerProcess::signal(int number) const {
-  if (pidfd_ >= 0) ::pidfd_send_signal(pidfd_, number, nullptr, 0);
+  if (pidfd_ >= 0) ::kill(pid_, number);
 }
 
 std::string ServerProcess::stop(int number, Deadline deadline) {
