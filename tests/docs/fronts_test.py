@@ -58,7 +58,7 @@ def insist(subject, body):
 def pages_miss_nothing():
     needs(genuine_server(), "nginx", "node")
     for name in "nats-server.conf", "pipit.conf", "nginx.conf":
-        install(f"fronts/{name}")
+        install(f"fronts/{name}", "LEAF_NODES")
     with contextlib.ExitStack() as stack:
         for name in HUBS:
             stack.enter_context(machine(name, shutil.which(genuine_server()), "-c", "/etc/nats-server.conf"))

@@ -49,15 +49,15 @@ def write(path, heading):
     return text
 
 
-def example(name):
-    """The text of a file in docs/examples to which OPERATING links."""
-    check(f"examples/{name}" in (target for _, target in OPERATING.links), "OPERATING has no link to", name)
+def example(name, page="OPERATING"):
+    """The text of a file in docs/examples to which that page links."""
+    check(f"examples/{name}" in (target for _, target in PAGES[f"docs/{page}.md"].links), page, "has no link to", name)
     return (EXAMPLES / name).read_text()
 
 
-def install(name):
+def install(name, page="OPERATING"):
     """Copies such a file to the path in its first line."""
-    text = example(name)
+    text = example(name, page)
     path = Path(FIRST_LINE_PATH.match(text)[1])
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text)
