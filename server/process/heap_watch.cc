@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
 #include "server/buffers/budget/limit_sizes.h"
 #include "server/files/control_groups.h"
 #include "server/files/process_usage.h"
@@ -39,7 +41,7 @@ uint64_t inherited_memory_limit() {
   return bytes < net::physical_memory_bytes() ? bytes / 4 * 3 : 0;
 }
 
-HeapWatch::HeapWatch(MemoryLedger& ledger) : ledger_(ledger) {
+HeapWatch::HeapWatch(Broker& broker) : broker_(broker), ledger_(broker.memory) {
   if (auto started = net::start_thread([this] { run(); })) thread_ = std::move(started).value();
 }
 
@@ -80,6 +82,9 @@ void HeapWatch::run() {
       const std::chrono::nanoseconds cost(net::thread_cpu_ns() - cpu_before_ns);
       const int64_t before = std::exchange(bytes, unreported(ledger_));
       least_since_return = bytes;
+      if (bytes > least + kWorthReturning && began >= next_return)
+        for (Reactor* const reactor : broker_.reactors)
+          reactor->mailbox().post(shrink_heap_of_thread);
       const auto in_vain = before - bytes < kWorthReturning ? cost : 0ns;
       next_return = began + std::max<Clock::duration>(3s, 500 * in_vain);
     }

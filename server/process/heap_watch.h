@@ -11,20 +11,23 @@
 
 namespace pipit {
 
+struct Broker;
+
 // The memory limit that follows from the control group: three quarters of its limit. The rest is for the kernel's socket
 // buffers and the pages of the program. 0: it has no limit below the memory of the machine.
 uint64_t inherited_memory_limit();
 
 class HeapWatch {
  public:
-  // `ledger` outlives it. If the system has no thread for it, the server runs without it.
-  explicit HeapWatch(MemoryLedger& ledger);
+  // `broker` outlives it. If the system has no thread for it, the server runs without it.
+  explicit HeapWatch(Broker& broker);
   ~HeapWatch();
   HeapWatch(const HeapWatch&) = delete;
 
  private:
   void run();
 
+  Broker& broker_;
   MemoryLedger& ledger_;
   std::mutex mutex_;
   std::condition_variable stop_;

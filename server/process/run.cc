@@ -317,7 +317,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
           const std::vector<std::string>& notices, const std::string& program,
           int64_t health_minute_ns, uint64_t inherited_limit) {
   const uint64_t memory_limit = memory_limit_of(options, inherited_limit);
-  tune_allocator(memory_limit, options.reactors);
+  tune_allocator(memory_limit);
   LogFile log(log_settings(process));
   const Say say = [&log](LogLevel level, const std::string& text) { log.write(level, text); };
   std::optional<StartSignals> start_signals(std::in_place, [&](const char* name) {
@@ -382,7 +382,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   if (const auto started = server.start(); !started.ok()) return fail(with_limit(started.error()));
   start_signals.reset();
   return_free_memory();
-  const HeapWatch heap_watch(Server::Impl::memory_of(server));
+  const HeapWatch heap_watch(Server::Impl::broker_of(server));
   announce_clients(server, shown, say);
   {
     const std::lock_guard lock(reload_mutex);

@@ -16,9 +16,11 @@ void raise_descriptor_limit();
 // A write to a pipe without a reader fails, and does not end the process.
 void ignore_broken_pipes();
 // Sets how much free memory malloc keeps. `memory_limit`: bytes; 0: none.
-void tune_allocator(uint64_t memory_limit, uint32_t reactors);
+void tune_allocator(uint64_t memory_limit);
 // [any thread] Returns the free memory of malloc to the system.
 void return_free_memory();
+// Also returns the free end of the calling thread's heap, which return_free_memory() cannot reach.
+void shrink_heap_of_thread();
 // [any thread] The resident memory that belongs to no file. 0: not known, as on all systems but Linux, or without a free
 // descriptor.
 int64_t anonymous_bytes();

@@ -41,15 +41,13 @@ void raise_descriptor_limit() {
 void ignore_broken_pipes() { signal(SIGPIPE, SIG_IGN); }
 
 // By default glibc keeps up to 64 MB at the end of each thread's heap, which malloc_trim() does not return.
-void tune_allocator([[maybe_unused]] uint64_t memory_limit, [[maybe_unused]] uint32_t reactors) {
+// With only 1 MB, consuming messages of 1 MB took three times the CPU time.
+[[maybe_unused]] constexpr size_t kMostKept = size_t{4} << 20;
+
+void tune_allocator([[maybe_unused]] uint64_t memory_limit) {
 #ifdef __GLIBC__
-  constexpr size_t kMostKept = 4 * 1024 * 1024;
   const auto kept = static_cast<int>(sizes::kFreeHeap.within(memory_limit, kMostKept));
-  // Each reactor has a heap of its own, so many of them keep less. With 128 KB, consuming messages of 64 KB took 40 % more
-  // CPU time, because the heap shrank after each read.
-  constexpr size_t kLeastKept = kMostKept / 4;
-  const size_t share = std::max(2 * kMostKept / std::max(reactors, 1U), kLeastKept);
-  mallopt(M_TRIM_THRESHOLD, std::min(kept, static_cast<int>(share)));
+  mallopt(M_TRIM_THRESHOLD, kept);
   // The buffers of a client that is closed for the limit have to leave the process at once.
   mallopt(M_MMAP_THRESHOLD, memory_limit == 0 ? kept : kept / 4);
 #endif
@@ -57,6 +55,16 @@ void tune_allocator([[maybe_unused]] uint64_t memory_limit, [[maybe_unused]] uin
   // With transparent huge pages, each heap and stack would take 2 MB at once.
   constexpr uint64_t kRoomForHugePages = 1 << 30;
   if (memory_limit != 0 && memory_limit < kRoomForHugePages) prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
+#endif
+}
+
+// glibc shrinks such a heap only in free(), once more than kMostKept bytes at its end are free. The blocks stay untouched.
+void shrink_heap_of_thread() {
+#ifdef __GLIBC__
+  void* volatile first = std::malloc(kMostKept / 4 * 3);
+  void* volatile second = std::malloc(kMostKept / 4 * 3);
+  std::free(first);
+  std::free(second);
 #endif
 }
 

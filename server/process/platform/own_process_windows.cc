@@ -53,7 +53,8 @@ std::string program_name(std::string_view path) {
 // Windows has no such limit, no SIGPIPE, and no settings of its heap.
 void raise_descriptor_limit() {}
 void ignore_broken_pipes() {}
-void tune_allocator(uint64_t, uint32_t) {}
+void tune_allocator(uint64_t) {}
+void shrink_heap_of_thread() {}
 
 void return_free_memory() { HeapCompact(GetProcessHeap(), 0); }
 
