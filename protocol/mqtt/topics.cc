@@ -124,6 +124,19 @@ bool without_percents(std::string_view level, std::string& token) {
   return true;
 }
 
+// Removes the repeats of "25" that follow every '%'. They do not change whether a token is plain.
+std::string without_nesting(std::string_view token) {
+  size_t shared = token.size();
+  for (size_t at = token.find('%'); at != token.npos; at = token.find('%', at + 1)) {
+    size_t size = 0;
+    while (token.substr(at + 1 + size).starts_with("25")) size += 2;
+    shared = std::min(shared, size);
+  }
+  std::string flat;
+  for (size_t i = 0; i < token.size(); i += token[i] == '%' ? 1 + shared : 1) flat += token[i];
+  return flat;
+}
+
 bool is_escaped_level(std::string_view level, std::string& token);
 
 // Is the token what append_escaped() makes of `level`, which no other token means?
@@ -132,7 +145,8 @@ bool is_plain_token(std::string_view token, std::string& level) {
   return unescape(token, level) && !is_escaped_level(level, other);
 }
 
-// Does the level stand for a token that has no plain one? The token gets shorter with each look, so this ends.
+// Does the level stand for a token that has no plain one? Any escape but %25 settles this in the next call, so
+// the recursion is at most three calls deep.
 bool is_escaped_level(std::string_view level, std::string& token) {
   if (level.find('%') == level.npos || !without_percents(level, token)) return false;
   constexpr std::string_view kNeverInTokens = ". \t\n\f\r";
@@ -140,7 +154,7 @@ bool is_escaped_level(std::string_view level, std::string& token) {
       with_percents(token) != level)
     return false;
   std::string other;
-  return !is_plain_token(token, other);
+  return !is_plain_token(without_nesting(token), other);
 }
 
 void append_token(std::string& subject, std::string_view level) {

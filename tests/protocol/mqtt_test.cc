@@ -74,6 +74,16 @@ TEST_CASE("MQTT: each topic has a subject of its own, and each subject a topic")
   CHECK(wrong == 0);
 }
 
+TEST_CASE("MQTT: the innermost of nested escapes decides what a level means") {
+  std::string nested = "a%";
+  for (int i = 0; i < 30'000; ++i) nested += "25";
+  CHECK(subject_of_topic(nested) == nested);
+  CHECK(topic_of_subject(nested) == nested);
+  CHECK(subject_of_topic(nested + "252B") == nested + "2B");
+  CHECK(topic_of_subject(nested + "2B") == nested + "252B");
+  CHECK(subject_of_topic(nested + "2B%2541") == nested + "2B%2541");
+}
+
 TEST_CASE("MQTT: filters") {
   for (const std::string_view valid : {"#", "+", "a/#", "+/a/+", "/#", "/", "a b/+", "*"})
     CHECK(is_valid_filter(valid));
