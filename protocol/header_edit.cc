@@ -26,14 +26,20 @@ Line find_line(std::string_view block, std::string_view name, bool whole, size_t
   return {};
 }
 
-void remove_lines(std::string& block, std::string_view name, bool whole) {
-  size_t from = 0;
-  for (;;) {
-    const Line line = find_line(block, name, whole, from);
-    if (line.at == block.npos) break;
-    block.erase(line.at, line.size);
-    from = line.at - kLineEnd.size();  // the end of the line before it
+// Erases each line that `find(from)` returns. A byte that stays moves at most once.
+template <class Find>
+void erase_found_lines(std::string& block, const Find& find) {
+  size_t kept = 0, read = 0;
+  for (Line line = find(0); line.at != block.npos; line = find(read - kLineEnd.size())) {
+    std::string::traits_type::move(block.data() + kept, block.data() + read, line.at - read);
+    kept += line.at - read;
+    read = line.at + line.size;
   }
+  block.erase(kept, read - kept);
+}
+
+void remove_lines(std::string& block, std::string_view name, bool whole) {
+  erase_found_lines(block, [&](size_t from) { return find_line(block, name, whole, from); });
   if (block.size() <= kHeaderBegin.size()) block.clear();
 }
 
@@ -57,19 +63,15 @@ void set_header(std::string& block, std::string_view name, std::string_view valu
 void replace_headers(std::string& block, std::string_view name, std::string_view value) {
   if (!block.empty() && !block.ends_with("\r\n\r\n"))
     block += block.ends_with(kLineEnd) ? kLineEnd : "\r\n\r\n";
-  size_t from = 0;
-  for (;;) {
-    const Line line = find_line(block, {}, false, from);
-    if (line.at == block.npos) break;
-    const std::string_view text = std::string_view(block).substr(line.at, line.size);
-    const size_t colon = text.find_first_of(": \t\r");
-    if (lowered(text.substr(0, colon)) == lowered(name)) {
-      block.erase(line.at, line.size);
-      from = line.at - kLineEnd.size();
-    } else {
+  erase_found_lines(block, [&](size_t from) {
+    for (;;) {
+      const Line line = find_line(block, {}, false, from);
+      if (line.at == block.npos) return line;
+      const std::string_view text = std::string_view(block).substr(line.at, line.size);
+      if (lowered(text.substr(0, text.find_first_of(": \t\r"))) == lowered(name)) return line;
       from = line.at + line.size - kLineEnd.size();
     }
-  }
+  });
   append_header(block, name, value);
 }
 

@@ -142,5 +142,13 @@ TEST_CASE("mqtt session queue: at its end, the session gets all that is unanswer
   CHECK(rig.account.sessions().counts().absent == 1);
 }
 
+TEST_CASE("MQTT: every Nats- header has another name while its message is stored") {
+  const std::string sent = "NATS/1.0\r\nNats-A: 1\r\nB: Nats-\r\nNats-C: 3\r\n\r\n";
+  std::string stored = stored_headers(sent, "");
+  CHECK(stored == "NATS/1.0\r\nNmqtt-Kept-Nats-A: 1\r\nB: Nats-\r\nNmqtt-Kept-Nats-C: 3\r\n\r\n");
+  CHECK(restore_headers(stored).empty());
+  CHECK(stored == sent);
+}
+
 }  // namespace
 }  // namespace pipit::mqtt::test

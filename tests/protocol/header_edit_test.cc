@@ -67,6 +67,21 @@ TEST_CASE("headers are removed by what their names begin with") {
   CHECK(block == "NATS/1.0\r\nKeep: Nats-Schedule\r\n\r\n");
 }
 
+TEST_CASE("the lines between many removed ones keep their order") {
+  std::string block, kept;
+  for (int i = 0; i < 1000; ++i) {
+    append_header(block, "A", "1");
+    append_header(block, "B", std::to_string(i));
+    append_header(kept, "B", std::to_string(i));
+  }
+  std::string replaced = block;
+  remove_header(block, "A");
+  CHECK(block == kept);
+  replace_headers(replaced, "a", "2");
+  append_header(kept, "a", "2");
+  CHECK(replaced == kept);
+}
+
 TEST_CASE("a block without a header left is empty") {
   std::string block = "NATS/1.0\r\nA: 1\r\n\r\n";
   remove_header(block, "A");

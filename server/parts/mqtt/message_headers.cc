@@ -42,8 +42,13 @@ bool is_plain(std::string_view headers) {
 // Of lines that begin with `from`.
 void rename_lines(std::string& headers, std::string_view from, std::string_view to) {
   const std::string begin = "\n" + std::string(from);
-  for (size_t at = headers.find(begin); at != headers.npos; at = headers.find(begin, at + 1))
-    headers.replace(at + 1, from.size(), to);
+  std::string renamed;
+  size_t copied = 0;
+  for (size_t at = headers.find(begin); at != headers.npos; at = headers.find(begin, copied)) {
+    renamed.append(headers, copied, at + 1 - copied).append(to);
+    copied = at + begin.size();
+  }
+  headers.replace(0, copied, renamed);
 }
 
 bool is_plain_value(std::string_view value) {
