@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "pipit_config.h"
+#include "transport/http/gzip.h"
 #include "transport/http/head.h"
 
 namespace http_body_test {
@@ -79,5 +81,21 @@ TEST_CASE("headers that two readers may understand differently are refused") {
   CHECK(read("POST / HTTP/1.1\r\n" + chunked + chunked + "\r\n") == other);
   CHECK(read("POST / HTTP/1.1\r\nTransfer-Encoding: gzip, chunked\r\n\r\n") == other);
 }
+
+#if PIPIT_DEFLATE
+TEST_CASE("the members of a gzip body are joined, and count together for the limit") {
+  const std::string_view abc(
+      "\x1f\x8b\x08\0\0\0\0\0\x02\x03\x4b\x4c\x4a\x06\0\xc2\x41\x24\x35\x03\0\0\0", 23);
+  std::string members, text;
+  for (int i = 0; i < 5000; ++i) {
+    members += abc;
+    text += "abc";
+  }
+  const auto joined = pipit::net::gunzip(members, text.size());
+  REQUIRE(joined.ok());
+  CHECK(joined.value() == text);
+  CHECK(!pipit::net::gunzip(members, text.size() - 1).ok());
+}
+#endif
 
 }  // namespace http_body_test

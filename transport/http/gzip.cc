@@ -25,7 +25,9 @@ Result<std::string> gunzip([[maybe_unused]] std::string_view bytes, [[maybe_unus
   int status = inflateInit2(&z, kGzipFormat);
   while (status == Z_OK && text.size() <= max) {
     const size_t had = text.size();
-    const size_t room = std::min(std::clamp(had, kFirstRoom, kMaxRoom), max - had + 1);
+    // resize() fills the room, so it grows with the current member and not with the whole text.
+    const size_t of_member = z.total_out;
+    const size_t room = std::min(std::clamp(of_member, kFirstRoom, kMaxRoom), max - had + 1);
     text.resize(had + room);
     z.next_out = reinterpret_cast<Bytef*>(text.data() + had);
     z.avail_out = static_cast<uInt>(room);
