@@ -333,9 +333,9 @@ bool SubjectTransform::apply(std::string_view subject, std::string& out, uint64_
   if (!tokens.split(subject) || has_wildcard(subject)) return false;
   if (source_ != ">" && !matches(source_, subject)) return false;
   const size_t start = out.size();
-  write(subject, tokens, out, random);
+  const bool fits = write(subject, tokens, out, random);
   // Splitting can leave an empty token or lay bare a '>'.
-  if (is_valid_literal(std::string_view(out).substr(start))) return true;
+  if (fits && is_valid_literal(std::string_view(out).substr(start))) return true;
   out.resize(start);
   return false;
 }
@@ -345,20 +345,22 @@ bool SubjectTransform::apply_to_pattern(std::string_view subject, std::string& o
   Tokens tokens;
   if (!tokens.split(subject) || !is_subset(subject, source_)) return false;
   const size_t start = out.size();
-  write(subject, tokens, out, random);
-  if (is_valid_subject(std::string_view(out).substr(start))) return true;
+  const bool fits = write(subject, tokens, out, random);
+  if (fits && is_valid_subject(std::string_view(out).substr(start))) return true;
   out.resize(start);
   return false;
 }
 
-void SubjectTransform::write(std::string_view subject, const Tokens& tokens, std::string& out,
+bool SubjectTransform::write(std::string_view subject, const Tokens& tokens, std::string& out,
                              uint64_t& random) const {
+  const size_t limit = out.size() + kMaxResultBytes;
   bool first = true;
   const auto dot = [&] {
     if (!first) out += '.';
     first = false;
   };
   for (const Part& part : parts_) {
+    if (out.size() > limit) return false;
     dot();
     const std::string_view token =
         part.wildcards.empty() ? subject : tokens[static_cast<size_t>(part.wildcards[0])];
@@ -417,6 +419,7 @@ void SubjectTransform::write(std::string_view subject, const Tokens& tokens, std
     dot();
     out += tokens[i];
   }
+  return out.size() <= limit;
 }
 
 std::string check_mapping(std::string_view source, std::string_view destination) {

@@ -16,6 +16,9 @@ namespace pipit::proto {
 
 class SubjectTransform {
  public:
+  // A longer result counts as no valid subject.
+  static constexpr size_t kMaxResultBytes = size_t{1} << 20;
+
   // An empty `source` is ">". Nothing if the two do not fit together; `fault` then says why, in
   // nats-server's words. Requires: `destination` is not empty.
   static std::optional<SubjectTransform> make(std::string_view source, std::string_view destination,
@@ -68,7 +71,8 @@ class SubjectTransform {
   static std::optional<Part> parse_call(Function function, std::string_view token,
                                         std::string_view arguments, std::string& fault);
   friend std::string check_mapping(std::string_view source, std::string_view destination);
-  void write(std::string_view subject, const Tokens& tokens, std::string& out,
+  // False: the result is too long, and `out` may hold a part of it.
+  bool write(std::string_view subject, const Tokens& tokens, std::string& out,
              uint64_t& random) const;
 
   std::string source_, destination_;

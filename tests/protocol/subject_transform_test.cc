@@ -162,4 +162,11 @@ TEST_CASE("imports can be undone, whatever the order of wildcards") {
   CHECK(with_wildcards("$JS.{{wildcard(2)}}.$1") == "$JS.*.*");
 }
 
+TEST_CASE("a transform makes no subject of more than 1 MiB") {
+  const std::string token(SubjectTransform::kMaxResultBytes / 2 - 2, 'a');
+  CHECK(map("*", "$1.$1.bb", token).size() == SubjectTransform::kMaxResultBytes);
+  CHECK(map("*", "$1.$1.bbb", token) == "-");
+  CHECK(map("*", "$1.$1.$1.$1", token) == "-");
+}
+
 }  // namespace subject_transform_test
