@@ -65,10 +65,15 @@ std::string scoped_id(std::string_view sender, std::string_view id) {
 
 std::optional<std::string> with_scoped_ids(std::string_view headers) {
   const std::string_view sender = sender_in(headers);
-  return with_changed_ids(headers, true, [sender](std::string_view id, std::string& block) {
-    if (needs_scope(sender, id)) block += scope_of(sender);
+  bool too_large = false;
+  auto scoped = with_changed_ids(headers, true, [&](std::string_view id, std::string& block) {
+    if (!needs_scope(sender, id)) return size_t{0};
+    too_large = block.size() > kMaxScopedHeaderBytes;
+    if (!too_large) block += scope_of(sender);
     return size_t{0};
   });
+  if (too_large || (scoped && scoped->size() > kMaxScopedHeaderBytes)) return std::string();
+  return scoped;
 }
 
 std::optional<std::string> with_plain_ids(std::string_view headers, bool with_expected) {

@@ -3,11 +3,14 @@
 // A stream of this server remembers both. nats-server knows only ids, so on the way to a hub with `rooms` the id 7 of
 // login#ann becomes the scoped id "9:login#ann:7": the length of the identity, the identity, and the id.
 #pragma once
+#include <cstddef>
 #include <optional>
 #include <string>
 #include <string_view>
 
 namespace pipit::proto {
+
+inline constexpr size_t kMaxScopedHeaderBytes = size_t{1} << 20;
 
 // The value of Pipit-User; empty: the message has no sender.
 std::string_view sender_in(std::string_view headers);
@@ -16,6 +19,7 @@ std::string_view sender_in(std::string_view headers);
 std::string scoped_id(std::string_view sender, std::string_view id);
 
 // The block with scoped ids in Nats-Msg-Id and Nats-Expected-Last-Msg-Id. Nothing: it stays as it is.
+// Empty: it would exceed kMaxScopedHeaderBytes, and the message must not be sent.
 std::optional<std::string> with_scoped_ids(std::string_view headers);
 // The reverse, for ids in the scope of the message's own sender. Nats-Expected-Last-Msg-Id changes only `with_expected`.
 std::optional<std::string> with_plain_ids(std::string_view headers, bool with_expected);

@@ -38,6 +38,17 @@ TEST_CASE("an id inside another header gets a scope, too") {
       "Nats-Expected-Last-Msg-Id: 3:eve:Nats-Msg-Id: 3:eve:3:ann:7\r\nPipit-User: eve\r\n");
 }
 
+TEST_CASE("a block that would exceed 1 MiB with its scopes is refused") {
+  const std::string sender = "Pipit-User: " + std::string(1000, 'a') + "\r\n";
+  std::string ids;
+  for (int i = 0; i < 1000; ++i) ids += "Nats-Msg-Id: 7\r\n";
+  CHECK(with_scoped_ids(block_of(sender + ids)).value_or("").size() > 1'000'000);
+  CHECK(with_scoped_ids(block_of(sender + ids + ids)).value_or("-").empty());
+  const std::string large = "X: " + std::string(kMaxScopedHeaderBytes, 'x') + "\r\n";
+  CHECK(with_scoped_ids(block_of(sender + large + ids)).value_or("-").empty());
+  CHECK(!with_scoped_ids(block_of(sender + large)));
+}
+
 TEST_CASE("empty ids, ids without a sender and those of another sender stay") {
   CHECK(!with_scoped_ids(block_of("Nats-Msg-Id: \r\nPipit-User: ann\r\n")));
   CHECK(!with_scoped_ids(block_of("Nats-Msg-Id: 12:30\r\n")));

@@ -184,7 +184,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void send_error(std::string_view text);
   void announce_answers(std::string_view reply);
   void announce(std::string_view subject, std::string_view queue, uint64_t count);
-  void say_too_large(std::string_view subject, size_t size);
+  Delivered drop_too_large(std::string_view subject, size_t size, const std::string& why);
   bool is_gathered(const proto::Message& message, const net::SlabRef& slab) const;
   static MessageCount count_of(const proto::Message& message);
   void gather(const proto::Message& message, const net::SlabRef& slab);

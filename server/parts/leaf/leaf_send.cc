@@ -80,6 +80,8 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
     if (!may_send_among_fronts(to, message, origin_cid)) return Delivered::no;
     if (message.header_size != 0 && is_of_fronts() && leads_to_hub())
       scoped = proto::with_scoped_ids(message.headers());
+    if (scoped && scoped->empty())
+      return drop_too_large(message.subject, size, "its headers exceed 1 MiB with scoped ids");
     if (scoped) size = scoped->size() + message.body().size();
   }
   if (peer_.max_payload > 0 && size > to_size(peer_.max_payload) &&
@@ -87,10 +89,10 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
     scoped =
         headers_of_replay(message.reply, scoped ? std::string_view(*scoped) : message.headers());
     if (scoped) size = scoped->size() + message.body().size();
-    if (!scoped || is_too_large(*scoped, size)) {
-      say_too_large(message.subject, size);
-      return Delivered::no;
-    }
+    if (!scoped || is_too_large(*scoped, size))
+      return drop_too_large(
+          message.subject, size,
+          '"' + peer_.server_name + "\" takes up to " + std::to_string(peer_.max_payload));
   }
   Delivered result = Delivered::yes;
   if (!is_gathered(message, slab)) {
@@ -143,12 +145,12 @@ bool LeafLink::is_too_large(std::string_view headers, size_t size) const {
          proto::exceeds_limit(peer_.knows_senders ? headers : "", size, peer_.max_payload);
 }
 
-void LeafLink::say_too_large(std::string_view subject, size_t size) {
+Delivered LeafLink::drop_too_large(std::string_view subject, size_t size, const std::string& why) {
   stats_.count_dropped(1, reactor_.now_ns());
   if (stats_.dropped() <= kRefusalsSaid)
     say(LogLevel::warning, "a message of " + std::to_string(size) + " bytes on " +
-                               std::string(subject) + " is not sent: \"" + peer_.server_name +
-                               "\" takes up to " + std::to_string(peer_.max_payload));
+                               std::string(subject) + " is not sent: " + why);
+  return Delivered::no;
 }
 
 // True for a further subscription that the same message matches.
