@@ -15,9 +15,11 @@ class Cursor {
   explicit Cursor(std::string_view subject) : rest_(subject) {}
   // Has a last token been taken? An empty subject has one token, an empty one.
   bool done() const { return done_; }
-  std::string_view take() {
+  // A token of more than `max` bytes is cut there, and what follows it is no longer of use.
+  std::string_view take(size_t max = std::string_view::npos) {
+    const size_t end = std::min(rest_.size(), max);
     size_t n = 0;
-    while (n < rest_.size() && rest_[n] != '.') ++n;
+    while (n < end && rest_[n] != '.') ++n;
     const std::string_view token = rest_.substr(0, n);
     done_ = n == rest_.size();
     rest_.remove_prefix(done_ ? n : n + 1);
@@ -104,15 +106,17 @@ bool matches(std::string_view pattern, std::string_view subject) {
 }
 
 bool collide(std::string_view a, std::string_view b) {
-  if (!is_valid_subject(a) || !is_valid_subject(b)) return false;
+  // One long text may be compared with many short ones, so it is read only as far as needed.
+  if (a.size() > b.size()) a.swap(b);
+  const auto both_valid = [&] { return is_valid_subject(a) && is_valid_subject(b); };
   Cursor left(a), right(b);
   while (!left.done() && !right.done()) {
     const std::string_view x = left.take();
-    const std::string_view y = right.take();
-    if (is_fwc(x) || is_fwc(y)) return true;
+    const std::string_view y = right.take(is_pwc(x) ? b.size() : x.size() + 1);
+    if (is_fwc(x) || is_fwc(y)) return both_valid();
     if (x != y && !is_pwc(x) && !is_pwc(y)) return false;
   }
-  return left.done() && right.done();
+  return left.done() && right.done() && both_valid();
 }
 
 bool is_subset(std::string_view subject, std::string_view pattern) {

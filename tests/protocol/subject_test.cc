@@ -208,6 +208,14 @@ TEST_CASE("patterns collide where some literal matches both") {
   CHECK(collided > 300);
 }
 
+TEST_CASE("a long token collides with a wildcard, but not with its own beginning") {
+  CHECK(collide("abcdef.x", "*.x"));
+  CHECK(collide(">", "abcdef.x"));
+  CHECK(!collide("abcdef.x", "abc.x"));
+  CHECK(!collide("a", "*bcdef"));
+  CHECK(!collide(">", "abcdef.x y"));
+}
+
 TEST_CASE("a pattern is a subset of another that matches all it matches") {
   const auto patterns = all_subjects({"a", "b", "*", ">"}, 3);
   const auto literals = all_subjects({"a", "b", "c"}, 4);
