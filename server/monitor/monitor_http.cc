@@ -210,7 +210,11 @@ struct MonitorHttp::Impl {
     }
     void on_read(size_t n) override {
       owner_.home().awake();
+      const bool ends_line =
+          std::string_view(buffer_).substr(filled_, n).find('\n') != buffer_.npos;
       filled_ += n;
+      // A long head is parsed again only at a line end, or when the buffer is full.
+      if (!ends_line && filled_ > kFirstBuffer && filled_ < buffer_.size()) return;
       net::HttpHead head;
       size_t size = 0;
       switch (net::parse_http_head({buffer_.data(), filled_}, head, size)) {
