@@ -95,6 +95,17 @@ def case_expired_retained_messages_make_room():
         equal(payloads(hub.waiting()), [b"new", b"kept"])
 
 
+def case_the_figures_of_the_server_leave_the_limits_of_retained_messages_to_clients():
+    with Home("max_retained_messages: 2, max_retained_bytes: 1500") as home:
+        watcher, sensor = home.device(), home.device()
+        watcher.subscribe("$SYS/broker/subscriptions/count")  # the last figure that the server sets
+        watcher.next()
+        for number in range(3):
+            sensor.publish(f"r/{number}", str(number), qos=1, retain=True)
+        sensor.subscribe("r/+")
+        equal(payloads(sensor.waiting()), [b"0", b"1"])
+
+
 def case_a_stream_does_not_answer_on_a_response_topic():
     with Home(top=LEAF_PORT, store=STORE.replace("{", "{ domain: hub,")) as hub, edge_of(hub, store=MEMORY) as edge:
         hub.api("STREAM.CREATE.LOG", {"name": "LOG", "subjects": ["cmd.>"]})

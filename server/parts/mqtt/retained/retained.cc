@@ -35,8 +35,9 @@ Retained::Growth Retained::check(std::string_view subject, size_t slab_bytes,
   const bool known = found != by_subject_.end();
   const int64_t more =
       static_cast<int64_t>(slab_bytes) + kRetainedOverhead - (known ? weight(*found->second) : 0);
-  if (bytes_ + more > limits.bytes && more > 0) return {Kept::refused};
-  if (!known && static_cast<int64_t>(by_subject_.size()) >= limits.messages) return {Kept::refused};
+  if (bytes_ - exempt_bytes_ + more > limits.bytes && more > 0) return {Kept::refused};
+  if (!known && static_cast<int64_t>(by_subject_.size()) - exempt_messages_ >= limits.messages)
+    return {Kept::refused};
   Growth growth{Kept::yes, more, more + (known ? 0 : entry_bytes(subject))};
   const MemoryOwner& owner = *charge_.owner();
   if (growth.memory <= 0 || limits.memory == Memory::granted || owner.use().limit == 0)
@@ -70,6 +71,7 @@ Retained::Kept Retained::set(std::string_view subject, std::string_view reply,
   auto made = std::make_shared<RetainedMessage>();
   made->held = own_copy(subject, reply, headers, payload);
   made->qos = qos;
+  made->is_exempt = limits.is_exempt;
   made->expires_ms = expiry_in(headers).value_or(0);
   const std::unique_lock lock(mutex_);
   const Growth growth = check(subject, made->held.slab.capacity(), limits);
@@ -79,12 +81,14 @@ Retained::Kept Retained::set(std::string_view subject, std::string_view reply,
   charge_.set(static_cast<size_t>(static_cast<int64_t>(charge_.bytes()) + growth.memory));
   auto found = by_subject_.find(subject);
   if (found != by_subject_.end()) {
+    count_exempt(*found->second, -1);
     by_expiry_.erase({found->second->expires_ms, subject});
     found->second->is_outdated.store(true, std::memory_order_relaxed);
   } else {
     found = by_subject_.emplace(subject, nullptr).first;
   }
   if (made->expires_ms != 0) by_expiry_.emplace(made->expires_ms, found->first);
+  count_exempt(*made, 1);
   found->second = std::move(made);
   return Kept::yes;
 }
@@ -97,7 +101,14 @@ bool Retained::remove(std::string_view subject) {
   return true;
 }
 
+void Retained::count_exempt(const RetainedMessage& message, int64_t sign) {
+  if (!message.is_exempt) return;
+  exempt_messages_ += sign;
+  exempt_bytes_ += sign * weight(message);
+}
+
 void Retained::erase(BySubject::iterator entry) {
+  count_exempt(*entry->second, -1);
   bytes_ -= weight(*entry->second);
   charge_.remove(static_cast<size_t>(weight(*entry->second) + entry_bytes(entry->first)));
   by_expiry_.erase({entry->second->expires_ms, entry->first});

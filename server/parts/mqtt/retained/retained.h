@@ -27,6 +27,7 @@ struct RetainedMessage {
   HeldMessage held;
   int64_t expires_ms = 0;  // Unix time; 0: never
   uint8_t qos = 0;
+  bool is_exempt = false;                        // see Retained::Limits
   mutable std::atomic<bool> is_outdated{false};  // it was replaced or deleted
 };
 using RetainedRef = std::shared_ptr<const RetainedMessage>;
@@ -42,6 +43,7 @@ class Retained {
   struct Limits {
     int64_t messages = 0, bytes = 0;
     Memory memory = Memory::usual;
+    bool is_exempt = false;  // the message does not count against the limits of later messages
   };
   enum class Kept : uint8_t {
     yes,
@@ -81,13 +83,15 @@ class Retained {
     uint64_t asked = 0;               // of the owner
   };
   Growth check(std::string_view subject, size_t slab_bytes, const Limits& limits) const;
+  void count_exempt(const RetainedMessage& message, int64_t sign);
   void erase(BySubject::iterator entry);
 
   mutable net::SharedMutex mutex_;
   BySubject by_subject_;
   std::set<std::pair<int64_t, std::string_view>>
-      by_expiry_;      // the views are of keys of by_subject_
-  int64_t bytes_ = 0;  // as Limits counts them
+      by_expiry_;                                   // the views are of keys of by_subject_
+  int64_t bytes_ = 0;                               // as Limits counts them
+  int64_t exempt_messages_ = 0, exempt_bytes_ = 0;  // parts of size() and bytes()
   MemoryCharge charge_;
 };
 

@@ -368,7 +368,10 @@ void SessionMaintenance::tell(std::string_view topic, const std::string& value) 
   before = value;
   const std::string subject = proto::mqtt::subject_of_topic("$SYS/broker/" + std::string(topic));
   (void)realm_.retained().set(subject, {}, plain_headers(0), value, 0,
-                              {INT64_MAX, INT64_MAX, Retained::Memory::granted});
+                              {.messages = INT64_MAX,
+                               .bytes = INT64_MAX,
+                               .memory = Retained::Memory::granted,
+                               .is_exempt = true});
   api_->publish(subject, plain_headers(0), value);
 }
 
