@@ -140,8 +140,7 @@ void ClientEvents::tell_client(Kind kind, const ConnectionSnapshot& client,
       kind == Kind::auth_failed
           ? "$SYS.SERVER." + broker_.server_id + ".CLIENT.AUTH.ERR"
           : "$SYS.ACCOUNT." + std::string(client.account) + (ended ? ".DISCONNECT" : ".CONNECT");
-  AccountService& responder = *system_;
-  if (responder.has_interest(subject)) responder.publish(subject, event_of(client, jwt, ended));
+  if (system_.load()->has_interest(subject)) publish(subject, event_of(client, jwt, ended));
 }
 
 std::string ClientEvents::event_of(const ConnectionSnapshot& client, const UserJwtFacts& jwt,
@@ -187,8 +186,7 @@ void ClientEvents::tell_accounts() {
           query.account = account->name;
           const std::string text =
               stamp_.begin_event("account_connections") + account_conns_json(in, query).substr(1);
-          for (const std::string& subject : subjects_of(account))
-            system_.load()->publish(subject, text);
+          for (const std::string& subject : subjects_of(account)) publish(subject, text);
         }
         is_collecting_ = false;
         tell_accounts();
@@ -204,7 +202,7 @@ void ClientEvents::tell_stats() {
                 proto::JsonWriter stamp(text);
                 stamp_.write(stamp);
                 page->append_to(text.append(",\"statsz\":"));
-                system_.load()->publish(subject, text += '}');
+                publish(subject, text += '}');
               });
 }
 
@@ -233,12 +231,18 @@ void ClientEvents::on_timer() {
 
 void ClientEvents::tell_end(std::string_view what) {
   const std::string subject = "$SYS.SERVER." + broker_.server_id + "." + std::string(what);
-  AccountService& responder = *system_;
-  if (!responder.has_interest(subject)) return;
-  std::string text;
-  proto::JsonWriter json(text);
-  stamp_.write(json);
-  responder.publish(subject, text);
+  if (system_.load()->has_interest(subject)) {
+    std::string text;
+    proto::JsonWriter json(text);
+    stamp_.write(json);
+    publish(subject, text);
+  }
+  if (what == "SHUTDOWN") has_shut_down_ = true;
+}
+
+// After SHUTDOWN, an event would make other servers count this one again, for 90 seconds.
+void ClientEvents::publish(std::string_view subject, std::string_view event) {
+  if (!has_shut_down_) system_.load()->publish(subject, event);
 }
 
 }  // namespace pipit

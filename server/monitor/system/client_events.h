@@ -24,7 +24,7 @@ class ClientEvents final : public SystemEvents {
 
   // [reactor 0, or before it runs] Where to tell of it.
   void use(AccountService& responder);
-  // [reactor 0] The server goes: "LAMEDUCK" or "SHUTDOWN".
+  // [reactor 0] The server goes: "LAMEDUCK" or "SHUTDOWN", which is the last event.
   void tell_end(std::string_view what);
   // [reactor 0, also inside a delivery] The system account has got this event, perhaps from another server.
   void note_event(std::string_view subject);
@@ -42,6 +42,7 @@ class ClientEvents final : public SystemEvents {
   void tell_client(ConnectionEvent::Kind kind, const ConnectionSnapshot& client,
                    const UserJwtFacts& jwt);
   std::string event_of(const ConnectionSnapshot& client, const UserJwtFacts& jwt, bool ended);
+  void publish(std::string_view subject, std::string_view event);
   void tell_accounts();
   void tell_stats();
   void tell_stats_soon();
@@ -59,6 +60,7 @@ class ClientEvents final : public SystemEvents {
   int64_t told_accounts_ns_ = 0;
   bool are_stats_due_ = false;  // tell_stats_soon() has armed the timer
   int64_t links_ = 0;           // of the system account, at its last change
+  bool has_shut_down_ = false;
   OtherServers others_;
 };
 
