@@ -261,6 +261,8 @@ Result<void> Manager::remove_messages(const SetupRef& stream,
 
 void Manager::run_on_worker(std::function<void()> task) { worker_->push(std::move(task)); }
 
+void Manager::run_waiting_requests() { worker_->run_waiting_requests(); }
+
 void Manager::survey_consumers(std::function<void(ConsumerSurvey)> then) {
   worker_->push([this, then = std::move(then)] {
     settle_consumers();

@@ -82,6 +82,8 @@ class Manager final : public StorageUser {
   ConsumerSurvey look_at_consumers() const;
   // [any thread] Runs `task` on the worker, which may read files; never if the server stops first.
   void run_on_worker(std::function<void()> task);
+  // [in such a task] Executes the requests that wait now, which the task would otherwise overtake.
+  void run_waiting_requests();
   // [the worker, or the start before the reactors run] Executes a request of the server itself, and returns the response.
   // The response must complete the request, so backups are not allowed.
   std::string execute_here(const api::Request& request);

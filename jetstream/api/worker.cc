@@ -153,6 +153,16 @@ void Worker::let_unrelated(std::string_view stream, uint64_t from) {
   level_ = level;
 }
 
+void Worker::run_waiting_requests() {
+  const int level = std::exchange(level_, kLevelsMost);  // let_others() would run later tasks
+  std::unique_lock lock(mutex_);
+  for (size_t left = queue_.size(); left > 0 && !queue_.empty(); --left) {
+    run_request(lock, 0);
+    lock.lock();
+  }
+  level_ = level;
+}
+
 void Worker::begin_stop() {
   const std::lock_guard lock(mutex_);
   stop_ = true;

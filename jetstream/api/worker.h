@@ -53,6 +53,8 @@ class Worker {
   // [in a request] The same for a request of `from` that is changing a stream. It executes no tasks, and of the first waiting
   // requests only those that do not concern that stream. The requests of each connection keep their order.
   void let_unrelated(std::string_view stream, uint64_t from);
+  // [in a task] Executes the requests that wait now, and nothing else, so that the rest of the task comes after them.
+  void run_waiting_requests();
   // Executes what has come and what comes, on threads of `pool`, which outlives this.
   void start(WorkerPool& pool);
   // [any thread except the worker's] Returns when all requests have been executed, or at once if the worker was not

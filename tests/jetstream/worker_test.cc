@@ -65,6 +65,29 @@ TEST_CASE("only unrelated requests of other connections pass one that changes a 
   CHECK(told == "efpabcd");
 }
 
+TEST_CASE("a task can follow the requests that wait, and still precedes all later work") {
+  WorkerPool pool(1, [](const std::string&) {});
+  std::string order;
+  Worker* self = nullptr;
+  Worker worker(10, [&](const ApiRequest& request) {
+    order += request.subject;
+    if (request.subject != "a") return;
+    self->push({"c", {}, {}, {}});
+    self->let_others();
+  });
+  self = &worker;
+  worker.push({"a", {}, {}, {}});
+  worker.push({"b", {}, {}, {}});
+  worker.push([&] {
+    worker.run_waiting_requests();
+    order += "1";
+  });
+  worker.push([&] { order += "2"; });
+  worker.start(pool);
+  worker.finish();
+  CHECK(order == "ab12c");
+}
+
 TEST_CASE("all requests that wait are executed before a worker has finished") {
   int executed = 0;
   WorkerPool pool(1, [](const std::string&) {});

@@ -213,6 +213,8 @@ void change_configured_streams(Broker& broker, const std::function<void()>& done
     };
     for (js::Manager* const manager : managers)
       manager->run_on_worker([&broker, manager, count_down] {
+        // An outbox that the reload has stopped may have asked for its former settings.
+        manager->run_waiting_requests();
         settle_configured_streams(broker, *manager);
         count_down();
       });
