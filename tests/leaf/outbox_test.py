@@ -622,6 +622,24 @@ def test_subjects_that_no_stream_can_have():
             equal(near.end()[0], 1)
 
 
+def test_a_reload_adds_an_outbox_while_all_connections_are_taken():
+    """It stores messages at once, and passes them on as soon as it gets a connection of its own."""
+    limit = "\nmax_connections: 2"
+    with alone(JETSTREAM_HUB) as (far, line):
+        there = NatsClient(far.ready().port())
+        add_stream(there, "telemetry", subjects=["telemetry.>"])
+        with ServerProcess(PIPIT, config=edge_config(line, "") + limit) as near:
+            await_links(near)
+            here, other = NatsClient(near.port()), NatsClient(near.port())
+            reload(near, edge_config(line) + limit)
+            near.wait_log("has no client")
+            near.wait_log("Reloaded server configuration")
+            store(here, 0, 3)
+            other.close()
+            wait_messages(there, "telemetry", 3)
+            wait_until(lambda: "error" not in state(near))
+
+
 def test_reloads():
     with edge() as (near, _, here, there, line):
         done = store(here, 0, 10)

@@ -79,6 +79,7 @@ void Outbox::start() {
 void Outbox::stop() {
   home_.mailbox().post([self = shared_from_this()] {
     self->stopped_ = true;
+    self->home_.timers().cancel(self->open_timer_);
     self->link_ = nullptr;
     self->lookup_->set_link(nullptr);
     if (self->client_) self->client_->close();
@@ -122,7 +123,10 @@ void Outbox::open() {
   options.name = "outbox " + options_.stream;
   options.account = account_;
   auto made = make_client(broker_, home_, options);
-  if (!made.ok()) return set_fault("has no client: " + made.error().text);
+  if (!made.ok()) {  // all connections of the server or the account are taken
+    home_.timers().arm(open_timer_, home_.after(kAgain.count() * kNsPerMs));
+    return set_fault("has no client: " + made.error().text);
+  }
   client_ = std::move(made).value();
   InprocClients::of(home_).serve(client_);
   answers_ = listen(answer_inbox_, &Outbox::on_answer);

@@ -48,6 +48,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/jetstream/puller.h"
 #include "server/accounts/permission_set.h"
+#include "server/broker/endpoint.h"
 #include "server/buffers/memory/ledger.h"
 #include "server/client/client_link.h"
 #include "server/parts/leaf/remotes/link_outbox.h"
@@ -166,6 +167,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   // Of the reactor:
   bool stopped_ = false;
   std::shared_ptr<ClientLink> client_;
+  MemberTimer<Outbox> open_timer_{*this, &Outbox::open};  // armed only while there is no client
   std::shared_ptr<SubscriptionState> answers_;  // what the hub says; timers belong to it, too
   std::set<std::string> said_;
   HubStreams streams_;
