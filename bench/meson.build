@@ -60,7 +60,8 @@ if get_option('tests')
   if meson.project_build_root().endswith('/build/plain')
     test('instructions of the broker of ./dev build', python,
       args: [files('../tests/bench/instructions_test.py'), meson.project_source_root() / 'build/release/pipit'],
-      env: python_env, suite: ['release', 'deep'], protocol: 'tap', timeout: 600)
+      env: python_env + {'MALLOC_PERTURB_': '0'},  # valgrind would count the filling of memory
+      suite: ['release', 'deep'], protocol: 'tap', timeout: 600)
   endif
   if is_variable('pipit_load') and not sanitized
     test('comparison of servers', python, args: [files('../tests/bench/compare_test.py'), pipit, pipit_load],
