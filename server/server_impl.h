@@ -43,7 +43,6 @@ class Server::Impl final : private BrokerOwner {
   static Result<std::unique_ptr<Server>> create(Options options, const PartList& parts,
                                                 int64_t health_minute_ns,
                                                 uint64_t inherited_memory_limit = 0);
-  static MemoryLedger& memory_of(Server& server) { return server.impl_->broker_.memory; }
   static Broker& broker_of(Server& server) { return server.impl_->broker_; }
   // `types`: a result of complete_parts().
   Impl(Options options, PartList types, int64_t health_minute_ns, uint64_t inherited_memory_limit);
