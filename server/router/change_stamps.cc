@@ -94,7 +94,7 @@ Stamp ChangeStamps::stamp(const StampKey& key) const {
 }
 
 void ChangeStamps::bump(std::string_view pattern) {
-  PIPIT_ASSERT(proto::is_valid_subject(pattern));
+  PIPIT_ASSERT(!pattern.empty());
   const uint64_t version = version_.load(std::memory_order_relaxed);
   if (const uint64_t first_until = first_until_.load(std::memory_order_relaxed);
       version >= first_until) {

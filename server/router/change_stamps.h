@@ -45,7 +45,7 @@ class ChangeStamps {
   // Counts every change: as long as it stands still, so do all stamps.
   uint64_t version() const { return version_.load(std::memory_order_acquire); }
 
-  // [writer, after the change] Requires: a valid pattern.
+  // [writer, after the change] Requires: a pattern that the trie has accepted.
   void bump(std::string_view pattern);
   // [writer] No stamp becomes smaller. Returns the counters, or null if there were none. Readers may
   // still use them: pass them to free_counters() when all readers are done.
