@@ -55,7 +55,7 @@ void HighwayHash::take(const char* packet) {
 void HighwayHash::add(std::string_view bytes) {
   if (rest_size_ > 0) {
     const size_t part = std::min(bytes.size(), kPacket - rest_size_);
-    std::memcpy(rest_.data() + rest_size_, bytes.data(), part);
+    std::copy_n(bytes.data(), part, rest_.data() + rest_size_);
     rest_size_ += part;
     bytes.remove_prefix(part);
     if (rest_size_ < kPacket) return;
@@ -63,7 +63,7 @@ void HighwayHash::add(std::string_view bytes) {
     rest_size_ = 0;
   }
   for (; bytes.size() >= kPacket; bytes.remove_prefix(kPacket)) take(bytes.data());
-  std::memcpy(rest_.data(), bytes.data(), bytes.size());
+  std::ranges::copy(bytes, rest_.data());
   rest_size_ = bytes.size();
 }
 
