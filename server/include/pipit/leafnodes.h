@@ -37,8 +37,9 @@ struct LeafTls {
 
 // Stores messages for the hub, so that none is lost while the connection is down. They are stored
 // in a stream of this server, which acknowledges each publish that has a reply subject, and are
-// passed to a stream of the hub in their order. A message is removed when the hub has acknowledged
-// it. Clients of this server receive it at once. An outbox needs Options::jetstream.enabled.
+// passed to a stream of the hub in the order of each subject; GUARANTEES.md has the exceptions.
+// A message is removed when the hub has acknowledged it. Clients of this server receive it at once.
+// An outbox needs Options::jetstream.enabled.
 struct LeafOutbox {
   // The subjects to store, with wildcards; empty: no outbox. They do not pass the connection in
   // another way, in either direction, and must not overlap, even with another outbox of the account.

@@ -1,7 +1,7 @@
 // Reads what JetStream has of the MQTT clients of an account (records.h), before the first of them is served. It creates the
 // streams that are missing, and mends what a kill has left half done.
 //
-// At a start, clients wait for the load (start_gate.h); docs/MQTT.md names the exceptions. What streams get meanwhile is copied
+// At a start, clients wait for the load (start_gate.h); GUARANTEES.md has the exceptions. What streams get meanwhile is copied
 // for the sessions at the end of the load.
 #pragma once
 #include <cstdint>
