@@ -117,7 +117,8 @@ void Outbox::tell(std::string_view what, uint64_t count, const std::string& why)
 // ---- The stream and its consumer.
 
 void Outbox::open() {
-  if (stopped_) return;
+  // Lame duck mode waits until all clients have left, and would not close a new one.
+  if (stopped_ || broker_.lame_duck.load(std::memory_order_acquire)) return;
   if (!status_.warning.empty()) say(true, status_.warning);
   ClientOptions options;
   options.name = "outbox " + options_.stream;
