@@ -26,6 +26,7 @@ Result<std::shared_ptr<Index>> no_index(const Part&, StreamId, Patience) {
 
 void open_store(std::string_view body, const State& state) {
   sim::SimVfs vfs(1);
+  vfs.capacity = 16u << 20;  // the store reserves space by the sizes that the checkpoint names
   sim::SimClock clock;
   Deaf listener;
   const std::string file = encode_checkpoint_header({1, std::string(body)}).append(body);

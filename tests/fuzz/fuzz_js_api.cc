@@ -88,6 +88,7 @@ void try_transform(std::string_view text) {
 }
 
 void try_schedule(std::string_view pattern) {
+  if (pattern.empty()) return;  // such a header asks for no schedule
   constexpr int64_t kNow = 1'700'000'000'123'456'789;
   const auto due = next_schedule(pattern, nullptr, kNow - 1'000'000'000'000, kNow);
   if (due && due->repeats) require(due->at_ns >= kNow - 1'000'000'000);

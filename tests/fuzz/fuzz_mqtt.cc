@@ -11,8 +11,10 @@ namespace {
 
 namespace packets = pipit::proto::mqtt;
 
-void use_mqtt_names(std::string_view name) {
-  if (packets::is_valid_topic(name)) {
+void use_mqtt_names(std::string_view name, bool is_filter = false) {
+  // The reader lets a tab or line break pass only in a filter, so no topic has one.
+  const bool may_be_topic = !is_filter || name.find_first_of("\t\n\v\f\r") == name.npos;
+  if (may_be_topic && packets::is_valid_topic(name)) {
     const std::string subject = packets::subject_of_topic(name);
     require(pipit::proto::is_valid_literal(subject));
     require(packets::topic_of_subject(subject) == name);
@@ -40,7 +42,7 @@ void use_mqtt_body(const packets::Frame& frame, std::string_view body, packets::
     case packets::Packet::subscribe:
       if (packets::read_subscribe(body, version, subscribe) == packets::Reason::success)
         for (const packets::RequestedFilter& filter : subscribe.filters)
-          use_mqtt_names(filter.filter);
+          use_mqtt_names(filter.filter, true);
       return;
     case packets::Packet::unsubscribe:
       (void)packets::read_unsubscribe(body, version, unsubscribe);
