@@ -37,7 +37,10 @@ def main() -> int:
             continue
         size = max(int(usual_size * arguments.scale), 1)
         ours = scene(arguments.pipit, "reactors: 1\n", size)
-        theirs = f"{scene(rival, '', size).wait_ms:.1f}" if rival else ""
+        try:
+            theirs = f"{scene(rival, '', size).wait_ms:.1f}" if rival else ""
+        except TimeoutError:
+            theirs = "did not finish"
         print(f"| {name.format(f'{size:,}')} | {ours.wait_ms:.1f} | {ours.cpu_ms:.1f} | {theirs} |", flush=True)
         missed += ours.cpu_ms > GOAL_CPU_MS
     print(f"\nScenes above the goal of {GOAL_CPU_MS} ms of CPU time: {missed}")
