@@ -82,7 +82,7 @@ void HeapWatch::run() {
       const std::chrono::nanoseconds cost(net::thread_cpu_ns() - cpu_before_ns);
       const int64_t before = std::exchange(bytes, unreported(ledger_));
       least_since_return = bytes;
-      if (bytes > least + kWorthReturning && began >= next_return)
+      if (limit == 0 && bytes > least + kWorthReturning && began >= next_return)
         for (Reactor* const reactor : broker_.reactors)
           reactor->mailbox().post(shrink_heap_of_thread);
       const auto in_vain = before - bytes < kWorthReturning ? cost : 0ns;

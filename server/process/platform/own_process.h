@@ -20,6 +20,7 @@ void tune_allocator(uint64_t memory_limit);
 // [any thread] Returns the free memory of malloc to the system.
 void return_free_memory();
 // Also returns the free end of the calling thread's heap, which return_free_memory() cannot reach.
+// Only without a memory limit: with one, malloc maps this call's 6 MB apart from the heap, and nothing shrinks.
 void shrink_heap_of_thread();
 // [any thread] The resident memory that belongs to no file. 0: not known, as on all systems but Linux, or without a free
 // descriptor.
