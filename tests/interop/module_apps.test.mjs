@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { headers } from "@nats-io/nats-core";
 import { eventually, kTimeLimitMs, within } from "./deadline.mjs";
 import { kAuthorization, kRooms, tokenFor } from "./module_site.mjs";
-import { cut, importPackage, MemoryStorage, World } from "./module_world.mjs";
+import { cut, importPackage, interrupt, MemoryStorage, World } from "./module_world.mjs";
 
 const { Latest, Pipit } = await importPackage();
 const kAnn = { sub: "ann", team: "blue" };
@@ -55,6 +55,18 @@ describe("the module for pages, over time", { concurrency: true }, () => {
     await follow(await visit()).gets(text, "loaded");
     equal(line.connections, 1);
     ok(line.bytesDown < 1.1 * kSlowBytes);
+  });
+
+  test("a feed that only waits for its line does not ask for its end again", async (t) => {
+    const { line, say, visit } = await start(t), ann = await visit(), nats = await ann.connected();
+    await say(["one"]);
+    const subscribed = interrupt(ann, (command) => /^SUB .*AFTER/.test(command), () => line.holdAnswers());
+    const { gets } = follow(ann, { after: 0 });
+    await subscribed;
+    await eventually(() => line.heldText.includes("PONG"));
+    equal(nats.stats().outMsgs, 1);
+    line.releaseAnswers();
+    await gets("one", "loaded");
   });
 
   test("a repetition whose upload outlasts the duplicate window is stored once", async (t) => {
@@ -168,6 +180,27 @@ describe("the module for pages, over time", { concurrency: true }, () => {
 });
 
 describe("the module for pages, beyond a chat", { concurrency: true }, () => {
+  const update = (world, verb, more) => world.ask(`$JS.API.STREAM.${verb}.CHAT`, JSON.stringify({ name: "CHAT", subjects: ["chat.*"], ...more }));
+  for (const [event, remove, left] of [
+    ["its newest message is deleted", (world) => world.ask("$JS.API.STREAM.MSG.DELETE.CHAT", '{"seq":2}'), ["one"]],
+    ["its stream is purged", (world) => world.ask("$JS.API.STREAM.PURGE.CHAT"), []],
+    ["its messages expire", (world) => update(world, "UPDATE", { max_age: 1e8 }).then(() => eventually(async () => await world.stored("CHAT") === 0)), []],
+    ["its stream is made again", (world) => world.ask("$JS.API.STREAM.DELETE.CHAT").then(() => update(world, "CREATE")), ["reset"]],
+  ]) {
+    test(`a feed finishes loading if ${event} meanwhile`, async (t) => {
+      const { world, say, visit } = await start(t), ann = await visit();
+      await ann.connected();
+      await say(["one", "two"]);
+      const removed = interrupt(ann, (command) => /^SUB .*AFTER/.test(command), () => remove(world)), { gets } = follow(ann, { after: 0 });
+      await removed;
+      await gets(...left, "loaded");
+      await update(world, "UPDATE");
+      await say(["three"]);
+      await gets("three");
+      deepEqual(ann.errors, []);
+    });
+  }
+
   test("a request is sent at most once, and its error tells whether a service may have it", async (t) => {
     const { world, line, visit } = await start(t), orders = [];
     world.backend.subscribe("team.blue", { callback: (_, message) => {

@@ -10,9 +10,9 @@ import { describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { framesOf } from "../../server/package/page/yjs/frames.js";
-import { eventually, kTimeLimitMs } from "./deadline.mjs";
+import { eventually, kTimeLimitMs, within } from "./deadline.mjs";
 import { compact, editorOf, ReleasedProvider, start, Y } from "./module_editors.mjs";
-import { cut, kDocuments, kManual } from "./module_world.mjs";
+import { cut, interrupt, kDocuments, kManual } from "./module_world.mjs";
 
 const kInternals = Symbol.for("pipit-page internals"), kHourMs = 3_600_000;
 const here = (name) => fileURLToPath(new URL(name, import.meta.url));
@@ -206,20 +206,29 @@ describe("compact()", { concurrency: 4 }, () => {
     ok((await synced(editorOf("ben"))).text.toString() === ann.text.toString());
   });
 
-  test("a page that loads meanwhile is synced only with the whole document", async (t) => {
-    const { open, synced, backEnd } = await start(t), pipit = await backEnd(), ann = await synced(editorOf("ann"));
-    await ann.store([noise(200_000), ..."abc"]);
-    const ben = await open(editorOf("ben"), { connect: false }), nats = await ben.pipit.connected(), { protocol } = nats, sendCommand = protocol.sendCommand.bind(protocol);
-    // The purge comes between the question for the newest edit and the subscription.
-    protocol.sendCommand = (line, ...rest) => {
-      if (!/^SUB \S*AFTER.0.doc.plan.edits/.test(line)) return sendCommand(line, ...rest);
-      protocol.sendCommand = sendCommand;
-      compact(pipit, "doc.plan").then(() => sendCommand(line, ...rest));
-    };
-    const length = new Promise((resolve) => { ben.provider.once("sync", () => resolve(ben.text.length)); });
-    ben.provider.connect();
-    deepEqual([await length, errorsOf(ben)], [200_003, []]);
-  });
+  for (const hasSnapshot of [false, true]) {
+    test(`it may run before each command of a page that loads ${hasSnapshot ? "a snapshot" : "edits"}, and the page gets the whole document`, async (t) => {
+      const { open, synced, head, backEnd } = await start(t), pipit = await backEnd();
+      let turn = 0;
+      for (let commands = 1; turn <= commands; ++turn) {
+        const name = `plan${turn}`, subject = `doc.${name}`, rights = { reads: [name], edits: [name] };
+        const ann = await synced({ sub: "ann", ...rights }, { subject, snapshotEvery: hasSnapshot ? 5 : 1e6 });
+        await ann.store([noise(200_000), ..."abc"]);
+        if (hasSnapshot) await eventually(() => head(subject));
+        ann.provider.destroy();
+        const ben = await open({ sub: "ben", ...rights }, { subject, connect: false });
+        await ben.pipit.connected();
+        commands = 0;
+        const compacted = interrupt(ben.pipit, (line) => /PIPIT/.test(line) && commands++ === turn, () => compact(pipit, subject));
+        const length = new Promise((resolve) => { ben.provider.once("sync", () => resolve(ben.text.length)); });
+        ben.provider.connect();
+        deepEqual([await within(length, `the load of turn ${turn}`), errorsOf(ben)], [200_003, []]);
+        if (commands > turn) await compacted;
+        ben.provider.destroy();
+      }
+      ok(turn > (hasSnapshot ? 6 : 4), "each feed has a request and a subscription");
+    });
+  }
 
   test("it works through a front, and not on the front's copy", async (t) => {
     const { world, synced, head, backEnd } = await start(t, { ...kDocuments, fronts: 2 }), [one, two] = world.fronts, pipit = await backEnd(one);

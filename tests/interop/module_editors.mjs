@@ -36,8 +36,8 @@ export async function start(t, config = kDocuments) {
     await eventually(() => editor.provider.synced);
     return editor;
   };
-  const head = async () => {
-    const { message } = (await world.backend.request("$JS.API.STREAM.MSG.GET.SNAPSHOTS", '{"last_by_subj":"doc.plan.snapshot"}', { timeout: 60_000 })).json();
+  const head = async (subject = "doc.plan") => {
+    const { message } = (await world.backend.request("$JS.API.STREAM.MSG.GET.SNAPSHOTS", `{"last_by_subj":"${subject}.snapshot"}`, { timeout: 60_000 })).json();
     return message && JSON.parse(atob(message.data));
   };
   // The Pipit of a back end, which has all rights.

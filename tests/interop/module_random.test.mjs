@@ -7,7 +7,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as yieldOnce, setTimeout as sleep } from "node:timers/promises";
-import { eventually } from "./deadline.mjs";
+import { eventually, within } from "./deadline.mjs";
 import { compact, editorOf, PipitProvider, ReleasedProvider, start, Y } from "./module_editors.mjs";
 import { MemoryStorage } from "./module_world.mjs";
 
@@ -57,7 +57,7 @@ async function run(t, seed) {
   async function checkNewReader() {
     for (const editor of editors) editor.note();
     const expected = [...saved], reader = await open({ sub: "reader", reads: ["plan"] }, { readOnly: true });
-    const names = await new Promise((resolve) => { reader.provider.once("sync", () => resolve(namesOf(reader.doc))); });
+    const names = await within(new Promise((resolve) => { reader.provider.once("sync", () => resolve(namesOf(reader.doc))); }), "the load of a new reader");
     deepEqual(expected.filter((name) => !names.has(name) && !deleted.has(name)), [], `seed ${seed}: saved and lost`);
     deepEqual(reader.errors.filter(isUnexpected), []);
     reader.provider.destroy();
@@ -141,7 +141,7 @@ async function run(t, seed) {
     line.heal();
     await pipit.signIn(editorOf(user.name));
   }
-  deepEqual((await Promise.all(compactions)).filter((text) => text && !/is closed|maximum bytes exceeded/.test(text)), []);
+  deepEqual((await within(Promise.all(compactions), "the compactions")).filter((text) => text && !/is closed|maximum bytes exceeded/.test(text)), []);
   await eventually(() => editors.every(({ provider }) => provider.synced && provider.saved));
   counts.removed += (await compact(await backEnd(), "doc.plan")).removed;
   const last = await checkNewReader(), expected = JSON.stringify([...namesOf(last)]);

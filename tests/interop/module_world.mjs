@@ -98,3 +98,18 @@ export async function cut(line, ...pages) {
   line.cut();
   for (const page of pages) await eventually(() => page.state.name === "offline");
 }
+
+// Runs `act` just before the first command of a connected page that `isChosen` accepts. That command and all later ones wait.
+// Resolves when they have been sent.
+export function interrupt({ nats: { protocol } }, isChosen, act) {
+  const send = protocol.sendCommand.bind(protocol), held = [];
+  return new Promise((resolve) => {
+    protocol.sendCommand = (...command) => {
+      if (held.length === 0 && !isChosen(command[0])) send(...command);
+      else resolve(held.push(command));
+    };
+  }).then(act).then(() => {
+    protocol.sendCommand = send;
+    for (const command of held) send(...command);
+  });
+}

@@ -40,19 +40,9 @@ export class History {
   async resume(session) {
     this.#session = session;
     const turn = ++this.#turn, isCurrent = () => turn === this.#turn && session.isOpen;
-    for (let failures = 0; isCurrent(); await session.sleep(backoffMs(failures++))) {
-      try {
-        if (this.#position) await this.#check(session, this.#position, isCurrent);
-        if (isCurrent() && !this.#isLoaded) await this.#load(session, isCurrent);
-      } catch (error) {
-        if (isCurrent() && !this.#isLoaded) {
-          if (codeOf(error) === 429 || codeOf(error) === 503) continue;  // only an answer can tell when the feed is loaded
-          this.#page.call(this.#options.onError, error);
-        }
-      }
-      if (isCurrent()) this.#subscribe(session);
-      return;
-    }
+    const hasEnd = await this.#locate(session, isCurrent);
+    if (isCurrent()) this.#subscribe(session);
+    if (hasEnd) await this.#watchLoad(session, () => isCurrent() && !this.#isLoaded);
   }
 
   reset() {
@@ -79,6 +69,37 @@ export class History {
     position.oldest = batch.messages[0]?.seq ?? oldest;
     this.more = batch.more;
     return batch.messages;
+  }
+
+  /** Checks the position, and loads if necessary. Resolves with false if that fails. @param {Session} session @param {() => boolean} isCurrent */
+  async #locate(session, isCurrent) {
+    for (let failures = 0; isCurrent(); await session.sleep(backoffMs(failures++))) {
+      try {
+        if (this.#position) await this.#check(session, this.#position, isCurrent);
+        if (isCurrent() && !this.#isLoaded) await this.#load(session, isCurrent);
+        return true;
+      } catch (error) {
+        if (!isCurrent() || this.#isLoaded) break;
+        if (codeOf(error) === 429 || codeOf(error) === 503) continue;  // only an answer can tell when the feed is loaded
+        this.#page.call(this.#options.onError, error);
+        break;
+      }
+    }
+    return false;
+  }
+
+  /**
+   * The stream may remove the message at #end before it is delivered, and a subscription does not report that. So a load that
+   * makes no progress asks for the end again. The ping keeps a slow download from counting as such.
+   * @param {Session} session @param {() => boolean} isLoading
+   */
+  async #watchLoad(session, isLoading) {
+    for (let rounds = 0; isLoading(); ++rounds) {
+      const newest = this.#position?.newest, isStalled = () => isLoading() && this.#position?.newest === newest;
+      await session.sleep(backoffMs(rounds));
+      if (isStalled()) await session.ping();
+      if (isStalled() && !await this.#locate(session, isLoading)) return;
+    }
   }
 
   /**

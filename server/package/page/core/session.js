@@ -44,6 +44,9 @@ export class Session {
     });
   }
 
+  /** Resolves when all that the server has written so far has arrived, or the connection is lost. */
+  ping() { return this.#nats.flush().catch(() => {}); }
+
   /** Replaces each subscription whose subject has changed, so that it names the present position of its feed. */
   advance() {
     for (const advance of this.#onAdvance) advance();
