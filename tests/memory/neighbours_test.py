@@ -7,7 +7,6 @@ yields while it holds all that it can get, and then each victim does one round o
 neighbours_test.py PIPIT [--full] [PATTERN]
 """
 
-import itertools
 import json
 import re
 import sys
@@ -215,10 +214,12 @@ def unacknowledged_messages(world):
                 pass
         return api(greedy, f"CONSUMER.INFO.ACKS.{name}")["num_ack_pending"] == messages or is_full()
 
-    for number in itertools.takewhile(lambda _: not is_full(), range(1000)):
-        create_consumer(greedy, "ACKS", f"c{number}", deliver_subject="sink", max_ack_pending=-1, ack_wait=3600 * 10**9)
-        wait_until(partial(has_all, f"c{number}"))
-    check(is_full(), "that was no overload")
+    def fills_account(name):
+        create_consumer(greedy, "ACKS", name, deliver_subject="sink", max_ack_pending=-1, ack_wait=3600 * 10**9)
+        wait_until(partial(has_all, name))
+        return is_full()  # the free memory also rises, so a later reading may differ
+
+    check(any(fills_account(f"c{number}") for number in range(1000)), "that was no overload")
     yield
 
 
