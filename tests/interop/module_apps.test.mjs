@@ -191,7 +191,8 @@ describe("the module for pages, beyond a chat", { concurrency: true }, () => {
       const { world, say, visit } = await start(t), ann = await visit();
       await ann.connected();
       await say(["one", "two"]);
-      const removed = interrupt(ann, (command) => /^SUB .*AFTER/.test(command), () => remove(world)), { gets } = follow(ann, { after: 0 });
+      const removed = interrupt(ann, (command) => /^SUB .*AFTER/.test(command), () => remove(world));
+      const { gets } = follow(ann, { after: 0, onError: (error) => ann.errors.push(error) });
       await removed;
       await gets(...left, "loaded");
       await update(world, "UPDATE");
@@ -200,6 +201,26 @@ describe("the module for pages, beyond a chat", { concurrency: true }, () => {
       deepEqual(ann.errors, []);
     });
   }
+
+  test("a feed that is loading outlasts a time without its stream", async (t) => {
+    const { world, say, visit } = await start(t), ann = await visit(), nats = await ann.connected();
+    await say(["one"]);
+    const removed = interrupt(ann, (command) => /^SUB .*AFTER/.test(command), () => world.ask("$JS.API.STREAM.DELETE.CHAT"));
+    const { gets } = follow(ann, { after: 0, onError: (error) => ann.errors.push(error) });
+    await removed;
+    await eventually(() => nats.stats().inMsgs > 1);  // the second answer says that there is no stream
+    await update(world, "CREATE");
+    await gets("reset", "loaded");
+    deepEqual(ann.errors, []);
+  });
+
+  test("a feed whose first request meets a read error is loaded only after all stored messages", async (t) => {
+    const { say, visit } = await start(t), ann = await visit(), nats = await ann.connected(), codes = [];
+    await say(["one", "two"]);
+    t.mock.method(nats, "requestMany", async () => [{ json: () => ({ error: { code: 500, description: "cannot read" } }) }], { times: 1 });
+    await follow(ann, { after: 0, onError: ({ code }) => codes.push(code) }).gets("one", "two", "loaded");
+    deepEqual(codes, [500]);
+  });
 
   test("a request is sent at most once, and its error tells whether a service may have it", async (t) => {
     const { world, line, visit } = await start(t), orders = [];

@@ -101,15 +101,19 @@ export async function cut(line, ...pages) {
 
 // Runs `act` just before the first command of a connected page that `isChosen` accepts. That command and all later ones wait.
 // Resolves when they have been sent.
-export function interrupt({ nats: { protocol } }, isChosen, act) {
-  const send = protocol.sendCommand.bind(protocol), held = [];
-  return new Promise((resolve) => {
+export async function interrupt({ nats: { protocol } }, isChosen, act) {
+  const { sendCommand, flushPending } = protocol;
+  await new Promise((resolve) => {
     protocol.sendCommand = (...command) => {
-      if (held.length === 0 && !isChosen(command[0])) send(...command);
-      else resolve(held.push(command));
+      if (isChosen(command[0])) {
+        protocol.flushPending();
+        Object.assign(protocol, { sendCommand, flushPending() {} });
+        resolve();
+      }
+      sendCommand.apply(protocol, command);
     };
-  }).then(act).then(() => {
-    protocol.sendCommand = send;
-    for (const command of held) send(...command);
   });
+  await act();
+  protocol.flushPending = flushPending;
+  protocol.flushPending();
 }

@@ -2,10 +2,13 @@
 /** @import { Msg } from "@nats-io/nats-core" */
 /** @import { FollowOptions, StoredMessage } from "../types.js" */
 /** @import { Call, Reader, Session } from "./session.js" */
+import { TimeoutError } from "@nats-io/nats-core";
 import { checkCount } from "./arguments.js";
 import { codeOf } from "./errors.js";
 import { kEnd, kMaxCount, messageOf } from "./messages.js";
 import { backoffMs } from "./timing.js";
+
+const kMaxEndCheckMs = 30_000;
 
 /** @implements {Reader} */
 export class History {
@@ -18,7 +21,7 @@ export class History {
   /** @type {(() => void) | undefined} */ #unsubscribe;
   #turn = 0;  // changes when answers that are under way no longer count
   #after;  // the sequence after which it begins; undefined: it begins with the last messages
-  #end = 0;  // it is loaded at this sequence
+  #end = 0;  // it is loaded at this sequence; Infinity: the server has not told it yet
   #isLoaded = false;
 
   /**
@@ -40,9 +43,20 @@ export class History {
   async resume(session) {
     this.#session = session;
     const turn = ++this.#turn, isCurrent = () => turn === this.#turn && session.isOpen;
-    const hasEnd = await this.#locate(session, isCurrent);
-    if (isCurrent()) this.#subscribe(session);
-    if (hasEnd) await this.#watchLoad(session, () => isCurrent() && !this.#isLoaded);
+    for (let failures = 0; isCurrent(); await session.sleep(backoffMs(failures++))) {
+      try {
+        if (this.#position) await this.#check(session, this.#position, isCurrent);
+        if (isCurrent() && !this.#isLoaded) await this.#load(session, isCurrent);
+      } catch (error) {
+        if (isCurrent() && !this.#isLoaded) {
+          if (codeOf(error) === 429 || codeOf(error) === 503) continue;  // only an answer can tell when the feed is loaded
+          if (this.#after !== undefined && (codeOf(error) === 500 || error instanceof TimeoutError)) this.#end = Infinity;
+          this.#page.call(this.#options.onError, error);
+        }
+      }
+      if (isCurrent()) this.#subscribe(session);
+      return this.#watchLoad(session, () => isCurrent() && this.#end > 0 && !this.#isLoaded);
+    }
   }
 
   reset() {
@@ -69,37 +83,6 @@ export class History {
     position.oldest = batch.messages[0]?.seq ?? oldest;
     this.more = batch.more;
     return batch.messages;
-  }
-
-  /** Checks the position, and loads if necessary. Resolves with false if that fails. @param {Session} session @param {() => boolean} isCurrent */
-  async #locate(session, isCurrent) {
-    for (let failures = 0; isCurrent(); await session.sleep(backoffMs(failures++))) {
-      try {
-        if (this.#position) await this.#check(session, this.#position, isCurrent);
-        if (isCurrent() && !this.#isLoaded) await this.#load(session, isCurrent);
-        return true;
-      } catch (error) {
-        if (!isCurrent() || this.#isLoaded) break;
-        if (codeOf(error) === 429 || codeOf(error) === 503) continue;  // only an answer can tell when the feed is loaded
-        this.#page.call(this.#options.onError, error);
-        break;
-      }
-    }
-    return false;
-  }
-
-  /**
-   * The stream may remove the message at #end before it is delivered, and a subscription does not report that. So a load that
-   * makes no progress asks for the end again. The ping keeps a slow download from counting as such.
-   * @param {Session} session @param {() => boolean} isLoading
-   */
-  async #watchLoad(session, isLoading) {
-    for (let rounds = 0; isLoading(); ++rounds) {
-      const newest = this.#position?.newest, isStalled = () => isLoading() && this.#position?.newest === newest;
-      await session.sleep(backoffMs(rounds));
-      if (isStalled()) await session.ping();
-      if (isStalled() && !await this.#locate(session, isLoading)) return;
-    }
   }
 
   /**
@@ -138,12 +121,28 @@ export class History {
       batch = await askForNewest();
     }
     if (!isCurrent()) return;
+    if (this.#position && batch.stream !== this.#position.stream) return this.#restart();
     const newest = batch.messages.at(-1);
     if (!this.#position) this.more = after === undefined ? batch.more : after > 0 && newest !== undefined;
     const position = this.#position ??= { stream: batch.stream, oldest: 0, newest: after ?? 0, time: newest?.time.getTime() ?? 0 };
     this.#end = newest?.seq ?? 0;
     if (after === undefined) for (const message of batch.messages) if (position === this.#position) this.#deliver(position, message);
     this.#reportLoaded();
+  }
+
+  /**
+   * The stream may remove the message at #end before it is delivered, and a subscription does not report that. So a load that
+   * makes no progress asks for the end again. A ping first waits for the messages that are still on a slow line.
+   * @param {Session} session @param {() => boolean} isLoading
+   */
+  async #watchLoad(session, isLoading) {
+    for (let stalls = 0; isLoading();) {
+      const newest = this.#position?.newest, needsEnd = () => isLoading() && (this.#end === Infinity || this.#position?.newest === newest);
+      await session.sleep(backoffMs(stalls, kMaxEndCheckMs));
+      if (needsEnd()) await session.ping();
+      if (needsEnd()) await this.#load(session, needsEnd).catch(() => {});  // the subscription may still deliver
+      stalls = needsEnd() ? stalls + 1 : 0;
+    }
   }
 
   #reportLoaded() {
