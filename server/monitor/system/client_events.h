@@ -24,7 +24,7 @@ class ClientEvents final : public SystemEvents {
 
   // [reactor 0, or before it runs] Where to tell of it.
   void use(AccountService& responder);
-  // [reactor 0] The server goes: "LAMEDUCK" or "SHUTDOWN", which is the last event.
+  // [reactor 0] Publishes the event "LAMEDUCK" or "SHUTDOWN". No event follows "SHUTDOWN".
   void tell_end(std::string_view what);
   // [reactor 0, also inside a delivery] The system account has got this event, perhaps from another server.
   void note_event(std::string_view subject);

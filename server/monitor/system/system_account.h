@@ -19,7 +19,7 @@ class SystemAccount {
   // At first before the reactors run, then after each reload.
   void take_settings();
   void drop_accounts(const std::vector<Account*>& removed) { services_.close_doors(removed); }
-  // The server goes: "LAMEDUCK" or "SHUTDOWN".
+  // Publishes the event "LAMEDUCK" or "SHUTDOWN".
   void tell_end(std::string_view what) { events_.tell_end(what); }
 
  private:
