@@ -12,7 +12,7 @@ from pathlib import Path
 
 from tests.mqtt.device import PUBREC
 from tests.mqtt.home import STORE, Home, payloads, run_cases
-from tests.support.server_process import Skipped, beside_genuine, check, equal
+from tests.support.server_process import Skipped, beside_genuine, check, equal, wait_until
 
 
 def back_up(home, folder):
@@ -82,6 +82,13 @@ def go_on(home):
     equal([(message.payload, message.retain) for message in hub.take(1)], [(b"kept", True)])
 
 
+def await_retained(home):
+    """nats-server accepts subscriptions before it has read its retained messages."""
+    watcher = home.device()
+    wait_until(lambda: watcher.subscribe("state/#") and watcher.waiting())
+    watcher.goodbye()
+
+
 def move_to(binary, domain=None):
     with tempfile.TemporaryDirectory() as name:
         live_at_pipit(Path(name))
@@ -92,6 +99,8 @@ def move_to(binary, domain=None):
         store = STORE.replace("{", f"{{ domain: {domain},") if domain else STORE
         with Home(binary=binary, top="server_name: next", store=store) as home:
             restore(home, Path(name))
+            if binary != sys.argv[1]:
+                await_retained(home)
             go_on(home)
 
 
