@@ -113,6 +113,16 @@ def ids_count_for_their_senders(hub):
         check(f"Nats-Msg-Id: {'' if hub == PIPIT_WITH_PAGES else scope}8\r" in stored[1], stored)
 
 
+def test_a_message_whose_scoped_ids_are_too_large_is_dropped_alone():
+    with Site(BINARY, PIPIT) as site:
+        front = site.front()
+        await_link_interest(front, "chat.*")
+        page = front.page("n" * 250)
+        page.publish("chat.a", "hello", header_block([(b"X", b"Nats-Msg-Id:7" * 4500)]))
+        front.wait_log("its headers exceed 1 MiB with scoped ids")
+        equal(send(page, "7")["seq"], 1)
+
+
 def test_ids_before_a_genuine_hub():
     ids_count_for_their_senders(GENUINE)
 

@@ -59,11 +59,12 @@ def a_plain_request(server):
 
 
 def a_head_in_pieces(server):
-    connection = dial(server)
-    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    for byte in b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n":
-        connection.sendall(bytes([byte]))
-    check(rest(connection).endswith('{"status":"ok"}'))
+    for more in (b"", b"Cookie: " + b"x" * 5000 + b"\r\n"):  # the second outgrows the first buffer
+        connection = dial(server)
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        for byte in b"GET /healthz HTTP/1.1\r\nHost: x\r\n" + more + b"\r\n":
+            connection.sendall(bytes([byte]))
+        check(rest(connection).endswith('{"status":"ok"}'))
 
 
 def heads_that_are_too_large(server):
