@@ -2,13 +2,13 @@
 /** @import { Msg } from "@nats-io/nats-core" */
 /** @import { FollowOptions, StoredMessage } from "../types.js" */
 /** @import { Call, Reader, Session } from "./session.js" */
-import { TimeoutError } from "@nats-io/nats-core";
+import { PermissionViolationError, TimeoutError } from "@nats-io/nats-core";
 import { checkCount } from "./arguments.js";
 import { codeOf } from "./errors.js";
 import { kEnd, kMaxCount, messageOf } from "./messages.js";
 import { backoffMs } from "./timing.js";
 
-const kMaxEndCheckMs = 30_000;
+const kMinQuietMs = 1000, kMaxQuietMs = 16_000;
 
 /** @implements {Reader} */
 export class History {
@@ -50,7 +50,7 @@ export class History {
       } catch (error) {
         if (isCurrent() && !this.#isLoaded) {
           if (codeOf(error) === 429 || codeOf(error) === 503) continue;  // only an answer can tell when the feed is loaded
-          if (this.#after !== undefined && (codeOf(error) === 500 || error instanceof TimeoutError)) this.#end = Infinity;
+          if (this.#after !== undefined && (codeOf(error) === 500 || error instanceof TimeoutError)) this.#end ||= Infinity;
           this.#page.call(this.#options.onError, error);
         }
       }
@@ -132,16 +132,21 @@ export class History {
 
   /**
    * The stream may remove the message at #end before it is delivered, and a subscription does not report that. So a load that
-   * makes no progress asks for the end again. A ping first waits for the messages that are still on a slow line.
+   * makes no progress asks for the end again. Each answer carries a message, so the requests become rarer.
    * @param {Session} session @param {() => boolean} isLoading
    */
   async #watchLoad(session, isLoading) {
-    for (let stalls = 0; isLoading();) {
+    for (let quietMs = kMinQuietMs; isLoading();) {
       const newest = this.#position?.newest, needsEnd = () => isLoading() && (this.#end === Infinity || this.#position?.newest === newest);
-      await session.sleep(backoffMs(stalls, kMaxEndCheckMs));
-      if (needsEnd()) await session.ping();
-      if (needsEnd()) await this.#load(session, needsEnd).catch(() => {});  // the subscription may still deliver
-      stalls = needsEnd() ? stalls + 1 : 0;
+      // The first PONG proves that the server has the subscription, and the second that no message is on a slow line.
+      for (let pings = 0; pings < 2 && needsEnd(); ++pings) if (await session.sleep(quietMs) && needsEnd()) await session.ping();
+      if (!needsEnd()) continue;
+      quietMs = Math.min(2 * quietMs, kMaxQuietMs);
+      try {
+        await this.#load(session, needsEnd);
+      } catch (error) {
+        if (error instanceof PermissionViolationError) return;  // after other errors the subscription may still deliver
+      }
     }
   }
 
