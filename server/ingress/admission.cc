@@ -168,8 +168,12 @@ bool Admission::leave_client() {
   return true;
 }
 
-std::unique_ptr<PeerInfo> Admission::release_socket() {
+void Admission::leave_address() {
   if (limits_ != nullptr) limits_->address.leave();
+}
+
+std::unique_ptr<PeerInfo> Admission::release_socket() {
+  leave_address();
   if (client_.peer_info().tls_version.empty()) return nullptr;
   const PeerInfo& own = client_.peer_info();
   return std::make_unique<PeerInfo>(PeerInfo{.tls_version = own.tls_version,

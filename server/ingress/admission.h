@@ -49,6 +49,8 @@ class Admission final : private net::Timer {
   void open();
   // The connection closes: no answer and no timer reaches it any more.
   void stop();
+  // Stops counting the connection for its address.
+  void leave_address();
 
   // ---- The login.
   // Starts the time in which the client has to log in, or starts it again.

@@ -278,8 +278,8 @@ void Handshake::on_end(int sys_errno, uint16_t, std::string_view why) {
 
 void Handshake::fail(proto::CloseReason reason) {
   if (client_ != nullptr) return client_->close(reason);  // which calls end()
-  if (stream_ != nullptr) stream_->close(0, {});
   address_.leave();
+  if (stream_ != nullptr) stream_->close(0, {});
   end();
 }
 

@@ -257,11 +257,13 @@ class SocketEndpoint : public RemoteEndpoint {
   void hang_up() {
     if (finished_) return;
     reactor_.timers().cancel(write_timer_);
+    // A client that sees the close may reconnect at once, on another reactor. Its place has to be free by then.
+    admission_.leave_address();
+    finish();
     stream_->close(proto::websocket_close_code(reason_), proto::reason_text(reason_));
     outbound_.clear(reactor_.chunks());
     // Others may need the memory before this turn ends.
     if (!reading_) inbound_.clear();
-    finish();
     count_buffers();
     self().on_hang_up();
   }

@@ -34,7 +34,7 @@ size_t count(std::string_view text, std::string_view part) {
   return n;
 }
 
-// A stream whose writes are a moment in which another reactor takes its turn.
+// A stream whose writes and close are moments in which another reactor takes its turn.
 class Interlude final : public net::ByteStream {
  public:
   Interlude(SmallBroker::Pipe pipe, std::function<void()> other) : pipe_(pipe), other_(other) {}
@@ -45,7 +45,10 @@ class Interlude final : public net::ByteStream {
   void pause_reading() override { pipe_->pause_reading(); }
   void resume_reading() override { pipe_->resume_reading(); }
   void start(net::StreamHandler* handler) override { pipe_->start(handler); }
-  void close(uint16_t code, std::string_view why) override { pipe_->close(code, why); }
+  void close(uint16_t code, std::string_view why) override {
+    pipe_->close(code, why);
+    other_();
+  }
   const net::PeerAddress& peer() const override { return pipe_->peer(); }
 
  private:
@@ -103,6 +106,26 @@ TEST_CASE("no login is late because others wait for the hashing of their passwor
   CHECK(after.find("PONG") != std::string::npos);
 }
 #endif
+
+TEST_CASE("a client that sees its connection closed finds its place free on another reactor") {
+  Options options;
+  SUBCASE("of the server") { options.max_connections = 1; }
+  SUBCASE("of the address") { options.max_connections_per_address = 1; }
+  std::string answer;
+  const SmallBroker::Pipe first = std::make_shared<net::MemoryStream>();
+  SmallBroker small(2, options);
+  const auto reconnect = [&] {
+    if (!first->closed()) return;
+    const SmallBroker::Pipe second = small.connect(1);
+    second->feed("CONNECT {}\r\nPING\r\n");
+    small.turn(1);
+    answer = take(second);
+  };
+  small.ingress.accept(small[0], std::make_unique<Interlude>(first, reconnect), kNatsTcp);
+  first->feed("CONNECT {}\r\nNONSENSE\r\n");
+  small.settle();
+  CHECK_MESSAGE(answer.ends_with("PONG\r\n"), answer);
+}
 
 TEST_CASE("output that leaves in the middle of a turn does not overtake what others shall get") {
   SmallBroker small(2);
@@ -367,11 +390,11 @@ TEST_CASE("a request that one of two reactors takes is not answered 503") {
 }
 
 TEST_CASE("a reactor does not sleep on publishers that wait for a ring which has room by now") {
+  bool busy = false;
   SmallBroker small(2);
   const SmallBroker::Pipe listener = small.client(1, "SUB far 1\r\n");
   const SmallBroker::Pipe publisher = small.client(0),
                           first = std::make_shared<net::MemoryStream>();
-  bool busy = false;
   auto interlude = std::make_unique<Interlude>(first, [&] {
     if (busy) small[1].turn();
   });
