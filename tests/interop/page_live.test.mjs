@@ -57,7 +57,9 @@ const watch = (subject) => chromium.evaluate(`watch("${subject}"), nats.flush()`
 const shown = () => chromium.evaluate(`draw(), [...document.querySelectorAll(".messages pre")].map((one) => one.textContent)`);
 
 test("a user who may not use WebSockets is told why it cannot sign in", async () => {
+  line.delayMs = 50;  // a reset of the connection would overtake the refusal
   await signIn("backend");
+  line.delayMs = 0;
   match(await chromium.evaluate("document.querySelector('[role=alert]').innerText"), /connection_types lack WEBSOCKET/);
 });
 

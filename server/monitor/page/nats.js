@@ -25,18 +25,18 @@ class Nats {
       this.onerror = text => { last = text; };
       this.#socket.onclose = () => { reject(new Error(this.#error || last)); this.onend(); };
       this.onopen = () => {
-        this.#send(`CONNECT ${JSON.stringify({ verbose: false, pedantic: false, lang: "page", version: "1", protocol: 1,
-          name: "monitoring page", headers: true, no_responders: true, ...credentials })}\r\n`);
+        const login = JSON.stringify({ verbose: false, pedantic: false, lang: "page", version: "1", protocol: 1,
+          name: "monitoring page", headers: true, no_responders: true, ...credentials });
         this.#lastSid = 1;
-        this.#send(`SUB ${this.#inbox}.* 1\r\n`);
-        this.flush().then(error => { this.#inboxError = error; this.onerror = () => {}; resolve(); });
+        // One frame: a write after the broker has refused the login resets the connection, and the reason may be lost.
+        this.flush(`CONNECT ${login}\r\nSUB ${this.#inbox}.* 1\r\n`).then(error => { this.#inboxError = error; this.onerror = () => {}; resolve(); });
       };
     });
   }
 
   close() { this.onend = () => {}; this.#socket.close(); }
   // Resolves with the broker's error to what was sent since the flush before; "": it has taken everything.
-  flush() { return new Promise(resolve => { this.#pongs.push(resolve); this.#send("PING\r\n"); }); }
+  flush(commands = "") { return new Promise(resolve => { this.#pongs.push(resolve); this.#send(commands, "PING\r\n"); }); }
 
   // `take` gets {subject, reply, headers, data}. `most`: no more than so many; 0: all.
   subscribe(subject, take, most = 0) {
