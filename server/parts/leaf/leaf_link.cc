@@ -347,6 +347,10 @@ bool LeafLink::check_size(bool is_complete) {
   const int64_t max = max_taken();
   const proto::LeafArgs& args = parser_.args();
   if (max < 0 || args.size <= max) return true;
+  // The answer to an outbox's lookup contains a stored message of the hub, in base64.
+  if (rules_ != nullptr && rules_->is_for_inbox(args.message.subject) &&
+      args.size / 2 <= std::max(max, peer_.max_payload))
+    return true;
   if (is_complete
           ? !proto::exceeds_limit(args.message.headers(), args.size, max)
           : args.size - max <= std::min<int64_t>(args.message.header_size, proto::kMaxSenderBytes))

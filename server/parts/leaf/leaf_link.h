@@ -97,7 +97,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void widen_rules(LeafRules rules);
   // What forward() may send: the rules of the other side. Without this call, nothing.
   void allow_forwarding(SubjectPermissions sent);
-  // A larger message of the other side closes the link; negative: no limit.
+  // A larger message of the other side closes the link, unless it answers an outbox; negative: no limit.
   int64_t max_taken() const;
   // Bytes of headers and payload of the largest message that was sent.
   size_t largest_sent() const { return largest_sent_; }

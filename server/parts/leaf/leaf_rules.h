@@ -51,6 +51,9 @@ class LeafRules {
   }
   // Whether interest in `pattern` is announced. False if all subjects that it matches are denied.
   bool announces(std::string_view pattern) const;
+  bool is_for_inbox(std::string_view subject) const {
+    return !inbox_.empty() && subject.starts_with(inbox_);
+  }
 
  private:
   // Most links only deny subjects that begin with '$', so other subjects need no search.
@@ -64,9 +67,6 @@ class LeafRules {
                          std::string_view queue) const;
   // Answers to requests that have crossed the border of an account.
   static bool is_answer(std::string_view subject) { return subject.starts_with("_R_."); }
-  bool is_for_inbox(std::string_view subject) const {
-    return !inbox_.empty() && subject.starts_with(inbox_);
-  }
 
   std::unique_ptr<const PermissionSet> sent_, taken_;
   std::vector<std::string> allowed_;      // `allow` of `taken`; empty: all subjects
