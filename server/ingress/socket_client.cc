@@ -75,6 +75,10 @@ void SocketClient::flush() {
   if (blocked_ && (!was_blocked || outbound_.pending() < had)) [[unlikely]] {
     taken_ns_ = reactor_.now_ns();
     unsent_ = stream_->unsent_bytes();
+    // The deadline begins now, and not with a turn that may have been long.
+    if (const Options& options = reactor_.settings().options;
+        options.write_timeout == WriteTimeout::retry && !closing_)
+      arm_write_timer(options.write_deadline_ns);
   }
   if (std::exchange(flushed_msgs_, stats_.traffic().out_msgs) != stats_.traffic().out_msgs)
     stats_.last_activity_ns = reactor_.now_ns();

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <time.h>
@@ -26,7 +27,10 @@ struct machine {
   int64_t writes_until_kill;         /* of files; 0: it is not killed */
   int64_t no_more_threads;           /* a new one fails with EAGAIN */
   int64_t cpus;                      /* on which the process may run; 0: the real ones */
+  int64_t stall_at;                  /* a stall_point; it becomes 0 when the stall is over */
 };
+
+enum stall_point { before_recv = 1, after_recv, before_sendmsg, after_sendmsg };
 
 static volatile struct machine* machine(void) {
   static struct machine ordinary;
@@ -95,6 +99,30 @@ int sched_getaffinity(pid_t pid, size_t size, cpu_set_t* set) {
   CPU_ZERO_S(size, set);
   for (int64_t cpu = 0; cpu < machine()->cpus; ++cpu) CPU_SET_S(cpu, size, set);
   return 0;
+}
+
+static void stall_if_at(enum stall_point point) {
+  if (machine()->stall_at != point) return;
+  nanosleep(&(struct timespec){.tv_sec = 4}, NULL);
+  machine()->stall_at = 0;
+}
+
+ssize_t recv(int descriptor, void* room, size_t size, int flags) {
+  ssize_t (*real)(int, void*, size_t, int);
+  *(void**)&real = dlsym(RTLD_NEXT, "recv");
+  stall_if_at(before_recv);
+  const ssize_t result = real(descriptor, room, size, flags);
+  stall_if_at(after_recv);
+  return result;
+}
+
+ssize_t sendmsg(int descriptor, const struct msghdr* message, int flags) {
+  ssize_t (*real)(int, const struct msghdr*, int);
+  *(void**)&real = dlsym(RTLD_NEXT, "sendmsg");
+  stall_if_at(before_sendmsg);
+  const ssize_t result = real(descriptor, message, flags);
+  stall_if_at(after_sendmsg);
+  return result;
 }
 
 /* The one that is the last is done: what the process wrote is there after a kill. */

@@ -45,6 +45,11 @@ if not sanitized
   test('torture, a clock that is set', python,
     args: [files('clock_step_test.py'), pipit, machine], env: torture_env,
     suite: 'torture', protocol: 'tap', timeout: 120)
+  if get_option('mqtt').allowed()
+    test('torture, a server that stalls', python,
+      args: [files('stall_test.py'), pipit, machine], env: torture_env,
+      suite: 'torture', protocol: 'tap', timeout: 180)
+  endif
   read_only = shared_module('read_only', 'read_only.c', name_prefix: '',
     dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
   test('torture, a disk that turns read-only', python, args: [files('read_only_disk_test.py'), pipit],

@@ -8,11 +8,12 @@ from pathlib import Path
 from typing import Any
 
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess
+from tests.support.server_process import ServerProcess, wait_until
 
 CONFIG = """listen: "127.0.0.1:-1"
 jetstream {{ store_dir: "{store}" }}
 """
+STALL_POINTS = {"before recv": 1, "after recv": 2, "before sendmsg": 3, "after sendmsg": 4}
 
 
 class OddMachine(ServerProcess):
@@ -27,11 +28,17 @@ class OddMachine(ServerProcess):
             preexec_fn=partial(resource.setrlimit, resource.RLIMIT_NOFILE, (open_files,) * 2) if open_files else None)
 
     def change(self, clock: int = 0, free: int = 0, no_directory_syncs: int = 0, no_quota: int = 0,
-               local_locks: int = 0, writes_until_kill: int = 0, no_threads: int = 0, cpus: int = 0) -> None:
-        values = struct.pack("8q", clock, free, no_directory_syncs, no_quota, local_locks,
-                             writes_until_kill, no_threads, cpus)
+               local_locks: int = 0, writes_until_kill: int = 0, no_threads: int = 0, cpus: int = 0,
+               stall_at: int = 0) -> None:
+        values = struct.pack("9q", clock, free, no_directory_syncs, no_quota, local_locks,
+                             writes_until_kill, no_threads, cpus, stall_at)
         with open(os.open(self.odd, os.O_RDWR | os.O_CREAT), "r+b") as file:
             file.write(values)
+
+    def stall(self, point: str) -> None:
+        """Stops the next thread that reaches `point` for 4 s, and returns when that thread runs again."""
+        self.change(stall_at=STALL_POINTS[point])
+        wait_until(lambda: not any(self.odd.read_bytes()))  # type: ignore[no-untyped-call]
 
     def client(self) -> NatsClient:
         return NatsClient(self.ready().port())

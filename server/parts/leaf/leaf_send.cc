@@ -306,9 +306,9 @@ void LeafLink::look_at_progress() {
 }
 
 void LeafLink::on_room() {
-  progress_ns_ = reactor_.now_ns();
   const size_t before = outbound_.pending();
   flush();
+  progress_ns_ = reactor_.after(0);  // a long turn must not count against the other side
   count_bulk(before - std::min(before, outbound_.pending()));
 }
 

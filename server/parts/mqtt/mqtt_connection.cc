@@ -52,6 +52,10 @@ MqttConnection::~MqttConnection() { reactor_.timers().cancel(*this); }
 
 // Returns the size of the packet at the front of what is left, if it is not complete.
 size_t MqttConnection::parse(std::string_view& bytes) {
+  if (keep_alive_s_ != 0 && !bytes.empty()) {
+    last_read_ns_ = reactor_.after(0);  // the turn may have begun long ago
+    is_overdue_ = false;
+  }
   while (may_parse() && !bytes.empty()) {
     Frame frame;
     // The version is not known before CONNECT, so on_connect() checks the flags of that packet.
@@ -226,8 +230,11 @@ size_t MqttConnection::queued_bytes() const {
 void MqttConnection::on_timer(int64_t now_ns) {
   if (closing_) return;
   const bool is_reading = !pauses().any();
-  if (keep_alive_s_ != 0 && is_reading &&
-      reactor_.now_ns() - last_read_ns_ >= keep_alive_s_ * kSilenceNsPerSecond)
+  const bool was_overdue = is_overdue_;
+  is_overdue_ = keep_alive_s_ != 0 && is_reading &&
+                reactor_.now_ns() - last_read_ns_ >= keep_alive_s_ * kSilenceNsPerSecond;
+  // If this server has stalled, packets wait in the kernel. The reactor reads them before the next timer.
+  if (is_overdue_ && was_overdue)
     return fail(Reason::keep_alive_timeout, "nothing came for 1.5 times the keep-alive",
                 CloseReason::stale_connection);
   if (tick_ns_ == 0 || now_ns < tick_ns_) return arm_timer();
