@@ -24,7 +24,7 @@ if get_option('mqtt').allowed()
       protocol: 'tap', timeout: 200)
   endforeach
   test('mqtt, logins that a program decides', executable('mqtt_login_tests', 'login_test.cc',
-    get_option('jetstream') ? ['start_test.cc'] : [],
+    get_option('jetstream') ? ['keep_alive_test.cc', 'start_test.cc'] : [],
     include_directories: build_root, dependencies: [server, test_main, test_support, threads, libuv],
     override_options: light), suite: 'mqtt', timeout: 120)
   if not sanitized

@@ -36,9 +36,9 @@ class OddMachine(ServerProcess):
             file.write(values)
 
     def stall(self, point: str) -> None:
-        """Stops the next thread that reaches `point` for 4 s, and returns when that thread runs again."""
+        """Stops each thread that reaches `point` for 4 s, and returns when the first one runs again."""
         self.change(stall_at=STALL_POINTS[point])
-        wait_until(lambda: not any(self.odd.read_bytes()))  # type: ignore[no-untyped-call]
+        wait_until(lambda: not any(self.odd.read_bytes()))
 
     def client(self) -> NatsClient:
         return NatsClient(self.ready().port())

@@ -54,7 +54,7 @@ MqttConnection::~MqttConnection() { reactor_.timers().cancel(*this); }
 size_t MqttConnection::parse(std::string_view& bytes) {
   if (keep_alive_s_ != 0 && !bytes.empty()) {
     last_read_ns_ = reactor_.after(0);  // the turn may have begun long ago
-    is_overdue_ = false;
+    overdue_timers_ = 0;
   }
   while (may_parse() && !bytes.empty()) {
     Frame frame;
@@ -230,11 +230,13 @@ size_t MqttConnection::queued_bytes() const {
 void MqttConnection::on_timer(int64_t now_ns) {
   if (closing_) return;
   const bool is_reading = !pauses().any();
-  const bool was_overdue = is_overdue_;
-  is_overdue_ = keep_alive_s_ != 0 && is_reading &&
-                reactor_.now_ns() - last_read_ns_ >= keep_alive_s_ * kSilenceNsPerSecond;
-  // If this server has stalled, packets wait in the kernel. The reactor reads them before the next timer.
-  if (is_overdue_ && was_overdue)
+  // After a stall of this server, packets wait in the kernel. With Server::poll(), the timer can run
+  // three times before they are read: after one poll of the sockets, without a poll, and before the next.
+  constexpr int kTimersBetweenReads = 3;
+  if (keep_alive_s_ == 0 || !is_reading ||
+      reactor_.now_ns() - last_read_ns_ < keep_alive_s_ * kSilenceNsPerSecond)
+    overdue_timers_ = 0;
+  else if (++overdue_timers_ > kTimersBetweenReads)
     return fail(Reason::keep_alive_timeout, "nothing came for 1.5 times the keep-alive",
                 CloseReason::stale_connection);
   if (tick_ns_ == 0 || now_ns < tick_ns_) return arm_timer();

@@ -223,6 +223,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   uint32_t max_packet_ = 0;  // that the client takes; 0: any
   uint16_t keep_alive_s_ = 0;
   State state_ : 4 = State::expects_connect;
+  uint8_t overdue_timers_ : 4 = 0;  // timers in a row that found the keep-alive exceeded
   bool clean_start_ : 1 = true;
   bool holds_session_ : 1 = false;  // as Sessions knows it, or waits for it
   bool is_named_here_ : 1 = false;  // its client id is the server's choice
@@ -231,7 +232,6 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   bool has_spoken_ : 1 = false;     // it has sent a byte
   bool sends_will_ : 1 = false;     // it closes, and the will is due
   bool awaits_end_ : 1 = false;     // it has left, and closes the connection itself
-  bool is_overdue_ : 1 = false;     // the last timer found its keep-alive exceeded
 };
 
 }  // namespace pipit::mqtt
