@@ -9,6 +9,7 @@ import sys
 
 from tests.leaf.external_test import JETSTREAM_HUB, add_stream
 from tests.leaf.joined import PIPIT, leaf_port, spoke_config
+from tests.leaf.outbox_test import look_up_a_large_message
 from tests.memory.weighing import MB, Peak
 from tests.support.jetstream_client import api
 from tests.support.line import Line
@@ -67,4 +68,4 @@ if __name__ == "__main__":
     tap([
         (f"an outbox whose line is down, in {limit} MB", lambda mb=limit: line_is_down(mb * MB, 20_000 if FULL else 4000))
         for limit in ((64, 32) if FULL else (32,))
-    ])
+    ] + [("a lookup of a large message, in 32 MB", lambda: look_up_a_large_message(None, "\nmemory_limit: 32MB"))])
