@@ -139,6 +139,7 @@ def reloads(binary: str) -> Any:
         alone, _ = enter(server, "alone", None, **joe)
         server.config.write_text(HEAD + trusted(GATE) + USERS)
         server.send(signal.SIGHUP)
+        server.wait_log("Reloaded server configuration")  # until then, another reactor may admit the late client
         told = [after_reload(edge, binary), gate.flush(), alone.flush()]
         late, line = enter(server, "late", EDGE, **joe)
         late.close()
