@@ -31,6 +31,7 @@ void FileStore::tell(Batch& batch) {
 }
 
 FileStore::Batch& FileStore::batch_for(size_t size, bool message, bool more_comes) {
+  PIPIT_ASSERT(mutex_.is_held_by_caller());
   const Segment& active = state_.active();
   const uint64_t room = active.capacity - (message ? kept_for_removals(active.capacity) : 0);
   const bool fits =

@@ -5,20 +5,36 @@
 #include <atomic>
 #include <cstdint>
 #include <mutex>
+#include <thread>
+#include "pipit/result.h"
 
 namespace pipit::js::store {
 
 class FairMutex {
  public:
+  // Requires: the caller does not hold it.
   void lock() {
-    if (!held_.try_lock()) queue();
+    PIPIT_ASSERT(!is_held_by_caller());
+    if (!try_lock()) queue();
   }
-  bool try_lock() { return held_.try_lock(); }
-  void unlock() { held_.unlock(); }
+  bool try_lock() {
+    if (!held_.try_lock()) return false;
+    note_holder(true);
+    return true;
+  }
+  void unlock() {
+    note_holder(false);
+    held_.unlock();
+  }
+  // Only for assertions: builds without them do not record the holder.
+  [[gnu::noinline]] bool is_held_by_caller() const {
+    return holder_.load(std::memory_order_relaxed) == std::this_thread::get_id();
+  }
 
   // For who holds it: lets others have it, and takes it again.
   void give_way() {
-    held_.unlock();
+    PIPIT_ASSERT(is_held_by_caller());
+    unlock();
     given_way_.fetch_add(1, std::memory_order_relaxed);
     queue();
   }
@@ -31,9 +47,18 @@ class FairMutex {
   void queue() {
     const std::lock_guard next(next_);
     held_.lock();
+    note_holder(true);
+  }
+  // A stronger memory order would hide races from ThreadSanitizer.
+  void note_holder([[maybe_unused]] bool is_caller) {
+#ifndef NDEBUG
+    holder_.store(is_caller ? std::this_thread::get_id() : std::thread::id(),
+                  std::memory_order_relaxed);
+#endif
   }
 
   std::mutex next_, held_;
+  std::atomic<std::thread::id> holder_{};
   std::atomic<uint64_t> given_way_{0};
 };
 

@@ -37,6 +37,7 @@ FileStore::FileStore(Vfs& vfs, Clock& clock, StoreListener& listener,
 FileStore::~FileStore() = default;
 
 Result<Stream*> FileStore::stream_of(StreamId id) {
+  PIPIT_ASSERT(mutex_.is_held_by_caller());
   Stream* const stream = state_.find(id);
   if (stream != nullptr) [[likely]]
     return stream;
@@ -66,6 +67,7 @@ void FileStore::is_written(size_t bytes) {
 
 Result<Receipt> FileStore::put(Record& record, std::span<const Erase> erases, Batch* in, bool again,
                                Patience patience) {
+  PIPIT_ASSERT(mutex_.is_held_by_caller());
   Batch& batch = in ? *in : batch_for(record.most_size(), record.kind == RecordKind::message);
   const uint64_t offset = batch.offset + batch.bytes.size();
   record.batch = batch.number;
