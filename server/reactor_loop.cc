@@ -31,12 +31,13 @@ ReactorLoop::ReactorLoop(Broker& broker, const Listeners& listeners, uint16_t in
   if (loop_.status() != 0) return;
   loop_.set_wake([this] { reactor_.awake(); });
   // One phase is enough: between two polls libuv runs nothing else of ours.
-  loop_.set_phases([this] { turn(); }, nullptr);
+  loop_.set_phases([this] { turn_before_poll(); }, nullptr);
 }
 
 void ReactorLoop::answer_at_once() {
-  loop_.set_phases([this] { turn(); },
+  loop_.set_phases([this] { turn_before_poll(); },
                    [this] {
+                     reactor_.peer_time().note_poll(poll_began_ns_);
                      if (!reactor_.asleep()) turn();
                    });
   // From version 1.45 on, libuv runs timers after both phases. The host must then turn the loop
@@ -169,7 +170,13 @@ std::unique_ptr<net::ByteStream> ReactorLoop::join(Dialed& dialed) {
   return dialed.into_stream(loop_, ingress_.tls_scratch());
 }
 
-// The last thing before poll.
+// libuv polls the sockets between any two of these calls.
+void ReactorLoop::turn_before_poll() {
+  reactor_.peer_time().note_poll(poll_began_ns_);
+  turn();
+  poll_began_ns_ = reactor_.now_ns();
+}
+
 void ReactorLoop::turn() {
   if (ended_) return;
   const ReactorThread::Working working;
@@ -193,8 +200,11 @@ void ReactorLoop::turn() {
   loop_.do_not_sleep(!sleep);
   const int64_t end_ns = net::Loop::now_ns();
   reactor_.end_turn(end_ns);
+  if (!sleep) return;
   // Counted from the end of the turn, or a deadline that has passed would wait as long as the turn took.
-  if (sleep) loop_.arm_timer(ms_to_deadline(end_ns));
+  const int64_t sleep_ms = ms_to_deadline(end_ns);
+  loop_.arm_timer(sleep_ms);
+  reactor_.peer_time().note_sleep(sleep_ms < 0 ? PeerTime::kNever : sleep_ms * kNsPerMs);
 }
 
 }  // namespace pipit

@@ -100,6 +100,7 @@ class ReactorLoop {
   const net::Loop& loop() const { return loop_; }
 
  private:
+  void turn_before_poll();
   void turn();
   void wake();  // [any thread]
   // Milliseconds until the reactor's next deadline, rounded up; -1 if it has none.
@@ -121,6 +122,7 @@ class ReactorLoop {
   bool refuses_ = false;  // new connections
   bool stopping_ = false, ended_ = false;
   int64_t looked_ns_ = 0;  // at the sockets, in poll()
+  int64_t poll_began_ns_ = net::Loop::now_ns();  // no later than the latest poll of the sockets
 };
 
 using ReactorLoops = std::vector<std::unique_ptr<ReactorLoop>>;

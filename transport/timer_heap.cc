@@ -3,9 +3,54 @@
 #include <algorithm>
 
 namespace pipit::net {
+namespace {
+
+constexpr int64_t kSpanUnitNs = 1'000'000;
+
+}  // namespace
 
 void TimerHeap::arm(Timer& timer, int64_t deadline_ns) {
-  deadline_ns = std::max(deadline_ns, earliest_ns_);
+  if (timer.is_for_peer_ != 0) cancel(timer);
+  timer.is_for_peer_ = 0;
+  plain_.set(timer, std::max(deadline_ns, earliest_ns_));
+}
+
+void TimerHeap::arm_for_peer(Timer& timer, int64_t deadline_ns, int64_t span_ns) {
+  if (timer.is_for_peer_ == 0) cancel(timer);
+  timer.is_for_peer_ = 1;
+  timer.span_ms_ = std::clamp<int64_t>(span_ns / kSpanUnitNs, 0, INT32_MAX) & INT32_MAX;
+  for_peers_.set(timer, std::max(deadline_ns, earliest_ns_));
+}
+
+void TimerHeap::cancel(Timer& timer) {
+  if (timer.armed()) (timer.is_for_peer_ != 0 ? for_peers_ : plain_).remove(timer);
+}
+
+void TimerHeap::run(int64_t now_ns) {
+  // A timer that arms itself for "now" again must wait for the next run, or this one never ends.
+  earliest_ns_ = now_ns + 1;
+  while (Timer* const due = plain_.first_due(now_ns)) {
+    plain_.remove(*due);
+    due->on_timer(now_ns);  // may destroy `due`
+  }
+  earliest_ns_ = INT64_MIN;
+}
+
+void TimerHeap::run_for_peers(int64_t heard_ns, int64_t now_ns, const Extend& extend) {
+  earliest_ns_ = now_ns + 1;
+  while (Timer* const due = for_peers_.first_due(heard_ns)) {
+    if (due->span_ms_ != 0) {
+      for_peers_.set(*due, extend(due->deadline_ns_, due->span_ms_ * kSpanUnitNs));
+      due->span_ms_ = 0;
+    } else {
+      for_peers_.remove(*due);
+      due->on_timer(now_ns);  // may destroy `due`
+    }
+  }
+  earliest_ns_ = INT64_MIN;
+}
+
+void TimerHeap::Queue::set(Timer& timer, int64_t deadline_ns) {
   if (!timer.armed()) {
     timer.deadline_ns_ = deadline_ns;
     timer.index_ = static_cast<uint32_t>(heap_.size());
@@ -22,8 +67,7 @@ void TimerHeap::arm(Timer& timer, int64_t deadline_ns) {
   }
 }
 
-void TimerHeap::cancel(Timer& timer) {
-  if (!timer.armed()) return;
+void TimerHeap::Queue::remove(Timer& timer) {
   uint32_t hole = timer.index_;
   timer.index_ = Timer::kNone;
   Timer* last = heap_.back();
@@ -36,18 +80,7 @@ void TimerHeap::cancel(Timer& timer) {
   sift_down(last->index_);
 }
 
-void TimerHeap::run(int64_t now_ns) {
-  // A timer that arms itself for "now" again must wait for the next run, or this one never ends.
-  earliest_ns_ = now_ns + 1;
-  while (!heap_.empty() && heap_[0]->deadline_ns_ <= now_ns) {
-    Timer* due = heap_[0];
-    cancel(*due);
-    due->on_timer(now_ns);  // may destroy `due`
-  }
-  earliest_ns_ = INT64_MIN;
-}
-
-void TimerHeap::sift_up(uint32_t i) {
+void TimerHeap::Queue::sift_up(uint32_t i) {
   Timer* moving = heap_[i];
   while (i > 0) {
     uint32_t parent = (i - 1) / 2;
@@ -58,7 +91,7 @@ void TimerHeap::sift_up(uint32_t i) {
   place(i, moving);
 }
 
-void TimerHeap::sift_down(uint32_t i) {
+void TimerHeap::Queue::sift_down(uint32_t i) {
   Timer* moving = heap_[i];
   auto size = static_cast<uint32_t>(heap_.size());
   for (;;) {
@@ -72,7 +105,7 @@ void TimerHeap::sift_down(uint32_t i) {
   place(i, moving);
 }
 
-void TimerHeap::place(uint32_t i, Timer* t) {
+void TimerHeap::Queue::place(uint32_t i, Timer* t) {
   heap_[i] = t;
   t->index_ = i;
 }

@@ -3,8 +3,10 @@
 // Intrusive: a Timer is a member of what it belongs to, arming it allocates nothing in the steady
 // state. Time is handed in, so that tests and the simulation own the clock. One thread.
 #pragma once
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "pipit/result.h"
@@ -26,6 +28,8 @@ class Timer {
   static constexpr uint32_t kNone = 0xffffffff;
   int64_t deadline_ns_ = 0;
   uint32_t index_ = kNone;
+  uint32_t is_for_peer_ : 1 = 0;
+  uint32_t span_ms_ : 31 = 0;  // of arm_for_peer(); 0 once the deadline was extended
 };
 
 class TimerHeap {
@@ -37,14 +41,36 @@ class TimerHeap {
   // Calls every timer due at `now_ns`; they may arm, cancel and destroy any timer, themselves
   // included. Not to be called from a timer.
   void run(int64_t now_ns);
-  int64_t next_deadline_ns() const { return heap_.empty() ? kNever : heap_[0]->deadline_ns_; }
-  size_t size() const { return heap_.size(); }
+
+  // Like arm(), for the end of a wait of `span_ns` for a peer. Only run_for_peers() fires such a timer.
+  void arm_for_peer(Timer& timer, int64_t deadline_ns, int64_t span_ns);
+  // Like run(), for those timers that are due at `heard_ns`. `extend` first returns the final deadline of each.
+  using Extend = std::function<int64_t(int64_t deadline_ns, int64_t span_ns)>;
+  void run_for_peers(int64_t heard_ns, int64_t now_ns, const Extend& extend);
+
+  int64_t next_deadline_ns() const { return std::min(plain_.first_ns(), for_peers_.first_ns()); }
+  size_t size() const { return plain_.size() + for_peers_.size(); }
 
  private:
-  void sift_up(uint32_t i);
-  void sift_down(uint32_t i);
-  void place(uint32_t i, Timer* t);
-  std::vector<Timer*> heap_;
+  class Queue {
+   public:
+    void set(Timer& timer, int64_t deadline_ns);
+    void remove(Timer& timer);
+    // Null: no timer is due.
+    Timer* first_due(int64_t now_ns) const {
+      return !heap_.empty() && first_ns() <= now_ns ? heap_[0] : nullptr;
+    }
+    int64_t first_ns() const { return heap_.empty() ? kNever : heap_[0]->deadline_ns_; }
+    size_t size() const { return heap_.size(); }
+
+   private:
+    void sift_up(uint32_t i);
+    void sift_down(uint32_t i);
+    void place(uint32_t i, Timer* t);
+    std::vector<Timer*> heap_;
+  };
+
+  Queue plain_, for_peers_;
   int64_t earliest_ns_ = INT64_MIN;  // arm() goes no earlier
 };
 

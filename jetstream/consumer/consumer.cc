@@ -284,12 +284,13 @@ Consumer::Then Consumer::run() {
   if (jobs_) jobs_->settle();
   accept_all();
   const Instant now = world_.now();
-  if (expire_at_ && expire_at_ <= now) {
+  if (expire_at_ && expire_at_ <= now &&
+      expire_at_.ns() <= world_.peer_time().heard_until_ns(now.ns())) {
     std::vector<DeliveryState::Exceeded> exceeded;
-    expire_at_ = state_.expire(config(), now, exceeded);
+    expire_at_ = state_.expire(config(), now, exceeded, world_.peer_time());
     for (const DeliveryState::Exceeded& each : exceeded) note_exceeded(each);
   }
-  if (pin() && pin()->until <= now) unpin(pin()->group, "timeout");
+  if (pin() && world_.peer_time().is_over(pin()->wait, now.ns())) unpin(pin()->group, "timeout");
   if (config().is_push()) {
     heard_ = !lacks_right && world_.is_bound(config());
     if (heard_) waiting_.is_active(now);
@@ -307,7 +308,7 @@ Consumer::Then Consumer::run() {
   if (rests && !searching_) feed_.rest();
   // Its read-ahead counts as free, so a stalled consumer has to notice when memory becomes short.
   if (memory_.owner() != nullptr && feed_.ahead_bytes() != 0) plan(now + kCheckReadAheadNs);
-  if (pin()) plan(pin()->until);
+  if (pin()) plan(Instant(world_.peer_time().deadline_ns(pin()->wait)));
   if (!config().is_push()) {
     const auto none = at_end && stop != Stop::at_end ? UINT64_MAX : looked_through(stop, now);
     plan(waiting_.sweep(none.has_value(), now, place(), *this, none.value_or(0)).next_at);
@@ -364,6 +365,7 @@ bool Consumer::is_unused() {
   const int64_t threshold = config().inactive_threshold_ns;
   if (threshold <= 0) return false;
   const Instant now = world_.now();
+  const PeerTime& time = world_.peer_time();
   Instant last = waiting_.active_at();
   if (config().is_push() ? heard_ : !waiting_.empty()) last = now;
   // A little more, as who uses it may wait as long.
@@ -371,9 +373,9 @@ bool Consumer::is_unused() {
   // Who has messages may still be at work with them.
   if (!config().is_push() && now >= later(later(last, threshold), kMoreNs))
     for (const auto& [seq, pending] : state_.pending())
-      last = std::max(last, state_.due_at(config(), seq, pending));
-  const Instant ends = later(later(last, threshold), kMoreNs);
-  if (now >= ends) return !world_.settings().is_importing();
+      last = std::max(last, state_.due_at(config(), seq, pending, time));
+  const Instant ends = later(Instant(time.deadline_ns({last.ns(), threshold})), kMoreNs);
+  if (time.heard_until_ns(now.ns()) >= ends.ns()) return !world_.settings().is_importing();
   plan(ends);
   return false;
 }

@@ -82,6 +82,7 @@ class Consumer final : private PullQueue::Wire {
     // Does somebody listen where this push consumer delivers? With a group: one of its members.
     virtual bool is_bound(const ConsumerRules& push) { return is_heard(push.deliver_subject); }
     // As in Host.
+    virtual const PeerTime& peer_time() const { return PeerTime::without_pauses(); }
     virtual bool has_receiver(std::string_view inbox) { return is_heard(inbox); }
     virtual uint64_t pause_of(std::string_view) { return 0; }
     virtual bool lasts(uint64_t) { return false; }
@@ -226,7 +227,8 @@ class Consumer final : private PullQueue::Wire {
   enum class From : uint8_t { feed, again, jobs };
   struct Pin {
     std::string id, group;
-    Instant since, until;
+    Instant since;
+    PeerWait wait;  // for the next request of the pinned client
   };
   // What a consumer needs only with certain settings, or after it has given up a message. It stays once it is made.
   struct Extras {

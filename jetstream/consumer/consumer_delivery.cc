@@ -298,8 +298,8 @@ std::optional<PullQueue::Taker> Consumer::next_taker(size_t size, uint64_t pendi
   turn.new_pin = new_pin;
   auto taker = waiting_.take(size, now, *this, turn);
   if (!taker || !taker->is_pinned_now) return taker;
-  extras_.make().pin = Pin{std::move(new_pin), std::string(taker->group), now,
-                           later(now, config().priority_timeout_ns)};
+  extras_.make().pin = Pin{
+      std::move(new_pin), std::string(taker->group), now, {now.ns(), config().priority_timeout_ns}};
   const ConsumerPlace place{world_.settings(), world_.stream().name(), name()};
   advise(pin_advisory(place, world_.date_ns(), pin()->group, pin()->id, {}));
   return taker;

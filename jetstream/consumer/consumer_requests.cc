@@ -53,7 +53,7 @@ std::string_view Consumer::check_group(PullRequest& request) {
     return "400 Bad Request - Invalid Priority Group";
   if (!pin() || request.pin_id.empty()) return {};
   if (request.pin_id != pin()->id) return "423 Nats-Pin-Id mismatch";
-  pin()->until = later(world_.now(), config().priority_timeout_ns);
+  pin()->wait = {world_.now().ns(), config().priority_timeout_ns};
   return {};
 }
 

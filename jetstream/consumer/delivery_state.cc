@@ -142,6 +142,7 @@ uint64_t DeliveryState::deliver_again(uint64_t seq, Instant now) {
 
 void DeliveryState::set_time(uint64_t seq, Pending& pending, Instant at) {
   pending.at = at;
+  pending.is_delayed = false;
   has_new_time(seq);
 }
 
@@ -242,6 +243,7 @@ bool DeliveryState::nak(uint64_t seq, int64_t delay_ns, const ConsumerRules& con
   dequeue((*found)->second);
   if (delay_ns < 0 || is_last_delivery(config, seq)) delay_ns = 0;
   set_time(seq, (*found)->second, later(now - wait_of(config, seq), delay_ns));
+  (*found)->second.is_delayed = true;
   note(kTime, seq, (*found)->second.at);
   return true;
 }
@@ -324,9 +326,12 @@ int64_t DeliveryState::wait_of(const ConsumerRules& config, uint64_t seq) const 
   return config.backoff_ns.empty() ? config.ack_wait_ns : wait_after(config, deliveries(seq));
 }
 
-Instant DeliveryState::due_at(const ConsumerRules& config, uint64_t seq,
-                              const Pending& pending) const {
-  return pending.at ? later(pending.at, wait_of(config, seq)) : Instant::past();
+Instant DeliveryState::due_at(const ConsumerRules& config, uint64_t seq, const Pending& pending,
+                              const PeerTime& time) const {
+  if (!pending.at) return Instant::past();
+  const int64_t wait_ns = wait_of(config, seq);
+  return pending.is_delayed ? later(pending.at, wait_ns)
+                            : Instant(time.deadline_ns({pending.at.ns(), wait_ns}));
 }
 
 int64_t DeliveryState::wait_after(const ConsumerRules& config, uint64_t deliveries) {
@@ -340,8 +345,9 @@ bool DeliveryState::is_last_delivery(const ConsumerRules& config, uint64_t seq) 
 }
 
 Instant DeliveryState::expire(const ConsumerRules& config, Instant now,
-                              std::vector<Exceeded>& exceeded) {
+                              std::vector<Exceeded>& exceeded, const PeerTime& time) {
   if (config.ack_wait_ns == 0) return {};
+  const Instant heard(time.heard_until_ns(now.ns()));
   PendingMap none;
   PendingMap& all = open_ ? open_->pending : none;
   Instant next = repeats_ ? std::exchange(repeats_->due, {}) : Instant();
@@ -350,8 +356,8 @@ Instant DeliveryState::expire(const ConsumerRules& config, Instant now,
   for (; at != all.end() && looked < kLookedAtOnce; ++at, ++looked) {
     auto& [seq, pending] = *at;
     if (pending.queued != 0 || pending.is_parked) continue;
-    const Instant due = due_at(config, seq, pending);
-    if (due > now) {
+    const Instant due = due_at(config, seq, pending, time);
+    if (due > (pending.is_delayed ? now : heard)) {
       next = earlier(next, due);
     } else if (is_last_delivery(config, seq)) {
       pending.is_parked = true;

@@ -21,6 +21,7 @@
 #include "jetstream/consumer/lazy.h"
 #include "jetstream/runtime/clock_offset.h"
 #include "protocol/instant.h"
+#include "protocol/peer_time.h"
 
 namespace pipit::js {
 
@@ -38,7 +39,11 @@ class DeliveryState {
     uint64_t queued = 0;        // its place among those to deliver again; 0: it is none
     bool is_parked = false;     // see park()
     bool is_replay = false;     // see deliver_replay()
-    bool operator==(const Pending&) const = default;
+    bool is_delayed = false;    // it waits for the delay of a nak(), not for its client; not stored
+    bool operator==(const Pending& other) const {
+      return consumer_seq == other.consumer_seq && at == other.at && queued == other.queued &&
+             is_parked == other.is_parked && is_replay == other.is_replay;
+    }
   };
   using PendingMap = std::map<uint64_t, Pending>;  // by stream sequence
   // A view of a PendingMap that may not exist. Valid until the state changes.
@@ -101,7 +106,8 @@ class DeliveryState {
   // How long after Pending::at a message is due again: ack_wait, or the backoff of its latest delivery.
   int64_t wait_of(const ConsumerRules& config, uint64_t seq) const;
   // When the wait of a pending message ends.
-  Instant due_at(const ConsumerRules& config, uint64_t seq, const Pending& pending) const;
+  Instant due_at(const ConsumerRules& config, uint64_t seq, const Pending& pending,
+                 const PeerTime& time = PeerTime::without_pauses()) const;
   static int64_t wait_after(const ConsumerRules& config, uint64_t deliveries);
 
   // It was told to begin here; what lies below was skipped, not done. 0: nobody has told it so.
@@ -154,7 +160,8 @@ class DeliveryState {
   // Queues those whose time to acknowledge is over, and parks those that were delivered as often as
   // they may be. Returns when to ask again; none: when something else happens. Where very many wait it looks at some
   // thousand of them at a time.
-  Instant expire(const ConsumerRules& config, Instant now, std::vector<Exceeded>& exceeded);
+  Instant expire(const ConsumerRules& config, Instant now, std::vector<Exceeded>& exceeded,
+                 const PeerTime& time = PeerTime::without_pauses());
   // With another configuration all have to be looked at again.
   void look_anew();
   // A message that is due again was delivered as often as it may be: it is parked.

@@ -9,6 +9,7 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include "protocol/peer_time.h"
 
 namespace pipit::js {
 
@@ -116,6 +117,8 @@ class Host {
   // The guest's turn() comes by this time of the store's monotonic clock; 0: not before something
   // else happens. Replaces the time given before.
   virtual void wake_at(int64_t monotonic_ns) = 0;
+  // Decides the deadlines that wait for clients. It lives as long as the reactor.
+  virtual const PeerTime& peer_time() const { return PeerTime::without_pauses(); }
 };
 
 // A reactor, as one account is given it.

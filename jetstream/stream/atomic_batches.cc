@@ -34,8 +34,11 @@ constexpr uint64_t kSmallBatches = uint64_t{32} << 10;  // of one stream togethe
 }  // namespace
 
 AtomicBatches::AtomicBatches(BatchRoom& room, OpenBatches& server,
-                             std::shared_ptr<MemoryOwner> owner)
-    : room_(room), server_(server), charge_(std::move(owner), MemoryKind::attributed, 4096) {}
+                             std::shared_ptr<MemoryOwner> owner, const PeerTime& time)
+    : room_(room),
+      server_(server),
+      time_(time),
+      charge_(std::move(owner), MemoryKind::attributed, 4096) {}
 
 void AtomicBatches::erase(Batches::iterator batch) {
   charge_.remove(to_size(batch->second.bytes));
@@ -75,7 +78,7 @@ AtomicBatches::Step AtomicBatches::take(const StreamConfig& config, std::string_
       return refusal(size > most ? too_large(most) : api_error(JsErr::atomic_incomplete));
     if (!server_.add(batches_.size(), kOpenMax)) return refusal(api_error(JsErr::atomic_too_many));
     found = batches_.emplace(id, Batch()).first;
-    found->second.until_ns = now_ns + server_.idle_ns();
+    found->second.wait = {now_ns, server_.idle_ns()};
   }
   Batch& batch = found->second;
   if (asks.has(Header::batch_commit) && !at_end && commit != "1")
@@ -83,9 +86,9 @@ AtomicBatches::Step AtomicBatches::take(const StreamConfig& config, std::string_
   const std::string_view level = asks[Header::required_api_level];
   if (requires_higher_level(headers))
     return drop(found, api_error(JsErr::required_api_level), kBatchUnsupported);
-  if (now_ns >= batch.until_ns || ++batch.count != *seq || (*seq == 1 && at_end))
+  if (time_.is_over(batch.wait, now_ns) || ++batch.count != *seq || (*seq == 1 && at_end))
     return drop(found, api_error(JsErr::atomic_incomplete), kBatchIncomplete);
-  batch.until_ns = now_ns + server_.idle_ns();
+  batch.wait = {now_ns, server_.idle_ns()};
   if (size > most) return drop(found, too_large(most), kBatchLarge);
 
   if (!at_end) {
@@ -116,7 +119,8 @@ AtomicBatches::Step AtomicBatches::take(const StreamConfig& config, std::string_
 int64_t AtomicBatches::next_ns() const {
   int64_t next_ns = 0;
   for (const auto& [id, batch] : batches_)
-    if (next_ns == 0 || batch.until_ns < next_ns) next_ns = batch.until_ns;
+    if (const int64_t at_ns = time_.deadline_ns(batch.wait); next_ns == 0 || at_ns < next_ns)
+      next_ns = at_ns;
   return next_ns;
 }
 
@@ -124,7 +128,7 @@ std::vector<AtomicBatches::Abandoned> AtomicBatches::run_out(int64_t now_ns) {
   std::vector<Abandoned> gone;
   for (auto batch = batches_.begin(); batch != batches_.end();) {
     const auto next = std::next(batch);
-    if (batch->second.until_ns <= now_ns) {
+    if (time_.is_over(batch->second.wait, now_ns)) {
       gone.push_back({batch->first, kBatchTimeout});
       erase(batch);
     }

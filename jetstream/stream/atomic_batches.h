@@ -15,6 +15,7 @@
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/stream/open_batches.h"
 #include "protocol/jetstream/api_errors.h"
+#include "protocol/peer_time.h"
 #include "server/buffers/budget/memory_owner.h"
 
 namespace pipit::js {
@@ -56,7 +57,8 @@ class AtomicBatches {
     std::string_view reason;
   };
 
-  AtomicBatches(BatchRoom& room, OpenBatches& server, std::shared_ptr<MemoryOwner> owner);
+  AtomicBatches(BatchRoom& room, OpenBatches& server, std::shared_ptr<MemoryOwner> owner,
+                const PeerTime& time = PeerTime::without_pauses());
   ~AtomicBatches() { clear(); }
   AtomicBatches(const AtomicBatches&) = delete;
   AtomicBatches& operator=(const AtomicBatches&) = delete;
@@ -77,7 +79,7 @@ class AtomicBatches {
     std::vector<Message> messages;
     uint64_t count = 0;  // of messages that came, the commit's too
     uint64_t bytes = 0;
-    int64_t until_ns = 0;
+    PeerWait wait;  // for its next message
   };
   using Batches = std::map<std::string, Batch, std::less<>>;
 
@@ -86,6 +88,7 @@ class AtomicBatches {
 
   BatchRoom& room_;
   OpenBatches& server_;
+  const PeerTime& time_;
   MemoryCharge charge_;  // the Shard reports these bytes among the writes
   Batches batches_;
 };

@@ -72,6 +72,8 @@ const Settings& Consumers::settings() const { return shard_.settings(); }
 
 Instant Consumers::now() { return shard_.clock().now(); }
 
+const PeerTime& Consumers::peer_time() const { return shard_.peer_time(); }
+
 const ClockOffset& Consumers::clock() const { return shard_.clock().offset(); }
 
 void Consumers::publish(const HostMessage& message) {

@@ -129,6 +129,7 @@ class Consumers final : public Receiver, public Consumer::World {
   const StreamSetup& stream() const override;
   const Settings& settings() const override;
   Instant now() override;
+  const PeerTime& peer_time() const override;
   const ClockOffset& clock() const override;
   void publish(const HostMessage& message) override;
   bool is_heard(std::string_view subject) override;

@@ -46,7 +46,7 @@ std::string fast_error(uint64_t seq, const ApiError& error) {
 FastBatch* FastBatches::find(std::string_view id, int64_t now_ns) {
   const auto found = by_id_.find(id);
   if (found == by_id_.end()) return nullptr;
-  if (now_ns < found->second->until_ns) return found->second;
+  if (!time_.is_over(found->second->wait, now_ns)) return found->second;
   // After a reload that shortens the time, run_out() may not have reached this batch.
   close(*found->second);
   run_out(now_ns);
@@ -88,7 +88,7 @@ FastBatches::Step FastBatches::take(const StreamConfig& config, const FastReply*
     let_go(*batch);
     return refusal(JsErr::required_api_level);
   }
-  batch->until_ns = now_ns + server_.idle_ns();
+  batch->wait = {now_ns, server_.idle_ns()};
   open_.splice(open_.end(), open_, batch->place);
   ++batch->held;
   if (said->operation == Operation::ping) return ping(*batch, *said);
@@ -191,7 +191,7 @@ void FastBatches::let_go(FastBatch& batch) {
 }
 
 void FastBatches::run_out(int64_t now_ns) {
-  while (!open_.empty() && open_.front().until_ns <= now_ns) close(open_.front());
+  while (!open_.empty() && time_.is_over(open_.front().wait, now_ns)) close(open_.front());
 }
 
 void FastBatches::clear() {

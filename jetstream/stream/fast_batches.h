@@ -19,6 +19,7 @@
 #include "jetstream/formats/fast_reply.h"
 #include "jetstream/stream/open_batches.h"
 #include "protocol/jetstream/api_errors.h"
+#include "protocol/peer_time.h"
 
 namespace pipit::js {
 
@@ -30,7 +31,7 @@ struct FastBatch {
   uint64_t taken = 0;     // the sequence that came last
   uint64_t stored = 0;    // the last one of which there is nothing to complain
   uint64_t answered = 0;  // up to which its publisher has an answer
-  int64_t until_ns = 0;
+  PeerWait wait;          // for its next message
   bool open = true;
 
   // The stream's. A batch stays, closed, while something of it is on its way to the disk.
@@ -83,7 +84,8 @@ class FastBatches {
     bool stores = false;  // one of stored(), repeated(), refused(), taken_back() has to follow
   };
 
-  explicit FastBatches(OpenBatches& server) : server_(server) {}
+  explicit FastBatches(OpenBatches& server, const PeerTime& time = PeerTime::without_pauses())
+      : server_(server), time_(time) {}
   ~FastBatches() { clear(); }
   FastBatches(const FastBatches&) = delete;
   FastBatches& operator=(const FastBatches&) = delete;
@@ -111,7 +113,7 @@ class FastBatches {
   void let_go(FastBatch& batch);
 
   // When run_out() has something to do; 0: there are none.
-  int64_t next_ns() const { return open_.empty() ? 0 : open_.front().until_ns; }
+  int64_t next_ns() const { return open_.empty() ? 0 : time_.deadline_ns(open_.front().wait); }
   // Closes what was left alone for too long. Nobody is told.
   void run_out(int64_t now_ns);
   // Closes everything.
@@ -127,6 +129,7 @@ class FastBatches {
   Step ping(FastBatch& batch, const FastReply& said);
 
   OpenBatches& server_;
+  const PeerTime& time_;
   Batches open_;     // who was heard of last stands last
   Batches closing_;  // what is held of others
   std::unordered_map<std::string_view, FastBatch*> by_id_;

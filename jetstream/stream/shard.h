@@ -43,6 +43,9 @@ class Shard final : public Guest {
   // Before its first turn.
   void move_in(Host& host) { host_ = &host; }
   Host* host() { return host_; }
+  const PeerTime& peer_time() const {
+    return host_ != nullptr ? host_->peer_time() : PeerTime::without_pauses();
+  }
   const Settings& settings() const { return settings_; }
   JsClock& clock() { return clock_; }
   TimeZones& zones() { return zones_; }

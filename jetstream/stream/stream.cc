@@ -32,8 +32,8 @@ Stream::Stream(Shard& shard, SetupRef setup)
       answers_(shard, *this, setup_->name()),
       ingest_(shard.clock(), shard.zones(), setup_->owner),
       schedules_(shard.zones()),
-      batches_(shard.batch_room(), shard.batches().atomic, setup_->owner),
-      fast_(shard.batches().fast),
+      batches_(shard.batch_room(), shard.batches().atomic, setup_->owner, shard.peer_time()),
+      fast_(shard.batches().fast, shard.peer_time()),
       direct_(shard, *this),
       consumers_(shard, *this) {
   memory_.set(kMemoryOfStream + (setup_->memory_store == nullptr ? 0 : kMemoryOfMemoryStream));

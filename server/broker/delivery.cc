@@ -138,9 +138,7 @@ router::CacheStats Delivery::cache_stats() const {
     taken |= result == Delivered::yes || taken_with(*target, result, origin_of(&publisher));
   }
   reactor_.counters().count_fanout(match->plain.size());
-  if (reactor_.mailbox().congested()) [[unlikely]]
-    reactor_.hold_congested(publisher);
-  reactor_.memory().check(&publisher);
+  reactor_.apply_backpressure(&publisher);
   if (!taken && publisher.wants().no_responders && !message.reply.empty()) [[unlikely]]
     answer_no_responders(publisher, message);
   busy_ = false;
@@ -184,8 +182,7 @@ void Delivery::publish_to(std::string_view to, Endpoint& publisher, const proto:
   to_puller(match_->plain.front(), {message, slab, origin_of(&publisher), piece});
   if (piece) publisher.on_undelivered(message);
   reactor_.counters().count_fanout(1);
-  if (reactor_.mailbox().congested()) reactor_.hold_congested(publisher);
-  reactor_.memory().check(&publisher);
+  reactor_.apply_backpressure(&publisher);
   busy_ = false;
 }
 
@@ -229,7 +226,7 @@ void Delivery::publish_to_links(Endpoint& publisher, const proto::Message& messa
   }
   to_links(match, here, parcel);
   reactor_.mailbox().end_message();
-  if (reactor_.mailbox().congested()) reactor_.hold_congested(publisher);
+  reactor_.apply_backpressure(&publisher);
   busy_ = false;
 }
 
@@ -269,8 +266,7 @@ void Delivery::publish_run(std::string_view to, Endpoint& publisher,
   for (size_t left = messages.size(); left > 0; --left)
     reactor_.counters().count_fanout(match->plain.size());
   reactor_.mailbox().end_message();
-  if (reactor_.mailbox().congested()) reactor_.hold_congested(publisher);
-  reactor_.memory().check(&publisher);
+  reactor_.apply_backpressure(&publisher);
   busy_ = false;
 }
 
@@ -363,8 +359,7 @@ void Delivery::route(const router::MatchResult* match, std::string_view to, Acco
       taken = deliver_here(*match, here, picked_here_, parcel);
     }
     reactor_.mailbox().end_message();
-    if (publisher != nullptr && reactor_.mailbox().congested()) reactor_.hold_congested(*publisher);
-    reactor_.memory().check(publisher);
+    reactor_.apply_backpressure(publisher);
   } else if (publisher != nullptr && publisher->is_client()) {
     reactor_.counters().unheard.add(to, account.name, reactor_.now_ns());
   }

@@ -119,13 +119,17 @@ void Reactor::turn() {
   const ThreadOwner::Claim claim(owner());
   awake();
   polled_ns_ = std::exchange(now_ns_, clock_());
+  peer_time_.note_running(now_ns_);
   if (now_ns_ >= clock_look_ns_) [[unlikely]]
     look_for_clock_step();
   // Who posted them may have seen what the mailbox still has for clients of this reactor.
   const Mailbox::Tasks tasks = mailbox_.take_posted();
   take_mail();
   for (const auto& task : tasks) task();
-  timers_.run(now_ns_);
+  if (timers_.next_deadline_ns() <= now_ns_) {
+    timers_.run(now_ns_);
+    run_peer_timers();
+  }
   if (!departed_.empty()) [[unlikely]]
     close_some_departed();
   closing_work_ = 0;
@@ -144,6 +148,19 @@ void Reactor::turn() {
   }
   if (!graveyard_.empty()) clear_graveyard();
   broker_.epoch.quiescent(index_);
+}
+
+void Reactor::run_peer_timers() {
+  timers_.run_for_peers(peer_time_.heard_until_ns(now_ns_), now_ns_,
+                        [this](int64_t due_ns, int64_t span_ns) {
+                          return peer_time_.deadline_ns({due_ns - span_ns, span_ns});
+                        });
+}
+
+bool Reactor::keeps_waiting(net::Timer& timer, PeerWait wait) {
+  if (peer_time_.is_over(wait, now_ns_)) return false;
+  timers().arm(timer, peer_time_.deadline_ns(wait));
+  return true;
 }
 
 // Who has many subscriptions left stays for another turn.
@@ -230,6 +247,7 @@ bool Reactor::prepare_sleep() {
 void Reactor::wake_up() {
   asleep_ = false;
   turn_began_ns_ = now_ns_ = clock_();
+  peer_time_.note_running(now_ns_);
   mailbox_.woke();
   doorbell_->woke();
   broker_.epoch.online(index_);
@@ -238,6 +256,7 @@ void Reactor::wake_up() {
 void Reactor::end_turn(int64_t end_ns) {
   const int64_t took_ns = end_ns - (turn_began_ns_ == 0 ? now_ns_ : turn_began_ns_);
   turn_began_ns_ = end_ns;
+  peer_time_.note_running(end_ns);
   longest_turn_us_.note(static_cast<uint64_t>(took_ns) / 1000, end_ns / broker_.health_minute_ns);
 }
 

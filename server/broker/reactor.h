@@ -25,6 +25,7 @@
 #include <vector>
 
 #include "protocol/instant.h"
+#include "protocol/peer_time.h"
 #include "server/broker/backpressure/disk_waits.h"
 #include "server/broker/backpressure/memory_guard.h"
 #include "server/broker/delivery.h"
@@ -165,6 +166,12 @@ class Reactor {
   // Writes what waits for clients on sockets before the turn ends. May be called inside a delivery.
   void flush_clients_early(const std::function<void()>& after_each);
   void hold_congested(Endpoint& endpoint);
+  // Call it at the end of each publish. Pauses `publisher`, which may be null, if another reactor is behind or memory is short.
+  [[gnu::always_inline]] void apply_backpressure(Endpoint* publisher) {
+    if (publisher != nullptr && mailbox_.congested()) [[unlikely]]
+      hold_congested(*publisher);
+    memory_.check(publisher);
+  }
   // More is published to streams than the disk has taken.
   bool disk_is_behind() const;
   // Delivers what other reactors have sent, up to now. Not inside a delivery.
@@ -205,6 +212,14 @@ class Reactor {
   int64_t after(int64_t delay_ns) const {
     return delay_ns < net::TimerHeap::kNever / 2 ? clock_() + delay_ns : net::TimerHeap::kNever;
   }
+  // Deadlines that wait for a peer use one of the next three, so that a pause of the server does not count against the peer.
+  // Fires `timer` when the peer has had `span_ns` from now on.
+  void await_peer(net::Timer& timer, int64_t span_ns) {
+    timers().arm_for_peer(timer, after(span_ns), span_ns);
+  }
+  // For the handler of a timer whose wait began earlier. True: the peer has time left, and `timer` will fire again.
+  bool keeps_waiting(net::Timer& timer, PeerWait wait);
+  PeerTime& peer_time() { return peer_time_; }
   // What holds for this reactor: as reloaded last, or nearly so.
   const Settings& settings() const { return *settings_; }
   void take_settings();
@@ -250,6 +265,7 @@ class Reactor {
 
  private:
   void wake_up();
+  void run_peer_timers();
   void flush_dirty();
   void clear_graveyard();
   void close_counted(Endpoint& client, proto::CloseReason reason);
@@ -311,6 +327,7 @@ class Reactor {
   int64_t lame_duck_step_ns_ = 0;
   size_t lame_duck_batch_ = 1;
   std::function<void()> lame_duck_done_;
+  PeerTime peer_time_;
 };
 
 }  // namespace pipit

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "protocol/ascii.h"
+#include "protocol/credentials_file.h"
 #include "protocol/quote.h"
 #include "server/accounts/tokens/operator_claims.h"
 #include "server/config/config_reader.h"
@@ -56,7 +57,7 @@ class OperatorReader : private ConfigReader {
     for (const std::string& one : given) {
       std::string token = one;
       if (const Result<std::string> file = read_text(one, jwt::kMaxTokenSize * 2)) {
-        token = jwt::token_in(file.value());
+        token = proto::read_credentials(file.value()).jwt;
         origins_.files.push_back(one);
       } else if (!one.starts_with("eyJ")) {
         return error(v.at, "the JWT of an operator cannot be read: " + proto::quoted(one));

@@ -3,10 +3,9 @@
 #include <optional>
 #include <string_view>
 #include <utility>
-#include <vector>
 
-#include "protocol/ascii.h"
 #include "protocol/base64.h"
+#include "protocol/credentials_file.h"
 #include "server/crypto/nkey.h"
 #include "server/files/read_file.h"
 
@@ -14,24 +13,6 @@ namespace pipit {
 namespace {
 
 constexpr const char* kMalformedCredentials = "credentials file malformed";
-
-// What stands between the lines "-----BEGIN ...-----" and "------END ...------", for each of them.
-std::vector<std::string> armoured_parts(std::string_view text) {
-  std::vector<std::string> parts;
-  bool inside = false;
-  while (!text.empty()) {
-    const size_t end = text.find('\n');
-    const std::string_view line = proto::trimmed(text.substr(0, end));
-    text.remove_prefix(end == text.npos ? text.size() : end + 1);
-    if (line.starts_with("---")) {
-      inside = !inside;
-      if (inside) parts.emplace_back();
-    } else if (inside) {
-      parts.back() += line;
-    }
-  }
-  return parts;
-}
 
 Error unusable_key(std::string text) {
   return {Errc::invalid_argument, 0, "connect", std::move(text)};
@@ -55,16 +36,14 @@ Result<KeyLogin> sign_nonce_by_text(std::string_view credentials, const std::str
                                     const std::string& nonce) {
   KeyLogin login;
   if (credentials.empty() && seed.empty()) return login;
-  const std::vector<std::string> parts = armoured_parts(credentials);
-  if (!credentials.empty()) {
-    if (parts.size() < 2) return unusable_key(kMalformedCredentials);
-    login.jwt = parts[0];
-  }
+  const proto::CredentialsFile file = proto::read_credentials(credentials);
+  if (!credentials.empty() && file.seed.empty()) return unusable_key(kMalformedCredentials);
+  login.jwt = file.jwt;
   const std::optional<nkey::KeyPair> pair =
-      nkey::KeyPair::from_seed(parts.empty() ? seed : parts[1]);
+      nkey::KeyPair::from_seed(credentials.empty() ? seed : file.seed);
   if (!pair || pair->kind() == nkey::Kind::curve)
     return unusable_key("there is no valid seed of an nkey");
-  if (parts.empty()) login.nkey = pair->public_text();
+  if (credentials.empty()) login.nkey = pair->public_text();
   login.signature = proto::base64url_encode(pair->sign(nonce));
   return login;
 }

@@ -187,7 +187,7 @@ std::unique_ptr<PeerInfo> Admission::release_socket() {
 
 void Admission::await_login() {
   awaits_login_ = true;
-  reactor().timers().arm(*this, reactor().after(settings().auth_timeout_ns(client_.way_)));
+  reactor().await_peer(*this, settings().auth_timeout_ns(client_.way_));
 }
 
 bool Admission::has_default_user() const {
@@ -310,8 +310,10 @@ void Admission::authenticate(const RequestRef& request) {
 void Admission::await_decision(const LoginDecision& decision) {
   decision_ = std::make_unique<LoginDecision>(decision);
   client_.pauses().pause(Pause::login);
-  const int64_t timeout_ns = reactor().after(settings().auth_timeout_ns(client_.way_));
-  reactor().timers().arm(*this, std::min(timeout_ns, expiry_ns()));
+  const int64_t timeout_ns = settings().auth_timeout_ns(client_.way_);
+  // A pause of the server must not extend the login that this one replaces.
+  if (expiry_ns() == INT64_MAX) return reactor().await_peer(*this, timeout_ns);
+  reactor().timers().arm(*this, std::min(reactor().after(timeout_ns), expiry_ns()));
 }
 
 void Admission::finish_login(const LoginRequest& request, AuthResult result) {

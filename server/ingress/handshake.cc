@@ -311,8 +311,6 @@ void Handshake::log(LogLevel level, std::string_view text) const {
                    log_prefix(stream_->peer(), peer_.get(), client_way_, client_cid_).append(text));
 }
 
-void Handshake::arm(int64_t delay_ns) {
-  reactor_.timers().arm(deadline_, reactor_.after(delay_ns));
-}
+void Handshake::arm(int64_t delay_ns) { reactor_.await_peer(deadline_, delay_ns); }
 
 }  // namespace pipit

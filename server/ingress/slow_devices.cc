@@ -18,7 +18,7 @@ bool allows_slow_devices(const Settings& now, WayIn way, LoginStep step) {
 
 bool waits_for_slow_device(Reactor& reactor, WayIn way, LoginStep step, int64_t since_ns) {
   if (!allows_slow_devices(reactor.settings(), way, step) ||
-      reactor.now_ns() - since_ns >= kSlowDeviceNs)
+      reactor.now_ns() >= reactor.peer_time().deadline_ns({since_ns, kSlowDeviceNs}))
     return false;
   const Broker& broker = reactor.broker();
   const int64_t waiting = broker.device_handshakes.load(std::memory_order_relaxed) +

@@ -70,16 +70,7 @@ int64_t SocketClient::ping_interval_ns() const {
 void SocketClient::flush() {
   if (finished_ || outbound_.empty()) return;
   const size_t had = outbound_.pending();
-  const bool was_blocked = blocked_;
   write_pending();
-  if (blocked_ && (!was_blocked || outbound_.pending() < had)) [[unlikely]] {
-    taken_ns_ = reactor_.now_ns();
-    unsent_ = stream_->unsent_bytes();
-    // The deadline begins now, and not with a turn that may have been long.
-    if (const Options& options = reactor_.settings().options;
-        options.write_timeout == WriteTimeout::retry && !closing_)
-      arm_write_timer(options.write_deadline_ns);
-  }
   if (std::exchange(flushed_msgs_, stats_.traffic().out_msgs) != stats_.traffic().out_msgs)
     stats_.last_activity_ns = reactor_.now_ns();
   if (paced_ && !blocked_) [[unlikely]] {
@@ -106,18 +97,13 @@ bool SocketClient::has_room(size_t bytes) {
   return !blocked_;
 }
 
-void SocketClient::on_write_deadline() {
-  if (paced_ || (late_ != nullptr && !late_->owes)) return watch_write();
-  if (const Options& options = reactor_.settings().options;
-      options.write_timeout == WriteTimeout::retry) {
-    // The kernel reports room only when much of its buffer is free.
-    if (const size_t unsent = stream_->unsent_bytes(); unsent < std::exchange(unsent_, unsent))
-      taken_ns_ = reactor_.now_ns();
-    if (const int64_t left_ns = options.write_deadline_ns - (reactor_.now_ns() - taken_ns_);
-        left_ns > 0)
-      return arm_write_timer(left_ns);
-  }
-  SocketEndpoint::on_write_deadline();
+WriteRule SocketClient::write_rule() const {
+  using Needs = WriteRule::Needs;
+  const Options& options = reactor_.settings().options;
+  if (paced_ || (late_ != nullptr && !late_->owes))
+    return {Needs::nothing, options.write_deadline_ns};
+  return {options.write_timeout == WriteTimeout::retry ? Needs::some_bytes : Needs::all_bytes,
+          options.write_deadline_ns};
 }
 
 size_t SocketClient::pending_bytes() const {
@@ -140,14 +126,9 @@ Delivered SocketClient::check_behind(size_t more) {
 }
 
 Delivered SocketClient::how_far_behind(size_t pending) {
-  if (blocked_) {
-    const size_t unsent = stream_->unsent_bytes();
-    if (unsent + kTakenMin <= unsent_) {
-      unsent_ = unsent;
-      taken_ns_ = reactor_.now_ns();
-    }
-    if (reactor_.now_ns() - taken_ns_ >= kStoppedNs) return Delivered::stopped;
-  }
+  if (blocked_ && !progress_.check(*stream_, reactor_.now_ns(), kTakenMin) &&
+      reactor_.now_ns() >= reactor_.peer_time().deadline_ns({progress_.taken_ns(), kStoppedNs}))
+    return Delivered::stopped;
   const auto max = to_size(reactor_.settings().options.max_pending);
   return pending > max / 8 * 7 ? Delivered::nearly_full : Delivered::behind;
 }

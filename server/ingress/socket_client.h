@@ -51,8 +51,8 @@ class SocketClient : public SocketEndpoint<SocketClient> {
   // SocketEndpoint
   virtual size_t parse(std::string_view& bytes) = 0;
   virtual void before_close();
+  virtual WriteRule write_rule() const;
   // NOLINTBEGIN(bugprone-derived-method-shadowing-base-method): they replace its defaults.
-  virtual void on_write_deadline();
   virtual size_t queued_bytes() const;
   // NOLINTEND(bugprone-derived-method-shadowing-base-method)
 
@@ -155,7 +155,6 @@ class SocketClient : public SocketEndpoint<SocketClient> {
   void trace_payload(const char* direction, std::string_view headers, std::string_view body) const;
 
   PausedPublishers paused_;
-  size_t unsent_ = 0;          // ByteStream::unsent_bytes() at taken_ns_
   uint64_t flushed_msgs_ = 0;  // of stats_.traffic().out_msgs
   // With more bytes pending, deliver() looks closer: three quarters of max_pending, consumer_pause_limit() if that is
   // less, or 0 while late_ may be needed.

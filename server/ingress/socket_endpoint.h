@@ -4,6 +4,7 @@
 //   size_t parse(std::string_view& bytes)   Handles whole operations while may_parse(), and removes them from `bytes`.
 //                                           Returns the size of the incomplete one at the front, or 0 if it is not known.
 //   void before_close()                     Cancels the timers of P.
+//   WriteRule write_rule() const            What the peer has to read while its socket is full.
 //
 // P may also replace the functions in the section "Defaults". `Out` is the buffer of pending bytes.
 #pragma once
@@ -23,6 +24,7 @@
 #include "server/buffers/inbound.h"
 #include "server/buffers/outbound.h"
 #include "server/ingress/remote_endpoint.h"
+#include "server/ingress/write_progress.h"
 
 namespace pipit {
 
@@ -61,27 +63,28 @@ class SocketEndpoint : public RemoteEndpoint {
   void write_pending() {
     // A PONG may be among them: the messages that came before it must be on their way to other reactors first.
     reactor_.mailbox().publish();
-    if (!blocked_) taken_ns_ = reactor_.now_ns();
+    const size_t had = outbound_.pending();
+    const bool was_blocked = blocked_;
     blocked_ = !outbound_.flush(*stream_, reactor_.chunks());
     count_buffers();
     if (closing_) return;
-    if (blocked_)
-      self().watch_write();
-    else if (write_timer_.armed())
-      reactor_.timers().cancel(write_timer_);
+    if (blocked_) return watch_write(!was_blocked || outbound_.pending() < had);
+    progress_.note_unblocked(reactor_.now_ns());
+    if (write_timer_.armed()) reactor_.timers().cancel(write_timer_);
   }
-  void arm_write_timer(int64_t delay_ns) {
-    reactor_.timers().arm(write_timer_, reactor_.after(delay_ns));
-  }
-  bool write_timer_armed() const { return write_timer_.armed(); }
-
-  // ---- Defaults.
-  // As in nats-server, the bytes that were pending when the stream first took less than all must be gone in time.
-  void watch_write() {
+  // Starts a write deadline, unless one runs for bytes that are still pending.
+  [[gnu::noinline]] void watch_write(bool has_progressed) {
+    if (has_progressed) progress_.restart(*stream_, reactor_.now_ns());
     if (write_timer_.armed() && outbound_.marked()) return;
     outbound_.mark();
-    arm_write_timer(reactor_.settings().options.write_deadline_ns);
+    reactor_.await_peer(write_timer_, self().write_rule().within_ns);
   }
+  void check_progress() {
+    if (blocked_) progress_.check(*stream_, reactor_.now_ns());
+  }
+
+  // ---- Defaults.
+  // The peer has broken its write_rule().
   void on_write_deadline() {
     close_slow_consumer(*this, proto::CloseReason::slow_consumer_deadline);
   }
@@ -118,9 +121,10 @@ class SocketEndpoint : public RemoteEndpoint {
     constexpr int64_t kBlockedNs = 20 * kNsPerMs;
     if (waiting > 0 && !closing_)
       return {bytes + (is_full ? ClientBacklog::kLeast : 0),
-              reactor_.now_ns() - taken_ns_ + kBlockedNs};
+              reactor_.now_ns() - progress_.taken_ns() + kBlockedNs};
     const bool is_sending = inbound_.slab_bytes() + inbound_.tail_bytes() > 0;
-    const int64_t since_ns = is_sending ? last_read_ns_ : std::max(last_read_ns_, taken_ns_);
+    const int64_t since_ns =
+        is_sending ? last_read_ns_ : std::max(last_read_ns_, progress_.taken_ns());
     // A long turn of the reactor is not the client's silence: its bytes may wait in the kernel.
     return {bytes, pauses().any() ? 0 : std::max<int64_t>(reactor_.polled_ns() - since_ns, 0)};
   }
@@ -146,7 +150,7 @@ class SocketEndpoint : public RemoteEndpoint {
   Inbound inbound_;
   Out outbound_;
   int64_t last_read_ns_;  // when bytes last arrived, or a pause ended
-  int64_t taken_ns_ = 0;  // when the stream last took bytes, while blocked_
+  [[no_unique_address]] WriteProgress progress_;
   bool blocked_ = false;  // the stream took less than all
   bool compresses_;       // the stream does
 
@@ -158,7 +162,7 @@ class SocketEndpoint : public RemoteEndpoint {
     explicit WriteTimer(SocketEndpoint& endpoint) : owner(endpoint) {}
     void on_timer(int64_t) override {
       if (owner.closing_) return owner.hang_up();
-      owner.self().on_write_deadline();
+      owner.apply_write_rule();
     }
     SocketEndpoint& owner;
   };
@@ -224,7 +228,17 @@ class SocketEndpoint : public RemoteEndpoint {
     if (!may_linger || (is_sent() && stay_ns == 0))
       hang_up();
     else
-      arm_write_timer(stay_ns > 0 ? stay_ns : kLingerNs);
+      reactor_.await_peer(write_timer_, stay_ns > 0 ? stay_ns : kLingerNs);
+  }
+
+  void apply_write_rule() {
+    const WriteRule rule = self().write_rule();
+    if (rule.needs == WriteRule::Needs::nothing) return watch_write(false);
+    if (rule.needs == WriteRule::Needs::some_bytes) {
+      check_progress();
+      if (reactor_.keeps_waiting(write_timer_, {progress_.taken_ns(), rule.within_ns})) return;
+    }
+    self().on_write_deadline();
   }
 
   void process(std::string_view bytes) {

@@ -376,6 +376,8 @@ void JsHost::unsubscribe(Subscription subscription) {
     remove_subscription(*sub);
 }
 
+const PeerTime& JsHost::peer_time() const { return reactor_.peer_time(); }
+
 void JsHost::wake_at(int64_t monotonic_ns) {
   if (monotonic_ns == 0) return reactor_.timers().cancel(wake_timer_);
   if (!closing_) reactor_.timers().arm(wake_timer_, monotonic_ns);

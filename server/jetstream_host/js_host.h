@@ -53,6 +53,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
                          js::Receiver& receiver) override;
   void unsubscribe(Subscription subscription) override;
   void wake_at(int64_t monotonic_ns) override;
+  const PeerTime& peer_time() const override;
   // On reactor 0 only.
   void describe(uint64_t from, std::string_view headers,
                 const std::function<void(std::string)>& then) override;

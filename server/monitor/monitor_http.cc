@@ -13,6 +13,7 @@
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/buffers/budget/limit_sizes.h"
+#include "server/ingress/write_progress.h"
 #include "server/monitor/health.h"
 #include "server/monitor/live_page.h"
 #include "server/monitor/monitor_page.h"
@@ -122,8 +123,8 @@ struct MonitorHttp::Impl {
           id_(id),
           fd_(fd),
           stream_(std::move(stream)),
-          timer_(*this, &Peer::on_deadline),
-          waited_since_ns_(owner.now_ns() - silent_in_backlog_ns(fd)) {
+          timer_(*this, &Peer::on_deadline) {
+      progress_.note_unblocked(owner.now_ns() - silent_in_backlog_ns(fd));
       grow_buffer(kFirstBuffer);
       arm(kRequestDeadlineNs);
     }
@@ -152,8 +153,7 @@ struct MonitorHttp::Impl {
         if (body_ == nullptr || out_.size() < kPieceBytes) return end();
         owner_.send_later(id_);  // the reactor serves its clients between two pieces
       }
-      waited_since_ns_ = owner_.now_ns();
-      unsent_ = stream_->unsent_bytes();
+      progress_.restart(*stream_, owner_.now_ns());
       arm(kUnreadDeadlineNs);
     }
     void turn_away() {
@@ -165,18 +165,15 @@ struct MonitorHttp::Impl {
     // waits for the server is idle only if it has given up, as scrapers do while a disk hangs.
     bool is_idle(int64_t now_ns) {
       if (ended_) return false;
-      if (!asked_)
-        return now_ns - waited_since_ns_ >= kCrowdedRequestNs && !net::has_unread_input(fd_);
-      if (now_ns - waited_since_ns_ < kCrowdedUnreadNs) return false;
-      if (out_.empty()) return net::has_hung_up(fd_);
-      const size_t before = std::exchange(unsent_, stream_->unsent_bytes());
-      if (unsent_ >= before) return true;
-      waited_since_ns_ = now_ns;
-      return false;
+      const PeerWait wait{waited_since_ns(), asked_ ? kCrowdedUnreadNs : kCrowdedRequestNs};
+      if (now_ns < owner_.home().peer_time().deadline_ns(wait)) return false;
+      if (!asked_) return !net::has_unread_input(fd_);
+      return out_.empty() ? net::has_hung_up(fd_) : !progress_.check(*stream_, now_ns);
     }
     bool is_reading() const { return !ended_ && !out_.empty(); }
     bool waits_for_answer() const { return asked_ && !ended_ && out_.empty(); }
-    int64_t waited_since_ns() const { return waited_since_ns_; }
+    // For its request; later, for it to read.
+    int64_t waited_since_ns() const { return progress_.taken_ns(); }
     const net::PeerAddress& address() const { return stream_->peer(); }
     // The stream with all that was read from it, for the next handler. Not inside a callback.
     std::unique_ptr<net::ByteStream> give_up() {
@@ -238,22 +235,18 @@ struct MonitorHttp::Impl {
     void on_writable() override { send(); }
     void on_end(int, uint16_t, std::string_view) override { end(); }
     void on_deadline() { end(); }
-    void arm(int64_t span_ns) {
-      Reactor& reactor = owner_.home();
-      reactor.timers().arm(timer_, reactor.after(span_ns));
-    }
+    void arm(int64_t span_ns) { owner_.home().await_peer(timer_, span_ns); }
 
     Impl& owner_;
     const uint64_t id_;
     const int fd_;
     std::unique_ptr<net::HandoverStream> stream_;
     MemberTimer<Peer> timer_;
-    int64_t waited_since_ns_;  // for its request; later, for it to read
+    WriteProgress progress_;
     std::string buffer_, out_;
     Body body_;
     PageText::Place place_;
     size_t filled_ = 0, sent_ = 0;
-    size_t unsent_ = 0;  // bytes in the kernel at waited_since_ns_
     bool asked_ = false, head_only_ = false, ended_ = false;
   };
 

@@ -314,12 +314,15 @@ void Connection::on_liveness_timer() {
   if (pauses().may_last_long() || admission_.awaits_login() || awaits_tls())
     return arm_liveness(interval);
   const bool is_unanswered = pings_out_ > 0 && last_read_ns_ <= last_ping_ns_;
+  if (is_unanswered && served().has_presence() &&
+      reactor_.keeps_waiting(liveness_timer_, {last_ping_ns_, interval / 3}))
+    return;
   served().set_silent(is_unanswered);
-  if (is_unanswered && now - last_ping_ns_ < interval)
-    return arm_liveness(interval - (now - last_ping_ns_));
+  if (is_unanswered && reactor_.keeps_waiting(liveness_timer_, {last_ping_ns_, interval})) return;
   const bool rtt_fresh = last_ping_ns_ != 0 && now - last_ping_ns_ < 3600 * kNsPerSecond;
   if (now - last_read_ns_ >= interval || !rtt_fresh) {
     if (pings_out_ + 1 > reactor_.settings().options.ping_max) {
+      if (rtt_fresh && reactor_.keeps_waiting(liveness_timer_, {last_read_ns_, interval})) return;
       ++reactor_.counters().stale_connections;
       return reject(proto::CloseReason::stale_connection, proto::err::kStale);
     }

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "protocol/credentials_file.h"
 #include "protocol/json_syntax.h"
 #include "server/accounts/tokens/operator_claims.h"
 #include "server/crypto/nkey.h"
@@ -46,8 +47,9 @@ void say_of_everybody(std::string_view text) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   static_cast<void>(jwt::decode(text));
-  static_cast<void>(jwt::decode(jwt::token_in(text)));
-  nkey::KeyPair::from_seed(jwt::seed_in(text));
+  const auto file = pipit::proto::read_credentials(text);
+  static_cast<void>(jwt::decode(file.jwt));
+  nkey::KeyPair::from_seed(file.seed);
   if (const auto key = nkey::parse_public(text);
       key && nkey::write_public(*key).size() != text.size())
     __builtin_trap();

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "protocol/base64.h"
+#include "protocol/credentials_file.h"
 #include "tests/server/jwt_samples.h"
 
 namespace jwt_test {
@@ -108,12 +109,14 @@ TEST_CASE("a file of credentials has a token and a seed") {
       "-----BEGIN NATS USER JWT-----\r\na.b.c\r\n------END NATS USER JWT------\r\n\r\n"
       "************************* IMPORTANT *************************\n"
       "-----BEGIN USER NKEY SEED-----\nSUABC\n------END USER NKEY SEED------\n";
-  CHECK(jwt::token_in(creds) == "a.b.c");
-  CHECK(jwt::seed_in(creds) == "SUABC");
-  CHECK(jwt::token_in(" a.b.c\n") == "a.b.c");
-  CHECK(jwt::seed_in("# key\n SUABC\n") == "SUABC");
-  CHECK(jwt::seed_in("nothing") == "");
-  CHECK(jwt::token_in("-----") == "-----");
+  using pipit::proto::read_credentials;
+  CHECK(read_credentials(creds).jwt == "a.b.c");
+  CHECK(read_credentials(creds).seed == "SUABC");
+  CHECK(read_credentials(creds + creds).seed == "SUABC");
+  CHECK(read_credentials(" a.b.c\n").jwt == "a.b.c");
+  CHECK(read_credentials("nothing").seed == "");
+  CHECK(read_credentials("-----").jwt == "-----");
+  CHECK(read_credentials("---BEGIN---\na.b\n .c\n# renewed in May\n---END---\n").jwt == "a.b.c");
 }
 
 }  // namespace jwt_test

@@ -75,3 +75,9 @@ foreach seconds, tier : get_option('jetstream') ? {'15': [], '60': ['deep']} : {
       env: torture_env, suite: ['torture', 'genuine'] + tier, protocol: 'tap', timeout: 600)
   endif
 endforeach
+
+if get_option('mqtt').allowed() and has_part['http']
+  pausing_host = executable('pausing_host', 'pausing_host.cc', dependencies: [server, libuv], override_options: light)
+  test('torture, deadlines after a pause', python, args: [files('deadlines_test.py'), pipit, pausing_host],
+    env: torture_env, suite: 'torture', protocol: 'tap', timeout: 300)
+endif

@@ -87,29 +87,6 @@ bool may_sign(std::string_view type, nkey::Kind kind) {
   return false;
 }
 
-bool line_of_dashes(std::string_view line) {
-  return line.starts_with("---") && line.find("---", 3) != std::string_view::npos;
-}
-
-// The text between the `index`-th pair of lines of dashes.
-std::string_view decorated(std::string_view file, int index) {
-  std::string_view between;
-  bool open = false;
-  while (!file.empty()) {
-    const size_t end = std::min(file.find('\n'), file.size());
-    const std::string_view line = proto::trimmed(file.substr(0, end));
-    file.remove_prefix(std::min(end + 1, file.size()));
-    if (line_of_dashes(line)) {
-      if (open && !between.empty() && index-- == 0) return between;
-      open = !open;
-      between = {};
-    } else if (open && between.empty()) {
-      between = line;
-    }
-  }
-  return {};
-}
-
 }  // namespace
 
 Result<void> check_algorithm(std::string_view token, const std::vector<std::string>& allowed) {
@@ -215,23 +192,6 @@ int64_t unix_seconds() { return net::unix_clock_ns() / 1'000'000'000; }
 bool holds_at(const Claims& claims, int64_t now) {
   return (claims.expires == 0 || now <= claims.expires) &&
          (claims.not_before <= 0 || claims.not_before <= now);
-}
-
-std::string_view token_in(std::string_view file) {
-  const std::string_view found = decorated(file, 0);
-  return found.empty() ? proto::trimmed(file) : found;
-}
-
-std::string_view seed_in(std::string_view file) {
-  if (const std::string_view found = decorated(file, 1); !found.empty()) return found;
-  while (!file.empty()) {
-    const size_t end = std::min(file.find('\n'), file.size());
-    const std::string_view line = proto::trimmed(file.substr(0, end));
-    for (const std::string_view kind : {"SU", "SA", "SO"})
-      if (line.starts_with(kind)) return line;
-    file.remove_prefix(std::min(end + 1, file.size()));
-  }
-  return {};
 }
 
 }  // namespace pipit::jwt

@@ -67,9 +67,4 @@ inline bool is_in_force(const Claims& claims, int64_t now) {
   return !has_ended(claims, now) && claims.not_before <= now;
 }
 
-// The token in a file of credentials or keys, which puts lines of dashes around it; without those the
-// whole text. The seed of such a file, empty if it has none.
-std::string_view token_in(std::string_view file);
-std::string_view seed_in(std::string_view file);
-
 }  // namespace pipit::jwt

@@ -140,7 +140,7 @@ void Delivery::deliver_legs(std::deque<AccountHop>& legs, Endpoint* publisher,
     taken |= here;
   }
   reactor_.mailbox().end_message();
-  if (publisher != nullptr && reactor_.mailbox().congested()) reactor_.hold_congested(*publisher);
+  reactor_.apply_backpressure(publisher);
   // Backwards, so that a subscriber beyond several borders counts for each account on the way.
   for (size_t i = legs.size(); i-- > 1;) {
     if (legs[i].taken)

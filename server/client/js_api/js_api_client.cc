@@ -98,9 +98,8 @@ void JsApiClient::publish(const Outgoing& message) {
 
 uint64_t JsApiClient::expect(int64_t timeout_ns, bool many, Answered answered) {
   const uint64_t number = next_++;
-  waiting_.emplace(number,
-                   Question{std::move(answered), reactor_.now_ns() + timeout_ns, timeout_ns, many});
-  if (!late_timer_.armed()) reactor_.timers().arm(late_timer_, reactor_.after(kLookForLateNs));
+  waiting_.emplace(number, Question{std::move(answered), {reactor_.now_ns(), timeout_ns}, many});
+  if (!late_timer_.armed()) reactor_.await_peer(late_timer_, kLookForLateNs);
   return number;
 }
 
@@ -187,12 +186,12 @@ void JsApiClient::send_pull(const std::shared_ptr<Pulling>& pulling) {
 
 void JsApiClient::each_second(std::function<void()> tick) {
   tick_ = std::move(tick);
-  reactor_.timers().arm(late_timer_, reactor_.after(kLookForLateNs));
+  reactor_.await_peer(late_timer_, kLookForLateNs);
 }
 
 void JsApiClient::in_a_second(std::function<void()> task) {
   soon_.push_back(std::move(task));
-  if (!late_timer_.armed()) reactor_.timers().arm(late_timer_, reactor_.after(kLookForLateNs));
+  if (!late_timer_.armed()) reactor_.await_peer(late_timer_, kLookForLateNs);
 }
 
 void JsApiClient::later(std::function<void()> task) {
@@ -224,7 +223,7 @@ void JsApiClient::notify(uint64_t number, const Answer& answer) {
   const auto found = waiting_.find(number);
   if (found == waiting_.end()) return;  // answered, or too late
   if (found->second.many) {
-    found->second.until_ns = reactor_.now_ns() + found->second.timeout_ns;
+    found->second.wait.since_ns = reactor_.now_ns();
     const Answered answered = found->second.answered;
     answered(&answer);
   } else {
@@ -247,7 +246,7 @@ bool JsApiClient::send_no_responders(const router::SubRef&, const proto::Message
 void JsApiClient::on_late_timer() {
   std::vector<Answered> late;
   std::erase_if(waiting_, [&](auto& each) {
-    if (each.second.until_ns > reactor_.now_ns()) return false;
+    if (!reactor_.peer_time().is_over(each.second.wait, reactor_.now_ns())) return false;
     late.push_back(std::move(each.second.answered));
     return true;
   });
@@ -255,7 +254,7 @@ void JsApiClient::on_late_timer() {
   for (const auto& task : std::exchange(soon_, {})) task();
   if (tick_) tick_();
   if (!waiting_.empty() || !soon_.empty() || tick_)
-    reactor_.timers().arm(late_timer_, reactor_.after(kLookForLateNs));
+    reactor_.await_peer(late_timer_, kLookForLateNs);
 }
 
 void JsApiClient::on_close() {

@@ -15,6 +15,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/jetstream/error_cause.h"
 #include "protocol/jetstream/puller.h"
+#include "protocol/peer_time.h"
 #include "server/broker/internal_endpoint.h"
 #include "server/buffers/outgoing.h"
 #include "server/client/js_api/api_window.h"
@@ -101,7 +102,7 @@ class JsApiClient final : public InternalEndpoint {
  private:
   struct Question {
     Answered answered;
-    int64_t until_ns, timeout_ns;
+    PeerWait wait;
     bool many;
   };
   struct Pulling : Pull {

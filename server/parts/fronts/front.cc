@@ -92,7 +92,7 @@ void Front::on_timer() {
   const bool is_due = ++ticks_ % kTicksOfHeartbeat == 0;
   if (is_due) probe_line();
   if (is_due || asks_again_) send_heartbeat_soon(std::exchange(asks_again_, false));
-  notify(others_.expire(reactor_.now_ns() - kSilentHeartbeats * heartbeat_ns(),
+  notify(others_.expire(reactor_.peer_time(), reactor_.now_ns(), kSilentHeartbeats * heartbeat_ns(),
                         reactor_.now_ns() - kRememberedHeartbeats * heartbeat_ns()));
   for (const auto& part : parts_) part->on_tick();
   report();

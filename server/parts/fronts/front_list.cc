@@ -75,10 +75,12 @@ std::vector<OtherFront> FrontList::hear(const Heartbeat& heartbeat, int64_t now_
   return changed;
 }
 
-std::vector<OtherFront> FrontList::expire(int64_t silent_before_ns, int64_t forget_before_ns) {
+std::vector<OtherFront> FrontList::expire(const PeerTime& time, int64_t now_ns,
+                                          int64_t silent_for_ns, int64_t forget_before_ns) {
   std::vector<OtherFront> changed;
   for (OtherFront& each : all_)
-    if (each.heard_ns < silent_before_ns && std::exchange(each.is_alive, false))
+    if (now_ns > time.deadline_ns({each.heard_ns, silent_for_ns}) &&
+        std::exchange(each.is_alive, false))
       changed.push_back(each);
   std::erase_if(all_, [&](const OtherFront& each) {
     return !each.is_alive && each.heard_ns < forget_before_ns;

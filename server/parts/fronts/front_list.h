@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "protocol/peer_time.h"
 #include "server/broker/interfaces/front_status.h"
 
 namespace pipit::fronts {
@@ -35,7 +36,8 @@ class FrontList {
 
   // These two return the fronts whose `is_alive` has changed.
   std::vector<OtherFront> hear(const Heartbeat& heartbeat, int64_t now_ns);
-  std::vector<OtherFront> expire(int64_t silent_before_ns, int64_t forget_before_ns);
+  std::vector<OtherFront> expire(const PeerTime& time, int64_t now_ns, int64_t silent_for_ns,
+                                 int64_t forget_before_ns);
 
  private:
   std::vector<OtherFront> all_;

@@ -113,7 +113,7 @@ void HttpConnection::work_now() {
 }
 
 void HttpConnection::set_deadline(int64_t delay_ns) {
-  if (!closing_) reactor_.timers().arm(deadline_, reactor_.after(delay_ns));
+  if (!closing_) reactor_.await_peer(deadline_, delay_ns);
 }
 
 void HttpConnection::on_deadline() {
@@ -128,8 +128,7 @@ void HttpConnection::on_deadline() {
     case Step::body:
       // Time in which the server does not read is not the client's.
       if (pauses().any()) body_.start_clock(reactor_.now_ns());
-      if (const int64_t left_ns = body_.deadline_ns() - reactor_.now_ns(); left_ns > 0)
-        return set_deadline(left_ns);
+      if (reactor_.keeps_waiting(deadline_, body_.wait())) return;
       keeps_alive_ = false;
       return refuse({408, "the body does not come in time"});
     case Step::published:
@@ -138,7 +137,7 @@ void HttpConnection::on_deadline() {
     case Step::events:
       return check_events();
     case Step::file:
-      if (progress_.has_stalled(*stream_) && !download_->is_reading())
+      if (!answer_progress_.check(*stream_, reactor_.now_ns()) && !download_->is_reading())
         return close(CloseReason::read_error);
       return set_deadline(static_files::FileDownload::kStalledNs);
     default:
@@ -229,7 +228,7 @@ void HttpConnection::book_turn() {
     return refuse({429, "faster than max_msgs_per_second or max_bytes_per_second allow"});
   if (*wait_ns == 0) return carry_out();
   step_ = Step::paced;
-  set_deadline(*wait_ns);
+  if (!closing_) reactor_.timers().arm(deadline_, reactor_.after(*wait_ns));
 }
 
 void HttpConnection::carry_out() {
@@ -354,11 +353,15 @@ void HttpConnection::begin_events() {
 }
 
 void HttpConnection::check_events() {
-  const bool is_stuck = progress_.has_stalled(*stream_) && stream_->unsent_bytes() > 0;
+  const bool is_stuck =
+      !answer_progress_.check(*stream_, reactor_.now_ns()) && stream_->unsent_bytes() > 0;
   if (!events_->check_client(is_stuck)) return close(CloseReason::read_error);
   // A WebSocket that is as far behind misses its PINGs.
-  const int64_t lag_ns = progress_.lag_ns(outbound_.pending(), reactor_.now_ns());
-  if (lag_ns > 0 && lag_ns / ping_interval_ns() >= reactor_.settings().options.ping_max) {
+  const int64_t now_ns = reactor_.now_ns();
+  const int64_t ping_max = reactor_.settings().options.ping_max;
+  if (const std::optional<int64_t> since_ns = lag_.behind_since_ns(outbound_.pending(), now_ns);
+      since_ns && (now_ns - *since_ns) / ping_interval_ns() >= ping_max &&
+      now_ns >= reactor_.peer_time().deadline_ns({*since_ns, ping_max * ping_interval_ns()})) {
     ++reactor_.counters().stale_connections;
     return reject(CloseReason::stale_connection, proto::err::kStale);
   }
@@ -453,9 +456,11 @@ void HttpConnection::on_piece(std::optional<std::string> piece) {
 }
 
 // Answers and downloads have deadlines of their own.
-void HttpConnection::on_write_deadline() {
-  const bool applies = step_ == Step::events && events_->is_backlog(outbound_.pending());
-  applies ? SocketClient::on_write_deadline() : watch_write();
+WriteRule HttpConnection::write_rule() const {
+  WriteRule rule = SocketClient::write_rule();
+  if (step_ != Step::events || !events_->is_backlog(outbound_.pending()))
+    rule.needs = WriteRule::Needs::nothing;
+  return rule;
 }
 
 // ---- Answers.
@@ -503,7 +508,8 @@ void HttpConnection::flush() {
   const size_t had = outbound_.pending();
   if (had == 0) return;
   SocketClient::flush();
-  progress_.count_written(had - outbound_.pending());
+  answer_progress_.count_written(had - outbound_.pending());
+  lag_.count_written(had - outbound_.pending());
   const bool waits_for_room =
       step_ == Step::head ? inbound_.tail_bytes() > 0 : step_ >= Step::file || remote() != nullptr;
   if (waits_for_room && outbound_.empty()) plan_work();

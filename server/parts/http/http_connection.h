@@ -21,6 +21,7 @@
 
 #include "server/buffers/memory/ledger.h"
 #include "server/ingress/socket_client.h"
+#include "server/parts/http/event_lag.h"
 #include "server/parts/http/event_stream.h"
 #include "server/parts/http/http_api.h"
 #include "server/parts/http/remote_stream.h"
@@ -28,7 +29,6 @@
 #include "server/parts/http/request_body.h"
 #include "server/parts/http/request_login.h"
 #include "server/parts/http/static_files/file_download.h"
-#include "server/parts/http/write_progress.h"
 #include "transport/http/head.h"
 #include "transport/ws_handshake.h"
 
@@ -80,7 +80,7 @@ class HttpConnection final : public SocketClient, private static_files::FileDown
   // SocketClient
   size_t parse(std::string_view& bytes) override;
   void before_close() override;
-  void on_write_deadline() override;
+  WriteRule write_rule() const override;
   size_t queued_bytes() const override;
   void on_end(int sys_errno, uint16_t code, std::string_view why) override;
   // FileDownload::Receiver
@@ -148,7 +148,9 @@ class HttpConnection final : public SocketClient, private static_files::FileDown
   std::unique_ptr<static_files::FileDownload> download_;
   std::optional<EventStream> events_;
   uint64_t requests_ = 0;  // the ids of subscriptions begin with it
-  WriteProgress progress_;
+  WriteProgress
+      answer_progress_;  // between two checks of a long answer, even if the socket has room
+  EventLag lag_;
   size_t scanned_ = 0;  // bytes of a head that is not complete
   Step step_ = Step::head;
   bool keeps_alive_ = false;

@@ -25,14 +25,14 @@ class LingeringClose::Sender final : private net::StreamHandler {
         unsent_(std::move(unsent)),
         rest_(rest),
         timer_(*this, &Sender::on_timer),
-        last_ns_(reactor.after(kLongestNs)) {}
+        began_ns_(reactor.after(0)) {}
   ~Sender() override {
     reactor_.timers().cancel(timer_);
     stream_->close(0, "");
   }
 
   void begin() {
-    reactor_.timers().arm(timer_, reactor_.after(kQuietNs));
+    reactor_.await_peer(timer_, kQuietNs);
     stream_->start(this);
     stream_->resume_reading();
     on_writable();
@@ -68,9 +68,10 @@ class LingeringClose::Sender final : private net::StreamHandler {
     reactor_.timers().arm(timer_, reactor_.now_ns());
   }
   void on_timer() {
-    const int64_t now = reactor_.now_ns();
-    if (!over_ && std::exchange(heard_, false) && now < last_ns_)
-      return reactor_.timers().arm(timer_, std::min(last_ns_, now + kQuietNs));
+    const int64_t left_ns =
+        reactor_.peer_time().deadline_ns({began_ns_, kLongestNs}) - reactor_.now_ns();
+    if (!over_ && std::exchange(heard_, false) && left_ns > 0)
+      return reactor_.await_peer(timer_, std::min(left_ns, kQuietNs));
     std::erase_if(all_.senders_, [this](const auto& each) { return each.get() == this; });
   }
 
@@ -80,7 +81,7 @@ class LingeringClose::Sender final : private net::StreamHandler {
   std::string unsent_;
   net::BodyDecoder rest_;
   MemberTimer<Sender> timer_;
-  const int64_t last_ns_;
+  const int64_t began_ns_;
   bool heard_ = false;  // since the last call of on_timer()
   bool over_ = false;
 };

@@ -48,9 +48,9 @@ void RequestBody::read(std::string_view& bytes) {
 
 size_t RequestBody::memory() const { return net::text_memory(collected_); }
 
-int64_t RequestBody::deadline_ns() const {
+PeerWait RequestBody::wait() const {
   constexpr int64_t kNsPerByte = 1'000'000'000 / (8 * 1024);  // at least 8 KiB a second
-  return begun_ns_ + kPatienceNs + static_cast<int64_t>(arrived_) * kNsPerByte;
+  return {begun_ns_, kPatienceNs + static_cast<int64_t>(arrived_) * kNsPerByte};
 }
 
 Refusal RequestBody::check(const Request& request, int64_t max_payload) {

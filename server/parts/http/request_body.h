@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "protocol/peer_time.h"
 #include "server/buffers/held_message.h"
 #include "server/buffers/inbound.h"
 #include "server/buffers/outgoing.h"
@@ -50,8 +51,8 @@ class RequestBody {
 
   // Starts the time in which the body has to arrive, or starts it again.
   void start_clock(int64_t now_ns) { begun_ns_ = now_ns; }
-  // The client is too slow if no more has arrived then.
-  int64_t deadline_ns() const;
+  // The client is too slow if no more arrives in this time.
+  PeerWait wait() const;
 
   // Refuses a body that is malformed or too large, as far as it is known. Inflates one in gzip when it is complete.
   // A negative `max_payload` is no limit.

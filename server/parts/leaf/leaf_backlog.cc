@@ -91,8 +91,7 @@ Delivered LeafLink::check_backlog(const proto::Message& message, size_t size, ui
     case Verdict::full:
       if (paused_publishers_.pause(reactor_, origin(), checked.publisher)) stats_.count_stall();
       if (!close_timer_.armed())
-        reactor_.timers().arm(close_timer_,
-                              reactor_.after(throttle_.begin_grace(reactor_.now_ns())));
+        reactor_.await_peer(close_timer_, throttle_.begin_grace(reactor_.now_ns()));
       break;
   }
   // The server's own endpoints do not wait, and other links only until the timer ends.
@@ -134,7 +133,7 @@ void LeafLink::resume_if_room() {
 
 void LeafLink::resume_publishers() {
   overflows_ = false;
-  if (close_timer_.armed()) throttle_.end_grace(reactor_.now_ns());
+  if (close_timer_.armed()) throttle_.end_grace(reactor_.now_ns(), reactor_.peer_time());
   reactor_.timers().cancel(close_timer_);
   reactor_.timers().cancel(long_pause_timer_);
   paused_publishers_.resume_all(reactor_, origin());

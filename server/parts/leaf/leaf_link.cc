@@ -92,9 +92,7 @@ LeafLink::~LeafLink() {
   directory_.leave_cluster(cluster_of(cid_));
 }
 
-void LeafLink::expect_within(int64_t timeout_ns) {
-  reactor_.timers().arm(ping_timer_, reactor_.after(timeout_ns));
-}
+void LeafLink::expect_within(int64_t timeout_ns) { reactor_.await_peer(ping_timer_, timeout_ns); }
 
 void LeafLink::on_connect(std::string_view) {
   fail(proto::err::kUnknownOperation, proto::CloseReason::protocol_violation);
@@ -529,11 +527,12 @@ void LeafLink::on_ping_timer() {
   const LeafnodeOptions& options = reactor_.settings().options.leafnodes;
   const int64_t now = reactor_.now_ns();
   // A PING waits behind what else is sent, so it is a sign of life that the other side takes that.
-  look_at_progress();
+  check_progress();
   // A chunk of a megabyte is read only when it is complete.
   if (compressed_ != nullptr && compressed_->has_received()) silent_pings_ = 0;
   // The PONG of a link that is read slowly waits unread.
-  if (progress_ns_ > last_ping_ns_ || pauses().may_last_long()) silent_pings_ = 0;
+  if ((has_read_backlog() && progress_.taken_ns() > last_ping_ns_) || pauses().may_last_long())
+    silent_pings_ = 0;
   if (silent_pings_ >= std::max(options.ping_max, 1U)) {
     ++reactor_.counters().stale_connections;
     return fail(proto::err::kStale, proto::CloseReason::stale_connection);
@@ -545,6 +544,8 @@ void LeafLink::on_ping_timer() {
   // The first of these PINGs measures the round trip: an earlier one has waited behind the interest.
   const bool is_first = !std::exchange(has_measured_, true);
   if (!std::exchange(has_written_, false) || is_silent || is_first) ping();
+  if (silent_pings_ >= std::max(options.ping_max, 1U))
+    return expect_within(options.ping_interval_ns);
   reactor_.timers().arm(ping_timer_, reactor_.after(options.ping_interval_ns));
 }
 

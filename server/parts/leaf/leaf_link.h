@@ -154,7 +154,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   friend SocketEndpoint;
   size_t parse(std::string_view& bytes);
   void before_close();
-  void watch_write();
+  WriteRule write_rule() const;
   void on_write_deadline();
   void on_room();
   void on_hang_up();
@@ -194,8 +194,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   // Appends a message by copying all of it.
   void write_copy(const Outgoing& message, std::string_view groups);
   bool is_heard(std::string_view subject, std::string& groups);
-  int64_t write_deadline_ns() const;
-  void look_at_progress();
+  bool has_read_backlog() const { return blocked_ && progress_.taken_ns() > blocked_ns_; }
   void count_bulk(size_t bytes);  // see Account::bulk_bytes
   void ping();
   void on_pong();
@@ -235,15 +234,14 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   std::unique_ptr<router::MatchCache> forwarded_;  // of the same
   std::unique_ptr<const LeafRules> rules_;         // null: join() was not called
   std::string why_;                                // the reason for closing
-  size_t overdue_bytes_ = 0;  // with `write_timeout: close`: to be written by the next deadline
+  int64_t blocked_ns_ = 0;   // when the socket last filled up after it had accepted everything
+  bool is_overdue_ = false;  // it has missed one write deadline since then
   MemberTimer<LeafLink> ping_timer_, announce_timer_;
   MemberTimer<LeafLink> long_pause_timer_{*this, &LeafLink::resume_links};
   MemberTimer<LeafLink> close_timer_{*this, &LeafLink::close_as_slow};
   size_t largest_sent_ = 0;
   size_t incomplete_ = 0;  // bytes that have arrived of a message that is not complete
   int64_t last_ping_ns_ = 0;
-  int64_t progress_ns_ = 0;    // when the other side last took bytes that had to wait
-  size_t unsent_ = 0;          // ByteStream::unsent_bytes(), while the stream is blocked
   uint32_t silent_pings_ = 0;  // PINGs since the last sign of life
   uint32_t refusals_ = 0;      // of subscriptions, as far as they were reported
   uint32_t violations_ =

@@ -64,8 +64,12 @@ class LeafOutbound {
     batches_[early_batch_].out.append(text, pool);
     if (early_batch_ > 0 && early_batch_ + 1 < batches_.size()) between_ += text.size();
   }
+  // As in Outbound.
+  void mark() { marked_ = pending(); }
+  bool marked() const { return marked_ > 0; }
   // Shows the stream what is pending. True if it took everything.
   bool flush(net::ByteStream& stream, ChunkPool& pool) {
+    const size_t before = pending();
     while (batches_.front().out.flush(stream, pool)) {
       if (batches_.size() == 1) {
         forget_counts();
@@ -76,6 +80,7 @@ class LeafOutbound {
       if (early_batch_ > 0) --early_batch_;
       if (batches_.size() > 1) between_ -= batches_.front().out.pending();
     }
+    marked_ -= std::min(marked_, before - std::min(before, pending()));
     return false;
   }
   void clear(ChunkPool& pool) {
@@ -94,7 +99,7 @@ class LeafOutbound {
 
   void forget_counts() {
     Batch& only = batches_.front();
-    between_ = memory_ = only.memory = early_batch_ = 0;
+    marked_ = between_ = memory_ = only.memory = early_batch_ = 0;
     only.messages = {};
     only.message_bytes = 0;
     last_slab_ = nullptr;
@@ -104,6 +109,7 @@ class LeafOutbound {
   size_t between_ = 0;         // bytes in those between the first and the last
   size_t memory_ = 0;          // of all but the last
   size_t early_batch_ = 0;     // the index of the one to which append_early() writes
+  size_t marked_ = 0;
   const std::byte* last_slab_ = nullptr;
 };
 

@@ -275,40 +275,29 @@ void LeafLink::flush() {
 void LeafLink::flush_written() {
   if (finished_ || outbound_.empty()) return;
   has_written_ = true;
-  const bool was_blocked = blocked_;
+  if (!outbound_.marked()) {
+    blocked_ns_ = reactor_.now_ns();
+    is_overdue_ = false;
+  }
   const size_t before = outbound_.pending();
   write_pending();
   const size_t left = outbound_.pending();
-  overdue_bytes_ -= std::min(overdue_bytes_, before - std::min(before, left));
   throttle_.on_sent(before - std::min(before, left), left);
-  // Only once: look_at_progress() would else miss what the other side takes between two messages.
-  if (blocked_ && !was_blocked) unsent_ = stream_->unsent_bytes();
 }
 
 // The other side has to take some bytes in time, not a whole message: that may need minutes on a slow line.
-void LeafLink::watch_write() {
-  if (write_timer_armed()) return;
-  arm_write_timer(write_deadline_ns());
-  overdue_bytes_ = 0;
-}
-
-int64_t LeafLink::write_deadline_ns() const {
+WriteRule LeafLink::write_rule() const {
+  using Needs = WriteRule::Needs;
   const Options& options = reactor_.settings().options;
-  const int64_t own = options.leafnodes.write_deadline_ns;
-  return own > 0 ? own : options.write_deadline_ns;
-}
-
-// The kernel reports room only after some ten kilobytes.
-void LeafLink::look_at_progress() {
-  if (!blocked_) return;
-  const size_t unsent = stream_->unsent_bytes();
-  if (unsent < std::exchange(unsent_, unsent)) progress_ns_ = reactor_.now_ns();
+  const LeafnodeOptions& own = options.leafnodes;
+  return {own.write_timeout == WriteTimeout::close ? Needs::all_bytes : Needs::some_bytes,
+          own.write_deadline_ns > 0 ? own.write_deadline_ns : options.write_deadline_ns};
 }
 
 void LeafLink::on_room() {
   const size_t before = outbound_.pending();
   flush();
-  progress_ns_ = reactor_.after(0);  // a long turn must not count against the other side
+  silent_pings_ = 0;
   count_bulk(before - std::min(before, outbound_.pending()));
 }
 
@@ -317,14 +306,11 @@ void LeafLink::count_bulk(size_t bytes) {
 }
 
 void LeafLink::on_write_deadline() {
-  look_at_progress();
-  const bool must_write_all =
-      reactor_.settings().options.leafnodes.write_timeout == WriteTimeout::close;
-  const int64_t left = progress_ns_ + write_deadline_ns() - reactor_.now_ns();
-  if (left > 0 && !must_write_all) return arm_write_timer(left);
-  if (left > 0 && overdue_bytes_ == 0) {
-    overdue_bytes_ = outbound_.pending();
-    return arm_write_timer(write_deadline_ns());
+  // Under `write_timeout: close`, a link that reads has two deadlines for the burst that filled its socket.
+  check_progress();
+  if (!is_overdue_ && has_read_backlog() && write_rule().needs == WriteRule::Needs::all_bytes) {
+    is_overdue_ = true;
+    return watch_write(false);
   }
   why_ = proto::reason_text(proto::CloseReason::slow_consumer_deadline);
   close_slow_consumer(*this, proto::CloseReason::slow_consumer_deadline);

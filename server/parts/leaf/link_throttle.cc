@@ -69,8 +69,9 @@ int64_t LinkThrottle::begin_grace(int64_t now_ns) {
   return grace_ns_;
 }
 
-void LinkThrottle::end_grace(int64_t now_ns) {
-  grace_ns_ -= std::min(grace_ns_, now_ns - std::exchange(grace_at_ns_, now_ns));
+void LinkThrottle::end_grace(int64_t now_ns, const PeerTime& time) {
+  const int64_t began_ns = std::exchange(grace_at_ns_, now_ns);
+  grace_ns_ -= std::clamp<int64_t>(now_ns - began_ns - time.paused_ns(began_ns), 0, grace_ns_);
 }
 
 }  // namespace pipit

@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <unordered_map>
 
+#include "protocol/peer_time.h"
 #include "server/threads/mailbox.h"
 
 namespace pipit {
@@ -49,7 +50,7 @@ class LinkThrottle {
   // Returns the nanoseconds that the link has to get back to publisher_limit(); call end_grace() if it does. The time
   // that it uses comes back slowly, so an edge that is always too slow cannot set the pace of others.
   int64_t begin_grace(int64_t now_ns);
-  void end_grace(int64_t now_ns);
+  void end_grace(int64_t now_ns, const PeerTime& time = PeerTime::without_pauses());
 
  private:
   static constexpr int64_t kLongestGraceNs = 500'000'000;

@@ -52,10 +52,6 @@ MqttConnection::~MqttConnection() { reactor_.timers().cancel(*this); }
 
 // Returns the size of the packet at the front of what is left, if it is not complete.
 size_t MqttConnection::parse(std::string_view& bytes) {
-  if (keep_alive_s_ != 0 && !bytes.empty()) {
-    last_read_ns_ = reactor_.after(0);  // the turn may have begun long ago
-    overdue_timers_ = 0;
-  }
   while (may_parse() && !bytes.empty()) {
     Frame frame;
     // The version is not known before CONNECT, so on_connect() checks the flags of that packet.
@@ -186,29 +182,11 @@ void MqttConnection::flush() {
 }
 
 // The write deadline limits the time in which the client takes nothing, so a slow line gets all that it can carry.
-void MqttConnection::watch_write() {
-  if (must_write_all()) return SocketEndpoint::watch_write();
-  if (!write_timer_armed()) begin_write_deadline();
-}
-
-bool MqttConnection::must_write_all() const {
-  return reactor_.settings().options.write_timeout == WriteTimeout::close;
-}
-
-void MqttConnection::begin_write_deadline() {
-  unsent_ = static_cast<uint32_t>(stream_->unsent_bytes());
-  arm_write_timer(reactor_.settings().options.write_deadline_ns);
-}
-
-void MqttConnection::on_room() {
-  flush();
-  if (blocked_ && !closing_ && !must_write_all()) begin_write_deadline();
-}
-
-// The kernel reports room only when a third of its buffer is free.
-void MqttConnection::on_write_deadline() {
-  if (!must_write_all() && stream_->unsent_bytes() < unsent_) return begin_write_deadline();
-  close_slow_consumer(*this, CloseReason::slow_consumer_deadline);
+WriteRule MqttConnection::write_rule() const {
+  using Needs = WriteRule::Needs;
+  const Options& options = reactor_.settings().options;
+  return {options.write_timeout == WriteTimeout::close ? Needs::all_bytes : Needs::some_bytes,
+          options.write_deadline_ns};
 }
 
 size_t MqttConnection::pending_bytes() const {
@@ -230,35 +208,36 @@ size_t MqttConnection::queued_bytes() const {
 void MqttConnection::on_timer(int64_t now_ns) {
   if (closing_) return;
   const bool is_reading = !pauses().any();
-  // After a stall of this server, packets wait in the kernel. With Server::poll(), the timer can run
-  // three times before they are read: after one poll of the sockets, without a poll, and before the next.
-  constexpr int kTimersBetweenReads = 3;
-  if (keep_alive_s_ == 0 || !is_reading ||
-      reactor_.now_ns() - last_read_ns_ < keep_alive_s_ * kSilenceNsPerSecond)
-    overdue_timers_ = 0;
-  else if (++overdue_timers_ > kTimersBetweenReads)
+  const PeerTime& time = reactor_.peer_time();
+  if (keep_alive_s_ != 0 && is_reading &&
+      time.is_over({last_read_ns_, keep_alive_s_ * kSilenceNsPerSecond}, now_ns))
     return fail(Reason::keep_alive_timeout, "nothing came for 1.5 times the keep-alive",
                 CloseReason::stale_connection);
-  if (tick_ns_ == 0 || now_ns < tick_ns_) return arm_timer();
+  if (tick_ns_ == 0 || !time.is_over(tick_wait(), now_ns)) return arm_timer();
   // The client's answers may wait unread, or the messages unsent.
   if (is_reading && !blocked_) repeat_unanswered();
   plan_tick();
 }
 
+PeerWait MqttConnection::tick_wait() const {
+  const int64_t every_ns = std::max(
+      reactor_.settings().options.mqtt.ack_wait_ns / SendWindow::kTicksPerAckWait, kNsPerMs);
+  return {tick_ns_ - every_ns, every_ns};
+}
+
 void MqttConnection::plan_tick() {
-  const int64_t every_ns =
-      reactor_.settings().options.mqtt.ack_wait_ns / SendWindow::kTicksPerAckWait;
-  tick_ns_ = window_.has_flights() ? reactor_.after(std::max(every_ns, kNsPerMs)) : 0;
+  tick_ns_ = window_.has_flights() ? reactor_.after(tick_wait().span_ns) : 0;
   arm_timer();
 }
 
 void MqttConnection::arm_timer() {
   if (closing_ || (keep_alive_s_ == 0 && tick_ns_ == 0)) return;
-  int64_t due_ns = tick_ns_ == 0 ? net::TimerHeap::kNever : tick_ns_;
+  const PeerTime& time = reactor_.peer_time();
+  int64_t due_ns = tick_ns_ == 0 ? net::TimerHeap::kNever : time.deadline_ns(tick_wait());
   if (keep_alive_s_ != 0) {
-    const int64_t left_ns =
-        keep_alive_s_ * kSilenceNsPerSecond - (reactor_.now_ns() - last_read_ns_);
-    due_ns = std::min(due_ns, reactor_.after(std::max(left_ns, kNsPerMs)));
+    // The keep-alive starts again when the server resumes reading.
+    const int64_t since_ns = pauses().any() ? reactor_.now_ns() : last_read_ns_;
+    due_ns = std::min(due_ns, time.deadline_ns({since_ns, keep_alive_s_ * kSilenceNsPerSecond}));
   }
   reactor_.timers().arm(*this, due_ns);
 }

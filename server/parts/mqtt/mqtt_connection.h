@@ -90,9 +90,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   void before_close();
   int64_t stays_open_ns() const;
   void on_hang_up();
-  void watch_write();
-  void on_room();
-  void on_write_deadline();
+  WriteRule write_rule() const;
 
   // Device
   void send_packet(std::string_view packet) override { send(packet); }
@@ -117,9 +115,8 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   void end_session();
   // Updates Session::readable. True if that has changed.
   bool note_readable();
-  bool must_write_all() const;
-  void begin_write_deadline();
   // Sets the time of the window's next tick, or none if nothing may have to be repeated.
+  PeerWait tick_wait() const;
   void plan_tick();
   void arm_timer();
   // Applies the options. True if the window has grown.
@@ -218,12 +215,10 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   std::unique_ptr<std::map<uint16_t, std::string>> aliases_;
   Publication* publishing_ = nullptr;  // during route()
   int64_t tick_ns_ = 0;                // when the window's next tick is due; 0: never
-  uint32_t unsent_ = 0;                // bytes in the kernel when the write deadline began
   uint32_t session_expiry_s_ = 0;
   uint32_t max_packet_ = 0;  // that the client takes; 0: any
   uint16_t keep_alive_s_ = 0;
-  State state_ : 4 = State::expects_connect;
-  uint8_t overdue_timers_ : 4 = 0;  // timers in a row that found the keep-alive exceeded
+  State state_ = State::expects_connect;
   bool clean_start_ : 1 = true;
   bool holds_session_ : 1 = false;  // as Sessions knows it, or waits for it
   bool is_named_here_ : 1 = false;  // its client id is the server's choice

@@ -40,7 +40,7 @@ void CalloutClient::ask(std::string_view headers, std::string_view payload, int6
                         Answered answered) {
   if (closing_) return answered(nullptr);
   const uint64_t number = next_++;
-  waiting_.emplace(number, Question{std::move(answered), reactor_.after(timeout_ns)});
+  waiting_.emplace(number, Question{std::move(answered), {reactor_.after(0), timeout_ns}});
   arm();
   const std::string reply = inbox_ + std::to_string(number);
   const Outgoing out{.subject = kRequests, .reply = reply, .headers = headers, .bytes = payload};
@@ -67,12 +67,14 @@ Delivered CalloutClient::deliver(const router::SubRef& ref, const proto::Message
 
 void CalloutClient::arm() {
   if (waiting_.empty() || late_timer_.armed()) return;
-  reactor_.timers().arm(late_timer_, waiting_.begin()->second.until_ns);
+  reactor_.timers().arm(late_timer_,
+                        reactor_.peer_time().deadline_ns(waiting_.begin()->second.wait));
 }
 
 void CalloutClient::on_late_timer() {
   // Older questions are due first, but for a reload that shortened the time.
-  while (!waiting_.empty() && waiting_.begin()->second.until_ns <= reactor_.now_ns()) {
+  while (!waiting_.empty() &&
+         reactor_.peer_time().is_over(waiting_.begin()->second.wait, reactor_.now_ns())) {
     const Answered answered = std::move(waiting_.begin()->second.answered);
     waiting_.erase(waiting_.begin());
     answered(nullptr);

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "protocol/peer_time.h"
 #include "server/broker/internal_endpoint.h"
 #include "server/broker/reserved_names.h"
 #include "server/buffers/outgoing.h"
@@ -40,7 +41,7 @@ class CalloutClient final : public InternalEndpoint {
  private:
   struct Question {
     Answered answered;
-    int64_t until_ns;
+    PeerWait wait;
   };
 
   void on_close() override;
