@@ -48,7 +48,9 @@ InprocClient::InprocClient(Reactor& reactor, uint32_t slot, std::shared_ptr<Clie
 
 void InprocClient::arm_expiry() {
   if (const auto& grant = link_->identity().grant; grant != nullptr && grant->expires_ns != 0) {
-    const int64_t left_ns = grant->expires_ns - net::Loop::unix_ns();
+    const int64_t unix_ns = net::Loop::unix_ns();
+    const bool holds = grant->proof == nullptr || grant->proof->now(unix_ns).holds;
+    const int64_t left_ns = holds ? grant->expires_ns - unix_ns : 0;
     reactor_.timers().arm(expiry_timer_, reactor_.after(std::max<int64_t>(left_ns, 0)));
   }
 }

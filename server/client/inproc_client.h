@@ -74,6 +74,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   void flush() override;
   bool send_lame_duck() override { return false; }
   void on_settings(const Settings& before) override;
+  void check_login() override { arm_expiry(); }
   void on_clock_step() override { arm_expiry(); }
   void arm_expiry();
 

@@ -336,4 +336,27 @@ TEST_CASE("fetched keys are replaced when they are old, or lack one") {
   CHECK(told.back().starts_with("! https://a/: a JWKS with a key"));
 }
 
+TEST_CASE("an empty key set replaces the keys, and attempts after a fault back off") {
+  int fetches = 0;
+  FetchedKeys keys(
+      "https://a/", [&](int64_t) { ++fetches; }, [](bool, const std::string&) {});
+  const std::string set = R"({"keys":[{"kty":"OKP","crv":"Ed25519","kid":"a","x":"AA"}]})";
+  keys.refresh();
+  keys.refresh();  // a reload during a fetch
+  keys.take(set, 0);
+  CHECK(fetches == 2);
+  CHECK(keys.refresh_delay_ns() < FetchedKeys::kOldNs);
+  int64_t delay_ns = FetchedKeys::kAgainNs;
+  for (const char* malformed : {"{}", R"({"keys":null})", R"({"keys":"a"})", "<html>"}) {
+    keys.take(std::string(malformed), 0);
+    CHECK(keys.has("a"));
+    CHECK(keys.refresh_delay_ns() == delay_ns);
+    delay_ns *= 2;
+  }
+  CHECK(keys.wait_for("a", 100 * FetchedKeys::kOldNs, nullptr));  // after a suspension
+  keys.take(std::string(R"({"keys":[]})"), 100 * FetchedKeys::kOldNs);
+  CHECK_FALSE(keys.has("a"));
+  CHECK_FALSE(keys.away());
+}
+
 }  // namespace openid_test

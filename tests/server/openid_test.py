@@ -584,7 +584,7 @@ def test_changing_the_secret():
 FETCHED = [("keys come as PEM or as a shared secret, each for its own algorithm", test_pem_keys_and_secret),
            ("keys are fetched by https, and every fault is named", test_fetched_keys),
            ("authorities of an unknown kind are left out", test_authorities_of_an_unknown_kind)]
-tap(FETCHED if "fetched" in sys.argv else [
+CASES = FETCHED if "fetched" in sys.argv else [
     *FETCHED,
     ("tokens let clients in as whom they name", test_logins),
     ("a login ends when its token expires", test_end_of_login),
@@ -602,4 +602,6 @@ tap(FETCHED if "fetched" in sys.argv else [
     ("keys are found by a relative redirect and by a discovery address", test_addresses_that_lead_to_the_keys),
     ("logins wait for a provider that starts later", test_provider_that_comes_later),
     ("a provider that cannot work is refused", test_configuration),
-])
+]
+if __name__ == "__main__":
+    tap(CASES)

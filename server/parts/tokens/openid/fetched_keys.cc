@@ -20,9 +20,16 @@ bool FetchedKeys::wait_for(std::string_view key_id, int64_t now_ns, std::functio
     seeking_ = seeks;
     fetch_(0);
   }
-  if (known || !fetching_) return false;
+  // Such a gap means that no refresh could run, as in a suspended machine. These keys must not judge before the next answer.
+  const bool is_outdated = now_ns - asked_ns_ >= 2 * kOldNs;
+  if ((known && !is_outdated) || !fetching_) return false;
   if (ready != nullptr) waiting_.push_back(std::move(ready));
   return true;
+}
+
+void FetchedKeys::refresh() {
+  is_refresh_due_ = std::exchange(fetching_, true);
+  if (!is_refresh_due_) fetch_(0);
 }
 
 void FetchedKeys::cancel() {
@@ -34,28 +41,37 @@ void FetchedKeys::take(const Result<std::string>& text, int64_t now_ns) {
   fetching_ = false;
   asked_ns_ = now_ns;
   if (std::exchange(seeking_, false)) sought_ns_ = now_ns;
-  Result<std::vector<TokenKey>> keys =
-      text.ok() ? parse_keys(text.value()) : Result<std::vector<TokenKey>>(Error(text.error()));
-  const std::string fault = keys.ok()   ? ""
-                            : text.ok() ? address_ + ": " + keys.error().text
-                                        : keys.error().text;
-  if (keys.ok()) {
+  Result<std::vector<TokenKey>> keys = text.ok()
+                                           ? parse_keys(text.value(), true)
+                                           : Result<std::vector<TokenKey>>(Error(text.error()));
+  is_away_ = !keys.ok();
+  std::string fault;
+  if (is_away_) {
+    fault = (text.ok() ? address_ + ": " : "") + keys.error().text +
+            (keys_.empty() ? "; there are no keys yet, and nobody can log in by them"
+                           : "; the last keys stay in use");
+  } else {
     taken_ns_ = now_ns;
-    if (keys.value() != keys_) {
-      keys_ = std::move(keys).value();
-      ++version_;
-    }
-    if (!std::exchange(fault_, {}).empty())
-      tell_(false, address_ + ": the keys can be fetched again");
-  } else if (fault != fault_ || now_ns - told_ns_ >= kTellAgainNs) {
+    if (version_ == 0 || keys.value() != keys_) ++version_;
+    keys_ = std::move(keys).value();
+    if (keys_.empty()) fault = address_ + ": " + std::string(kEmptyKeySet);
+  }
+  // The fetch itself takes time, and has to end before the keys are old.
+  constexpr int64_t kRefreshNs = kOldNs / 10 * 9;
+  refresh_delay_ns_ = fault.empty()    ? kRefreshNs
+                      : fault_.empty() ? kAgainNs
+                                       : std::min(2 * refresh_delay_ns_, kRefreshNs);
+  if (fault != fault_ || (!fault.empty() && now_ns - told_ns_ >= kTellAgainNs)) {
     fault_ = fault;
     told_ns_ = now_ns;
-    tell_(true, fault + (keys_.empty() ? "; there are no keys yet, and nobody can log in by them"
-                                       : "; the last keys stay in use"));
+    tell_(!fault.empty(), fault.empty() ? address_ + ": the keys can be fetched again" : fault);
   }
-  if (keys_.empty()) {
+  if (version_ == 0) {
     fetching_ = true;
+    is_refresh_due_ = false;
     fetch_(kFirstAgainNs);
+  } else if (is_refresh_due_) {
+    refresh();
   }
   for (const auto& ready : std::exchange(waiting_, {})) ready();
 }

@@ -1,8 +1,9 @@
-// FetchedKeys: the keys of a provider behind an address. They are fetched when they are old, and when a token
-// names one that is not there. While the provider cannot be reached, the last keys stay in use. Until
-// the first keys have arrived, logins wait, and the keys are requested every second. One thread.
+// FetchedKeys: the keys of a provider behind an address. One thread.
 //
-// Keys are old after 10 minutes. An unknown key causes a fetch at most every 10 seconds.
+// A well-formed key set replaces the keys, even if it is empty. After a failed or malformed answer, the last keys stay in use.
+// Until the first set has arrived, logins wait, and the keys are requested every second.
+//
+// The owner refreshes the keys at least every 10 minutes. An unknown key causes a fetch at most every 10 seconds.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -38,14 +39,18 @@ class FetchedKeys {
   // The number of waiting callbacks has no limit here; the caller has to limit it.
   bool wait_for(std::string_view key_id, int64_t now_ns, std::function<void()> ready);
   void take(const Result<std::string>& text, int64_t now_ns);
+  // Fetches the keys now. If a fetch is under way, another one follows it, because its answer may be outdated.
+  void refresh();
+  // After take(): when the owner has to call refresh(). After faults this backs off, beginning at kAgainNs.
+  int64_t refresh_delay_ns() const { return refresh_delay_ns_; }
   // The settings do not use these keys any more: no take() will follow, and all callbacks are called.
   void cancel();
 
   const std::vector<TokenKey>& keys() const { return keys_; }
   bool has(std::string_view key_id) const;
   // Whether the last attempt to fetch the keys failed.
-  bool away() const { return !fault_.empty(); }
-  // Another one with each change of the keys.
+  bool away() const { return is_away_; }
+  // Another one with each change of the keys. 0: no key set has arrived.
   uint64_t version() const { return version_; }
 
  private:
@@ -54,12 +59,13 @@ class FetchedKeys {
   const Tell tell_;
   std::vector<TokenKey> keys_;
   uint64_t version_ = 0;
-  bool fetching_ = false, seeking_ = false;
+  bool fetching_ = false, seeking_ = false, is_away_ = false, is_refresh_due_ = false;
+  int64_t refresh_delay_ns_ = 0;
   int64_t taken_ns_ = -kOldNs;     // the last good answer
   int64_t asked_ns_ = -kAgainNs;   // the last answer
   int64_t sought_ns_ = -kAgainNs;  // the last answer to a search for an unknown key
   int64_t told_ns_ = 0;
-  std::string fault_;  // of the last attempt; empty: it succeeded
+  std::string fault_;  // of the last attempt; empty: it has brought keys
   std::vector<std::function<void()>> waiting_;
 };
 

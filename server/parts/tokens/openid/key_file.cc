@@ -13,7 +13,7 @@ constexpr size_t kMaxSize = 1024 * 1024;
 
 }  // namespace
 
-Result<std::vector<TokenKey>> read_keys(const std::string& path) {
+Result<std::vector<TokenKey>> read_keys(const std::string& path, bool may_be_empty) {
   auto text = read_text(path, kMaxSize);
   if (!text.ok()) {
     Error error = text.take_error();
@@ -22,7 +22,7 @@ Result<std::vector<TokenKey>> read_keys(const std::string& path) {
   }
   const std::string_view content = text.value();
   const bool is_pem = content.find("-----BEGIN ") < content.find('{');
-  auto keys = is_pem ? parse_pem_keys(content) : parse_keys(content);
+  auto keys = is_pem ? parse_pem_keys(content) : parse_keys(content, may_be_empty);
   if (keys.ok()) return keys;
   Error error = keys.take_error();
   error.text = path + ": " + error.text;
@@ -38,7 +38,7 @@ bool KeyFile::refresh(std::string_view key_id, int64_t now_ns, std::string& faul
   if (now == seen_ && (known || now_ns - read_ns_ < kAgainNs)) return false;
   seen_ = now;
   read_ns_ = now_ns;
-  auto keys = read_keys(path_);
+  auto keys = read_keys(path_, true);
   if (!keys.ok()) {
     fault = keys.take_error().text;
     return true;

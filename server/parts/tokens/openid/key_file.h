@@ -13,7 +13,7 @@
 namespace pipit::openid {
 
 // All keys in the file at `path`, a JWKS or PEM. Errc::io, Errc::exhausted or Errc::invalid_argument, with its name.
-Result<std::vector<TokenKey>> read_keys(const std::string& path);
+Result<std::vector<TokenKey>> read_keys(const std::string& path, bool may_be_empty = false);
 
 class KeyFile {
  public:

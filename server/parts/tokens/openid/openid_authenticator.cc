@@ -10,6 +10,7 @@
 #include "protocol/sha256.h"
 #include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
+#include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/parts/tokens/openid/claim_template.h"
 #include "server/parts/tokens/openid/presence_data.h"
@@ -83,6 +84,12 @@ class OpenIdProof : public LoginProof {
           Names{std::string(names.user), std::string(names.client_id)});
   }
   State now(int64_t) const override {
+    // Keys also rotate routinely. After this error, official clients reconnect with a new token.
+    if (terms_->key != nullptr && terms_->key->is_withdrawn)
+      return {.holds = false,
+              .error = proto::err::kAuthExpired,
+              .reason = proto::CloseReason::auth_expired,
+              .why = "the provider has withdrawn the key that signed its token"};
     return {true, {}, proto::CloseReason::client_closed, expires_ns_};
   }
   bool holds_with(const Settings& now) const override {
@@ -146,8 +153,8 @@ std::string_view token_in(const proto::Connect& connect) {
 }
 
 // For health. An empty `why` ends the failure.
-void set_key_failure(Broker& broker, const web::WebAddress& address, const std::string& why) {
-  broker.incidents.set_failure("No keys for logins come from " + address.shown(), why);
+void set_key_failure(Broker& broker, const std::string& source, const std::string& why) {
+  broker.incidents.set_failure("No keys for logins come from " + source, why);
 }
 
 }  // namespace
@@ -166,13 +173,13 @@ bool OpenIdAuthenticator::authenticate(const Settings& now,
   return true;
 }
 
-// So that a wrong address shows at once, not with the first login.
+// So that a wrong address shows at once, not with the first login, and a reload notices a withdrawn key.
 void OpenIdAuthenticator::prepare(const Settings& now) {
   for (const OpenIdProvider& provider : now.options.authorization.openid)
     if (!provider.keys_url.empty())
-      thread_.post([this, provider] {
-        source_of(provider).keys.wait_for({}, net::Loop::now_ns(), nullptr);
-      });
+      thread_.post([this, provider] { source_of(provider).keys.refresh(); });
+    else if (!provider.keys_file.empty())
+      thread_.post([this, path = provider.keys_file] { read_file(path, {}); });
 }
 
 // Fetchers call the thread, and the thread calls them: it ends first.
@@ -184,20 +191,20 @@ void OpenIdAuthenticator::halt() {
 OpenIdAuthenticator::Source::Source(OpenIdAuthenticator& owner, const OpenIdProvider& provider,
                                     const web::WebAddress& at)
     : authenticator(owner),
+      url(provider.keys_url),
+      ca_file(provider.keys_ca_file),
       address(at),
       keys(
           at.shown(),
-          [this, url = provider.keys_url](int64_t delay_ns) {
+          [this](int64_t delay_ns) {
             if (delay_ns == 0) return fetch();
             const auto due = std::chrono::steady_clock::now() + std::chrono::nanoseconds(delay_ns);
-            authenticator.thread_.post_at(due, [this, url] {
-              if (authenticator.uses(url)) return fetch();
-              set_key_failure(authenticator.broker_, address, {});
-              keys.cancel();
+            authenticator.thread_.post_at(due, [this] {
+              if (goes_on()) fetch();
             });
           },
           [this, &owner](bool fault, const std::string& line) {
-            set_key_failure(owner.broker_, address, fault ? line : std::string());
+            set_key_failure(owner.broker_, address.shown(), fault ? line : std::string());
             owner.broker_.log.line(fault ? LogLevel::error : LogLevel::info, "openid: " + line);
           }),
       fetcher({provider.keys_ca_file, provider.keys_timeout_ns}, 1, 1) {}
@@ -214,23 +221,68 @@ void OpenIdAuthenticator::Source::fetch() {
 void OpenIdAuthenticator::Source::take(const Result<std::string>& text,
                                        const web::WebAddress& from) {
   const std::string next = text.ok() ? openid::keys_address(text.value()) : std::string();
-  if (next.empty() || from != address) return keys.take(text, net::Loop::now_ns());
+  if (next.empty() || from != address) return finish(text);
   const Result<web::WebAddress> at = web::parse_web_address(next);
   const bool safe = at.ok() && (at.value().secure || !address.secure);
   if (!safe)
-    return keys.take(Error{Errc::io, 0, "OpenIdAuthenticator",
-                           address.shown() + ": its jwks_uri is no address of https"},
-                     net::Loop::now_ns());
+    return finish(Error{Errc::io, 0, "OpenIdAuthenticator",
+                        address.shown() + ": its jwks_uri is no address of https"});
   fetcher.get(at.value(), [this, at = at.value()](const Result<std::string>& found) {
     authenticator.thread_.post([this, found, at] { take(found, at); });
   });
 }
 
-// Whether a provider of the settings has its keys there.
-bool OpenIdAuthenticator::uses(const std::string& keys_url) const {
-  return std::ranges::any_of(
-      broker_.settings()->options.authorization.openid,
-      [&](const OpenIdProvider& provider) { return provider.keys_url == keys_url; });
+void OpenIdAuthenticator::Source::finish(const Result<std::string>& text) {
+  keys.take(text, net::Loop::now_ns());
+  if (in_use.withdraw_all_but(keys.keys()))
+    Logins::of(authenticator.broker_).apply_account_change();
+  if (keys.version() == 0) return;
+  authenticator.post_after(keys.refresh_delay_ns(), [this, number = ++fetches] {
+    if (number == fetches && goes_on()) keys.refresh();
+  });
+}
+
+bool OpenIdAuthenticator::Source::goes_on() {
+  const auto uses_it = [this](const OpenIdProvider& provider) {
+    return provider.keys_url == url && provider.keys_ca_file == ca_file;
+  };
+  if (std::ranges::any_of(authenticator.broker_.settings()->options.authorization.openid, uses_it))
+    return true;
+  set_key_failure(authenticator.broker_, address.shown(), {});
+  keys.cancel();
+  return false;
+}
+
+void OpenIdAuthenticator::post_after(int64_t delay_ns, net::WorkerPool::Task task) {
+  const std::chrono::nanoseconds delay(delay_ns / kNsPerSecond * broker_.health_minute_ns / 60);
+  thread_.post_at(std::chrono::steady_clock::now() + delay, std::move(task));
+}
+
+OpenIdAuthenticator::FileSource& OpenIdAuthenticator::read_file(const std::string& path,
+                                                                std::string_view key_id) {
+  const auto [entry, is_new] = files_.try_emplace(path, path);
+  if (is_new) poll_file(path);
+  FileSource& file = entry->second;
+  const uint64_t version = file.keys.version();
+  if (file.keys.refresh(key_id, net::Loop::now_ns(), file.fault)) {
+    broker_.log.line(LogLevel::error, "openid: " + file.fault + "; the keys stay as they were");
+  } else if (file.keys.version() != version) {
+    file.fault = file.keys.keys().empty() ? openid::kEmptyKeySet : "";
+    if (file.in_use.withdraw_all_but(file.keys.keys())) Logins::of(broker_).apply_account_change();
+  }
+  set_key_failure(broker_, path, file.fault);
+  return file;
+}
+
+void OpenIdAuthenticator::poll_file(const std::string& path) {
+  post_after(60 * kNsPerSecond, [this, path] {
+    if (std::ranges::count(broker_.settings()->options.authorization.openid, path,
+                           &OpenIdProvider::keys_file) > 0)
+      read_file(path, {});
+    else
+      set_key_failure(broker_, path, {});
+    poll_file(path);
+  });
 }
 
 OpenIdAuthenticator::Source& OpenIdAuthenticator::source_of(const OpenIdProvider& provider) {
@@ -294,7 +346,8 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
     return turned_away(
         "the token is signed by none of RS256, ES256 and EdDSA, and HS256 needs a secret");
   const std::string secret = is_by_secret ? signing_secret(token, provider) : std::string();
-  if (is_by_secret ? secret.empty() : !is_signed_by_key(login.token, token, provider))
+  const auto key = is_by_secret ? nullptr : signing_key(login.token, token, provider);
+  if (secret.empty() && key == nullptr)
     return turned_away("the signature of the token is not right, or its key is unknown");
   if (std::string fault = openid::fault_of_claims(claims, provider, token_time_s()); !fault.empty())
     return {AuthResult::Kind::denied, {}, std::move(fault), {}, false};
@@ -325,7 +378,8 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   verdict.grant.sender.is_named = provider.sender_header;
   verdict.grant.rights = broker_.permission_sets->get(permissions.value());
   verdict.grant.expires_ns = openid::end_of_login_ns(claims, provider);
-  const auto terms = shared({verdict.grant.account, without_secrets(provider), templates, secret});
+  const auto terms =
+      shared({verdict.grant.account, without_secrets(provider), templates, secret, key});
   const int64_t expires_ns = verdict.grant.expires_ns;
   const ClientNames names{verdict.grant.user, login.client_id};
   verdict.grant.proof =
@@ -334,35 +388,37 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   return verdict;
 }
 
-bool OpenIdAuthenticator::is_signed_by_key(std::string_view text, const openid::OpenIdToken& token,
-                                           const OpenIdProvider& provider) {
-  if (provider.keys_url.empty() && provider.keys_file.empty()) return false;
+std::shared_ptr<const openid::UsedKey> OpenIdAuthenticator::signing_key(
+    std::string_view text, const openid::OpenIdToken& token, const OpenIdProvider& provider) {
+  if (provider.keys_url.empty() && provider.keys_file.empty()) return nullptr;
+  openid::KeysInUse* in_use = nullptr;
   const std::vector<openid::TokenKey>* keys = nullptr;
   std::string source;  // and which keys of it
   if (!provider.keys_url.empty()) {
     const openid::FetchedKeys& fetched = source_of(provider).keys;
+    in_use = &source_of(provider).in_use;
     keys = &fetched.keys();
     // One address may be trusted by one authority and not by another.
     source =
         provider.keys_url + '\n' + provider.keys_ca_file + '\n' + std::to_string(fetched.version());
   } else {
-    openid::KeyFile& file = keys_.try_emplace(provider.keys_file, provider.keys_file).first->second;
-    std::string fault;
-    if (file.refresh(token.key_id, net::Loop::now_ns(), fault))
-      broker_.log.line(LogLevel::error, "openid: " + fault + "; the keys stay as they were");
-    keys = &file.keys();
-    source = provider.keys_file + '\n' + std::to_string(file.version());
+    FileSource& file = read_file(provider.keys_file, token.key_id);
+    in_use = &file.in_use;
+    keys = &file.keys.keys();
+    source = provider.keys_file + '\n' + std::to_string(file.keys.version());
   }
   if (right_.size() >= kMaxRight) right_.clear();
   const std::string digest = proto::sha256_hex(source + '\n' + std::string(text));
-  if (right_.contains(digest)) return true;
-  const bool right = std::ranges::any_of(*keys, [&](const openid::TokenKey& key) {
+  if (const auto known = right_.find(digest); known != right_.end())
+    return in_use->use((*keys)[known->second]);
+  const auto right = std::ranges::find_if(*keys, [&](const openid::TokenKey& key) {
     return key.algorithm == token.algorithm &&
            (token.key_id.empty() || key.id.empty() || key.id == token.key_id) &&
            openid::verify(key, token.signed_part, token.signature);
   });
-  if (right) right_.insert(digest);
-  return right;
+  if (right == keys->end()) return nullptr;
+  right_.emplace(digest, static_cast<size_t>(right - keys->begin()));
+  return in_use->use(*right);
 }
 
 }  // namespace pipit

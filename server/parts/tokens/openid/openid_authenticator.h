@@ -3,10 +3,12 @@
 // with the first token.
 #pragma once
 #include <chrono>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <unordered_set>
 #include <vector>
 
@@ -15,6 +17,7 @@
 #include "server/parts/tokens/https/web_fetcher.h"
 #include "server/parts/tokens/openid/fetched_keys.h"
 #include "server/parts/tokens/openid/key_file.h"
+#include "server/parts/tokens/openid/keys_in_use.h"
 #include "server/parts/tokens/openid/openid_token.h"
 #include "transport/worker_pool.h"
 
@@ -28,6 +31,7 @@ class OpenIdAuthenticator final : public Authenticator {
     OpenIdProvider provider;  // without its secrets
     Permissions permissions;
     std::string secret;  // that has signed the token; empty: a key has
+    std::shared_ptr<const openid::UsedKey> key;  // null: a secret has
     bool operator==(const Terms&) const = default;
   };
 
@@ -49,11 +53,24 @@ class OpenIdAuthenticator final : public Authenticator {
     // [the thread] The answer of `from`: the keys, or a discovery document with the address of the
     // keys.
     void take(const Result<std::string>& text, const web::WebAddress& from);
+    // [the thread] The end of a fetch. Plans the next refresh.
+    void finish(const Result<std::string>& text);
+    // [the thread] False if no provider uses this address any more; then it stops.
+    bool goes_on();
 
     OpenIdAuthenticator& authenticator;
+    const std::string url, ca_file;
     const web::WebAddress address;
     openid::FetchedKeys keys;
+    openid::KeysInUse in_use;
+    uint64_t fetches = 0;  // that have ended; a later one replaces the planned refresh
     web::WebFetcher fetcher;
+  };
+  struct FileSource {
+    explicit FileSource(const std::string& path) : keys(path) {}
+    openid::KeyFile keys;
+    openid::KeysInUse in_use;
+    std::string fault;  // of the latest read
   };
   // A client that waits for the result of its login.
   struct Login {
@@ -68,21 +85,27 @@ class OpenIdAuthenticator final : public Authenticator {
   void check(const LoginRef& login);
   // False: the key with this id is not known yet, so `login` waits for it or has been given up.
   bool has_keys(const OpenIdProvider& provider, const std::string& key_id, const LoginRef& login);
-  bool uses(const std::string& keys_url) const;
+  // Reads the file if it has changed. From the first call on, that is repeated every minute.
+  FileSource& read_file(const std::string& path, std::string_view key_id);
+  void poll_file(const std::string& path);
+  // Runs `task` on the thread. Tests shorten the delay, together with Broker::health_minute_ns.
+  void post_after(int64_t delay_ns, net::WorkerPool::Task task);
   AuthResult weigh(const Login& login, const openid::OpenIdToken& token,
                    const OpenIdProvider& provider, const Settings& now);
   void warn_once(const std::string& line);
   std::shared_ptr<const Terms> shared(Terms terms);
-  bool is_signed_by_key(std::string_view text, const openid::OpenIdToken& token,
-                        const OpenIdProvider& provider);
+  // Null: no key of the provider has signed the token.
+  std::shared_ptr<const openid::UsedKey> signing_key(std::string_view text,
+                                                     const openid::OpenIdToken& token,
+                                                     const OpenIdProvider& provider);
   Source& source_of(const OpenIdProvider& provider);
 
   Broker& broker_;
   // The thread's own. Whoever comes back with the same token, perhaps with thousands of others, costs no
   // second check of its signature: digests of those that were right, with the keys that said so.
-  std::map<std::string, openid::KeyFile> keys_;             // by name of the file
+  std::map<std::string, FileSource> files_;                 // by name of the file
   std::map<std::string, std::unique_ptr<Source>> sources_;  // by address, and whom it trusts
-  std::unordered_set<std::string> right_;
+  std::unordered_map<std::string, size_t> right_;           // with the index of the key
   std::unordered_set<std::string> warned_;            // lines that warn_once() has logged
   std::vector<std::shared_ptr<const Terms>> shared_;  // of the clients that are connected
   net::WorkerPool thread_;

@@ -47,7 +47,7 @@ constexpr JsonField<KeyText> kKeyFields[] = {
 constexpr JsonShape<KeyText> kKeyShape{"JWK", kKeyFields};
 
 struct KeySetText {
-  std::vector<proto::JsonText> keys;
+  proto::JsonText keys;  // as text, to tell an empty list from a missing one
   std::string address;
 };
 constexpr JsonField<KeySetText> kKeySetFields[] = {
@@ -112,7 +112,7 @@ Result<std::vector<TokenKey>> parse_pem_keys(std::string_view text) {
   return keys;
 }
 
-Result<std::vector<TokenKey>> parse_keys(std::string_view json) {
+Result<std::vector<TokenKey>> parse_keys(std::string_view json, bool may_be_empty) {
   const auto refused = [](std::string why) {
     return Error{Errc::invalid_argument, 0, "openid::parse_keys", std::move(why)};
   };
@@ -120,21 +120,26 @@ Result<std::vector<TokenKey>> parse_keys(std::string_view json) {
   const std::string fault = proto::read_json_request(json, false, set, kKeySetShape);
   if (!fault.empty()) return refused("no JWKS: " + fault);
   std::vector<TokenKey> keys;
-  for (const proto::JsonText& one : set.keys) {
+  const bool has_list = set.keys.text.starts_with('[');
+  std::vector<proto::JsonText> listed;
+  if (has_list) JsonReader(set.keys.text, false).read(listed);
+  for (const proto::JsonText& one : listed) {
     KeyText text;
     JsonReader reader(one.text, false);
     reader.read(text, kKeyShape);
     if (!reader.fault().empty()) continue;
     if (std::optional<TokenKey> key = usable(text)) keys.push_back(std::move(*key));
   }
-  if (keys.empty()) return refused("a JWKS with a key for RS256, ES256 or EdDSA is due");
+  if (keys.empty() && !(has_list && may_be_empty))
+    return refused("a JWKS with a key for RS256, ES256 or EdDSA is due");
   return keys;
 }
 
 std::string keys_address(std::string_view json) {
   KeySetText set;
   const std::string fault = proto::read_json_request(json, false, set, kKeySetShape);
-  return fault.empty() && set.keys.empty() ? set.address : std::string();
+  return fault.empty() && set.keys.text.find('{') == std::string::npos ? set.address
+                                                                       : std::string();
 }
 
 bool verify(const TokenKey& key, std::string_view data, std::string_view signature) {

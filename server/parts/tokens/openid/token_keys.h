@@ -20,10 +20,13 @@ struct TokenKey {
   bool operator==(const TokenKey&) const = default;
 };
 
+inline constexpr std::string_view kEmptyKeySet =
+    "the key set has no key for RS256, ES256 or EdDSA, so nobody can log in by it";
+
 // Keys of other kinds and for other uses are left out, as the RFC says, and so are those that
 // cannot be read. Errc::invalid_argument: `json` is no JWKS, or none of its keys can verify a
-// token.
-Result<std::vector<TokenKey>> parse_keys(std::string_view json);
+// token and `may_be_empty` is false.
+Result<std::vector<TokenKey>> parse_keys(std::string_view json, bool may_be_empty = false);
 
 // The keys have no id. Errc::invalid_argument: a block of `text` is no public key for RS256, ES256 or EdDSA, or there is no block.
 Result<std::vector<TokenKey>> parse_pem_keys(std::string_view text);
