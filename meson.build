@@ -232,6 +232,8 @@ packs = linker_packs and cxx.compiles('''#include <features.h>
 pack_relocations = packs ? cxx.get_supported_link_arguments('-Wl,-z,pack-relative-relocs') : []
 # lld keeps one copy of equal functions. Only clang tells it whose addresses are compared.
 fold_code = optimised and cxx.get_id() == 'clang' and cxx.get_linker_id() == 'ld.lld' ? ['-Wl,--icf=safe'] : []
+# A crash report names the build id, which identifies the symbol file.
+build_id = host_machine.system() == 'linux' ? cxx.get_supported_link_arguments('-Wl,--build-id=sha1') : []
 
 subdir('protocol')
 subdir('transport')
@@ -246,7 +248,8 @@ subdir('server/include')
 if not meson.is_subproject()
   pipit = executable('pipit', 'server/process/pipit_main.cc', process_resources,
     dependencies: [server_without_tls, tls_of_broker],
-    link_args: fold_code + (static_broker ? ['-static'] : pack_relocations), override_options: small, install: true)
+    link_args: fold_code + build_id + (static_broker ? ['-static'] : pack_relocations),
+    override_options: small, install: true)
   man_page = files('docs/pipit.1')
   if not windows
     install_man(man_page)

@@ -26,7 +26,7 @@ Result<void> Storage::open_vfs() {
   if (!vfs) return vfs.take_error();
   for (const std::string& warning : vfs.value()->warnings())
     settings_.log(Settings::Say::warning, "JetStream store: " + warning);
-  vfs_ = std::move(vfs).value();
+  vfs_ = disk_activity_.watch(std::move(vfs).value());
   return {};
 }
 

@@ -19,6 +19,7 @@
 #include "jetstream/config/settings.h"
 #include "jetstream/config/stores.h"
 #include "jetstream/runtime/worker_pool.h"
+#include "jetstream/store/disk_activity.h"
 #include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/memory_store.h"
@@ -69,6 +70,7 @@ class Storage final : public store::StoreListener {
   JsClock& clock() { return clock_; }
   Stores& stores() { return *stores_; }
   ServerBatches& batches() { return batches_; }
+  const store::DiskActivity& disk_activity() const { return disk_activity_; }
   Pools& pools() { return pools_; }
   // [any thread] The same ones for the same account; they stay.
   Rooms& rooms(const std::string& account);
@@ -126,6 +128,7 @@ class Storage final : public store::StoreListener {
   std::vector<StorageUser*> users_, expecting_;
   std::mutex telling_mutex_;  // of `told_`; locked before the other one
   std::vector<StorageUser*> told_;
+  store::DiskActivity disk_activity_;
   std::unique_ptr<store::Vfs> vfs_;
   std::unique_ptr<store::FileStore> file_;
   std::unique_ptr<store::MemoryStore> memory_;

@@ -1,9 +1,11 @@
 #include "server/drive.h"
 
 #include <algorithm>
+#include <string>
 #include <system_error>
 
 #include "server/threads/callback_scope.h"
+#include "transport/platform/thread.h"
 
 namespace pipit {
 namespace {
@@ -18,7 +20,10 @@ class OwnThreads final : public Drive {
     const std::lock_guard lock(mutex_);
     for (auto& loop : loops_) {
       try {
-        threads_.emplace_back([&reactor = *loop] { reactor.run(); });
+        threads_.emplace_back([&reactor = *loop] {
+          net::name_thread(("reactor-" + std::to_string(reactor.reactor().index())).c_str());
+          reactor.run();
+        });
       } catch (const std::system_error& error) {
         return Error{Errc::io, error.code().value(), "Server::start", "cannot start a thread"};
       }

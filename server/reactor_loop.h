@@ -49,6 +49,7 @@ class ReactorLoop {
   // [its thread] Says which thread that is. Before the first turn.
   void settle() {
     reactor_.doorbell()->settle();
+    reactor_.pulse().settle();
     thread_.enter();
   }
   // [its thread] Call this after run() on a thread that continues with other work.

@@ -61,7 +61,7 @@ Server::~Server() {
   } else if (impl_->drive().on_own_thread()) {
     // In a callback: the threads have to end first.
     Impl* const impl = impl_.release();
-    auto thread = net::start_thread([impl] { delete impl; });
+    auto thread = net::start_thread("pipit-stop", [impl] { delete impl; });
     if (thread)
       std::move(thread).value().detach();
     else

@@ -34,11 +34,14 @@ ThreadAlarm::~ThreadAlarm() {
   std::erase(alarms().all, this);
 }
 
-Result<std::thread> start_thread(std::function<void()> body, Signals signals) {
+Result<std::thread> start_thread(const char* name, std::function<void()> body, Signals signals) {
   std::optional<SignalsBlocked> blocked;
   if (signals == Signals::blocked) blocked.emplace();
   try {
-    return std::thread(std::move(body));
+    return std::thread([name, body = std::move(body)] {
+      name_thread(name);
+      body();
+    });
   } catch (const std::system_error& error) {
     Error why{Errc::io, error.code().value(), "start_thread",
               "cannot start a thread: " + error.code().message()};

@@ -11,8 +11,9 @@ namespace pipit::net {
 // The signal mask of a new thread, which the processes that it starts inherit.
 enum class Signals : bool { blocked, of_caller };
 
-// Errc::io: the system has no more threads for this process.
-Result<std::thread> start_thread(std::function<void()> body, Signals signals = Signals::blocked);
+// `name` is a static string, as for name_thread(). Errc::io: the system has no more threads for this process.
+Result<std::thread> start_thread(const char* name, std::function<void()> body,
+                                 Signals signals = Signals::blocked);
 
 // [any thread] While it exists, `tell` is called with a log line for each failure of start_thread(), on the thread of the
 // caller, which may hold locks.
@@ -24,7 +25,8 @@ class ThreadAlarm {
   ThreadAlarm(const ThreadAlarm&) = delete;
 
  private:
-  friend Result<std::thread> start_thread(std::function<void()> body, Signals signals);
+  friend Result<std::thread> start_thread(const char* name, std::function<void()> body,
+                                          Signals signals);
   const Tell tell_;
 };
 

@@ -40,6 +40,7 @@ class TcpListener {
   void close();  // idempotent
   // While it is held, new connections wait in the kernel's backlog. After start(); the callbacks may call it.
   void hold(bool held);
+  int descriptor() const { return fd_; }  // -1 once it is closed
   int port() const { return port_; }
   const std::string& host() const { return host_; }
 

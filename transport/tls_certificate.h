@@ -1,5 +1,6 @@
 // The names in an X.509 certificate, parsed by the TLS library. Both libraries give the same result.
 #pragma once
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,6 +17,7 @@ struct CertificateFields {
   // The relative distinguished names in the order of the certificate, which is the least specific first.
   std::vector<std::vector<Attribute>> subject;
   std::vector<std::string> emails, dns_names, uris;  // of subjectAltName
+  int64_t not_after = 0;                             // seconds since the Unix epoch
 };
 
 // Verifies nothing, and is fast enough for a reactor. Any thread. Nothing if `der` is empty or malformed, or the

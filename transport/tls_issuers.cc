@@ -42,12 +42,12 @@ CertificateNames names_of(std::string_view certificate) {
   return {issuer, take_element(fields)};
 }
 
+}  // namespace
+
 bool has_issued(std::string_view authority, std::string_view certificate) {
   const std::string_view issuer = names_of(certificate).issuer;
   return !issuer.empty() && issuer == names_of(authority).subject;
 }
-
-}  // namespace
 
 std::vector<std::string> certificates_in(std::string_view file) {
   std::vector<std::string> found;

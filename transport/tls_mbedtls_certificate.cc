@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "transport/platform/clock.h"
 #include "transport/tls_certificate.h"
 #include "transport/tls_mbedtls.h"
 
@@ -30,6 +31,8 @@ std::optional<CertificateFields> parse_certificate_fields(std::string_view der) 
       mbedtls_x509_crt_parse_der(certificate.get(), mbed::bytes_of(der), der.size()) != 0)
     return std::nullopt;
   CertificateFields fields;
+  const mbedtls_x509_time& end = certificate->valid_to;
+  fields.not_after = unix_seconds_of(end.year, end.mon, end.day, end.hour, end.min, end.sec);
   bool same_set = false;
   // An empty subject is one entry without an OID.
   for (const mbedtls_x509_name* name = &certificate->subject;

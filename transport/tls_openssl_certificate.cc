@@ -67,6 +67,7 @@ std::optional<CertificateFields> parse_certificate_fields(std::string_view der) 
   if (parsed) {
     read_subject(lib.X509_get_subject_name(target), fields.emplace());
     read_alt_names(target, *fields);
+    fields->not_after = ossl::end_of(target);
   }
   lib.ERR_clear_error();
   return fields;

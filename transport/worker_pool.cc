@@ -26,7 +26,8 @@ bool WorkerPool::try_post(Task task) {
 // Call this with the mutex locked, before a task is added.
 void WorkerPool::start_thread_if_needed() {
   if (threads_.size() >= max_threads_ || threads_.size() > busy_ + tasks_.size()) return;
-  if (auto thread = start_thread([this] { run(); })) threads_.push_back(std::move(thread).value());
+  if (auto thread = start_thread("pipit-worker", [this] { run(); }))
+    threads_.push_back(std::move(thread).value());
 }
 
 void WorkerPool::stop() {

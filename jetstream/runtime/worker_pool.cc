@@ -101,6 +101,7 @@ std::string WorkerPool::call_another() {
 }
 
 void WorkerPool::run() {
+  store::name_thread("pipit-jetstream");
   std::unique_lock lock(mutex_);
   while (!stop_) {
     while (Job* const due = timers_.pop_due(steady_now_ns())) make_ready(*due);

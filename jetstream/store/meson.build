@@ -9,7 +9,7 @@ store_sources = files('bloom_filter.cc', 'commit.cc', 'count.cc', 'due.cc', 'fil
   'log_writer.cc', 'record_format1.cc', 'record_format2.cc', 'token_index.cc')
 subdir('platform')
 # These run at the start, in the background or on request.
-store_cold = files('check.cc', 'checkpoint.cc', 'definition_copies.cc', 'definitions.cc', 'disk_limit.cc',
+store_cold = files('check.cc', 'checkpoint.cc', 'definition_copies.cc', 'definitions.cc', 'disk_activity.cc', 'disk_limit.cc',
   'disk_reserve.cc', 'erasure.cc', 'faults.cc', 'lost_definitions.cc', 'file_snapshot.cc', 'memory_snapshot.cc',
   'part_memory.cc', 'prefetch.cc', 'recovery.cc', 'scrub.cc', 'segment_copy.cc', 'stream_list.cc', 'tidy.cc',
   'external_sort.cc', 'index_builder.cc', 'index_sort.cc', 'bad_blocks.cc', 'write_health.cc')

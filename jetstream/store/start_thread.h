@@ -10,4 +10,7 @@ namespace pipit::js::store {
 // Signals for the program are blocked in the new thread. Errc::io: the system has no more threads for this process.
 Result<std::thread> start_thread(std::function<void()> body);
 
+// Each thread calls this first, for debuggers and crash reports. `name` has at most 15 characters. Windows ignores it.
+void name_thread(const char* name);
+
 }  // namespace pipit::js::store

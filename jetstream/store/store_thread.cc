@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "jetstream/store/start_thread.h"
+
 namespace pipit::js::store {
 
 StoreThread::StoreThread(FileStore& store, uint64_t tidy_bytes_per_second, int64_t scrub_period_ns)
@@ -48,6 +50,7 @@ StoreThread::~StoreThread() {
 }
 
 void StoreThread::run() {
+  name_thread("pipit-store");
   using namespace std::chrono;
   constexpr auto kLookEvery = std::chrono::milliseconds(500);
   auto look_at = steady_clock::now() + kLookEvery;
@@ -75,6 +78,7 @@ void StoreThread::run() {
 }
 
 void StoreThread::run_behind(uint64_t tidy_bytes_per_second, int64_t scrub_period_ns) {
+  name_thread("pipit-compact");
   using namespace std::chrono;
   constexpr auto kLeastPause = std::chrono::milliseconds(50);
   const auto pause = [&]() -> nanoseconds {

@@ -30,6 +30,7 @@ bool Transfers::start(std::function<void()> work) {
   if (stopped_) return false;
   Running& own = running_.emplace_back();
   auto thread = store::start_thread([this, &own, work = std::move(work)] {
+    store::name_thread("pipit-backup");
     work();
     const std::lock_guard done(mutex_);
     own.done = true;

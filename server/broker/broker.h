@@ -36,6 +36,7 @@
 
 namespace pipit {
 
+class HangWatch;
 class Logins;
 class OperatorService;
 class Reactor;
@@ -107,6 +108,10 @@ struct Broker {
   std::function<bool()> disk_is_behind;    // [any reactor] set together with `jetstream`
   const StreamReports* streams =
       nullptr;  // null: JetStream is not enabled, or monitoring is missing
+  // Both are null if monitoring is missing.
+  HangWatch* hangs = nullptr;
+  std::function<int64_t()>
+      watchdog_step;  // [any thread] returns the nanoseconds until the next call
   // These two are set before the reactors run.
   std::string store_folder;        // js::Settings::folder; empty: no JetStream
   bool imports_store = false;      // it only copies a nats-server's streams

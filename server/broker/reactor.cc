@@ -120,6 +120,7 @@ void Reactor::turn() {
   awake();
   polled_ns_ = std::exchange(now_ns_, clock_());
   peer_time_.note_running(now_ns_);
+  pulse_.beat(now_ns_);
   if (now_ns_ >= clock_look_ns_) [[unlikely]]
     look_for_clock_step();
   // Who posted them may have seen what the mailbox still has for clients of this reactor.
@@ -128,7 +129,10 @@ void Reactor::turn() {
   for (const auto& task : tasks) task();
   if (timers_.next_deadline_ns() <= now_ns_) {
     timers_.run(now_ns_);
-    run_peer_timers();
+    timers_.run_for_peers(peer_time_.heard_until_ns(now_ns_), now_ns_,
+                          [this](int64_t due_ns, int64_t span_ns) {
+                            return peer_time_.deadline_ns({due_ns - span_ns, span_ns});
+                          });
   }
   if (!departed_.empty()) [[unlikely]]
     close_some_departed();
@@ -148,13 +152,6 @@ void Reactor::turn() {
   }
   if (!graveyard_.empty()) clear_graveyard();
   broker_.epoch.quiescent(index_);
-}
-
-void Reactor::run_peer_timers() {
-  timers_.run_for_peers(peer_time_.heard_until_ns(now_ns_), now_ns_,
-                        [this](int64_t due_ns, int64_t span_ns) {
-                          return peer_time_.deadline_ns({due_ns - span_ns, span_ns});
-                        });
 }
 
 bool Reactor::keeps_waiting(net::Timer& timer, PeerWait wait) {
@@ -240,6 +237,7 @@ bool Reactor::prepare_sleep() {
   }
   if (mailbox_.has_spares()) memory_.free_spares_later();
   broker_.epoch.offline(index_);
+  pulse_.beat(Pulse::kAsleep);
   asleep_ = true;
   return true;
 }
@@ -248,6 +246,7 @@ void Reactor::wake_up() {
   asleep_ = false;
   turn_began_ns_ = now_ns_ = clock_();
   peer_time_.note_running(now_ns_);
+  pulse_.beat(now_ns_);
   mailbox_.woke();
   doorbell_->woke();
   broker_.epoch.online(index_);

@@ -41,6 +41,7 @@
 #include "server/crypto/identity.h"
 #include "server/threads/doorbell.h"
 #include "server/threads/mailbox.h"
+#include "server/threads/pulse.h"
 #include "server/threads/thread_owner.h"
 #include "transport/timer_heap.h"
 
@@ -254,6 +255,7 @@ class Reactor {
   }
   // turn() claims it, and so does a loop while it serves the sockets.
   ThreadOwner& owner() { return mailbox_.owner(); }
+  Pulse& pulse() { return pulse_; }
   MemoryGuard& memory() { return memory_; }
   net::SlabPool& slabs() { return memory_.slabs(); }
   ChunkPool& chunks() { return chunks_; }
@@ -265,7 +267,6 @@ class Reactor {
 
  private:
   void wake_up();
-  void run_peer_timers();
   void flush_dirty();
   void clear_graveyard();
   void close_counted(Endpoint& client, proto::CloseReason reason);
@@ -327,6 +328,7 @@ class Reactor {
   int64_t lame_duck_step_ns_ = 0;
   size_t lame_duck_batch_ = 1;
   std::function<void()> lame_duck_done_;
+  Pulse pulse_;
   PeerTime peer_time_;
 };
 

@@ -62,7 +62,7 @@ void RemoteState::set_status(const ClientStatus& status) {
 
 Result<void> RemoteState::start_home(std::function<void()> body) {
   const std::lock_guard lock(thread_mutex_);
-  auto thread = net::start_thread(std::move(body));
+  auto thread = net::start_thread("pipit-client", std::move(body));
   if (!thread.ok()) return thread.take_error();
   home_ = std::move(thread).value();
   return {};

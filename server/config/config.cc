@@ -34,6 +34,7 @@
 #include "server/config/config_slow_consumer.h"
 #include "server/config/config_tls.h"
 #include "server/config/left_out.h"
+#include "server/config/repeated_keys.h"
 #include "server/files/file_path.h"
 #include "server/https/host_port.h"
 #include "server/threads/mailbox.h"
@@ -364,6 +365,7 @@ void read_tree(ConfigValue& root, std::shared_ptr<ConfigOrigins> origins, Option
   origins->process = std::move(process);
   origins->options.origins = origins->process.origins = nullptr;
   std::string digest = digest_of(root);  // before the tree is used up
+  report_repeated_keys(root, faults.notices);
   OptionsReader(*origins, faults).top(root);
   origins->options.config_digest = std::move(digest);
   origins->settle();

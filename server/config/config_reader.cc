@@ -1,8 +1,10 @@
 #include "server/config/config_reader.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "protocol/ascii.h"
+#include "server/config/repeated_keys.h"
 #include "server/https/host_port.h"
 
 namespace pipit {
@@ -74,10 +76,21 @@ void ConfigReader::note(const void* field, const ConfigPosition& at) {
 
 void ConfigReader::walk(const ConfigValue& map, const Table& table,
                         std::span<const std::string_view> not_built, std::string_view block) {
+  std::vector<std::pair<std::string_view, const ConfigEntry*>> scalars;  // by the key in the table
   map.each_distinct([&](const ConfigEntry& entry) {
     auto found = table.find(entry.key);  // most keys are written small
     if (found == table.end()) found = table.find(proto::lowered(entry.key));
     if (found != table.end()) {
+      // Keys that differ only in case also replace a value, but their blocks are merged.
+      if (entry.value.type < Type::array && !entry.used_as_variable) {
+        const auto earlier = std::ranges::find_if(
+            scalars, [&](const auto& each) { return each.first == found->first; });
+        if (earlier == scalars.end())
+          scalars.emplace_back(found->first, &entry);
+        else
+          faults_.notices.push_back(
+              replacement_notice(*std::exchange(earlier->second, &entry), entry));
+      }
       found->second(entry.value);
     } else if (contains(not_built, proto::lowered(entry.key))) {
       if (asks_for_nothing(entry.value)) return;

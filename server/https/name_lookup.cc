@@ -28,7 +28,7 @@ struct Lookup {
 // The system's call cannot be stopped: its thread goes on alone when nobody waits any more.
 std::shared_ptr<Lookup> start_lookup(const std::string& host, uint16_t port) {
   auto lookup = std::make_shared<Lookup>();
-  auto thread = net::start_thread([lookup, host, port] {
+  auto thread = net::start_thread("pipit-dns", [lookup, host, port] {
     auto found = net::resolve(host, port, net::Resolve::reachable);
     const std::lock_guard lock(lookup->mutex);
     lookup->found.emplace(std::move(found));

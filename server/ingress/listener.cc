@@ -137,6 +137,8 @@ Result<void> Listeners::load_certificates(const Options& options) {
   monitor.verify = monitor.verify_optional = false;
   monitor.pinned_certs.clear();
   std::vector<std::shared_ptr<const net::TlsContext>> loaded(all_.size());
+  std::vector<CertificateExpiry> expiries;
+  add_outgoing_expiries(options, expiries);
   for (size_t i = 0; i < all_.size(); ++i) {
     const TlsOptions& tls = all_[i].way() == kPageClient ? monitor : tls_of(options, all_[i].way());
     if (!tls.enabled()) continue;
@@ -148,6 +150,7 @@ Result<void> Listeners::load_certificates(const Options& options) {
         tls, [&options](const std::string& file) { return place_of(options, file); }, for_devices);
     if (!context.ok()) return context.take_error();
     loaded[i] = std::move(context).value();
+    add_expiries(tls, all_[i].name(), expiries);
     // A reload cannot switch TLS on, so this happens before the reactors run.
     if (handshakes_ == nullptr)
       handshakes_ = std::make_unique<net::TlsHandshakes>(
@@ -155,7 +158,13 @@ Result<void> Listeners::load_certificates(const Options& options) {
   }
   const std::lock_guard lock(mutex_);
   for (size_t i = 0; i < all_.size(); ++i) all_[i].tls_.swap(loaded[i]);
+  expiries_.swap(expiries);
   return {};
+}
+
+std::vector<CertificateExpiry> Listeners::expiries() const {
+  const std::lock_guard lock(mutex_);
+  return expiries_;
 }
 
 std::shared_ptr<const net::TlsContext> Listeners::context(WayIn way) const {

@@ -7,11 +7,13 @@
 #include <mutex>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "pipit/options.h"
 #include "pipit/result.h"
 #include "server/accounts/way_in.h"
 #include "server/broker/broker.h"
+#include "server/config/certificate_expiry.h"
 #include "server/threads/mailbox.h"
 #include "transport/loop.h"
 #include "transport/platform/unix_socket_file.h"
@@ -78,6 +80,8 @@ class Listeners {
                           net::TlsStream::Events events) const;
   // [any thread] In seconds since 1970. 0: the listener has no TLS.
   int64_t certificate_end(WayIn way) const;
+  // [any thread] Of all configured certificates, as load_certificates() found them.
+  std::vector<CertificateExpiry> expiries() const;
   // Ends the threads for TLS. Handshakes under way make no more progress.
   void stop_handshakes();
 
@@ -88,7 +92,8 @@ class Listeners {
   std::shared_ptr<const net::TlsContext> context(WayIn way) const;
 
   std::deque<Listener> all_;
-  mutable std::mutex mutex_;                        // of Listener::tls_
+  mutable std::mutex mutex_;  // of Listener::tls_ and expiries_
+  std::vector<CertificateExpiry> expiries_;
   std::unique_ptr<net::TlsHandshakes> handshakes_;  // null: no listener has TLS
 };
 

@@ -7,6 +7,7 @@
 #include "protocol/json_writer.h"
 #include "protocol/quote.h"
 #include "server/broker/broker.h"
+#include "server/monitor/hang_watch.h"
 #include "server/monitor/health_reasons.h"
 #include "server/monitor/monitor_accounts.h"
 #include "server/monitor/status_sources.h"
@@ -62,7 +63,8 @@ std::vector<HealthzError> troubles_of(const Broker& broker, const MonitorQuery& 
 }  // namespace
 
 bool is_healthy(const Broker& broker) {
-  return !broker.lame_duck.load(std::memory_order_relaxed) && judge_health(broker).empty();
+  return !broker.lame_duck.load(std::memory_order_relaxed) &&
+         !broker.hangs->look().has_stuck_reactor() && judge_health(broker).empty();
 }
 
 Health health_of(const StatusSources& sources, const MonitorQuery& query) {
@@ -90,6 +92,9 @@ Health health_of(const StatusSources& sources, const MonitorQuery& query) {
         500, {"CONNECTION", std::string("failed to be ready for connections after 1ms: server") +
                                 (websocket ? ", websocket" : "")});
   }
+  if (const Hangs hangs = broker.hangs->look(); hangs.has_stuck_reactor())
+    return answer(503,
+                  {.kind = "CONNECTION", .text = hangs.reasons.front().text, .unavailable = true});
   if (broker.imports_store && !query.enabled_only)
     return answer(503, {"JETSTREAM", "JetStream is importing the store of a nats-server"});
   if (query.leaf_remotes && sources.lost_remotes) {

@@ -25,7 +25,8 @@ using Show = HealthReason::Show;
 // Both kinds of a certificate have one name, so that an alert on it does not end when the certificate does.
 constexpr auto kKindNames =
     std::to_array<std::string_view>({"store",           "stream_not_opened",
-                                     "front_not_ready", "disk_full_soon",
+                                     "front_not_ready", "reactor_hung",
+                                     "disk_hung",       "disk_full_soon",
                                      "storage_limit",   "memory_limit",
                                      "stream_full",     "damaged",
                                      "part_failed",     "no_connections",
@@ -474,12 +475,11 @@ void check_start(const Incidents& incidents, std::vector<HealthReason>& reasons)
 void judge_configuration(const Listeners& listeners, const HealthFigures& now,
                          std::vector<HealthReason>& reasons) {
   constexpr int64_t kDayNs = 86400 * kNsPerSecond;
-  for (const Listener& listener : listeners.all()) {
+  for (const auto& [which, file, unix_seconds] : listeners.expiries()) {
     // Saturates: certificates of devices often end in the year 9999.
-    const int64_t end = proto::Timestamp{listeners.certificate_end(listener.way())}.unix_ns();
-    if (end == 0 || end >= now.now_ns + kCertificateDays * kDayNs) continue;
+    const int64_t end = proto::Timestamp{unix_seconds}.unix_ns();
+    if (end >= now.now_ns + kCertificateDays * kDayNs) continue;
     const bool over = end <= now.now_ns;
-    const std::string which = "The certificate of " + listener.name();
     HealthReason reason{over ? HealthKind::certificate_ended : HealthKind::certificate,
                         which + (over ? " has ended" : " ends soon"),
                         {},
@@ -487,7 +487,7 @@ void judge_configuration(const Listeners& listeners, const HealthFigures& now,
     reason.what = over ? reason.text : which + " ends in " + span_text(end - now.now_ns);
     reason.more = over ? "Clients that check it refuse to connect."
                        : "From then on clients that check it refuse to connect.";
-    reason.todo = "Renew its file, then reload the broker (pipit --signal reload).";
+    reason.todo = "Renew " + file + ", then reload the broker (pipit --signal reload).";
     reasons.push_back(std::move(reason));
   }
   if (now.reload_error.empty()) return;

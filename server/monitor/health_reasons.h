@@ -22,7 +22,9 @@ struct HealthReason {
     store,   // nothing can be stored: the disk is full or fails, or the files of the store are gone
     stream,  // this stream could not be opened
     front_not_ready,  // this front lacks what pages need, such as its first copy of history
+    reactor_hung,     // this one also fails the liveness probe
     // Messages are refused or lost, or soon will be:
+    disk_hung,
     disk_full_soon,
     storage_limit,      // all streams together hold as much as they may
     memory_limit,       // it has made the server drop or refuse something

@@ -15,6 +15,7 @@
 #include "protocol/rfc3339.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
+#include "server/monitor/hang_watch.h"
 #include "server/monitor/health.h"
 #include "server/monitor/health_reasons.h"
 #include "server/monitor/monitor_accounts.h"
@@ -343,6 +344,23 @@ void write_memory_metrics(MetricWriter& out, std::string_view labels, const Memo
                now.bytes[i]);
 }
 
+void write_health_state(MetricWriter& out, std::string_view labels,
+                        const std::vector<HealthReason>& reasons) {
+  const bool trouble = std::ranges::any_of(reasons, &HealthReason::is_trouble);
+  out.begin("pipit", "health", "state", "0: healthy, 1: needs attention, 2: in trouble");
+  out.sample(labels, uint64_t{trouble ? 2U : reasons.empty() ? 0U : 1U});
+  if (reasons.empty()) return;
+  out.begin("pipit", "health", "reason", "1 for each reason why the server is not well");
+  for (const HealthReason& reason : reasons)
+    out.sample(metric_labels(labels, {{"reason", reason.text},
+                                      {"kind", kind_name(reason.kind)},
+                                      {"level", reason.is_trouble() ? "trouble" : "attention"},
+                                      {"account", reason.account},
+                                      {"stream_name", reason.stream},
+                                      {"consumer_name", reason.consumer}}),
+               uint64_t{1});
+}
+
 void write_health_metrics(MetricWriter& out, std::string_view system, std::string_view labels,
                           const StatusSources& status) {
   const Broker& broker = status.broker;
@@ -357,19 +375,18 @@ void write_health_metrics(MetricWriter& out, std::string_view system, std::strin
   if (status.overview != nullptr)
     for (const HealthReason& each : status.overview->latest().reasons)
       if (each.kind > HealthReason::Kind::front_not_ready) reasons.push_back(each);
-  const bool trouble = std::ranges::any_of(reasons, &HealthReason::is_trouble);
-  out.begin("pipit", "health", "state", "0: healthy, 1: needs attention, 2: in trouble");
-  out.sample(labels, uint64_t{trouble ? 2U : reasons.empty() ? 0U : 1U});
-  if (reasons.empty()) return;
-  out.begin("pipit", "health", "reason", "1 for each reason why the server is not well");
-  for (const HealthReason& reason : reasons)
-    out.sample(metric_labels(labels, {{"reason", reason.text},
-                                      {"kind", kind_name(reason.kind)},
-                                      {"level", reason.is_trouble() ? "trouble" : "attention"},
-                                      {"account", reason.account},
-                                      {"stream_name", reason.stream},
-                                      {"consumer_name", reason.consumer}}),
-               uint64_t{1});
+  for (HealthReason& each : broker.hangs->look().reasons) reasons.push_back(std::move(each));
+  write_health_state(out, labels, reasons);
+}
+
+void write_certificate_metrics(MetricWriter& out, std::string_view labels,
+                               const Listeners& listeners) {
+  const std::vector<CertificateExpiry> expiries = listeners.expiries();
+  if (expiries.empty()) return;
+  const auto earliest = std::ranges::min_element(expiries, {}, &CertificateExpiry::unix_seconds);
+  out.begin("pipit", "tls", "earliest_expiry_seconds",
+            "Unix time at which the first configured certificate expires");
+  out.sample(labels, static_cast<uint64_t>(std::max<int64_t>(earliest->unix_seconds, 0)));
 }
 
 }  // namespace
@@ -390,9 +407,19 @@ void write_metrics(PageText& page, MonitorInput& in, const MonitorQuery& query) 
   write_reactor_metrics(out, labels, in);
   write_memory_metrics(out, labels, in.broker.memory.snapshot());
   write_health_metrics(out, system, labels, in.status);
+  write_certificate_metrics(out, labels, in.status.listeners);
   if (in.status.overview != nullptr)
     write_process_metrics(out, labels, in.status.overview->latest());
   write_jetstream_metrics(out, in, query);
+}
+
+void write_hang_metrics(PageText& page, const Broker& broker,
+                        const std::vector<HealthReason>& reasons) {
+  MetricWriter out(page);
+  // A stall that is no hang yet says nothing about the other reasons, so it must not end their alerts by a state of 0.
+  if (!reasons.empty())
+    write_health_state(out, metric_labels({{"server_id", broker.server_id}}), reasons);
+  out.finish();
 }
 
 }  // namespace pipit

@@ -4,6 +4,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/monitor/metric_writer.h"
 #include "server/monitor/monitor_json.h"
@@ -12,10 +13,15 @@
 
 namespace pipit {
 
+inline constexpr std::string_view kPrometheusText = "text/plain; version=0.0.4; charset=utf-8";
+
 // [the reactor that serves monitoring] The text without its end, which StreamReports::finish_metrics() adds. `query.prefix` replaces the
 // beginning of the exporter's names, like its option -prefix. `query.connections` adds metrics of single connections, at most
 // `query.limit`.
 void write_metrics(PageText& page, MonitorInput& in, const MonitorQuery& query);
+// [any thread] A whole page with only these reasons of health, for a server whose reactors do not all answer.
+void write_hang_metrics(PageText& page, const Broker& broker,
+                        const std::vector<HealthReason>& reasons);
 
 // The metrics of JetStream as a whole.
 void write_jetstream_metrics(MetricWriter& out, const MonitorInput& in, const MonitorQuery& query);

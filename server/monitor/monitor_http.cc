@@ -14,11 +14,14 @@
 #include "server/broker/reactor.h"
 #include "server/buffers/budget/limit_sizes.h"
 #include "server/ingress/write_progress.h"
+#include "server/monitor/hang_watch.h"
 #include "server/monitor/health.h"
 #include "server/monitor/live_page.h"
+#include "server/monitor/metrics.h"
 #include "server/monitor/monitor_page.h"
 #include "server/monitor/overview.h"
 #include "server/monitor/page_access.h"
+#include "server/monitor/standby_port.h"
 #include "server/monitor/status_sources.h"
 #include "transport/handover_stream.h"
 #include "transport/http/head.h"
@@ -65,7 +68,6 @@ std::string response(int status, std::string_view type, std::string_view body,
 
 constexpr std::string_view kText = net::kPlainTextType;
 constexpr std::string_view kHtml = "text/html; charset=utf-8";
-constexpr std::string_view kPrometheusText = "text/plain; version=0.0.4; charset=utf-8";
 constexpr std::array<std::pair<std::string_view, MonitorPage>, 11> kPages = {{
     {"/varz", MonitorPage::varz},
     {"/connz", MonitorPage::connz},
@@ -342,6 +344,7 @@ struct MonitorHttp::Impl {
   void gather(Gatherings::iterator entry);
   void on_gathered(const std::string& target, const Body& text);
   void gather_lost();
+  void answer_scrape_during_hang(const std::string& target, const MonitorQuery& query);
   bool has_room_for(MonitorPage page);
   void serve_overview(uint64_t id, const net::HttpHead& head);
   void serve_socket(uint64_t id, const net::HttpHead& head);
@@ -505,8 +508,32 @@ void MonitorHttp::Impl::on_gathered(const std::string& target, const Body& text)
 void MonitorHttp::Impl::gather_lost() {
   for (auto entry = gatherings.begin(); entry != gatherings.end();)
     if (const auto each = entry++; each->second.work.expired()) gather(each);
+  for (const auto& [target, one] : gatherings)
+    if (one.page == MonitorPage::metrics && !(one.readers.empty() && one.next_readers.empty()))
+      answer_scrape_during_hang(target, one.query);
   if (!gatherings.empty() && !lost_timer.armed())
     home().timers().arm(lost_timer, home().after(kLostLookNs));
+}
+
+// The complete page stays under way, and goes to the readers that wait when the hang ends.
+void MonitorHttp::Impl::answer_scrape_during_hang(const std::string& target,
+                                                  const MonitorQuery& query) {
+  const auto send = [this, target](const Body& body) {
+    const auto entry = gatherings.find(target);
+    if (entry == gatherings.end()) return;
+    for (std::vector<Reader>* const readers : {&entry->second.readers, &entry->second.next_readers})
+      for (const Reader& each : std::exchange(*readers, {}))
+        reply(each.id, closing_head(200, each.type, body->size(), ""),
+              each.head_only ? nullptr : body);
+  };
+  const Hangs hangs = broker.hangs->look();
+  if (hangs.reactor_stalls) {
+    const auto body = std::make_shared<PageText>();
+    write_hang_metrics(*body, broker, hangs.reasons);
+    send(body);
+  } else if (hangs.disk_stalls) {
+    gather_server_metrics(status, query, send);
+  }
 }
 
 void MonitorHttp::Impl::serve_overview(uint64_t id, const net::HttpHead& head) {
@@ -552,12 +579,15 @@ Result<void> MonitorHttp::bind(const std::string& host, int port) {
 
 Result<void> MonitorHttp::start(net::Loop& loop, ServePage serve_page) {
   impl_->serve_page = std::move(serve_page);
+  if (impl_->broker.options.https_port == 0)
+    impl_->status.standby_port->use(impl_->listener.descriptor());
   return impl_->listener.start(loop, [this, &loop](int fd, net::PeerAddress peer) {
     impl_->accept(loop, fd, std::move(peer));
   });
 }
 
 void MonitorHttp::close() {
+  impl_->status.standby_port->use(-1);
   impl_->listener.close();
   impl_->peers.clear();
   impl_->gatherings.clear();

@@ -112,6 +112,7 @@ struct PageRequest {
   MonitorQuery query;
   std::function<void(std::shared_ptr<PageText>)> then;
   std::shared_ptr<MonitorInput> in;
+  bool skips_streams = false;
 };
 using PageRequestRef = std::shared_ptr<const PageRequest>;
 
@@ -136,7 +137,7 @@ void finish_page(Broker& broker, const PageRequestRef& request) {
   if (is_about_connections(request->page))
     return void(broker.reactors[0]->mailbox().post([request, text] { request->then(text); }));
   if (request->page != MonitorPage::metrics) return request->then(text);
-  if (broker.streams == nullptr) {
+  if (broker.streams == nullptr || request->skips_streams) {
     MetricWriter(*text).finish();
     return request->then(text);
   }
@@ -239,6 +240,14 @@ void gather_page(StatusSources& status, MonitorPage page, const MonitorQuery& qu
   };
   if (broker.streams == nullptr) return collect(nullptr);
   broker.streams->ask_consumers(query, collect);
+}
+
+void gather_server_metrics(StatusSources& status, const MonitorQuery& query,
+                           std::function<void(std::shared_ptr<PageText> text)> then) {
+  auto in = std::make_shared<MonitorInput>(MonitorInput{status.broker, status, {}});
+  collect_page(status.broker,
+               std::make_shared<const PageRequest>(
+                   PageRequest{MonitorPage::metrics, query, std::move(then), std::move(in), true}));
 }
 
 }  // namespace pipit

@@ -22,4 +22,8 @@ std::string lack_of_memory(const Broker& broker, MonitorPage page, const Monitor
 void gather_page(StatusSources& status, MonitorPage page, const MonitorQuery& query, bool indented,
                  std::function<void(std::shared_ptr<PageText> text)> then);
 
+// [reactor 0] Like gather_page() for /metrics, without those of single streams and consumers, which may wait for the disk.
+void gather_server_metrics(StatusSources& status, const MonitorQuery& query,
+                           std::function<void(std::shared_ptr<PageText> text)> then);
+
 }  // namespace pipit

@@ -15,6 +15,7 @@
 #include "server/config/config_listeners.h"
 #include "server/files/control_groups.h"
 #include "server/files/process_usage.h"
+#include "server/monitor/hang_watch.h"
 #include "server/monitor/overview_json.h"
 #include "server/monitor/reader_names.h"
 #include "server/monitor/status_sources.h"
@@ -162,6 +163,7 @@ void Overview::on_timer() {
   // At the beginning of each step: a timer that drifts would leave out points of the history.
   home.timers().arm(timer_, home.after(step_ns() - now_ns() % step_ns()));
   if (broker_.options.monitor_port() != 0) look_at_process();
+  broker_.hangs->look();
   look();
 }
 
@@ -404,6 +406,11 @@ void Overview::ask(const OverviewQuery& query, std::function<void(std::string js
 
 void Overview::answer(const OverviewQuery& query,
                       const std::function<void(std::string json)>& then) {
+  const bool lists_streams =
+      query.view == OverviewQuery::View::streams || query.view == OverviewQuery::View::stream;
+  if (const Hangs hangs = broker_.hangs->look();
+      hangs.reactor_stalls || (hangs.disk_stalls && lists_streams))
+    return then(overview_json(status_, *this, {.since = query.since, .skips_list = true}, {}));
   const auto write = [this, query, then](const OverviewList& list) {
     if (!stopped_) then(overview_json(status_, *this, query, list));
   };

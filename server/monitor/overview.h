@@ -41,6 +41,7 @@ struct OverviewQuery {
   std::string text = {};  // of streams, clients and links: only those with this text
   std::string account = {}, stream = {};  // of View::stream
   uint64_t cid = 0;                       // of View::client, which may be a link
+  bool skips_list = false;                // set by the server, while a hang would hold up the list
 };
 // Nothing, and why not in `error`, if a value makes no sense.
 std::optional<OverviewQuery> parse_overview_query(std::string_view query, std::string& error);

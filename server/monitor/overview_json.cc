@@ -10,6 +10,7 @@
 #include "protocol/ascii.h"
 #include "protocol/json_writer.h"
 #include "server/broker/broker.h"
+#include "server/monitor/hang_watch.h"
 #include "server/monitor/monitor_accounts.h"
 #include "server/monitor/monitor_fronts.h"
 #include "server/monitor/monitor_json.h"
@@ -370,7 +371,11 @@ std::string overview_json(const StatusSources& status, const Overview& overview,
   JsonWriter w(out);
   w.begin_object().field("at", ms(now.at_ns));
   write_server(w, broker, now);
-  write_reasons(w, now.reasons);
+  // A hang may keep the picture from being renewed.
+  std::vector<HealthReason> reasons = broker.hangs->look().reasons;
+  reasons.insert(reasons.end(), now.reasons.begin(), now.reasons.end());
+  write_reasons(w, reasons);
+  if (query.skips_list) w.field("list_skipped", true);
   write_history(w, overview, query.since);
   w.field("clients", now.clients).field("streams_total", now.store.streams);
   w.field("consumers_total", now.store.consumers);

@@ -16,12 +16,14 @@
 namespace pipit {
 
 class Overview;
+class StandbyPort;
 
 struct StatusSources {
   Broker& broker;
   const Listeners& listeners;
   const mqtt::SessionReports* mqtt = nullptr;  // null: MQTT is off
   Overview* overview = nullptr;  // null if the server has neither a monitoring port nor a log
+  StandbyPort* standby_port = nullptr;
   // Returns a sentence for each remote of `leafnodes` that has no connection.
   std::function<std::vector<std::string>()> lost_remotes = nullptr;
   std::function<std::vector<LeafnodeInfo>()> unconnected_remotes =

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <vector>
 
 #include "pipit/result.h"
@@ -26,6 +27,12 @@ using ConsumerDetailsRef = std::shared_ptr<const ConsumerDetails>;
 
 struct StreamOfAccount {
   std::string account, stream, why;
+};
+
+struct RunningDiskCall {
+  uint64_t number;   // unique
+  const char* name;  // static, such as "fsync"
+  std::thread::id thread;
 };
 
 class StreamReports {
@@ -67,6 +74,8 @@ class StreamReports {
   virtual void look(const std::shared_ptr<StreamWatch>& watch, StreamsWanted wanted,
                     std::function<void(StoreFigures)> then) const = 0;
 
+  // [any thread] Takes no lock.
+  virtual std::vector<RunningDiskCall> disk_calls() const = 0;
   // [any reactor] Why messages cannot be stored now; nothing: they can.
   virtual std::optional<Error> store_fault() const = 0;
   // [any reactor] The streams that the start could not open.

@@ -42,7 +42,8 @@ uint64_t inherited_memory_limit() {
 }
 
 HeapWatch::HeapWatch(Broker& broker) : broker_(broker), ledger_(broker.memory) {
-  if (auto started = net::start_thread([this] { run(); })) thread_ = std::move(started).value();
+  if (auto started = net::start_thread("pipit-heap", [this] { run(); }))
+    thread_ = std::move(started).value();
 }
 
 HeapWatch::~HeapWatch() {

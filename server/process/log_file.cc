@@ -26,7 +26,7 @@ class LogFile::Writer : public std::enable_shared_from_this<Writer> {
   Writer(const Settings& settings, int fd) : log_(settings, fd) {}
 
   Result<void> start() {
-    auto thread = net::start_thread([self = shared_from_this()] { self->run(); });
+    auto thread = net::start_thread("pipit-log", [self = shared_from_this()] { self->run(); });
     if (!thread) return thread.take_error();
     thread_ = std::move(thread).value();
     return {};

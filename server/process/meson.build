@@ -1,7 +1,7 @@
 # What only a process of its own needs: flags, signals, log files. It is not part of libpipit.
 subdir('platform')
 process_sources = files('cpu_count.cc', 'flags.cc', 'heap_watch.cc', 'log_file.cc', 'log_output.cc', 'ports_file.cc',
-  'reload.cc', 'run.cc')
+  'reload.cc', 'run.cc', 'watchdog.cc')
 if has_part['jetstream']
   process_sources += files('check_store.cc', 'import_store.cc')
 endif

@@ -35,6 +35,7 @@
 #include "server/process/log_output.h"
 #include "server/process/mosquitto/import_mosquitto.h"
 #include "server/process/mosquitto/mosquitto_config.h"
+#include "server/process/platform/crash_report.h"
 #include "server/process/platform/own_process.h"
 #include "server/process/platform/reload_answer.h"
 #include "server/process/platform/service_notify.h"
@@ -42,6 +43,7 @@
 #include "server/process/platform/start_signals.h"
 #include "server/process/ports_file.h"
 #include "server/process/reload.h"
+#include "server/process/watchdog.h"
 #include "server/server_impl.h"
 #include "transport/platform/error.h"
 #include "transport/platform/process.h"
@@ -382,7 +384,10 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   if (const auto started = server.start(); !started.ok()) return fail(with_limit(started.error()));
   start_signals.reset();
   return_free_memory();
-  const HeapWatch heap_watch(Server::Impl::broker_of(server));
+  Broker& broker = Server::Impl::broker_of(server);
+  const HeapWatch heap_watch(broker);
+  std::optional<Watchdog> watchdog(std::in_place, broker);
+  for (Reactor* const reactor : broker.reactors) reactor->mailbox().post(reserve_crash_stack);
   announce_clients(server, shown, say);
   {
     const std::lock_guard lock(reload_mutex);
@@ -415,6 +420,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
       reload_config);
   notify_service(ProcessState::stopping);
   say(LogLevel::info, "Initiating Shutdown...");
+  watchdog.reset();
   server.stop();
   if (!ports_path.empty()) std::remove(ports_path.c_str());
   say(LogLevel::info, "Server Exiting..");
@@ -456,6 +462,7 @@ bool take_source(std::vector<std::string>& args, ImportSource& source) {
 
 int run_program(int argc, char** argv, int64_t health_minute_ns) {
   open_standard_streams();
+  report_crashes(std::string(PIPIT_VERSION ", commit ") + built_commit());
   const std::string program = program_name(argc > 0 ? argv[0] : "pipit");
   if (argc > 1 && std::string_view(argv[1]) == "check")
     return PIPIT_JETSTREAM ? check_store(program, {argv + 2, argv + argc})

@@ -15,3 +15,10 @@ if get_option('mqtt').allowed()
   test('monitoring of an edge', python, args: [files('edge_test.py'), pipit], env: python_env,
     suite: 'process', protocol: 'tap', timeout: 120)
 endif
+if not sanitized
+  faults = shared_module('faults', 'faults.c', name_prefix: '', override_options: ['c_std=gnu11', 'optimization=0'])
+  test('hangs and crashes', python, args: [files('incidents_test.py'), pipit, faults], env: python_env,
+    suite: 'process', protocol: 'tap', timeout: 300)
+  test('warnings about keys, certificates and settings', python, args: [files('warnings_test.py'), short_minutes],
+    env: python_env, suite: 'process', protocol: 'tap', timeout: 180)
+endif

@@ -19,4 +19,7 @@ class SignalsBlocked {
 // Linux sets this nice value, macOS and Windows a lower class. Other systems have neither for a single thread.
 void lower_thread_priority(int niceness);
 
+// Names the calling thread for debuggers and crash reports. `name` has at most 15 characters. Windows ignores it.
+void name_thread(const char* name);
+
 }  // namespace pipit::net

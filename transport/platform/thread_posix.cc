@@ -20,4 +20,12 @@ SignalsBlocked::~SignalsBlocked() {
   pthread_sigmask(SIG_SETMASK, reinterpret_cast<sigset_t*>(mask_before_), nullptr);
 }
 
+void name_thread(const char* name) {
+#ifdef __APPLE__
+  pthread_setname_np(name);
+#else
+  pthread_setname_np(pthread_self(), name);
+#endif
+}
+
 }  // namespace pipit::net

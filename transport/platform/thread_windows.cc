@@ -6,4 +6,6 @@ namespace pipit::net {
 SignalsBlocked::SignalsBlocked() = default;
 SignalsBlocked::~SignalsBlocked() = default;
 
+void name_thread(const char*) {}
+
 }  // namespace pipit::net

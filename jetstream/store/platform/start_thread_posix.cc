@@ -28,4 +28,12 @@ Result<std::thread> start_thread(std::function<void()> body) {
   return started;
 }
 
+void name_thread(const char* name) {
+#ifdef __APPLE__
+  pthread_setname_np(name);
+#else
+  pthread_setname_np(pthread_self(), name);
+#endif
+}
+
 }  // namespace pipit::js::store

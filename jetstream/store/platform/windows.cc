@@ -50,4 +50,6 @@ Result<std::thread> start_thread(std::function<void()> body) {
   }
 }
 
+void name_thread(const char*) {}
+
 }  // namespace pipit::js::store

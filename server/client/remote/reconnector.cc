@@ -18,7 +18,8 @@ void Reconnector::dial_after(int64_t pause_ns, LeafUrl url) {
 }
 
 void Reconnector::on_timer(int64_t /*now_ns*/) {
-  auto thread = net::start_thread([this] { finish(dial_as_client(dialer_, url_, options_)); });
+  auto thread =
+      net::start_thread("pipit-dial", [this] { finish(dial_as_client(dialer_, url_, options_)); });
   if (thread.ok())
     thread_ = std::move(thread).value();
   else

@@ -102,8 +102,8 @@ class JobRunner : public std::enable_shared_from_this<JobRunner> {
 
 Result<void> JobRunner::start_threads() {
   for (size_t count = 0; count < options_.concurrency && !options_.executor; ++count) {
-    auto thread = net::start_thread([self = shared_from_this()] { self->run(true); },
-                                    net::Signals::of_caller);
+    auto thread = net::start_thread(
+        "pipit-job", [self = shared_from_this()] { self->run(true); }, net::Signals::of_caller);
     if (!thread.ok())
       return Error{Errc::io, thread.error().sys_errno, kWorkCall, thread.error().text};
     const std::lock_guard lock(mutex_);

@@ -38,6 +38,7 @@ StartWatch::StartWatch(std::shared_ptr<const js::RecoveryCount> streams, Say say
                        std::chrono::milliseconds period)
     : state_(std::make_unique<State>()) {
   auto thread = net::start_thread(
+      "pipit-startup",
       [state = state_.get(), streams = std::move(streams), say = std::move(say), period] {
         std::unique_lock lock(state->mutex);
         while (!state->changed.wait_for(lock, period, [state] { return state->ended; })) {

@@ -91,7 +91,7 @@ function take(answer, withList) {
   // What a view other than the overview leaves out stays as it was.
   data = { ...data, ...answer };
   keepHour(answer.history);
-  if (withList) {
+  if (withList && !answer.list_skipped) {
     list = answer.list ?? {};
     listAt = performance.now();
     ++lists;

@@ -283,6 +283,10 @@ void JetStreamReports::write_varz(proto::DocumentWriter& w, const MonitorInput& 
   w.end_object();
 }
 
+std::vector<RunningDiskCall> JetStreamReports::disk_calls() const {
+  return jetstream_.storage().disk_activity().running<RunningDiskCall>();
+}
+
 std::optional<Error> JetStreamReports::store_fault() const { return jetstream_.storage().fault(); }
 
 std::vector<StreamOfAccount> JetStreamReports::unopened_streams() const {

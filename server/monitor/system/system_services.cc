@@ -368,7 +368,7 @@ void SystemServices::reload(const Question& question) {
     return refuse(question, 500, "the program that runs this server reloads no configuration");
   if (reloads_.exchange(true)) return refuse(question, 500, "a reload is under way");
   if (reload_thread_.joinable()) reload_thread_.join();
-  auto thread = net::start_thread([this, question, &reload] {
+  auto thread = net::start_thread("pipit-reload", [this, question, &reload] {
     const Result<void> done = reload();
     std::string why = done ? std::string() : done.error().text;
     reloads_ = false;

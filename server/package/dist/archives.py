@@ -2,7 +2,7 @@
 
     python3 -m server.package.dist.archives [CPU...] [windows]
 
-The archives and their SHA256SUMS are in build/dist.
+The archives, their symbol files and their SHA256SUMS are in build/dist.
 """
 import hashlib
 import json
@@ -17,7 +17,7 @@ from server.package.dist.commands import ROOT, output_of, run
 from server.package.dist.toolchain import Toolchain
 
 FOLDER = ROOT / "build/dist"
-ARCHIVES = ("*.tar.gz", "*.zip")
+ARCHIVES = ("*.tar.gz", "*.zip", "*.debug")
 COMMON_LICENSES = Path("/usr/share/common-licenses")
 NOTICE = """Pipit is licensed under Apache-2.0 (../LICENSE). The program also contains code from these packages of Debian
 "{release}". The files in this folder have their copyright notices and licences.
@@ -55,11 +55,12 @@ def write_checksums(folder: Path, *patterns: str) -> None:
 
 
 def new_folder(tools: Toolchain, system: str, program: str) -> Path:
-    """With the broker that `tools` has built, its checksum and its licence."""
+    """With the broker that `tools` has built, its checksum and its licence. The symbol file lies beside it."""
     version = json.loads((tools.build / "meson-info/intro-projectinfo.json").read_text())["version"]
     folder = FOLDER / f"pipit-{version}-{system}"
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
+    run("llvm-objcopy", "--only-keep-debug", tools.build / program, f"{folder}.debug")
     run("llvm-strip", tools.build / program, "-o", folder / program)
     write_checksums(folder, program)
     shutil.copy(ROOT / "LICENSE", folder)

@@ -4,10 +4,12 @@
 #include <optional>
 #include <utility>
 
+#include "server/monitor/hang_watch.h"
 #include "server/monitor/health.h"
 #include "server/monitor/monitor_http.h"
 #include "server/monitor/overview.h"
 #include "server/monitor/page_access.h"
+#include "server/monitor/standby_port.h"
 #include "server/monitor/status_sources.h"
 #include "server/monitor/system/system_account.h"
 #include "server/server_part.h"
@@ -20,6 +22,13 @@ class MonitorPart final : public ServerPart {
   explicit MonitorPart(PartContext& context)
       : context_(context), status_{context.broker, context.listeners} {
     context.is_healthy = &is_healthy;
+    context.broker.hangs = &hangs_;
+    status_.standby_port = &standby_port_;
+    context.broker.watchdog_step = [this]() -> int64_t {
+      const Hangs hangs = hangs_.look();
+      if (!hangs.first_reactor_waits_for_disk) return kNsPerSecond;
+      return standby_port_.answer_one(hangs) ? 0 : 50 * kNsPerMs;
+    };
     status_.lost_remotes = asking(&LinkReports::lost);
     status_.unconnected_remotes = asking(&LinkReports::unconnected);
     status_.outboxes = asking(&LinkReports::outboxes);
@@ -82,6 +91,8 @@ class MonitorPart final : public ServerPart {
 
   PartContext& context_;
   const net::WsHandshakeRules page_rules_ = page_handshake_rules(context_.broker.options);
+  HangWatch hangs_{context_.broker};
+  StandbyPort standby_port_{context_.broker};
   StatusSources status_;
   std::optional<MonitorHttp> http_{std::in_place, status_};
   std::optional<SystemAccount> system_;

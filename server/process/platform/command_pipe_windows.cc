@@ -102,7 +102,7 @@ int send_command(int pid, Signal signal, std::string& answer) {
 void listen_for_commands() {
   const HANDLE first = create_pipe(FILE_FLAG_FIRST_PIPE_INSTANCE).release();
   if (first == nullptr) return;
-  if (auto thread = net::start_thread([first] { take_commands(Handle(first)); }))
+  if (auto thread = net::start_thread("pipit-commands", [first] { take_commands(Handle(first)); }))
     thread.value().detach();
   else
     CloseHandle(first);

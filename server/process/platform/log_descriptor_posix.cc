@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <cstdlib>
 
+#include "server/process/platform/crash_report.h"
 #include "server/process/platform/log_descriptor.h"
 #include "transport/platform/file.h"
 
@@ -15,6 +16,7 @@ int open_log_file(const std::string& path, bool wait) {
   const int fd = open(path.c_str(), flags, 0640);
   if (fd < 0) return -errno;
   if (!wait) fcntl(fd, F_SETFL, O_APPEND);
+  add_crash_log(fd);
   return fd;
 }
 
@@ -35,7 +37,10 @@ size_t write_log(int fd, std::string_view bytes) {
   return done;
 }
 
-void close_log(int fd) { close(fd); }
+void close_log(int fd) {
+  remove_crash_log(fd);
+  close(fd);
+}
 
 // systemd says by this variable which file is its journal.
 bool stderr_is_system_log() {

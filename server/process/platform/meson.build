@@ -1,7 +1,7 @@
 # The calls of the operating system that only the broker's own process makes. Named as in transport/platform/.
 process_resources = []
 if host_machine.system() == 'windows'
-  sources = files('command_pipe_windows.cc', 'log_windows.cc', 'own_process_windows.cc', 'processes_windows.cc',
+  sources = files('command_pipe_windows.cc', 'crash_report_windows.cc', 'log_windows.cc', 'own_process_windows.cc', 'processes_windows.cc',
     'service_windows.cc', 'signals_windows.cc')
   process_platform_libs = [static_library('pipit_process_platform', sources, kwargs: for_platform,
     dependencies: [platform, cxx.find_library('advapi32')], build_by_default: not meson.is_subproject())]
@@ -11,7 +11,7 @@ if host_machine.system() == 'windows'
   endif
   subdir_done()
 endif
-sources = files('log_descriptor_posix.cc', 'own_process_posix.cc', 'reload_answer_posix.cc', 'service_notify_posix.cc',
+sources = files('crash_report_posix.cc', 'log_descriptor_posix.cc', 'own_process_posix.cc', 'reload_answer_posix.cc', 'service_notify_posix.cc',
   'signals_posix.cc', 'start_signals_posix.cc', 'syslog_posix.cc')
 process_platform_libs = [
   static_library('pipit_process_platform', sources, kwargs: for_platform, dependencies: platform,

@@ -1,0 +1,81 @@
+#include "server/monitor/standby_port.h"
+
+#include <cerrno>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "server/broker/broker.h"
+#include "server/monitor/metrics.h"
+#include "server/monitor/page_access.h"
+#include "server/monitor/page_text.h"
+#include "transport/http/response_writer.h"
+#include "transport/loop.h"
+#include "transport/platform/socket.h"
+
+namespace pipit {
+namespace {
+
+// The head refers to `buffer`.
+std::optional<net::HttpHead> await_request_head(int socket, std::string& buffer) {
+  buffer.resize(net::kMaxHttpHead);
+  size_t filled = 0;
+  for (const int64_t until_ns = net::Loop::now_ns() + kNsPerSecond;
+       net::Loop::now_ns() < until_ns;) {
+    net::wait_for_socket(socket, net::Ready::to_read, -1, 100);
+    const ptrdiff_t size =
+        net::receive_bytes(socket, std::as_writable_bytes(std::span(buffer)).subspan(filled));
+    if (size == -EAGAIN) continue;
+    if (size <= 0) break;
+    filled += static_cast<size_t>(size);
+    net::HttpHead head;
+    size_t head_size = 0;
+    const net::HttpParse parsed = net::parse_http_head({buffer.data(), filled}, head, head_size);
+    if (parsed == net::HttpParse::done) return head;
+    if (parsed != net::HttpParse::need_more) break;
+  }
+  return std::nullopt;
+}
+
+std::string standby_response(const Broker& broker, const net::HttpHead& head, const Hangs& hangs) {
+  const auto respond = [&head](int status, std::string_view type, std::string_view body) {
+    return net::response_head(status, "Connection: close\r\n", type, body.size())
+        .append(head.method == "HEAD" ? std::string_view() : body);
+  };
+  if (head.path().ends_with("/healthz") && !hangs.has_stuck_reactor() && !broker.lame_duck)
+    return respond(200, "application/json", R"({"status":"ok"})");
+  if (head.path().ends_with("/metrics") && !is_from_other_site(broker.options, head)) {
+    PageText page;
+    write_hang_metrics(page, broker, hangs.reasons);
+    return respond(200, kPrometheusText, page.text());
+  }
+  return respond(503, net::kPlainTextType,
+                 "The disk does not respond. Check the disk and the kernel log.\n");
+}
+
+}  // namespace
+
+void StandbyPort::use(int listener) {
+  const std::lock_guard lock(mutex_);
+  listener_ = listener;
+}
+
+bool StandbyPort::answer_one(const Hangs& hangs) {
+  std::unique_lock lock(mutex_);
+  net::PeerAddress peer;
+  const int socket = listener_ < 0 ? -1 : net::accept_connection(listener_, peer);
+  lock.unlock();
+  if (socket < 0) return false;
+  net::prepare_stream(socket);
+  std::string buffer;
+  if (const std::optional<net::HttpHead> head = await_request_head(socket, buffer)) {
+    std::string text = standby_response(broker_, *head, hangs);
+    const iovec part{text.data(), text.size()};
+    net::send_parts(socket, {&part, 1});  // a new socket has room for these few kilobytes
+  }
+  net::close_socket(socket);
+  return true;
+}
+
+}  // namespace pipit
