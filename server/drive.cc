@@ -4,6 +4,7 @@
 #include <string>
 #include <system_error>
 
+#include "server/client/thread_exit.h"
 #include "server/threads/callback_scope.h"
 #include "transport/platform/thread.h"
 
@@ -117,7 +118,7 @@ class CallerDriven final : public HostThread {
     if (in_callback())
       return Error{Errc::invalid_argument, 0, "Server::poll", "poll() was called in a callback"};
     polling_ = true;
-    loops_[0]->poll();
+    on_thread_exit([this] { loops_[0]->poll(); }, park_thread);  // Server::poll() is noexcept
     polling_ = false;
     if (loops_[0]->ended()) return Error{Errc::closed, 0, "Server::poll", "the server has stopped"};
     return {};

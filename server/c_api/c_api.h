@@ -15,6 +15,7 @@
 #include "pipit/jetstream.h"
 #include "pipit/pipit.h"
 #include "pipit/server.h"
+#include "server/client/thread_exit.h"
 
 struct pipit_server {
   std::unique_ptr<pipit::Server> server;
@@ -119,7 +120,7 @@ class Context {
     Held(void* given, pipit_release call) : ctx(given), release(call) {}
     Held(const Held&) = delete;
     ~Held() {
-      if (release != nullptr) release(ctx);
+      if (release != nullptr) call_or_park(release, ctx);
     }
     void* const ctx;
     const pipit_release release;

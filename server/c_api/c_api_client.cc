@@ -30,12 +30,34 @@ bool read_client_options(pipit_str account, const pipit_client_options* from,
          !broken(from->password) && !broken(from->token);
 }
 
+// The context of `hook` is released with the last copy of the result, or at once.
+ClientOptions options_with(const pipit_error_hook* hook) {
+  if (hook == nullptr) return {};
+  return {.on_error =
+              end_callback(hook->on_error, Context(hook->ctx, hook->release), "pipit_connect")};
+}
+
+int connect_then_as(const char* where, pipit_server* server, pipit_str account,
+                    const pipit_client_options* options, const pipit_error_hook* hook,
+                    pipit_on_client on_done, const Context& context, pipit_error* err) {
+  ClientOptions wanted = options_with(hook);
+  if (const char* fault = fault_of(server, on_done != nullptr, {}))
+    return invalid(err, where, fault);
+  if (!read_client_options(account, options, wanted)) return invalid(err, where, kBroken);
+  server->server->connect(wanted, [on_done, context](Result<std::unique_ptr<Client>> client) {
+    const auto code = code_of(client);
+    on_done(context.get(), code, code == 0 ? new pipit_client{std::move(client).value()} : nullptr);
+  });
+  return 0;
+}
+
 int connect_as(const char* where, pipit_server* server, pipit_str account,
-               const pipit_client_options* options, pipit_client** out, pipit_error* err) {
+               const pipit_client_options* options, const pipit_error_hook* hook,
+               pipit_client** out, pipit_error* err) {
+  ClientOptions wanted = options_with(hook);
   if (out == nullptr) return invalid(err, where, kNullOut);
   *out = nullptr;
   if (server == nullptr) return invalid(err, where, kNullHandle);
-  ClientOptions wanted;
   if (!read_client_options(account, options, wanted)) return invalid(err, where, kBroken);
   auto client = server->server->connect(wanted);
   if (!client.ok()) return fail(err, where, client.error());
@@ -47,12 +69,18 @@ int connect_as(const char* where, pipit_server* server, pipit_str account,
 
 int pipit_connect(pipit_server* server, const pipit_client_options* options, pipit_client** out,
                   pipit_error* err) {
-  return connect_as(__func__, server, {}, options, out, err);
+  return connect_as(__func__, server, {}, options, nullptr, out, err);
 }
 
 int pipit_connect_in(pipit_server* server, pipit_str account, const pipit_client_options* options,
                      pipit_client** out, pipit_error* err) {
-  return connect_as(__func__, server, account, options, out, err);
+  return connect_as(__func__, server, account, options, nullptr, out, err);
+}
+
+int pipit_connect_with_on_error(pipit_server* server, pipit_str account,
+                                const pipit_client_options* options, const pipit_error_hook* hook,
+                                pipit_client** out, pipit_error* err) {
+  return connect_as(__func__, server, account, options, hook, out, err);
 }
 
 int pipit_client_in_domain(pipit_client* client, pipit_str domain, pipit_client** out,
@@ -238,16 +266,16 @@ int pipit_headers_add(char* buffer, size_t capacity, size_t* len, pipit_str name
 int pipit_connect_then(pipit_server* server, pipit_str account, const pipit_client_options* options,
                        pipit_on_client on_done, void* ctx, pipit_release release,
                        pipit_error* err) {
-  const Context context(ctx, release);
-  ClientOptions wanted;
-  if (const char* fault = fault_of(server, on_done != nullptr, {}))
-    return invalid(err, __func__, fault);
-  if (!read_client_options(account, options, wanted)) return invalid(err, __func__, kBroken);
-  server->server->connect(wanted, [on_done, context](Result<std::unique_ptr<Client>> client) {
-    const auto code = code_of(client);
-    on_done(context.get(), code, code == 0 ? new pipit_client{std::move(client).value()} : nullptr);
-  });
-  return 0;
+  return connect_then_as(__func__, server, account, options, nullptr, on_done,
+                         Context(ctx, release), err);
+}
+
+int pipit_connect_with_on_error_then(pipit_server* server, pipit_str account,
+                                     const pipit_client_options* options,
+                                     const pipit_error_hook* hook, pipit_on_client on_done,
+                                     void* ctx, pipit_release release, pipit_error* err) {
+  return connect_then_as(__func__, server, account, options, hook, on_done, Context(ctx, release),
+                         err);
 }
 
 int pipit_flush_then(pipit_client* client, int64_t timeout_ms, pipit_on_code on_done, void* ctx,

@@ -24,7 +24,8 @@ void pass_status(pipit_on_status on_status, void* ctx, const ClientStatus& from)
                       from.dropped,
                       {}};
   if (from.last_error.code != Errc::ok)
-    fail(&status.last_error, "pipit_connect_url", from.last_error);
+    fail(&status.last_error, from.urls.empty() ? "pipit_connect" : "pipit_connect_url",
+         from.last_error);
   on_status(ctx, &status);
 }
 

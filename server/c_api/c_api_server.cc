@@ -3,12 +3,15 @@
 #include <optional>
 #include <vector>
 
+#include "pipit_config.h"
 #include "server/c_api/c_api.h"
 #include "server/config/config.h"
 #include "server/parts/built_parts.h"
 
 namespace pipit::c {
 
+static_assert(std::string_view(PIPIT_VERSION_STRING) == PIPIT_VERSION,
+              "pipit/version.h and meson.build name different versions");
 static_assert(static_cast<int>(Errc::invalid_argument) == PIPIT_INVALID_ARGUMENT);
 static_assert(static_cast<int>(Errc::invalid_config) == PIPIT_INVALID_CONFIG);
 static_assert(static_cast<int>(Errc::not_built) == PIPIT_NOT_BUILT);
@@ -107,10 +110,24 @@ const pipit_part* handle_of(const PartType* part) {
   return reinterpret_cast<const pipit_part*>(part);
 }
 
+// parse_options() or load_options().
+using ReadConfig = Result<Options> (*)(std::string_view);
+
+int reload_server(const char* call, pipit_server* server, pipit_str config, pipit_error* err,
+                  ReadConfig read) {
+  if (server == nullptr) return invalid(err, call, kNullHandle);
+  if (broken(config)) return invalid(err, call, kBroken);
+  auto options = read(view(config));
+  if (!options.ok()) return fail(err, call, options.error());
+  const Context none(nullptr, nullptr);
+  connect_hooks(server->run_mode, none, none, options.value());
+  return answer(err, call, server->server->reload(std::move(options).value()));
+}
+
 // `parts` is empty if the caller's list cannot be read.
 int open_server(const char* call, uint32_t abi, pipit_str config, const pipit_hooks* hooks,
                 const pipit_login_hook* login, const std::optional<PartList>& parts,
-                pipit_server** out, pipit_error* err) {
+                pipit_server** out, pipit_error* err, ReadConfig read = parse_options) {
   // With another ABI `hooks` may have another layout, so it is not read.
   if (abi != PIPIT_ABI)
     return fail(err, call,
@@ -128,7 +145,7 @@ int open_server(const char* call, uint32_t abi, pipit_str config, const pipit_ho
   if (!parts) return invalid(err, call, "`parts` is null, but `count` is not 0");
   if (given.loop != nullptr && given.caller_driven != 0)
     return invalid(err, call, "either a loop runs it, or the caller");
-  auto options = parse_options(view(config));
+  auto options = read(view(config));
   if (!options.ok()) return fail(err, call, options.error());
   connect_hooks(given, log, event, options.value());
   if (login != nullptr)
@@ -172,6 +189,11 @@ int pipit_server_open_with_login(uint32_t abi, pipit_str config, const pipit_hoo
                                  pipit_error* err) {
   if (login == nullptr) return invalid(err, __func__, kNullCallback);
   return open_server(__func__, abi, config, hooks, login, built_parts(), out, err);
+}
+
+int pipit_server_open_file(uint32_t abi, pipit_str path, const pipit_hooks* hooks,
+                           const pipit_login_hook* login, pipit_server** out, pipit_error* err) {
+  return open_server(__func__, abi, path, hooks, login, built_parts(), out, err, load_options);
 }
 
 const pipit_part* pipit_part_jetstream(void) { return handle_of(parts::jetstream()); }
@@ -282,13 +304,11 @@ int pipit_server_adopt(pipit_server* server, pipit_socket fd, pipit_str read_alr
 }
 
 int pipit_server_reload(pipit_server* server, pipit_str config, pipit_error* err) {
-  if (server == nullptr) return invalid(err, __func__, kNullHandle);
-  if (broken(config)) return invalid(err, __func__, kBroken);
-  auto options = parse_options(view(config));
-  if (!options.ok()) return fail(err, __func__, options.error());
-  const Context none(nullptr, nullptr);
-  connect_hooks(server->run_mode, none, none, options.value());
-  return answer(err, __func__, server->server->reload(std::move(options).value()));
+  return reload_server(__func__, server, config, err, parse_options);
+}
+
+int pipit_server_reload_file(pipit_server* server, pipit_str path, pipit_error* err) {
+  return reload_server(__func__, server, path, err, load_options);
 }
 
 int pipit_server_reload_certificates(pipit_server* server, pipit_error* err) {

@@ -27,6 +27,7 @@
 #include "server/broker/client_limits.h"
 #include "server/buffers/memory/ledger.h"
 #include "server/buffers/outgoing.h"
+#include "server/client/callback_registry.h"
 #include "transport/cache_line.h"
 #include "transport/slab.h"
 #include "transport/spsc_queue.h"
@@ -55,6 +56,8 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
     // Called by Subscription::close(), on its thread, once the callback has returned. May be null. False: it could not wait for
     // something, and the next close() or the destructor calls it again.
     std::function<bool()> on_closed = nullptr;
+    // The queue of a SyncSubscription; null for other subscriptions.
+    std::shared_ptr<FeedQueue> sync_queue = nullptr;
   };
   SubscriptionState(std::string_view to, std::string_view as, Client::OnMessage call, Own special)
       : subject(to), queue(as), on_message(std::move(call)), own(std::move(special)) {}
@@ -63,7 +66,9 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   bool acts_for_handler() const { return !own.of_call || of_handler; }
 
   const std::string subject, queue;
-  const Client::OnMessage on_message;
+  HeldCallback<Client::OnMessage> on_message;
+  // Of a drain without a time limit; under the link's mutex.
+  std::weak_ptr<HeldCallback<std::function<void()>>> on_drained;
   const Own own;
   std::atomic<bool> closed{false};  // I2 of ClientLink
   std::atomic<uint64_t> max{0};     // close_after()
@@ -83,7 +88,8 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   uint64_t drain_number = 0;  // of the RequestOrder that waits for the end of drain(); 0: none
   bool live = false;          // it has a record in the table
   bool paused = false;
-  bool busy = false;              // see ClientLink::set_busy()
+  bool is_dropping = false;  // an overload was reported, and the callback has not caught up since
+  bool busy = false;         // see ClientLink::set_busy()
   std::function<void()> on_gone;  // like Own::on_removed, for a reader of the subscription
 };
 
@@ -95,7 +101,7 @@ struct RequestOrder {
   Kind kind = Kind::request;
   uint64_t number = 0;
   std::chrono::milliseconds timeout{};
-  Client::OnReply on_reply = nullptr;
+  HeldCallback<Client::OnReply> on_reply = {};
   // Set: it counts as a callback of that subscription, so it is not called after that was closed.
   std::optional<std::weak_ptr<SubscriptionState>> timer_of = {};
   bool to_api = false;                                   // it passes the ApiWindow

@@ -89,8 +89,8 @@ Result<void> make_cancellable(ClientLink& link, RequestOrder& order, const char*
   if (current_cancellation == nullptr) return {};
   if (current_cancellation->is_cancelled()) return Cancellation::error(where);
   order.cancellation = Cancellation::current();
-  order.on_reply = [call = order.cancellation,
-                    then = std::move(order.on_reply)](Result<MessageView> reply) {
+  order.on_reply.get() = [call = order.cancellation,
+                          then = std::move(order.on_reply.get())](Result<MessageView> reply) {
     if (call->is_cancelled()) return;
     const Cancellation::Scope scope(call.get());
     then(std::move(reply));

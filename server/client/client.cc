@@ -75,7 +75,9 @@ Result<void> Subscription::drain(Callback<void()> on_done) noexcept {
   return link_->drain(state, std::move(on_done));
 }
 
-Client::Client(std::shared_ptr<ClientLink> link) : link_(std::move(link)) {}
+Client::Client(std::shared_ptr<ClientLink> link) : link_(std::move(link)) {
+  link_->is_of_program = true;
+}
 Client::~Client() { close(); }
 
 Result<Subscription> Client::subscribe(std::string_view subject, std::string_view queue,
@@ -84,6 +86,8 @@ Result<Subscription> Client::subscribe(std::string_view subject, std::string_vie
   if (!state.ok()) return state.take_error();
   return Subscription(link_, std::move(state).value());
 }
+
+std::string Client::new_inbox() noexcept { return link_->make_inbox("sub."); }
 
 Result<void> Client::publish(std::string_view subject, Payload&& payload,
                              std::string_view reply) noexcept {

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "pipit/feed.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "server/client/pending_request.h"
 
@@ -32,7 +33,7 @@ void ClientHome::push(SubscriptionState& state, const proto::Message& message, b
   ++state.waiting;
 }
 
-void ClientHome::run_callback(Inbox::Entry& entry) noexcept {
+void ClientHome::run_callback(Inbox::Entry& entry) {
   SubscriptionState& state = *entry.sub;
   const auto drop = [&] {
     if (state.own.gives_back) give_back(entry.reply);
@@ -56,7 +57,7 @@ void ClientHome::run_callback(Inbox::Entry& entry) noexcept {
   ++state.called;
   link_->may_answer(entry.reply);
   link_->in_handler = state.acts_for_handler();
-  state.on_message(view);
+  link_->call_program([&] { state.on_message.get()(view); });
   link_->in_handler = false;
 }
 
@@ -78,9 +79,31 @@ void ClientHome::drop_inbox() {
 
 // After an entry of it left the inbox.
 void ClientHome::done_with(SubscriptionState& state) {
-  if (--state.waiting > 0 || state.live) return;
+  if (--state.waiting > 0) return;
+  state.is_dropping = false;
+  if (state.live) return;
   drained(state);
+  retire(state);
+}
+
+void ClientHome::retire(SubscriptionState& state) {
+  // The readers of a closed client get its error from the link.
+  if (state.own.sync_queue != nullptr && !is_closing()) {
+    constexpr const char* kWhere = "SyncSubscription::next";
+    state.own.sync_queue->end(
+        state.drains || state.closed
+            ? Error{Errc::closed, 0, kWhere, "the subscription has ended"}
+            : Error{Errc::denied, 0, kWhere, "the server has refused or removed the subscription"});
+    link_->tell([] {});
+  }
   state.self.reset();
+}
+
+void ClientHome::count_dropped_for(const SubscriptionState& state) {
+  link_->dropped.fetch_add(1, std::memory_order_relaxed);
+  if (state.own.sync_queue == nullptr) return;
+  state.own.sync_queue->note_dropped();
+  link_->tell([] {});
 }
 
 void ClientHome::begin_drain(SubscriptionState& state, RequestOrder order) {
@@ -130,10 +153,10 @@ void ClientHome::end_callbacks() {
 
 void ClientHome::call_soon(const std::function<void()>& call, SubscriptionState* of) {
   if (!call || is_closing()) return;
-  RequestOrder order{
-      RequestOrder::Kind::timer, link_->next_number(), {}, [call](const Result<MessageView>& over) {
-        if (over.error().code == Errc::timeout) call();
-      }};
+  Client::OnReply on_time = [call](const Result<MessageView>& over) {
+    if (over.error().code == Errc::timeout) call();
+  };
+  RequestOrder order{RequestOrder::Kind::timer, link_->next_number(), {}, std::move(on_time)};
   if (of != nullptr) order.timer_of = of->weak_from_this();
   call_later(std::move(order));
 }
@@ -145,7 +168,7 @@ void ClientHome::has_ended(SubscriptionState& state) {
   call_soon(state.own.on_removed);
   call_soon(state.on_gone);
   drained(state);
-  if (state.waiting == 0) state.self.reset();
+  if (state.waiting == 0) retire(state);
 }
 
 }  // namespace pipit

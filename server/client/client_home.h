@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
@@ -45,7 +46,8 @@ class ClientHome {
   // Whether an order is open that a handler has begun, other than the timer of a subscription.
   // The drain of a subscription counts, too: the jobs of a worker may still run.
   bool has_calls_of_handlers() const;
-  // Reports an error that no call or callback of the program gets: to the server's log, or to ConnectOptions::on_error.
+  // Reports an error that no call or callback of the program gets: to `on_error`, to status(), and to the log of
+  // an in-process server.
   virtual void report_failure(const Error& error) = 0;
   // As ClientLink::send_now().
   virtual void send_now() {}
@@ -66,6 +68,8 @@ class ClientHome {
   // Asks for a turn of this client, if not every turn is one.
   virtual void make_due() {}
   virtual void before_callbacks() {}
+  // Called when the order `number` is due to call back. The home calls complete(), now or in a later turn.
+  virtual void on_due(uint64_t number) { complete(number); }
   virtual bool is_closing() const = 0;
   // The time at which this turn began, and the time after `delay_ns` from this moment.
   virtual int64_t now_ns() const = 0;
@@ -79,12 +83,16 @@ class ClientHome {
   void push(SubscriptionState& state, const proto::Message& message, bool with_headers,
             const net::SlabRef& slab);
   // Follow it by pop_inbox(), and the last one in a row by end_callbacks().
-  void run_callback(Inbox::Entry& entry) noexcept;
+  void run_callback(Inbox::Entry& entry);
   void end_callbacks();
   void pop_inbox();
   void drop_inbox();
   // Call this when the subscription was removed. It may destroy `state`.
   void has_ended(SubscriptionState& state);
+  // Call this when no further message will reach the callback. It may destroy `state`.
+  void retire(SubscriptionState& state);
+  // Counts a message for which the inbox had no room.
+  void count_dropped_for(const SubscriptionState& state);
   // Takes back one of SubscriptionState::waiting. It may destroy `state`.
   void done_with(SubscriptionState& state);
   // Ends a subscription that drains, after its callback has run for all messages that had arrived.
@@ -102,6 +110,9 @@ class ClientHome {
   void settle_requests(const std::function<bool(const RequestOrder&)>& is_meant, Errc code,
                        const char* text);
   void finish_fence(FenceEnd* waiting, uint64_t number, Errc code);
+  void complete(uint64_t number);
+  // Empty unless `number` is a pending request.
+  std::string subject_of(uint64_t number) const;
   void end_requests();
 
   const std::shared_ptr<ClientLink> link_;

@@ -7,6 +7,7 @@
 #include "protocol/headers.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
+#include "server/broker/backpressure/slow_client_remedy.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reserved_names.h"
 #include "server/broker/served_subject.h"
@@ -76,9 +77,13 @@ ClientLink::ClientLink(std::shared_ptr<Doorbell> doorbell,
                        std::shared_ptr<RemoteState> remote)
     : doorbell_(std::move(doorbell)),
       limits_(std::move(limits)),
+      has_on_error_(identity.options.on_error != nullptr),
+      on_error_(std::exchange(identity.options.on_error, nullptr)),
       identity_(std::move(identity)),
       remote_(std::move(remote)),
-      calls_(*limits_, slabs, std::move(budget)) {}
+      calls_(*limits_, slabs, std::move(budget)) {
+  on_error_.register_in(callbacks_);
+}
 
 bool ClientLink::is_cut_off() const {
   const JobScope* const job = JobScope::current();
@@ -89,7 +94,10 @@ Error ClientLink::closed_error(const char* where) const {
   if (!closed() && is_cut_off())
     return {Errc::closed, 0, where,
             "the worker is closed, and the thread that runs the server waits for this job"};
-  std::string why(proto::reason_text(why_closed_.load(std::memory_order_relaxed)));
+  const proto::CloseReason reason = why_closed_.load(std::memory_order_relaxed);
+  std::string why(proto::reason_text(reason));
+  if (reason == proto::CloseReason::slow_consumer_pending)
+    why.append("; ").append(kSlowClientRemedy);
   if (is_remote() && !close_asked()) why = remote_->status().last_error.text;
   return {Errc::closed, 0, where, "the client is closed: " + why};
 }
@@ -105,10 +113,18 @@ ClientStatus ClientLink::status() const {
   } else {
     status.id = identity_.cid;
     status.server_version = PIPIT_NATS_VERSION;
+    const std::scoped_lock lock(mutex_);
+    status.last_error = last_error_;
   }
+  status.dropped = dropped.load(std::memory_order_relaxed);
   status.max_payload = limits_->max_payload;
   if (closed()) status.state = ClientStatus::State::closed;
   return status;
+}
+
+void ClientLink::set_last_error(const Error& error) {
+  const std::scoped_lock lock(mutex_);
+  last_error_ = error;
 }
 
 uint64_t ClientLink::bulk_bytes() const { return client == nullptr ? 0 : client->bulk_bytes(); }
@@ -227,6 +243,7 @@ Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
 
   auto state =
       std::make_shared<SubscriptionState>(subject, queue, std::move(on_message), std::move(own));
+  state->on_message.register_in(callbacks_);
   const auto surplus = [] {
     return Error{Errc::exhausted, 0, kWhere, std::string(proto::err::kMaxSubscriptions)};
   };
@@ -266,6 +283,7 @@ Result<void> ClientLink::request(Outgoing out, std::chrono::milliseconds timeout
       allowed != nullptr && !allowed->may_subscribe(identity_.inbox + "*", {}))
     return Error{Errc::denied, 0, where, proto::err::subscribe_violation(identity_.inbox + "*")};
   order.subject = out.subject;
+  order.on_reply.register_in(callbacks_);
   if (here()) {
     if (client == nullptr) return closed_error(where);
     order.of_handler = in_handler;
@@ -312,7 +330,7 @@ Result<void> ClientLink::call_later(const std::shared_ptr<SubscriptionState>& of
 Result<void> ClientLink::start_timer(uint64_t number, std::chrono::milliseconds delay,
                                      std::function<void(const Error&)> call, const char* where,
                                      std::chrono::milliseconds patience) {
-  auto report = [call = std::move(call), where](Result<MessageView> over) {
+  Client::OnReply report = [call = std::move(call), where](Result<MessageView> over) {
     Error error = over.take_error();
     error.where = where;
     call(error);
@@ -335,6 +353,7 @@ Result<void> ClientLink::post(OnResult<void>::Function then, const char* where,
 Result<void> ClientLink::start(RequestOrder order, std::chrono::milliseconds patience,
                                const char* where) {
   if (closed()) return closed_error(where);
+  order.on_reply.register_in(callbacks_);
   order.of_handler = here() && in_handler;
   if (here() && order.kind == RequestOrder::Kind::timer) {  // a flush follows the queued calls
     if (client == nullptr) return closed_error(where);
@@ -405,8 +424,13 @@ Result<void> ClientLink::wait(std::chrono::milliseconds timeout, const std::func
   return Error{Errc::timeout, 0, where, naming_subject("no answer in time", about)};
 }
 
-std::string ClientLink::make_inbox() {
-  return identity_.inbox + "js." + std::to_string(next_number());
+void ClientLink::wait(Clock::time_point deadline, const std::function<bool()>& told) {
+  std::unique_lock lock(mutex_);
+  wait_until(lock, deadline, [&] { return told() || closed(); });
+}
+
+std::string ClientLink::make_inbox(std::string_view kind) {
+  return identity_.inbox + std::string(kind) + std::to_string(next_number());
 }
 
 Result<void> ClientLink::flush(std::chrono::milliseconds timeout, OnResult<void>::Function then) {
@@ -447,16 +471,25 @@ Result<void> ClientLink::flush(std::chrono::milliseconds timeout) {
 }
 
 void ClientLink::close() {
+  const bool inherited = is_inherited(), destroys = !inherited && may_destroy_callbacks();
+  // The home of a socket client destroys its unfinished calls itself, before it is joined.
+  if (destroys && !is_remote()) callbacks_->claim_all();
   const bool first = !close_asked_.exchange(true, std::memory_order_seq_cst);  // I2
   closed_.store(true, std::memory_order_seq_cst);                              // I2
-  if (is_inherited()) return;
+  if (inherited) return;
+  wake(std::unique_lock(mutex_));
   if (here()) {
     if (first && client != nullptr) client->close_at_home();
-    return;
+  } else {
+    if (first) call_home();
+    wait_for_callback(nullptr);
   }
-  if (first) call_home();
-  wait_for_callback(nullptr);
-  if (is_remote() && !CallbackScope::here()) remote_->join_home();
+  if (!destroys) return;
+  if (is_remote()) {
+    if (!has_lost_home_) remote_->join_home();
+    callbacks_->claim_all();
+  }
+  destroy_all_callbacks();
 }
 
 void ClientLink::close_subscription(const std::shared_ptr<SubscriptionState>& state) {
@@ -477,6 +510,9 @@ void ClientLink::close_handle(std::shared_ptr<SubscriptionState>& handle) {
   if (is_inherited()) return;
   const std::shared_ptr<SubscriptionState> state = read_handle(handle);
   if (state == nullptr) return;
+  std::unique_lock lock(mutex_);
+  const auto on_drained = state->on_drained.lock();  // keeps the reactor from destroying it
+  lock.unlock();
   close_subscription(state);
   // `state` itself must not stay, because its callback may own the Subscription.
   std::shared_ptr<SubscriptionState> remnant;
@@ -486,8 +522,10 @@ void ClientLink::close_handle(std::shared_ptr<SubscriptionState>& handle) {
     remnant = std::make_shared<SubscriptionState>("", "", nullptr, std::move(own));
     remnant->closed = remnant->is_remnant = true;
   }
-  const std::lock_guard lock(mutex_);
-  handle.swap(remnant);  // `state` goes after the lock, as its callback may own anything
+  lock.lock();
+  handle.swap(remnant);
+  lock.unlock();
+  destroy_callbacks(*state);  // last, because a callback may own `handle`
 }
 
 void ClientLink::close_after(const std::shared_ptr<SubscriptionState>& state, uint64_t max) {
@@ -499,8 +537,14 @@ void ClientLink::close_after(const std::shared_ptr<SubscriptionState>& state, ui
 Result<void> ClientLink::drain(const std::shared_ptr<SubscriptionState>& state,
                                std::function<void()> on_done) {
   if (!on_done) return Error{Errc::invalid_argument, 0, kDrainCall, "no callback"};
-  auto report = [on_done = std::move(on_done)](const Result<MessageView>& over) {
-    if (over.error().code == Errc::ok) on_done();
+  const auto held = std::make_shared<HeldCallback<std::function<void()>>>(std::move(on_done));
+  held->register_in(callbacks_);
+  {
+    const std::scoped_lock lock(mutex_);
+    if (!state->drain_asked) state->on_drained = held;
+  }
+  Client::OnReply report = [held](const Result<MessageView>& over) {
+    if (over.error().code == Errc::ok) std::exchange(held->get(), nullptr)();
   };
   return start_drain(state, {RequestOrder::Kind::drain, next_number(),
                              bounded(std::chrono::milliseconds::max()), std::move(report), state});
@@ -526,6 +570,7 @@ Result<void> ClientLink::start_drain(const std::shared_ptr<SubscriptionState>& s
     if (state->closed.load(std::memory_order_relaxed) || std::exchange(state->drain_asked, true))
       return Error{Errc::invalid_argument, 0, kDrainCall, "it ends already"};
   }
+  order.on_reply.register_in(callbacks_);
   if (here()) {
     client->begin_drain(*state, std::move(order));
     change(state);
@@ -598,36 +643,6 @@ void ClientLink::end(proto::CloseReason why) {
   std::unique_lock lock(mutex_);
   left.swap(changes_);
   wake(std::move(lock));
-}
-
-void ClientLink::set_running(const void* who) {
-  running_.store(who, std::memory_order_seq_cst);  // I2
-  if (waiters_.load(std::memory_order_seq_cst) != 0) wake(std::unique_lock(mutex_));
-}
-
-void ClientLink::give_up(const RequestOrder& order, Errc code, const char* text, bool alone) {
-  const auto of = order.timer_of ? order.timer_of->lock() : nullptr;
-  if (order.timer_of && of == nullptr) return;
-  if (alone) set_running(of != nullptr ? static_cast<const void*>(of.get()) : &order);
-  const bool unwanted = of != nullptr && of->closed.load(std::memory_order_seq_cst);  // I2
-  const bool outer = std::exchange(in_handler, order.of_handler);
-  if (!unwanted && !close_asked())
-    order.on_reply(Error{code, 0, "Client::request", naming_subject(text, order.subject)});
-  in_handler = outer;
-  if (alone) set_running(nullptr);
-}
-
-void ClientLink::wait_for_callback(const void* who) {
-  if (CallbackScope::here()) return;
-  waiters_.fetch_add(1, std::memory_order_seq_cst);
-  {
-    std::unique_lock lock(mutex_);
-    wait_until(lock, Clock::now() + bounded(std::chrono::milliseconds::max()), [&] {
-      const void* running = running_.load(std::memory_order_seq_cst);
-      return who == nullptr ? running == nullptr : running != who;
-    });
-  }
-  waiters_.fetch_sub(1, std::memory_order_relaxed);
 }
 
 }  // namespace pipit

@@ -35,6 +35,7 @@
 #include "server/client/call_queue.h"
 #include "server/client/open_transfers.h"
 #include "server/client/request_hints.h"
+#include "server/client/thread_exit.h"
 #include "server/client/unanswered_jobs.h"
 #include "server/threads/doorbell.h"
 #include "transport/platform/process.h"
@@ -120,14 +121,21 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // this client make progress. `about`: the subject or name that the error of a timeout shows.
   Result<void> wait(std::chrono::milliseconds timeout, const std::function<bool()>& told,
                     const char* where, std::string_view about = {});
+  // Waits until `told` returns true, the client is closed, or `deadline` has passed.
+  void wait(std::chrono::steady_clock::time_point deadline, const std::function<bool()>& told);
+  // Whether a call that waits has to fail with closed_error().
+  bool cannot_answer() const { return closed() || is_cut_off(); }
+  Error closed_error(const char* where) const;
   // [any thread] A call with several steps, each with a timeout of its own, has finished one.
   void note_progress() { progress_.fetch_add(1, std::memory_order_relaxed); }
   // A subject for answers that no other call of this client uses, and a token may follow it.
-  std::string make_inbox();
+  std::string make_inbox(std::string_view kind = "js.");
   // [any thread] Of a request.
   uint64_t next_number() { return next_request_.fetch_add(1, std::memory_order_relaxed); }
   // [any thread] The calls of Subscription.
   void close_subscription(const std::shared_ptr<SubscriptionState>& state);
+  // Call it after close_subscription(). Destroys the subscription's callbacks, unless that call could not wait.
+  void destroy_callbacks(const SubscriptionState& state);
   // Several threads may use one Subscription, so its member `handle` is read and cleared under mutex_.
   std::shared_ptr<SubscriptionState> read_handle(
       const std::shared_ptr<SubscriptionState>& handle) const;
@@ -162,6 +170,24 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   void open() { call_home(); }
   // [any thread] On the home of a client over a socket: writes what was published, although a callback runs.
   void send_now();
+
+  // False for the server's own clients, which have no Client object.
+  std::atomic<bool> is_of_program{false};
+  // Messages that were dropped, for status().
+  std::atomic<uint64_t> dropped{0};
+  // [reactor] Sets ClientStatus::last_error of an in-process client.
+  void set_last_error(const Error& error);
+  bool has_on_error() const { return has_on_error_; }
+  // [reactor, between callbacks] These run a callback, unless the program has closed the client.
+  void call_on_error(const Error& error);
+  void notify_program(const std::function<void()>& call);
+  // [reactor] Wraps each call into the program: see on_thread_exit().
+  template <class Call>
+  void call_program(const Call& call) {
+    on_thread_exit(call, [this] { lose_home(); });
+  }
+  // [reactor] Ends the awaits whose callbacks close() has destroyed.
+  void finish_abandoned_awaits();
 
   RequestHints hints;
   UnansweredJobs jobs;
@@ -209,9 +235,11 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
 
   // Whether this thread runs a job for which the home waits: see JobScope.
   bool is_cut_off() const;
-  // Whether a call that waits has to fail with closed_error().
-  bool cannot_answer() const { return closed() || is_cut_off(); }
-  Error closed_error(const char* where) const;
+  // Whether a close() on this thread leaves no callback running, and so may destroy the callbacks.
+  bool may_destroy_callbacks() const;
+  void destroy_all_callbacks();
+  // The home thread is exiting inside a callback. Lets other threads close the client without it.
+  void lose_home();
   Result<void> check_publish(const Outgoing& out, const char* where) const;
   // Starts an order that publishes nothing.
   Result<void> start(RequestOrder order, std::chrono::milliseconds patience, const char* where);
@@ -245,6 +273,9 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
 
   const std::shared_ptr<Doorbell> doorbell_;
   const std::shared_ptr<const ClientLimits> limits_;
+  const std::shared_ptr<CallbackRegistry> callbacks_ = std::make_shared<CallbackRegistry>();
+  const bool has_on_error_;
+  HeldCallback<std::function<void(const Error&)>> on_error_;  // taken from the options of identity_
   const Identity identity_;
   const std::shared_ptr<RemoteState> remote_;
   const int pid_ = net::process_id();
@@ -268,6 +299,9 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   std::atomic<bool> answers_{false};             // rights_ have max_responses
   ResponsePermissions answerable_;               // under mutex_
   std::atomic<bool> changes_wait_{false};
+  std::atomic<bool> has_lost_home_{false};
+  Error last_error_;                                    // under mutex_
+  CallbackRegistry::AbandonedAwaits abandoned_awaits_;  // under mutex_
 };
 
 }  // namespace pipit

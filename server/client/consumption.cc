@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "server/client/cancellable.h"
+#include "server/client/client_home.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
 
@@ -110,8 +111,12 @@ Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link,
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   PIPIT_TRY(check_order(order, where));
   const std::shared_ptr<Consumption> made(new Consumption(*link, std::move(order), timeout));
+  // The program's callbacks are destroyed with that of the subscription. The rest stays to delete the consumer.
+  const std::shared_ptr<Consumption> receiver(
+      made.get(), [owner = made](Consumption*) { owner->destroy_callbacks(); });
   auto subscribed = link->subscribe(
-      made->inbox_ + '*', "", [made](const MessageView& message) { made->receive(message); },
+      made->inbox_ + '*', "",
+      [receiver](const MessageView& message) { receiver->receive(message); },
       {.on_removed = [made] { made->removed(); },
        .gives_back = !made->order_.ordered,
        .on_resumed = [made] { made->resumed(); },
@@ -223,6 +228,16 @@ Result<void> Consumption::begin_then(ClientLink& link, Order order,
         if (!result.ok()) finish(std::move(result));
       },
       where, timeout);
+}
+
+void Consumption::destroy_callbacks() {
+  order_.on_message = nullptr;
+  order_.on_resume = order_.on_taken = nullptr;
+  order_.on_begin = nullptr;
+  order_.on_read = nullptr;
+  JetStream::OnEnd on_end;  // destroyed after the lock
+  const std::scoped_lock lock(on_end_mutex_);
+  on_end.swap(order_.on_end);
 }
 
 void Consumption::call_later(std::chrono::milliseconds delay, bool again) {
@@ -493,10 +508,17 @@ void Consumption::fail(const Error& error) {
 void Consumption::end(const Error& error) {
   if (std::exchange(ended_, true)) return;
   end_pushes(false);
-  if ((!began_ && order_.on_start && order_.on_start(error)) || !order_.on_end) return;
+  if (!began_ && order_.on_start && order_.on_start(error)) return;
   Error told = error;
   told.where = kCall;
-  order_.on_end(told);
+  std::unique_lock lock(on_end_mutex_);
+  const JetStream::OnEnd on_end = std::exchange(order_.on_end, nullptr);
+  lock.unlock();
+  if (on_end) return on_end(told);
+  if (error.code == Errc::closed || is_closed()) return;
+  told.text = (order_.ordered ? "a watch or reader" : "consumer " + order_.consumer) +
+              " of stream " + order_.stream + " has ended: " + error.text;
+  link_.client->report_failure(told);
 }
 
 }  // namespace pipit

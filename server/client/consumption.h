@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -98,6 +99,8 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
 
   Consumption(ClientLink& link, Order order, std::chrono::milliseconds timeout);
   void receive(const MessageView& message);
+  // [any thread] Destroys the functions of order_ that may own callbacks of the program.
+  void destroy_callbacks();
   bool is_closed() const;
   bool is_live() const;
   bool is_paused() const;
@@ -163,7 +166,8 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   void end_pushes(bool drains);
 
   ClientLink& link_;  // owns the subscription, or its client does
-  const Order order_;
+  Order order_;
+  std::mutex on_end_mutex_;  // a Feed may cause end() while another thread closes the subscription
   const std::string inbox_;  // ends with a dot
   std::weak_ptr<SubscriptionState> subscription_;
   std::string consumer_;

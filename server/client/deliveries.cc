@@ -114,11 +114,12 @@ Result<void> Fetch::start(JetStream::OnMessages then) {
   if (!then) return Error{Errc::invalid_argument, 0, kFetch, "no callback"};
   PIPIT_TRY(check_right(api_, js::api::pull(stream_, consumer_, {}), kFetch));
   const auto self = shared_from_this();
+  // The hooks run only while the subscription is open, and so while its callback owns this object.
   auto subscribed = link_.subscribe(
       inbox_, "", [self](const MessageView& message) { self->receive(message); },
       {.gives_back = true,
-       .on_reconnected = [self] { self->ask_again(); },
-       .on_refused = [self](std::string_view subject) { self->refused(subject); },
+       .on_reconnected = [this] { ask_again(); },
+       .on_refused = [this](std::string_view subject) { refused(subject); },
        .of_call = true},
       time_left());
   if (!subscribed.ok()) return subscribed.take_error();

@@ -47,32 +47,73 @@ void FeedQueue::attach(Subscription subscription) {
   subscription_ = std::move(subscription);
 }
 
-void FeedQueue::push(Item item, size_t bytes) {
+bool FeedQueue::push(Item item, size_t bytes) {
   std::unique_lock lock(mutex_);
   if (closed_) {
     lock.unlock();
     if (on_unread_) on_unread_(item);
-    return;
+    return true;
   }
   const auto state = state_.lock();
   const bool can_pause = state != nullptr && state->own.on_resumed;
-  const bool full = entries_.size() >= limits_.messages || bytes_ + bytes > limits_.bytes;
-  if (can_pause || !full || entries_.empty()) {
+  const bool full = counts_.messages >= limits_.messages || counts_.bytes + bytes > limits_.bytes;
+  const bool fits = can_pause || !full || counts_.messages == 0;
+  if (fits) {
     entries_.push_back({std::move(item), bytes});
-    bytes_ += bytes;
-  } else if (entries_.back().item == nullptr) {
-    ++entries_.back().size;
+    ++counts_.messages;
+    counts_.bytes += bytes;
   } else {
-    entries_.push_back({nullptr, 1});
+    add_gap();
   }
   if (state != nullptr && !can_pause) {
-    const bool has_backlog = entries_.size() > kFeedBacklog.messages || bytes_ > kFeedBacklog.bytes;
+    const bool has_backlog =
+        entries_.size() > kFeedBacklog.messages || counts_.bytes > kFeedBacklog.bytes;
     state->behind.store(has_backlog && std::chrono::steady_clock::now() - read_at_ < kFeedIdle,
                         std::memory_order_relaxed);
   }
   lock.unlock();
   serve_waiting();
   if (can_pause) state->paused = waiting_.empty();  // until a reader has to wait
+  return fits;
+}
+
+void FeedQueue::add_gap() {
+  if (entries_.empty() || entries_.back().item != nullptr) entries_.push_back({nullptr, 0});
+  ++entries_.back().size;
+  ++counts_.dropped;
+}
+
+void FeedQueue::note_dropped() {
+  const std::scoped_lock lock(mutex_);
+  if (!closed_) add_gap();
+}
+
+FeedQueue::Counts FeedQueue::counts() {
+  const std::scoped_lock lock(mutex_);
+  return counts_;
+}
+
+bool FeedQueue::is_ready() {
+  const std::scoped_lock lock(mutex_);
+  return !entries_.empty() || end_.has_value();
+}
+
+std::optional<Result<FeedQueue::Item>> FeedQueue::try_take() {
+  const std::scoped_lock lock(mutex_);
+  if (!entries_.empty()) return take_front();
+  if (end_) return Result<Item>(*end_);
+  return std::nullopt;
+}
+
+Result<FeedQueue::Item> FeedQueue::take_front() {
+  Entry entry = std::move(entries_.front());
+  entries_.pop_front();
+  if (entry.item == nullptr)
+    return Error{Errc::slow_consumer, 0, kFeedNext,
+                 "the feed was full; messages dropped: " + std::to_string(entry.size)};
+  --counts_.messages;
+  counts_.bytes -= entry.size;
+  return std::move(entry.item);
 }
 
 void FeedQueue::put_back(Item item) {
@@ -83,6 +124,7 @@ void FeedQueue::put_back(Item item) {
     return;
   }
   entries_.push_front({std::move(item), 0});
+  ++counts_.messages;
   lock.unlock();
   (void)link_->post([self = shared_from_this()](const Result<void>&) { self->serve_waiting(); },
                     kFeedNext);
@@ -105,7 +147,7 @@ void FeedQueue::close() {
     closed_ = true;
     end_ = Error{Errc::closed, 0, kFeedNext, "the feed was closed"};
     unread.swap(entries_);
-    bytes_ = 0;
+    counts_.messages = counts_.bytes = 0;
   }
   subscription_.close();  // SubscriptionState::on_gone then serves the readers
   if (!on_unread_) return;
@@ -117,21 +159,8 @@ bool FeedQueue::serve(const Reader& reader) {
   std::unique_lock lock(mutex_);
   if (entries_.empty() && !end_) return false;
   if (reader.settled->exchange(true)) return true;
-  Result<Item> result = Item();
-  if (entries_.empty()) {
-    result = *end_;
-  } else {
-    Entry entry = std::move(entries_.front());
-    entries_.pop_front();
-    read_at_ = std::chrono::steady_clock::now();
-    if (entry.item != nullptr) {
-      bytes_ -= entry.size;
-      result = std::move(entry.item);
-    } else {
-      result = Error{Errc::slow_consumer, 0, kFeedNext,
-                     "the feed was full; messages dropped: " + std::to_string(entry.size)};
-    }
-  }
+  Result<Item> result = entries_.empty() ? Result<Item>(*end_) : take_front();
+  read_at_ = std::chrono::steady_clock::now();
   lock.unlock();
   reader.take(std::move(result));
   return true;

@@ -24,9 +24,9 @@ void InprocClient::limit_backlog() {
 
 void InprocClient::pause_publisher(const Origin& publisher) {
   if (closing_) return;
-  if (!backlog_.is_full()) return void(paused_.pause(reactor_, origin(), publisher));
+  if (!backlog_.pauses_publishers()) return void(paused_.pause(reactor_, origin(), publisher));
   if (awaiting_callbacks_.pause(reactor_, origin(), publisher)) stats_.count_stall();
-  list_as_full();
+  if (backlog_.is_full()) list_as_full();
 }
 
 void InprocClient::list_as_full() {
@@ -47,6 +47,10 @@ void InprocClient::work_off_backlog() {
     }
     // The reader of a feed may run on this thread, between two turns.
     if (has_room && inbox_.front().sub->behind.load(std::memory_order_relaxed)) break;
+    if (slice_.is_over()) {
+      if (backlog_.has_headroom(unasked_bytes())) break;
+      slice_.reset();
+    }
     run_callbacks(InprocClients::kCallbacksInRow);
   }
   is_listed_as_full_ = false;
@@ -55,7 +59,7 @@ void InprocClient::work_off_backlog() {
 
 void InprocClient::check_backlog() {
   backlog_.update(unasked_bytes());
-  if (!backlog_.is_full()) awaiting_callbacks_.resume_all(reactor_, origin());
+  if (!backlog_.pauses_publishers()) awaiting_callbacks_.resume_all(reactor_, origin());
 }
 
 void InprocClient::wait_for_link(const Origin& receiver) {

@@ -22,7 +22,8 @@ namespace pipit {
 
 InprocClient::InprocClient(Reactor& reactor, uint32_t slot, std::shared_ptr<ClientLink> link)
     : Endpoint(reactor, slot, link->identity().cid, kInProcess),
-      ClientHome(std::move(link), reactor.timers(), reactor.chunks()) {
+      ClientHome(std::move(link), reactor.timers(), reactor.chunks()),
+      slice_(InprocClients::of(reactor).slice()) {
   const ClientOptions& options = link_->identity().options;
   wants_.echo = options.echo;
   wants_.headers = wants_.no_responders = link_->limits().headers;
@@ -104,7 +105,7 @@ void InprocClient::take_rights() {
   now.rights = broker_.permission_sets->for_client(now.rights, &names);
   enter(now.account);
   link_->set_rights(now.rights);
-  for (const std::string& error : set_rights(std::move(now.rights))) say(LogLevel::error, error);
+  for (const std::string& error : set_rights(std::move(now.rights))) report_error(error);
 }
 
 void InprocClient::on_settings(const Settings& before) {
@@ -138,10 +139,6 @@ int64_t InprocClient::now_ns() const { return reactor_.now_ns(); }
 int64_t InprocClient::after(int64_t delay_ns) const { return reactor_.after(delay_ns); }
 
 uint64_t InprocClient::bulk_bytes() { return account().bulk_bytes.load(std::memory_order_relaxed); }
-
-void InprocClient::report_failure(const Error& error) {
-  say(LogLevel::error, std::string(error.where) + ": " + error.text);
-}
 
 bool InprocClient::may_call() const { return !reactor_.delivery().busy(); }
 
@@ -183,15 +180,23 @@ void InprocClient::send(const proto::Message& message, const net::SlabRef& slab)
 }
 
 void InprocClient::refuse_publish(const proto::Message& message, bool by_rights) {
-  say(LogLevel::error, by_rights ? proto::err::publish_violation(message.subject)
-                                 : reserved_name_error(message.subject, message.reply));
+  report_failure({Errc::denied, 0, "Client::publish",
+                  by_rights ? proto::err::publish_violation(message.subject)
+                            : reserved_name_error(message.subject, message.reply)});
 }
 
 void InprocClient::subscribe(const std::shared_ptr<SubscriptionState>& state) {
   const std::string sid = std::to_string(next_sid_++);
-  if (state->closed.load(std::memory_order_relaxed) ||
-      Endpoint::subscribe(state->subject, state->queue, sid))
-    return link_->uncount(*state);
+  if (state->closed.load(std::memory_order_relaxed)) return link_->uncount(*state);
+  if (const SubscribeError error = Endpoint::subscribe(state->subject, state->queue, sid)) {
+    using Kind = SubscribeError::Kind;
+    const bool is_limit = error.kind == Kind::limit || error.kind == Kind::memory;
+    if (error.kind != Kind::service)  // a service has called report_error()
+      report_failure({is_limit ? Errc::exhausted : Errc::denied, 0, "Client::subscribe",
+                      is_limit ? naming_subject(error.text, state->subject) : error.text});
+    link_->uncount(*state);
+    return retire(*state);
+  }
   const SubscriptionRecord& record = *subscriptions_.find(sid);
   state->slot = record.slot;
   state->generation = record.generation;
@@ -238,11 +243,19 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
   Delivered result = Delivered::yes;
   if (asked == nullptr) {
     const size_t pending = unasked_bytes() + Inbox::cost(message);
-    result = backlog_.fills(pending) ? Delivered::link_full : check_pending(*this, pending);
+    if (backlog_.fills(pending))
+      result = Delivered::link_full;
+    else if (backlog_.is_within_limit(pending)) [[likely]]
+      result = check_pending(*this, pending);
+    else if (const auto judged = judge_overload(state, message, pending))
+      result = *judged;
+    else
+      return Delivered::yes;
   } else if (asked == &reply_bytes_) {
     result = judge_reply(message);
   } else if (!is_from_consumer(message, origin_cid)) {  // another server does not pause
-    result = check_pending(*this, pulled_bytes_ + Inbox::cost(message));
+    result = judge_overload(state, message, pulled_bytes_ + Inbox::cost(message))
+                 .value_or(Delivered::no);
   }
   if (result == Delivered::no) return result;
   if (result == Delivered::behind ||
@@ -263,8 +276,16 @@ Delivered InprocClient::judge_reply(const proto::Message& reply) {
   if (reply_bytes_ == 0) return Delivered::yes;
   const Delivered result =
       reply_bytes_ + cost > most ? Delivered::no : check_pending(*this, reply_bytes_ + cost);
-  if (result == Delivered::no) drop_reply(reply.subject);
+  if (result != Delivered::no) return result;
+  link_->dropped.fetch_add(1, std::memory_order_relaxed);
+  drop_reply(reply.subject);
   return result;
+}
+
+void InprocClient::measure_callback(std::string_view subject) {
+  const CallbackSlice::Timed timed = slice_.measure();
+  if (timed.taken_ns > CallbackSlice::kBlockingNs) [[unlikely]]
+    warn_of_blocking(timed, subject);
 }
 
 void InprocClient::give_back(std::string_view reply) {
@@ -298,7 +319,12 @@ size_t InprocClient::run_callbacks(size_t budget) {
   const uint64_t through = inbox_.pushed(), commands_before = commands_run_;
   size_t ran = 0;
   const auto steps = [&] { return ran + to_size(commands_run_ - commands_before); };
-  for (; steps() < budget && inbox_.popped() < through && !closing_ && !link_->close_asked();
+  if (has_notices()) [[unlikely]]
+    run_notices();
+  if (!inbox_.empty()) slice_.start();
+  // At least one message runs, so that notices cannot starve the inbox.
+  for (; steps() < budget && inbox_.popped() < through && !closing_ && !link_->close_asked() &&
+         (ran == 0 || !slice_.is_over());
        ++ran) {
     Inbox::Entry& entry = inbox_.front();
     if (late_ == nullptr && !backlog_.is_full())
@@ -307,6 +333,8 @@ size_t InprocClient::run_callbacks(size_t budget) {
       break;
     else
       run_paced(entry);
+    if (slice_.count() || (ran > 0 && inbox_.popped() + 1 == through))
+      measure_callback(entry.subject);
     pop_inbox();
   }
   if (!paused_.empty() && inbox_.bytes() <= pause_limit()) paused_.resume_all(reactor_, origin());
@@ -314,7 +342,12 @@ size_t InprocClient::run_callbacks(size_t budget) {
   if (late_ != nullptr) catch_up(ran);
   end_callbacks();
   if (link_->close_asked()) drop_inbox();
-  if (!backlog_.is_clear() && (ran > 0 || backlog_.is_full())) check_backlog();
+  if (!backlog_.is_clear() || slice_.is_over()) {
+    const bool was_pausing = backlog_.pauses_publishers();
+    // Messages that may be dropped must not hold up their publishers.
+    if (late_ == nullptr) backlog_.throttle(unasked_bytes(), ran, slice_.is_over());
+    if (ran > 0 || was_pausing) check_backlog();
+  }
   if (api_window_.has_next()) send_waiting_requests(false);
   count_buffers();
   if (closing_) {
@@ -333,6 +366,7 @@ void InprocClient::close_at_home() {
 }
 
 void InprocClient::on_close() {
+  report_close();
   link_->end(reason_);
   paused_.resume_all(reactor_, origin());
   awaiting_callbacks_.resume_all(reactor_, origin());
@@ -342,6 +376,7 @@ void InprocClient::on_close() {
 
 void InprocClient::end() {
   InprocClients::of(reactor_).last_purges().send(account(), link_->transfers);
+  for (const Error& error : std::exchange(errors_, {})) link_->call_on_error(error);
   end_requests();
   drop_inbox();
   link_->client = nullptr;

@@ -2,7 +2,9 @@
 // messages, never inside a delivery, because they may publish, subscribe and close.
 #pragma once
 #include <deque>
+#include <list>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "server/accounts/auth.h"
@@ -11,7 +13,9 @@
 #include "server/broker/endpoint.h"
 #include "server/client/callback_backlog.h"
 #include "server/client/callback_pace.h"
+#include "server/client/callback_slice.h"
 #include "server/client/client_home.h"
+#include "server/client/log_throttle.h"
 
 namespace pipit {
 
@@ -44,7 +48,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   size_t run_callbacks(size_t budget);
   // After add_full(): runs the callbacks for which publishers wait, however many that are.
   void work_off_backlog();
-  bool waiting() const { return !inbox_.empty() || closing_; }
+  bool waiting() const { return !inbox_.empty() || closing_ || has_notices(); }
   // Its callbacks have used up their time for this turn (CallbackPace).
   bool is_out_of_time() const;
   // A slow consumer gets one row of callbacks in a turn, so that it does not set the pace of its reactor.
@@ -72,6 +76,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   void link_has_room(const Origin& receiver) override;
   bool send_no_responders(const router::SubRef& ref, const proto::Message& message) override;
   void flush() override;
+  void report_error(std::string_view text) override;
   bool send_lame_duck() override { return false; }
   void on_settings(const Settings& before) override;
   void check_login() override { arm_expiry(); }
@@ -106,6 +111,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   void give_back(std::string_view reply) override;
   void make_due() override;
   void before_callbacks() override;
+  void on_due(uint64_t number) override;
   bool is_closing() const override { return closing_; }
   int64_t now_ns() const override;
   int64_t after(int64_t delay_ns) const override;
@@ -154,11 +160,32 @@ class InprocClient final : public Endpoint, public ClientHome {
   Delivered judge_reply(const proto::Message& reply);
   void end();
 
+  // inproc_errors.cc. Notices are the calls of on_error, and the completions that had to wait for a slice.
+  bool has_notices() const { return !errors_.empty() || !completions_.empty(); }
+  void run_notices();
+  void run_completion(uint64_t number);
+  // Passes an error to status() and on_error.
+  void queue_error(const Error& error);
+  void report_close();
+  // Reads the clock after a callback, and warns if that has blocked. `subject` may be empty.
+  void measure_callback(std::string_view subject);
+  void warn_of_blocking(CallbackSlice::Timed timed, std::string_view subject);
+  // check_pending() for a client that may drop messages instead of being closed. Returns nothing if the message was dropped
+  // and still counts as delivered, as it does for a socket client.
+  std::optional<Delivered> judge_overload(SubscriptionState& state, const proto::Message& message,
+                                          size_t pending);
+  bool may_drop(const SubscriptionState& state, std::string_view subject) const;
+  void note_drop(SubscriptionState& state);
+
   enum class Ending : uint8_t { no, patient, hurried };  // see finish_calls()
 
   PausedPublishers paused_;              // consumers, for pause_limit()
-  PausedPublishers awaiting_callbacks_;  // while backlog_ is full
+  PausedPublishers awaiting_callbacks_;  // while backlog_ pauses them
   CallbackBacklog backlog_;
+  CallbackSlice& slice_;
+  std::list<Error> errors_;          // for on_error
+  std::list<uint64_t> completions_;  // numbers of orders
+  LogThrottle blocking_warnings_{1}, error_lines_{100};
   bool is_listed_as_full_ = false;
   Ending ending_ = Ending::no;
   uint32_t full_inboxes_ = 0;               // that this client waits for

@@ -25,25 +25,33 @@ void InprocClients::add_to(Reactor& reactor) {
 void InprocClients::turn() {
   pace_.begin_turn(reactor_.now_ns());
   if (doorbell_->rung()) serve_callers();
-  for (size_t left = kStepsPerTurn; left > 0 && !due_.empty();) {
-    InprocClient& client = *due_.front();
-    due_.pop_front();
+  if (!overran_.empty()) run_slice(overran_);
+  run_slice(due_);
+  for (InprocClient* const client : next_turn_) due_.push_back(client);
+  next_turn_.clear();
+  if (!full_.empty()) [[unlikely]]
+    for (const Origin& each : std::exchange(full_, {}))
+      if (Endpoint* const client = reactor_.find(each))
+        static_cast<InprocClient*>(client)->work_off_backlog();
+  slice_.reset();  // for the timers of the next turn
+}
+
+void InprocClients::run_slice(std::deque<InprocClient*>& queue) {
+  slice_.reset();
+  for (size_t left = kStepsPerTurn; left > 0 && !queue.empty() && !slice_.is_over();) {
+    InprocClient& client = *queue.front();
+    queue.pop_front();
     client.due = false;
     left -= std::min(client.run_callbacks(std::min(left, kCallbacksInRow)) + 1, left);
     if (!client.waiting() || client.due || client.ended()) continue;
     client.due = true;
-    if (client.is_out_of_time() || client.is_slow())
+    if (slice_.is_over())
+      overran_.push_back(&client);
+    else if (client.is_out_of_time() || client.is_slow())
       next_turn_.push_back(&client);
     else
       due_.push_back(&client);
   }
-  for (InprocClient* const client : next_turn_) due_.push_back(client);
-  next_turn_.clear();
-  if (full_.empty()) [[likely]]
-    return;
-  for (const Origin& each : std::exchange(full_, {}))
-    if (Endpoint* const client = reactor_.find(each))
-      static_cast<InprocClient*>(client)->work_off_backlog();
 }
 
 void InprocClients::serve_callers() {
@@ -53,6 +61,7 @@ void InprocClients::serve_callers() {
 void InprocClients::serve(const std::shared_ptr<ClientLink>& link) {
   // Only here: who rings while the callbacks of a turn run is served once, in the next turn.
   link->answer();
+  if (link->close_asked()) link->finish_abandoned_awaits();
   if (link->client == nullptr) {
     if (link->opened) return;  // it has ended
     link->opened = true;
@@ -88,6 +97,7 @@ InprocClients::~InprocClients() {
 
 std::vector<std::shared_ptr<ClientLink>> InprocClients::turn_away() {
   Doorbell::Callers links = doorbell_->shut();
+  for (const auto& link : links) link->finish_abandoned_awaits();
   std::erase_if(links, [](const auto& link) { return link->client != nullptr; });  // like others
   for (const auto& link : links) {
     if (!link->opened) reactor_.broker().connections.fetch_sub(1, std::memory_order_relaxed);

@@ -1,7 +1,7 @@
 // InprocClients: those of one reactor, as its turn sees them: who rang, and whose callbacks are
 // due.
 //
-// Callbacks take turns in small batches, and are bounded in number each turn together with the calls of
+// Callbacks take turns in small batches, and are bounded in time (CallbackSlice) and in number each turn, together with the calls of
 // other threads. So neither two clients that answer each other for ever nor a thread that publishes without
 // a pause stop the reactor or another client. Before the callbacks, the reactor runs the oldest queued calls
 // of each client, at most InprocClient::kCommandsInRow. If a client has queued more, the reactor first runs due
@@ -44,7 +44,7 @@ class InprocClients final : public LocalClients {
 
   // LocalClients
   void turn() override;
-  bool busy() const override { return !due_.empty(); }
+  bool busy() const override { return !due_.empty() || !overran_.empty(); }
   bool opening() const override { return opening_; }
   void shut() override;
 
@@ -58,10 +58,13 @@ class InprocClients final : public LocalClients {
   // Whether messages wait for the callback of any client that is due.
   bool has_callbacks() const;
   CallbackPace& pace() { return pace_; }
+  CallbackSlice& slice() { return slice_; }
   LastCalls& last_calls() { return last_calls_; }
   LastPurges& last_purges() { return last_purges_; }
 
  private:
+  // Runs the clients in `queue` for one slice.
+  void run_slice(std::deque<InprocClient*>& queue);
   void open(const std::shared_ptr<ClientLink>& link);
   // Those that rang and were never met: their Clients are closed.
   std::vector<std::shared_ptr<ClientLink>> turn_away();
@@ -69,9 +72,12 @@ class InprocClients final : public LocalClients {
   Reactor& reactor_;
   const std::shared_ptr<Doorbell> doorbell_;
   std::deque<InprocClient*> due_;
+  // Due, and used up a slice when they last ran. They share a slice of their own, so that they do not starve quick clients.
+  std::deque<InprocClient*> overran_;
   std::vector<InprocClient*> next_turn_;  // inside turn(): due, but out of time
   std::vector<Origin> full_;
   CallbackPace pace_;
+  CallbackSlice slice_{reactor_};
   LastCalls last_calls_{reactor_};
   LastPurges last_purges_{reactor_};
   bool opening_ = false;

@@ -17,7 +17,10 @@ bool InprocClient::keep_late(const router::SubRef& ref, const SubscriptionRecord
                              const proto::Message& message) {
   if (catching_up_ || (late_->empty() && !behind_ && inbox_.bytes() < kInboxFull)) return false;
   if (!late_->keep(ref, sub, message, reactor_.now_ns())) return false;
-  if (const uint64_t dropped = late_->take_dropped(); dropped > 0) count_dropped(*this, dropped);
+  if (const uint64_t dropped = late_->take_dropped(); dropped > 0) {
+    count_dropped(*this, dropped);
+    link_->dropped.fetch_add(dropped, std::memory_order_relaxed);
+  }
   count_buffers();
   return true;
 }
@@ -50,7 +53,7 @@ void InprocClient::take_late_of(uint32_t slot) {
 // A message in the inbox cannot be replaced by a newer one, so a portion is little more than the callbacks have just taken.
 // Messages that must not be dropped may keep the inbox from ever being empty. The portion then grows by their number.
 void InprocClient::catch_up(size_t ran) {
-  behind_ = !inbox_.empty() && (behind_ || is_out_of_time());
+  behind_ = !inbox_.empty() && (behind_ || is_out_of_time() || slice_.is_over());
   if (closing_ || late_->empty() || inbox_.popped() < portion_end_) return;
   const uint64_t through = inbox_.pushed() + 2 * ran + 1 + (inbox_.pushed() - inbox_.popped());
   const size_t most_bytes = inbox_.bytes() + ConflationQueue::kPortion;

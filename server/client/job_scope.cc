@@ -42,6 +42,7 @@ std::optional<std::string> call_job(const Client::OnMessage& on_job, const Messa
   } catch (const std::exception& thrown) {
     return thrown.what();
   } catch (...) {
+    if (std::current_exception() == nullptr) throw;  // pthread_exit(): see thread_exit.h
     return "an object that is no std::exception";
   }
 }

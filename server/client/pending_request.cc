@@ -24,18 +24,28 @@ constexpr const char* kReplyDropped =
 // A reply that came in time may still wait for its callback, and who answers on this reactor for
 // its own: they have another turn.
 void ClientHome::Request::on_timer(int64_t now_ns) {
-  if (why != nullptr) return owner.give_up(order.number, outcome, why);
+  if (why != nullptr) return owner.on_due(order.number);
   // The inbox is what these two wait for.
   const bool punctual =
       order.kind == RequestOrder::Kind::flush || order.kind == RequestOrder::Kind::drain;
   const bool first = !std::exchange(late, true);
   if (!first && last == 0 && !punctual) last = owner.inbox_.pushed();
-  if (first || owner.inbox_.popped() < last)
-    owner.timers_.arm(*this, now_ns);
-  else if (dropped)
-    owner.give_up(order.number, Errc::slow_consumer, kReplyDropped);
-  else
-    owner.give_up(order.number, Errc::timeout, "no reply in time");
+  if (first || owner.inbox_.popped() < last) return owner.timers_.arm(*this, now_ns);
+  outcome = dropped ? Errc::slow_consumer : Errc::timeout;
+  why = dropped ? kReplyDropped : "no reply in time";
+  owner.on_due(order.number);
+}
+
+// Since on_due(), a reply may have arrived, or a timer may have been cancelled and started again.
+void ClientHome::complete(uint64_t number) {
+  const auto found = requests_.find(number);
+  if (found != requests_.end() && found->second->why != nullptr)
+    give_up(number, found->second->outcome, found->second->why);
+}
+
+std::string ClientHome::subject_of(uint64_t number) const {
+  const auto found = requests_.find(number);
+  return found == requests_.end() ? std::string() : found->second->order.subject;
 }
 
 void ClientHome::settle(uint64_t number, Errc code, const char* text) {
@@ -162,7 +172,7 @@ void ClientHome::on_reply(const MessageView& message) {
   api_window_.leave(number);
   if (node.empty()) return;
   link_->in_handler = node.mapped()->order.of_handler;
-  node.mapped()->order.on_reply(message);
+  node.mapped()->order.on_reply.get()(message);
 }
 
 bool ClientHome::has_calls_of_handlers() const {

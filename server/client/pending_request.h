@@ -16,7 +16,7 @@ struct ClientHome::Request final : net::Timer {
   ClientHome& owner;
   RequestOrder order;
   Errc outcome = Errc::ok;
-  const char* why = nullptr;  // not null: settle() has set `outcome`
+  const char* why = nullptr;  // not null: `outcome` is set
   bool late = false, dropped = false;
   uint64_t last = 0;  // of the inbox that may be its reply
 };

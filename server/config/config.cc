@@ -407,6 +407,19 @@ Result<Options> parse_options(std::string_view text) noexcept {
   return options;
 }
 
+Result<Options> load_options(std::string_view path) noexcept {
+  constexpr const char* kWhere = "load_options";
+  if (path.empty() || path.find('\0') != std::string_view::npos)
+    return Error{Errc::invalid_argument, 0, kWhere,
+                 "a path cannot be empty or contain a zero byte"};
+  Options options;
+  ProcessOptions process;
+  ConfigFaults faults;
+  parse_config_file(std::string(path), options, process, faults);
+  PIPIT_TRY(faults.result(kWhere));
+  return options;
+}
+
 void parse_config_text(std::string_view text, const std::string& name, Options& options,
                        ProcessOptions& process, ConfigFaults& faults) {
   options.config_file = name;

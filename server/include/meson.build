@@ -51,6 +51,7 @@ install_headers(
   'pipit/payload.h', 'pipit/pipit.h', 'pipit/pipit_core.h', 'pipit/pipit_jetstream.h', 'pipit/pipit_key_value.h',
   'pipit/pipit_object_store.h', 'pipit/pipit_service.h', 'pipit/result.h', 'pipit/server.h', 'pipit/service.h',
   'pipit/cancellation.h', 'pipit/slow_consumer.h', 'pipit/tls.h',
+  'pipit/abi.h', 'pipit/feed_limits.h', 'pipit/sync_subscription.h', 'pipit/version.h',
   subdir: 'pipit')
 
 # What a program needs that links the static library, as flags: .pc files of these libraries are in their

@@ -79,7 +79,7 @@ class Host {
   bool runs_server() const { return mode_ >= Mode::poll; }
 
   std::unique_ptr<Client> client(std::function<void(const Error&)> on_error = nullptr) const {
-    if (mode_ != Mode::socket) return must(server->connect());
+    if (mode_ != Mode::socket) return must(server->connect({.on_error = std::move(on_error)}));
     ConnectOptions remote;
     remote.timeout = kHostPatience;
     remote.max_reconnects = 0;

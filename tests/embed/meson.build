@@ -1,7 +1,7 @@
 # The C interface, from C and through Python's ctypes, and the headers as others compile them.
 add_languages('c', native: false)
 c_options = ['c_std=c11', 'warning_level=3', 'werror=true']
-c_tests = {'c_api_test': ['fast', 'threads'], 'c_wrong_use_test': ['fast']}
+c_tests = {'c_api_test': ['fast', 'threads'], 'c_sync_test': ['fast', 'threads'], 'c_wrong_use_test': ['fast']}
 if get_option('jetstream')
   c_tests += {'c_callbacks_test': ['fast'], 'c_streams_test': ['fast', 'threads']}
 endif
@@ -13,6 +13,10 @@ endforeach
 if is_variable('pipit_shared') and not sanitized
   test('C interface, ctypes', python, args: [files('ctypes_test.py'), pipit_shared],
     env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'fast', protocol: 'tap', timeout: 60)
+  if host_machine.system() == 'linux' and standard_library == 'stdc++' and not meson.is_cross_build()
+    test('foreign hosts', python, args: [files('foreign_hosts_test.py'), pipit_shared],
+      env: {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'process', protocol: 'tap', timeout: 240)
+  endif
 endif
 # A program of its own, because Asio takes long to compile.
 if cxx.has_header('asio.hpp')
@@ -32,8 +36,12 @@ if get_option('jetstream')
     cpp_args: coroutine_args + (cxx.has_header('asio.hpp') ? ['-DPIPIT_TEST_ASIO'] : [])),
     suite: ['fast', 'threads'], timeout: 240)
   host_tests = executable('host_tests', 'guest_test.cc', 'own_client_test.cc',
+    'callback_lifetime_test.cc', 'slow_callbacks_test.cc', 'sync_subscription_test.cc',
     dependencies: [server, test_main, test_support, threads, libuv], override_options: light)
   test('the clients of a host', host_tests, args: '--source-file=*/own_client_test.cc', suite: ['fast', 'threads'], timeout: 120)
+  foreach name : ['callback_lifetime', 'slow_callbacks', 'sync_subscription']
+    test(name.replace('_', ' '), host_tests, args: f'--source-file=*/@name@_test.cc', suite: ['fast', 'threads'], timeout: 120)
+  endforeach
   # Not with ThreadSanitizer, which lets no child of a process with threads start one.
   test('a guest in any process', host_tests, args: '--source-file=*/guest_test.cc', suite: 'fast', timeout: 120)
 endif

@@ -1,5 +1,6 @@
 // Proves that what works over a socket works in the process, in each way of running a server. A seed makes a program of bursts,
-// large messages, requests, jobs, closing, draining and an end. Each mode plays it, and has to keep what the headers promise:
+// large messages, slow callbacks, synchronous subscriptions, requests, jobs, closing, draining and an end.
+// Each mode plays it, and has to keep what the headers promise:
 // nothing is missing, the order holds, and each completion is called once.
 //
 // $PIPIT_TEST_SEEDS is the number of programs, and $PIPIT_TEST_FIRST_SEED the first of them.
@@ -7,6 +8,7 @@
 #include <array>
 #include <atomic>
 #include <charconv>
+#include <chrono>
 #include <cstdint>
 #include <cstdlib>
 #include <deque>
@@ -58,12 +60,14 @@ class Arrivals {
     size_t publisher = 0, number = 0;
     const char* const end = payload.data() + payload.size();
     std::from_chars(std::from_chars(payload.data(), end, publisher).ptr + 1, end, number);
-    if (number != next_.at(publisher)++) ++misplaced;
+    if (number != next_.at(publisher)) ++misplaced;
+    if (number < std::exchange(next_.at(publisher), number + 1)) ++reordered;
     bytes += payload.size();
     ++count;
   }
 
   std::atomic<size_t> count{0}, bytes{0}, misplaced{0};
+  std::atomic<size_t> reordered{0};  // unlike `misplaced`, it does not count gaps
 
  private:
   std::vector<size_t> next_;
@@ -132,8 +136,9 @@ class Program {
     host_.call(
         [&] { return js_.create_stream({.name = "JOBS", .retention = Retention::workqueue}); });
     host_.call([&] { return js_.create_consumer("JOBS", {.name = "worker"}); });
-    std::array steps{&Program::burst,    &Program::large_messages, &Program::exchange,
-                     &Program::requests, &Program::jobs,           &Program::drain};
+    std::array steps{&Program::burst,          &Program::large_messages, &Program::exchange,
+                     &Program::requests,       &Program::jobs,           &Program::drain,
+                     &Program::slow_callbacks, &Program::synchronous};
     for (size_t left = steps.size(); left > 0; --left) {
       std::swap(steps.at(left - 1), steps.at(between(0, left - 1)));
       (this->*steps.at(left - 1))();
@@ -178,6 +183,72 @@ class Program {
   void large_messages() {
     INFO("large messages");
     receive({between(4, 24), between(2, 4), between(kLargestMessage / 4, kLargestMessage)});
+  }
+
+  // Callbacks take 0.1 to 5 ms each, and 600 ms in total: long enough to make a slow consumer.
+  void slow_callbacks() {
+    const std::chrono::microseconds each(by_chance() ? between(100, 500) : between(500, 5000));
+    const size_t count = between(1, 50), slow_calls = static_cast<size_t>(600'000 / each.count());
+    INFO("callbacks of ", each.count(), " us for ", count, " publishers");
+    const Publishers::Plan plan{count, 5000 / count, between(100, 400)};
+    Arrivals arrivals(plan.publishers);
+    std::atomic<size_t> reports{0};
+    const auto client = host_.client([&](const Error& error) {
+      CHECK(error.code == Errc::slow_consumer);
+      ++reports;
+    });
+    const Subscription all =
+        must(client->subscribe("slow", by_chance() ? "group" : "", [&](const MessageView& row) {
+          if (arrivals.count < slow_calls) std::this_thread::sleep_for(each);
+          arrivals.take(row.payload);
+        }));
+    flush(*client);
+    const Publishers publishers(host_, "slow", plan);
+    CHECK(host_.until([&] {
+      return arrivals.count + client->status().dropped == plan.messages() || client->closed();
+    }));
+    const size_t received = arrivals.count;
+    must(client->publish("slow", numbered(0, plan.each)));
+    flush(*client);
+    CHECK(arrivals.count == received + 1);
+    CHECK(arrivals.reordered == 0);
+    CHECK((reports > 0) == (received < plan.messages()));
+  }
+
+  // A worker thread or the program's loop reads, from a queue that may be too small for the burst.
+  void synchronous() {
+    INFO("a synchronous subscription");
+    const size_t count = between(1, 50);
+    const Publishers::Plan plan{count, 4000 / count, between(16, 400)};
+    const FeedLimits limits{.messages = by_chance() ? plan.messages() : between(1, 500)};
+    const std::chrono::microseconds each(between(100, 5000));
+    Arrivals arrivals(plan.publishers);
+    const auto client = host_.client();
+    SyncSubscription rows = must(client->subscribe_sync("rows", {}, limits));
+    flush(*client);
+    const Publishers publishers(host_, "rows", plan);
+    size_t reported = 0;
+    const auto read_all = [&](std::chrono::milliseconds timeout) {
+      while (arrivals.count + reported < plan.messages()) {
+        const auto row = rows.next(timeout);
+        if (row)
+          arrivals.take(row->payload);
+        else if (row.error().code == Errc::slow_consumer)
+          reported += std::stoul(row.error().text.substr(row.error().text.rfind(' ')));
+        else
+          return false;
+        if (arrivals.count < 20) std::this_thread::sleep_for(each);
+      }
+      return true;
+    };
+    if (by_chance())
+      host_.beside([&] { CHECK(read_all(kHostPatience)); });
+    else
+      CHECK(host_.until([&] { return read_all({}); }));
+    flush(*client);
+    CHECK(rows.dropped() == reported);
+    CHECK(rows.pending() + arrivals.reordered == 0);
+    if (limits.messages == plan.messages()) CHECK(reported == 0);
   }
 
   // Two clients with full inboxes publish to each other in their callbacks.

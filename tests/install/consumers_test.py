@@ -25,6 +25,8 @@ OF_EACH_THREAD = {"pipit::CallbackScope::depth_", "pipit::ReactorThread::Working
                   "pipit::JobScope::current_"}
 # The call that this thread is beginning, and the error of the C callback that it runs.
 OF_EACH_THREAD |= {"pipit::(anonymous namespace)::current_cancellation", "pipit::c::CallbackCode::current_"}
+# Whether this thread is destroying a callback, of whichever client.
+OF_EACH_THREAD |= {"pipit::(anonymous namespace)::current_destruction"}
 # What the system refuses to one thread concerns all servers of the process: each of them logs it.
 # So do the number of mappings, which the system limits for the whole process, the descriptors that stores keep free, and
 # which threads run reactors.

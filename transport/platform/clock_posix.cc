@@ -1,6 +1,7 @@
 #include <time.h>
 
 #include "transport/platform/clock.h"
+#include "transport/platform/coarse_clock.h"
 
 namespace pipit::net {
 namespace {
@@ -16,6 +17,14 @@ int64_t read_clock_ns(clockid_t clock) {
 int64_t monotonic_clock_ns() { return read_clock_ns(CLOCK_MONOTONIC); }
 int64_t unix_clock_ns() { return read_clock_ns(CLOCK_REALTIME); }
 int64_t thread_cpu_ns() { return read_clock_ns(CLOCK_THREAD_CPUTIME_ID); }
+
+int64_t coarse_clock_ns() {
+#ifdef CLOCK_MONOTONIC_COARSE
+  return read_clock_ns(CLOCK_MONOTONIC_COARSE);
+#else
+  return monotonic_clock_ns();
+#endif
+}
 
 std::string format_time(int64_t unix_ns, Zone zone, const char* format) {
   const auto seconds = static_cast<time_t>(unix_ns / 1'000'000'000);

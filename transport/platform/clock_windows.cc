@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "transport/platform/clock.h"
+#include "transport/platform/coarse_clock.h"
 
 namespace pipit::net {
 namespace {
@@ -16,6 +17,7 @@ int64_t ticks_of(const FILETIME& time) {
 }  // namespace
 
 int64_t monotonic_clock_ns() { return static_cast<int64_t>(uv_hrtime()); }
+int64_t coarse_clock_ns() { return monotonic_clock_ns(); }
 
 int64_t unix_clock_ns() {
   constexpr int64_t kTicksFrom1601To1970 = 116'444'736'000'000'000;

@@ -53,6 +53,13 @@ bool rule_applies(std::string_view pattern, std::string_view subject) {
 
 }  // namespace
 
+const SlowConsumerRule* find_rule(const std::vector<SlowConsumerRule>& rules,
+                                  std::string_view subject) {
+  for (const SlowConsumerRule& rule : rules)
+    if (rule_applies(rule.subject, subject)) return &rule;
+  return nullptr;
+}
+
 size_t ConflationQueue::Hash::operator()(const Key& key) const {
   return std::hash<std::string_view>()(key.subject) ^
          static_cast<size_t>(key.generation * 0x9e3779b97f4a7c15);
@@ -90,9 +97,8 @@ SlowConsumer ConflationQueue::action_for(const SubscriptionRecord& sub,
       has_status(message.headers()) || is_reply(message.subject) ||
       ServedSubject::of_subscription(sub.subject()))
     return SlowConsumer::disconnect;
-  for (const SlowConsumerRule& rule : rules_)
-    if (rule_applies(rule.subject, message.subject)) return rule.action;
-  return SlowConsumer::disconnect;
+  const SlowConsumerRule* const rule = find_rule(rules_, message.subject);
+  return rule == nullptr ? SlowConsumer::disconnect : rule->action;
 }
 
 bool ConflationQueue::keep(const router::SubRef& ref, const SubscriptionRecord& sub,

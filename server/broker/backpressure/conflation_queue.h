@@ -39,6 +39,10 @@
 
 namespace pipit {
 
+// Returns the first of `rules` that applies to `subject`, or null.
+const SlowConsumerRule* find_rule(const std::vector<SlowConsumerRule>& rules,
+                                  std::string_view subject);
+
 class ConflationQueue {
  public:
   static constexpr int64_t kPatienceNs = 100'000'000;

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "protocol/to_size.h"
+#include "server/broker/backpressure/slow_client_remedy.h"
 #include "server/broker/broker.h"
 #include "server/broker/endpoint.h"
 #include "server/broker/reactor.h"
@@ -44,7 +45,8 @@ void close_slow_consumer(Endpoint& client, proto::CloseReason reason, std::strin
   if (client.way() == kInProcess) {
     level = LogLevel::error;
     if (cause.empty()) line += ": its callbacks are too slow for its messages";
-    line += "; this client of the program is closed for good";
+    line += "; this client of the program is closed for good; ";
+    line += kSlowClientRemedy;
   }
   client.say(level, line);
   ConnectionSnapshot last = client.snapshot(false);

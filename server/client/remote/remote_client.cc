@@ -239,6 +239,7 @@ void RemoteClient::hand_over() {
 }
 
 void RemoteClient::report_status() {
+  status_.dropped = link_->dropped.load(std::memory_order_relaxed);
   shared_.set_status(status_);
   if (options_.on_status)
     reports_.emplace_back([this, status = status_] { options_.on_status(status); });
@@ -254,9 +255,7 @@ void RemoteClient::run_reports() {
   while (!reports_.empty()) {
     const std::function<void()> report = std::move(reports_.front());
     reports_.pop_front();
-    link_->set_running(&reports_);
-    if (!link_->close_asked()) report();  // I2 of ClientLink
-    link_->set_running(nullptr);
+    link_->notify_program(report);
   }
 }
 

@@ -164,8 +164,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   std::unordered_set<std::string> refused_subjects_;  // of this turn
   uint64_t last_ping_ = 0;                            // of send_ping() on this connection
   bool has_published_ = false;                        // since then
-  bool is_slow_ = false;      // messages were dropped, and the inbox has not been empty since
-  bool has_dropped_ = false;  // since the status was shared
+  bool is_slow_ = false;  // messages were dropped, and the inbox has not been empty since
   uint64_t bulk_bytes_ = 0;
   bool closing_ = false;
   std::map<uint64_t, OpenTransfers::Purge> last_purges_;  // that close() still has to send

@@ -81,8 +81,7 @@ void RemoteClient::on_message(const proto::LeafArgs& args, const net::SlabRef& s
 
 void RemoteClient::drop_message(const SubscriptionState& state, std::string_view subject) {
   if (state.own.takes_replies) drop_reply(subject);
-  ++status_.dropped;
-  has_dropped_ = true;
+  count_dropped_for(state);
   if (std::exchange(is_slow_, true)) return;
   report_error({Errc::slow_consumer, 0, "Client::subscribe",
                 "messages for " + state.subject +
@@ -90,7 +89,6 @@ void RemoteClient::drop_message(const SubscriptionState& state, std::string_view
 }
 
 void RemoteClient::run_callbacks() {
-  if (std::exchange(has_dropped_, false)) shared_.set_status(status_);
   for (uint64_t ran = 1; !inbox_.empty() && !link_->closed(); ++ran) {
     run_callback(inbox_.front());
     pop_inbox();

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "protocol/errors.h"
+#include "server/client/client_home.h"
 #include "server/crypto/identity.h"
 #include "server/threads/callback_scope.h"
 #include "transport/loop.h"
@@ -162,7 +163,8 @@ void ServiceState::answer_discovery(Verb verb, const MessageView& message) {
     text = stats_answer(identity_, endpoints(), started_ns);
   }
   const auto sent = link_->publish({.subject = message.reply, .bytes = text}, kServiceItself);
-  if (sent.ok() || sent.error().code != Errc::exhausted) return;
+  if (sent.ok() || sent.error().code == Errc::closed) return;
+  if (sent.error().code != Errc::exhausted) return link_->client->report_failure(sent.error());
   // The answer is larger than max_payload. The sender should not have to wait for its timeout.
   Headers headers;
   (void)headers.add(kServiceErrorHeader, sent.error().text);
@@ -300,8 +302,13 @@ void ServiceState::on_removed(const std::string& subject) {
   std::unique_lock lock(mutex_);
   if (phase_ != Phase::running) return;
   lost_subject_ = subject;
+  const bool has_on_end = on_end_ != nullptr;
   lock.unlock();
   unsubscribe();
+  if (!has_on_end)
+    link_->client->report_failure({Errc::denied, 0, kServiceItself,
+                                   "service " + identity_.name + " has stopped: " +
+                                       proto::err::subscribe_violation(subject)});
   (void)watch_for_end({}, kServiceItself);
 }
 
@@ -328,6 +335,7 @@ void ServiceState::release() {
   const auto endpoints = std::exchange(endpoints_, {});
   const auto on_end = std::exchange(on_end_, nullptr);
   lock.unlock();
+  for (const auto& subscription : subscriptions) link_->destroy_callbacks(*subscription);
 }
 
 bool ServiceState::stopped() const {

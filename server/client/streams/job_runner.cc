@@ -82,8 +82,8 @@ class JobRunner : public std::enable_shared_from_this<JobRunner> {
 
   const std::weak_ptr<ClientLink> link_;  // a subscription must not own its link
   const std::string name_;
-  const WorkOptions options_;
-  const Client::OnMessage on_job_;
+  WorkOptions options_;  // a close() that has waited destroys its functions, and on_job_
+  Client::OnMessage on_job_;
   std::weak_ptr<SubscriptionState> subscription_;  // set before the first job
   JobWaits waits_;
 
@@ -311,6 +311,9 @@ bool JobRunner::close() {
   std::unique_lock lock(mutex_);
   is_idle_.wait(lock, [this] { return running_.empty(); });
   std::vector<std::thread> threads = std::exchange(threads_, {});
+  const auto on_job = std::exchange(on_job_, nullptr);
+  const auto on_end = std::exchange(options_.on_end, nullptr);
+  const auto executor = std::exchange(options_.executor, nullptr);
   lock.unlock();
   for (std::thread& thread : threads) thread.join();
   return true;

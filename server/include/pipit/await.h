@@ -114,8 +114,10 @@ template <class T>
 struct Completion {
   explicit Completion(const std::shared_ptr<Outcome<T>>& to)
       : outcome(to.get(), [to](Outcome<T>*) {
-          if (!to->settled)
+          if (to->settled) return;
+          Cancellation::finish_abandoned([to] {
             to->finish(Error{Errc::closed, 0, "await", "the client or server is closed"});
+          });
         }) {}
   void operator()(Result<T> result) const { outcome->finish(std::move(result)); }
   void operator()() const requires std::is_void_v<T> { outcome->finish({}); }

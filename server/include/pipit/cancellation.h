@@ -31,6 +31,9 @@ class PIPIT_API Cancellation : public std::enable_shared_from_this<Cancellation>
   static std::shared_ptr<Cancellation> current() noexcept;
   // The result of a cancelled call.
   static Error error(const char* where);
+  // Calls `finish`, which ends an await whose callback was destroyed. Inside Client::close(), the call is
+  // passed to the client's home thread, where coroutines expect to resume.
+  static void finish_abandoned(std::function<void()> finish) noexcept;
 
   // Runs the functions of on_cancel(), which may wait for a running callback. False: the call was
   // cancelled or sealed before.

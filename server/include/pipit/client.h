@@ -18,23 +18,28 @@
 // Receivers. A callback can publish up to max_pending bytes to another reactor that cannot keep up. Publishers
 //            pause while more than three quarters of max_pending wait for a connection that still reads. Only
 //            a large burst waits for a connection that has stopped reading, for up to a second.
-// Bursts.    While three quarters of max_pending wait for the callbacks of this client (less under a
-//            memory_limit), its publishers pause, and its reactor runs the callbacks before it reads
-//            more. If these then need a quarter of a second more than 50 us a message and 4 ns a byte,
-//            the client is a slow consumer: publishers go on, and beyond max_pending the server closes
-//            it for good and logs an error. Options::no_fast_producer_stall drops messages instead.
+// Bursts.    Publishers pause while three quarters of max_pending wait for the callbacks of this client
+//            (less under a memory_limit), and intermittently from a quarter of that amount. If the
+//            callbacks of a full client exceed 50 us a message and 4 ns a byte by 250 ms in total, it is
+//            a slow consumer, and publishers continue. ClientOptions::on_error says what happens beyond
+//            max_pending. With Options::no_fast_producer_stall, messages are dropped instead of pausing.
 // Callbacks. The callbacks of a client run one at a time, between messages. They may publish,
-//            subscribe, send requests and close; they must not block or throw. The log callback
+//            subscribe, send requests and close; they must not throw. After a few milliseconds of
+//            callbacks the reactor serves its sockets. It cannot interrupt a callback, and logs a warning
+//            if one blocks for over 100 ms: use subscribe_sync() for such work. The log callback
 //            (Options::log) must not use a Client.
 // Errors.    No call throws. After the server has stopped, closed this client or was destroyed, every
 //            call returns Errc::closed. A Client and its Subscriptions may outlive the server.
 #pragma once
+#include <pipit/abi.h>
 #include <pipit/callback.h>
 #include <pipit/export.h>
+#include <pipit/feed_limits.h>
 #include <pipit/message.h>
 #include <pipit/payload.h>
 #include <pipit/result.h>
 #include <pipit/slow_consumer.h>
+#include <pipit/sync_subscription.h>
 
 #include <chrono>
 #include <cstdint>
@@ -60,12 +65,21 @@ struct ClientOptions {
   // The account of a client without credentials: one of Options::accounts, or empty for the global
   // one.
   std::string account = {};
-  // What happens to messages when the callbacks are too slow for them. Empty: all messages wait, as with
-  // SlowConsumer::disconnect. The rules in Options are for clients on a socket.
+  // What happens to messages when the callbacks are too slow for them. Without a matching rule, messages
+  // wait up to max_pending. The rules in Options are for clients on a socket.
   std::vector<SlowConsumerRule> slow_consumer = {};
+  // A callback of the client for errors that no call or completion callback can return: dropped messages,
+  // a refused publish or subscription, a consumer or watch that fails without `on_end`, a job that throws,
+  // or the server closing this client, other than at a shutdown. The server's log shows them, too.
+  //
+  // With it, a slow consumer stays connected. Beyond max_pending it drops plain messages, also those of
+  // queue groups, and reports Errc::slow_consumer once for each subscription and overload. Without it, or
+  // for a message that matches a SlowConsumer::disconnect rule, the server closes the client permanently.
+  std::function<void(const Error&)> on_error = nullptr;
 };
 
-// The connection of a client. In the process only `state`, `id`, `server_version` and `max_payload` are set.
+// The connection of a client. An in-process client sets only `state`, `id`, `server_version`,
+// `max_payload`, `dropped` and `last_error`.
 struct ClientStatus {
   enum class State : uint8_t { connected, reconnecting, closed };
 
@@ -77,7 +91,7 @@ struct ClientStatus {
   bool lame_duck = false;              // the server has announced that it will stop
   std::vector<std::string> urls = {};  // all known servers, also those that a cluster has announced
   uint64_t reconnects = 0;             // connections after the first one
-  uint64_t dropped = 0;                // messages for which the callbacks were too slow
+  uint64_t dropped = 0;                // messages for which the program was too slow
   Error last_error = {};               // also why the connection was lost; Errc::ok: none so far
 };
 
@@ -90,7 +104,8 @@ class PIPIT_API Subscription {
   ~Subscription();
 
   // [any] Unsubscribes and waits for a running callback. When close() returns, no callback of this
-  // subscription is running, and none will start. So do not hold a lock that the callback needs.
+  // subscription is running, none will start, and this thread has destroyed them. So do not hold a
+  // lock that a callback or the destructor of its captures needs.
   // Exceptions: in the callback of this subscription, close() returns at once, and this call of the
   // callback is the last one. In a callback of another client it does not wait, because the two
   // callbacks could be waiting for each other.
@@ -136,42 +151,53 @@ class PIPIT_API Client {
   // Calls `on_message` for each message to `subject`, which may have wildcards: on the home thread,
   // one at a time, and in the order of each publisher. Subscriptions with the same `queue` share
   // the messages; an empty `queue` is an ordinary subscription.
-  Result<Subscription> subscribe(std::string_view subject, std::string_view queue,
-                                 Callback<void(const MessageView&)> on_message) noexcept;
-  Result<Subscription> subscribe(std::string_view subject,
-                                 Callback<void(const MessageView&)> on_message) noexcept {
+  PIPIT_ABI_TAG Result<Subscription> subscribe(
+      std::string_view subject, std::string_view queue,
+      Callback<void(const MessageView&)> on_message) noexcept;
+  PIPIT_ABI_TAG Result<Subscription> subscribe(
+      std::string_view subject, Callback<void(const MessageView&)> on_message) noexcept {
     return subscribe(subject, {}, std::move(on_message));
   }
+  // Subscribes without a callback: the program takes the messages from a queue, on any thread.
+  PIPIT_ABI_TAG Result<SyncSubscription> subscribe_sync(std::string_view subject,
+                                                        std::string_view queue = {},
+                                                        FeedLimits limits = {}) noexcept;
+  // Returns a unique subject for replies, below the inbox prefix of this client.
+  PIPIT_ABI_TAG std::string new_inbox() noexcept;
 
   // Publishes without copying the payload: all subscribers, and their sockets, read these bytes.
   // Returns when the message is queued, not when it is delivered. After an error the payload still
   // belongs to the caller, and nothing was published. Errc::slow_consumer: the queue is full, or,
   // on the home thread, a subscriber that still reads cannot keep up. Publish the message again
   // later: an immediate retry takes CPU time that the server needs.
-  Result<void> publish(std::string_view subject, Payload&& payload,
-                       std::string_view reply = {}) noexcept;
-  Result<void> publish(std::string_view subject, const Headers& headers, Payload&& payload,
-                       std::string_view reply = {}) noexcept;
+  PIPIT_ABI_TAG Result<void> publish(std::string_view subject, Payload&& payload,
+                                     std::string_view reply = {}) noexcept;
+  PIPIT_ABI_TAG Result<void> publish(std::string_view subject, const Headers& headers,
+                                     Payload&& payload, std::string_view reply = {}) noexcept;
   // Copies the payload, which is faster for less than about 2 KiB.
-  Result<void> publish(std::string_view subject, std::string_view payload,
-                       std::string_view reply = {}) noexcept;
-  Result<void> publish(std::string_view subject, const Headers& headers, std::string_view payload,
-                       std::string_view reply = {}) noexcept;
+  PIPIT_ABI_TAG Result<void> publish(std::string_view subject, std::string_view payload,
+                                     std::string_view reply = {}) noexcept;
+  PIPIT_ABI_TAG Result<void> publish(std::string_view subject, const Headers& headers,
+                                     std::string_view payload,
+                                     std::string_view reply = {}) noexcept;
 
   // Sends a request. `on_reply` is called once, on the home thread, unless this Client is closed
   // first. If the call itself returns an error, `on_reply` is not called.
-  Result<void> request(std::string_view subject, std::string_view payload,
-                       std::chrono::milliseconds timeout, OnResult<MessageView> on_reply) noexcept;
-  Result<void> request(std::string_view subject, const Headers& headers, Payload&& payload,
-                       std::chrono::milliseconds timeout, OnResult<MessageView> on_reply) noexcept;
+  PIPIT_ABI_TAG Result<void> request(std::string_view subject, std::string_view payload,
+                                     std::chrono::milliseconds timeout,
+                                     OnResult<MessageView> on_reply) noexcept;
+  PIPIT_ABI_TAG Result<void> request(std::string_view subject, const Headers& headers,
+                                     Payload&& payload, std::chrono::milliseconds timeout,
+                                     OnResult<MessageView> on_reply) noexcept;
   // Sends a request and waits for the reply. Not on the home thread.
-  Result<Message> request(std::string_view subject, std::string_view payload,
-                          std::chrono::milliseconds timeout) noexcept;
-  Result<Message> request(std::string_view subject, const Headers& headers, Payload&& payload,
-                          std::chrono::milliseconds timeout) noexcept;
+  PIPIT_ABI_TAG Result<Message> request(std::string_view subject, std::string_view payload,
+                                        std::chrono::milliseconds timeout) noexcept;
+  PIPIT_ABI_TAG Result<Message> request(std::string_view subject, const Headers& headers,
+                                        Payload&& payload,
+                                        std::chrono::milliseconds timeout) noexcept;
   // Answers a request: publishes to message.reply. Errc::invalid_argument: `message` is not a
   // request.
-  Result<void> respond(const MessageView& message, std::string_view payload) noexcept;
+  PIPIT_ABI_TAG Result<void> respond(const MessageView& message, std::string_view payload) noexcept;
 
   // Waits until the server has processed all earlier calls of this client, like PING and PONG of a client
   // on TCP. When flush() returns:
@@ -180,9 +206,10 @@ class PIPIT_API Client {
   // (3) its callbacks have run for all messages that were queued for it.
   // On the home thread, which cannot wait, (3) is not guaranteed; over a socket the call is
   // Errc::invalid_argument there.
-  Result<void> flush(std::chrono::milliseconds timeout) noexcept;
+  PIPIT_ABI_TAG Result<void> flush(std::chrono::milliseconds timeout) noexcept;
   // Does not wait. When `on_done` is called, all three hold, also after a call on the home thread.
-  Result<void> flush(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept;
+  PIPIT_ABI_TAG Result<void> flush(std::chrono::milliseconds timeout,
+                                   OnResult<void> on_done) noexcept;
 
   // Drains all subscriptions, waits for the calls of this client that their callbacks have begun and for
   // those that follow from them, flushes, and closes the client, also if the time is over first
@@ -196,11 +223,12 @@ class PIPIT_API Client {
   // returns, no callback of this client is running except the one that called close(), and none
   // will start. Messages that were published before are still delivered, also to their streams if the
   // server stops next. In a callback of another client, close() does not wait: the two callbacks could be
-  // waiting for each other.
-  void close() noexcept;                 // [any]
-  bool closed() const noexcept;          // [any]
-  uint64_t id() const noexcept;          // [any] the `cid` of the client in /connz
-  ClientStatus status() const noexcept;  // [any]
+  // waiting for each other. After a close() that has waited, `on_error` and the callbacks of subscriptions
+  // and unfinished calls are destroyed. A Service or a worker keeps its own until it is destroyed.
+  void close() noexcept;                               // [any]
+  bool closed() const noexcept;                        // [any]
+  uint64_t id() const noexcept;                        // [any] the `cid` of the client in /connz
+  PIPIT_ABI_TAG ClientStatus status() const noexcept;  // [any]
 
  private:
   friend class RemoteClient;

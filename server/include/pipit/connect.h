@@ -109,11 +109,11 @@ namespace over_socket {
 // Errc::invalid_argument: a URL or option is not valid, or its file cannot be used. not_built: it needs
 // TLS, WebSocket or nkeys. denied: the login was refused. exhausted: the server is full. io, timeout: no
 // server was reached.
-PIPIT_API Result<std::unique_ptr<Client>> connect(std::string_view urls,
-                                                  const ConnectOptions& options = {}) noexcept;
+PIPIT_API PIPIT_ABI_TAG Result<std::unique_ptr<Client>> connect(
+    std::string_view urls, const ConnectOptions& options = {}) noexcept;
 // [any] Does not wait. Unless it returns an error, `on_done` is called once, on the new client's home.
-PIPIT_API Result<void> connect(std::string_view urls, const ConnectOptions& options,
-                               OnResult<std::unique_ptr<Client>> on_done) noexcept;
+PIPIT_API PIPIT_ABI_TAG Result<void> connect(std::string_view urls, const ConnectOptions& options,
+                                             OnResult<std::unique_ptr<Client>> on_done) noexcept;
 
 }  // namespace over_socket
 }  // namespace pipit

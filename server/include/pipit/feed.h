@@ -8,6 +8,7 @@
 #pragma once
 #include <pipit/client.h>
 #include <pipit/export.h>
+#include <pipit/feed_limits.h>
 #include <pipit/message.h>
 #include <pipit/result.h>
 
@@ -26,16 +27,6 @@
 
 namespace pipit {
 
-// How much may wait for next(). Further messages of a subscription are dropped, and next() returns
-// Errc::slow_consumer once in their place, with their number. Before that, from 65,536 messages or
-// 8 MiB on, the server in the process slows publishers down as long as the feed is read, unless
-// Options::no_fast_producer_stall is set. `bytes` does not count what it takes to keep a message.
-// The other feeds drop nothing: they stop asking for messages while some are waiting.
-struct FeedLimits {
-  size_t messages = size_t{512} << 10;
-  size_t bytes = size_t{64} << 20;
-};
-
 // The part of Feed that does not depend on the type of its messages. Not for programs.
 class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
  public:
@@ -51,7 +42,8 @@ class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
       : limits_(limits), on_unread_(std::move(on_unread)) {}
   // Keeps the subscription, whose callbacks call push() and end(), until close().
   void attach(Subscription subscription);
-  void push(Item item, size_t bytes);
+  // Returns false if the queue is full, and has dropped the item.
+  bool push(Item item, size_t bytes);
   void end(const Error& why);
   // After attach().
   Result<void> next(std::chrono::milliseconds timeout, Reader reader);
@@ -59,11 +51,26 @@ class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
   void put_back(Item item);
   void close();
 
+  // For SyncSubscription, which needs no attach().
+  struct Counts {
+    size_t messages = 0, bytes = 0;
+    uint64_t dropped = 0;
+  };
+  Counts counts();
+  // Whether try_take() has a result.
+  bool is_ready();
+  std::optional<Result<Item>> try_take();
+  // Records a message that the client has dropped before it reached push().
+  void note_dropped();
+
  private:
   struct Entry {
     Item item;    // null: messages were dropped here
     size_t size;  // its bytes, or their number
   };
+  // The caller of these two holds mutex_.
+  void add_gap();
+  Result<Item> take_front();
   // False: the reader has to wait.
   bool serve(const Reader& reader);
   // These three run on the client's home thread.
@@ -80,7 +87,7 @@ class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
   std::shared_ptr<ClientLink> link_;
   std::weak_ptr<SubscriptionState> state_;
   std::deque<Entry> entries_;
-  size_t bytes_ = 0;
+  Counts counts_;
   std::chrono::steady_clock::time_point read_at_;  // when a reader last took an item
   std::optional<Error> end_;                       // follows the entries
   bool closed_ = false;
@@ -111,9 +118,12 @@ class Feed {
   std::shared_ptr<FeedQueue> queue_;
 };
 
-// Client::subscribe() for a coroutine. It does not wait.
-PIPIT_API Result<Feed<Message>> subscribe(Client& client, std::string_view subject,
-                                          std::string_view queue = {},
-                                          FeedLimits limits = {}) noexcept;
+// Client::subscribe() for a coroutine. It does not wait. From 65,536 queued messages or 8 MiB on, an
+// in-process server slows publishers down as long as the feed is read, unless
+// Options::no_fast_producer_stall is set. The feeds of watches and consumers drop nothing: they stop
+// requesting messages while some are queued.
+PIPIT_API PIPIT_ABI_TAG Result<Feed<Message>> subscribe(Client& client, std::string_view subject,
+                                                        std::string_view queue = {},
+                                                        FeedLimits limits = {}) noexcept;
 
 }  // namespace pipit

@@ -311,8 +311,8 @@ class PIPIT_API JetStream {
   // Gets the reason why no more messages will come.
   using OnEnd = std::function<void(const Error&)>;
 
-  explicit JetStream(const Client& client,
-                     std::chrono::milliseconds timeout = std::chrono::seconds(5));
+  PIPIT_ABI_TAG explicit JetStream(const Client& client,
+                                   std::chrono::milliseconds timeout = std::chrono::seconds(5));
   // [any] Returns an object for the JetStream of this domain, which leaf links connect to the client's
   // server. Buckets and object stores keep the domain with which they were opened. Empty: the JetStream
   // of that server itself. Calls return Errc::no_responders if the domain cannot be reached.

@@ -1,6 +1,8 @@
 // pipit/operators.h -- operator mode: accounts and users are not listed in the options. They have
 // JWTs that an operator has signed. The names are those of a nats-server configuration.
 #pragma once
+#include <pipit/abi.h>
+
 #include <cstdint>
 #include <map>
 #include <string>

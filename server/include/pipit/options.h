@@ -285,6 +285,9 @@ struct Options {
 // Reads the text of a nats-server configuration. Errc::invalid_config: the text of the error has
 // one line for each fault, with its line and column. Settings for files of the process (pid_file,
 // log_file, ports_file_dir) are ignored. Server::create() checks whether the options fit together.
-PIPIT_API Result<Options> parse_options(std::string_view text) noexcept;
+PIPIT_API PIPIT_ABI_TAG Result<Options> parse_options(std::string_view text) noexcept;
+// Does the same for a file, as `pipit -c` reads it: includes are relative to the file, and errors name
+// it. A file that cannot be read is Errc::invalid_config, too.
+PIPIT_API PIPIT_ABI_TAG Result<Options> load_options(std::string_view path) noexcept;
 
 }  // namespace pipit

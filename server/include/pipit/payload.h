@@ -1,5 +1,8 @@
 // pipit/payload.h -- bytes that are published without copying them.
 #pragma once
+#include <pipit/abi.h>
+#include <pipit/export.h>
+
 #include <cstddef>
 #include <string>
 #include <string_view>
@@ -17,13 +20,10 @@ class Payload {
 
   Payload() noexcept = default;
   static Payload copy(std::string_view bytes) { return from(std::string(bytes)); }
-  static Payload from(std::string&& bytes) { return keep(new std::string(std::move(bytes))); }
-  static Payload from(std::vector<std::byte>&& bytes) {
-    return keep(new std::vector<std::byte>(std::move(bytes)));
-  }
-  static Payload from(std::vector<unsigned char>&& bytes) {
-    return keep(new std::vector<unsigned char>(std::move(bytes)));
-  }
+  // The library's code frees these bytes, so a plugin may be unloaded while they are in flight.
+  PIPIT_API static Payload from(std::string&& bytes);
+  PIPIT_API static Payload from(std::vector<std::byte>&& bytes);
+  PIPIT_API static Payload from(std::vector<unsigned char>&& bytes);
   // Takes over `data`, which must stay valid and unchanged until Pipit calls `release(context)`.
   // Pipit calls it exactly once, on any thread, when no subscriber needs `data` any more. `release`
   // must not call Pipit. It may be null if nothing has to be released.
@@ -61,13 +61,6 @@ class Payload {
   }
 
  private:
-  template <class Container>
-  static Payload keep(Container* bytes) noexcept {
-    return adopt(
-        bytes->data(), bytes->size(),
-        [](void* context) { delete static_cast<Container*>(context); }, bytes);
-  }
-
   std::string_view bytes_;
   Release release_ = nullptr;
   void* context_ = nullptr;

@@ -15,6 +15,7 @@
  * Contexts.  Each `ctx` parameter comes with a `release` callback, which may be null. Pipit calls
  *            it exactly once, when it no longer needs `ctx`: before the call returns if the call
  *            fails, otherwise later, and perhaps on another thread. `release` must not call Pipit.
+ *            When pipit_sub_close() or pipit_client_close() has waited, its contexts are released.
  * Callbacks. They run on a thread of the server. They must not block, throw an exception or call
  *            longjmp.
  * Waiting.   A call with "_then" does the same as the one without, and does not wait: use it in
@@ -36,6 +37,7 @@
 
 #define pipit_server_stop_async pipit_server_stop_then
 #define pipit_connect_async pipit_connect_then
+#define pipit_connect_with_on_error_async pipit_connect_with_on_error_then
 #define pipit_sub_drain_async pipit_sub_drain_then
 #define pipit_flush_async pipit_flush_then
 #define pipit_stream_publish_async pipit_stream_publish_then

@@ -2,6 +2,7 @@
  * The conventions of pipit/pipit.h apply. */
 #pragma once
 #include <pipit/export.h>
+#include <pipit/version.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -34,6 +35,7 @@ enum pipit_code {
 typedef struct pipit_server pipit_server;
 typedef struct pipit_client pipit_client;
 typedef struct pipit_sub pipit_sub;
+typedef struct pipit_sync_sub pipit_sync_sub;
 typedef struct pipit_kept pipit_kept;      /* a message that the program owns */
 typedef struct pipit_kept pipit_owned_msg; /* another name for the same type */
 
@@ -68,6 +70,7 @@ typedef void (*pipit_on_msg)(void* ctx, const pipit_msg* msg);
 typedef void (*pipit_on_reply)(void* ctx, int code, const pipit_msg* msg);
 typedef void (*pipit_on_done)(void* ctx);
 typedef void (*pipit_on_code)(void* ctx, int code);
+typedef void (*pipit_on_error)(void* ctx, const pipit_error* error);
 /* Called if no more messages will come although the subscription is open. */
 typedef void (*pipit_on_end)(void* ctx, const pipit_error* why);
 /* The program owns these handles. */
@@ -191,6 +194,10 @@ PIPIT_API int pipit_server_open(uint32_t abi, pipit_str config, const pipit_hook
 PIPIT_API int pipit_server_open_with_login(uint32_t abi, pipit_str config, const pipit_hooks* hooks,
                                            const pipit_login_hook* login, pipit_server** out,
                                            pipit_error* err);
+/* Does the same with the configuration file at `path`, as load_options() reads it. `login` may be null. */
+PIPIT_API int pipit_server_open_file(uint32_t abi, pipit_str path, const pipit_hooks* hooks,
+                                     const pipit_login_hook* login, pipit_server** out,
+                                     pipit_error* err);
 /* The optional parts of a server; pipit/parts.h describes them. [any] The results are constants. */
 typedef struct pipit_part pipit_part;
 PIPIT_API const pipit_part* pipit_part_jetstream(void);
@@ -276,6 +283,7 @@ PIPIT_API int pipit_server_adopt(pipit_server* server, pipit_socket fd, pipit_st
 /* [any] Server::reload(): applies another configuration, completely or not at all. The callbacks
  * stay. PIPIT_INVALID_ARGUMENT: the text names the settings that a running server cannot change. */
 PIPIT_API int pipit_server_reload(pipit_server* server, pipit_str config, pipit_error* err);
+PIPIT_API int pipit_server_reload_file(pipit_server* server, pipit_str path, pipit_error* err);
 /* [any] Reads the files of TLS certificates again. After an error the old ones stay in use. */
 PIPIT_API int pipit_server_reload_certificates(pipit_server* server, pipit_error* err);
 
@@ -308,6 +316,23 @@ PIPIT_API int pipit_connect_then(pipit_server* server, pipit_str account,
                                  const pipit_client_options* options, pipit_on_client on_done,
                                  void* ctx, pipit_release release, pipit_error* err);
 
+/* ClientOptions::on_error. A client with this callback survives an overload by dropping messages. */
+typedef struct {
+  pipit_on_error on_error;
+  void* ctx;
+  pipit_release release;
+} pipit_error_hook;
+/* [any] As pipit_connect_in() and pipit_connect_then(). `hook` is copied; it may be null. */
+PIPIT_API int pipit_connect_with_on_error(pipit_server* server, pipit_str account,
+                                          const pipit_client_options* options,
+                                          const pipit_error_hook* hook, pipit_client** out,
+                                          pipit_error* err);
+PIPIT_API int pipit_connect_with_on_error_then(pipit_server* server, pipit_str account,
+                                               const pipit_client_options* options,
+                                               const pipit_error_hook* hook,
+                                               pipit_on_client on_done, void* ctx,
+                                               pipit_release release, pipit_error* err);
+
 /* -- A client of any NATS server, over a socket: pipit/connect.h -- */
 
 enum pipit_client_state { PIPIT_STATE_CONNECTED, PIPIT_STATE_RECONNECTING, PIPIT_STATE_CLOSED };
@@ -321,7 +346,6 @@ typedef struct {
   pipit_error last_error; /* code 0: none so far */
 } pipit_status;
 typedef void (*pipit_on_status)(void* ctx, const pipit_status* status);
-typedef void (*pipit_on_error)(void* ctx, const pipit_error* error);
 /* The program owns `client`. If it is null, `error` says why. */
 typedef void (*pipit_on_connect)(void* ctx, pipit_client* client, const pipit_error* error);
 
@@ -416,6 +440,36 @@ PIPIT_API int pipit_flush_then(pipit_client* client, int64_t timeout_ms, pipit_o
 /* [callback] In a callback that has a `code`: returns that code and, unless it is 0, fills *err with
  * the error and its text. Returns 0 outside of such a callback. `err` may be null. */
 PIPIT_API int pipit_callback_error(pipit_error* err);
+
+/* -- Synchronous subscriptions: pipit/sync_subscription.h -- */
+
+/* As FeedLimits. A field that is zero has its default. */
+typedef struct {
+  size_t messages, bytes;
+} pipit_sync_limits;
+
+/* [client] Client::subscribe_sync(). `queue` may be empty, and `limits` may be null. */
+PIPIT_API int pipit_subscribe_sync(pipit_client* client, pipit_str subject, pipit_str queue,
+                                   const pipit_sync_limits* limits, pipit_sync_sub** out,
+                                   pipit_error* err);
+/* [any] Waits for the next message; free it with pipit_kept_free(). With a timeout of 0 it never
+ * waits, and is allowed in callbacks and on the thread that runs the server. The subscription continues
+ * after PIPIT_TIMEOUT, and after PIPIT_SLOW_CONSUMER, which reports dropped messages. */
+PIPIT_API int pipit_sync_sub_next(pipit_sync_sub* sub, int64_t timeout_ms, pipit_kept** out,
+                                  pipit_error* err);
+/* [any] The queued messages, their bytes, and the messages dropped so far; 0 if `sub` is null. */
+PIPIT_API size_t pipit_sync_sub_pending(const pipit_sync_sub* sub);
+PIPIT_API size_t pipit_sync_sub_pending_bytes(const pipit_sync_sub* sub);
+PIPIT_API uint64_t pipit_sync_sub_dropped(const pipit_sync_sub* sub);
+/* [client] Unsubscribes without waiting. Readers get the remaining messages, and then PIPIT_CLOSED. */
+PIPIT_API int pipit_sync_sub_drain(pipit_sync_sub* sub, pipit_error* err);
+/* [any] Unsubscribes and frees the handle, which may be null. No other thread may still use it: end
+ * the readers first, by draining the subscription or closing its client. */
+PIPIT_API void pipit_sync_sub_close(pipit_sync_sub* sub);
+/* [client] Client::new_inbox(). Writes the subject and a terminating zero to `buffer`, and points *out
+ * at it. PIPIT_EXHAUSTED: `capacity` is too small; 64 bytes more than the inbox prefix suffice. */
+PIPIT_API int pipit_new_inbox(pipit_client* client, char* buffer, size_t capacity, pipit_str* out,
+                              pipit_error* err);
 
 /* -- Messages -- */
 

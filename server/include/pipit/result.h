@@ -9,6 +9,7 @@
 //   if (!client) return client.error_code();   // a std::error_code
 //   auto sent = client->publish("hello", "");  // -> reaches through a smart pointer or Message
 #pragma once
+#include <pipit/abi.h>
 #include <pipit/export.h>
 
 #include <cassert>

@@ -53,12 +53,12 @@ class PIPIT_API Server {
   // opens the store, which takes longer if the store has to be recovered, and starts the two
   // threads of the store; it leaves no other thread running. After an error nothing is left open.
   // The server has all parts that the library was built with.
-  static Result<std::unique_ptr<Server>> create(Options options) noexcept;
+  PIPIT_ABI_TAG static Result<std::unique_ptr<Server>> create(Options options) noexcept;
   // Does the same for a server that has the core, `parts`, and the parts that these bring.
   // Errc::not_built: the options need another part, which the text names, or the library was built
   // without one of `parts`. reload() refuses such options in the same way.
-  static Result<std::unique_ptr<Server>> create_with(Options options,
-                                                     const PartList& parts) noexcept;
+  PIPIT_ABI_TAG static Result<std::unique_ptr<Server>> create_with(Options options,
+                                                                   const PartList& parts) noexcept;
   // [owner] Allowed in any state.
   //   Own threads: calls stop() first. In a callback on one of these threads the destructor returns at
   //     once, and the server stops afterwards.
@@ -111,23 +111,25 @@ class PIPIT_API Server {
   // credentials are checked during this call, which takes a while for bcrypt passwords;
   // Errc::denied: they are wrong. Errc::invalid_argument: called with a token of an OpenID provider
   // on a thread that runs this server, which would wait for itself; use the form with `done` there.
-  Result<std::unique_ptr<Client>> connect(const ClientOptions& options = {}) noexcept;
+  PIPIT_ABI_TAG Result<std::unique_ptr<Client>> connect(const ClientOptions& options = {}) noexcept;
   // [any] Does the same without waiting for the check of a token. `done` is called on a reactor when
   // the server is running. If the server stops first, `done` is not called.
-  void connect(const ClientOptions& options,
-               Callback<void(Result<std::unique_ptr<Client>>)> done) noexcept;
+  PIPIT_ABI_TAG void connect(const ClientOptions& options,
+                             Callback<void(Result<std::unique_ptr<Client>>)> done) noexcept;
 
   // [any] Lists the connected clients. `done` is called on a reactor when the server is running. If
   // the server stops first, `done` is not called.
-  void connections(Callback<void(std::vector<ConnectionInfo>)> done) noexcept;
+  PIPIT_ABI_TAG void connections(Callback<void(std::vector<ConnectionInfo>)> done) noexcept;
   // Waits for the list. Errc::timeout: there was none within `timeout`, for example because the
   // server was not started. Errc::invalid_argument: called on a thread that runs this server, which
   // would wait for itself.
-  Result<std::vector<ConnectionInfo>> connections(std::chrono::milliseconds timeout) noexcept;
+  PIPIT_ABI_TAG Result<std::vector<ConnectionInfo>> connections(
+      std::chrono::milliseconds timeout) noexcept;
   // [any] Lists the connections to other servers, as leaf node or hub, and the remotes that have none.
   // The forms are those of connections().
-  void leafnodes(Callback<void(std::vector<LeafnodeInfo>)> done) noexcept;
-  Result<std::vector<LeafnodeInfo>> leafnodes(std::chrono::milliseconds timeout) noexcept;
+  PIPIT_ABI_TAG void leafnodes(Callback<void(std::vector<LeafnodeInfo>)> done) noexcept;
+  PIPIT_ABI_TAG Result<std::vector<LeafnodeInfo>> leafnodes(
+      std::chrono::milliseconds timeout) noexcept;
   // [any] Lists the outboxes of all remotes. Empty before start() and after stop().
   std::vector<OutboxInfo> outboxes() noexcept;
   // [any] Closes the connection of the client `cid`, for example after a logout. If that client is
@@ -145,10 +147,10 @@ class PIPIT_API Server {
   // the list. Existing connections stay open if the new options still allow them. They keep their
   // TLS session; everything else applies to them within one iteration of their event loop. For
   // clients in the process all new limits apply at once.
-  Result<void> reload(Options options) noexcept;
+  PIPIT_ABI_TAG Result<void> reload(Options options) noexcept;
   // Does the same, and calls `done` on a reactor when the new options apply to every connection and to JetStream.
   // `done` is not called after an error, or if the server stops first.
-  Result<void> reload(Options options, Callback<void()> done) noexcept;
+  PIPIT_ABI_TAG Result<void> reload(Options options, Callback<void()> done) noexcept;
   // [any] For a program that could not read its new configuration: monitoring shows `why` until reload() succeeds.
   void reload_failed(std::string why) noexcept;
 
@@ -169,7 +171,8 @@ class PIPIT_API Server {
   // [owner] Call it after each poll(). It is 0 while work is left, such as an own message.
   // -1: there is no time limit.
   std::chrono::milliseconds timeout() const noexcept;
-  // [owner] Processes everything that is waiting, and never blocks. While clients in the process
+  // [owner] Processes what is waiting, and never blocks. It returns after a few milliseconds of
+  // callbacks; timeout() is then 0. While clients in the process
   // keep the server busy, it checks the sockets every 50 us. Errc::closed: the server has stopped.
   // Errc::invalid_argument: this server is not run by poll(), because Options::reactors is not 0.
   Result<void> poll() noexcept;

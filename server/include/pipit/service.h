@@ -130,7 +130,7 @@ class PIPIT_API Service : public ServiceGroup {
   // Starts a service without endpoints. Does not wait, so callbacks may call it, too.
   // Errc::invalid_argument: the name, version or queue group is not valid. Other errors are those
   // of Client::subscribe(); a service needs nine subscriptions, and one for each endpoint.
-  static Result<Service> create(Client& client, const ServiceConfig& config) noexcept;
+  PIPIT_ABI_TAG static Result<Service> create(Client& client, const ServiceConfig& config) noexcept;
 
   Service() noexcept = default;
   Service(Service&& other) noexcept = default;

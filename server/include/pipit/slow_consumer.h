@@ -2,6 +2,8 @@
 //
 // Part of pipit/options.h. The key in a configuration file is `slow_consumer`.
 #pragma once
+#include <pipit/abi.h>
+
 #include <cstdint>
 #include <string>
 

@@ -1,5 +1,7 @@
 // pipit/tls.h -- TLS of a listener. Part of pipit/options.h.
 #pragma once
+#include <pipit/abi.h>
+
 #include <cstdint>
 #include <string>
 #include <vector>
