@@ -54,7 +54,10 @@ int main() {
   }
   pipit::Server& server = **created;
   if (!server.start()) return 1;
-  auto client = server.connect({});
+  const auto print = [](const pipit::Error& error) {
+    (void)std::fprintf(stderr, "%s\n", error.text.c_str());
+  };
+  auto client = server.connect({.on_error = print});
   if (!client) return 1;
   Game game;
   auto moves =

@@ -11,7 +11,10 @@ int main() {
   options.dont_listen = true;  // or options.host = "127.0.0.1", for programs on this machine
   auto server = pipit::Server::create(options);
   if (!server || !server->start()) return 1;
-  auto client = server->connect({});
+  const auto print = [](const pipit::Error& error) {
+    (void)std::fprintf(stderr, "%s\n", error.text.c_str());
+  };
+  auto client = server->connect({.on_error = print});
   if (!client) return 1;
   auto greetings = client->subscribe("hello.>", "", [](const pipit::MessageView& message) {
     std::printf("%.*s: %.*s\n", static_cast<int>(message.subject.size()), message.subject.data(),

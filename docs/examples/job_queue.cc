@@ -29,7 +29,10 @@ int main(int argc, char** argv) {
   auto server = pipit::Server::create(options);
   if (!server) return failed(server.error());
   if (auto started = server->start(); !started) return failed(started.error());
-  auto client = server->connect();
+  const auto print = [](const pipit::Error& error) {
+    (void)std::fprintf(stderr, "%s\n", error.text.c_str());
+  };
+  auto client = server->connect({.on_error = print});
   if (!client) return failed(client.error());
   pipit::JetStream js(**client);
 

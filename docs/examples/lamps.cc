@@ -14,7 +14,11 @@ int main(int argc, char** argv) {
   options.jetstream.store_dir = "lamps";  // a folder; the values stay there
   auto server = argc > 1 ? nullptr : pipit::Server::create(options).value();
   if (server && !server->start()) return 1;
-  auto client = server ? server->connect() : pipit::connect(argv[1]);
+  const auto print = [](const pipit::Error& error) {
+    (void)std::fprintf(stderr, "%s\n", error.text.c_str());
+  };
+  auto client =
+      server ? server->connect({.on_error = print}) : pipit::connect(argv[1], {.on_error = print});
   if (!client) return 1;
   pipit::JetStream js(**client);
   pipit::BucketConfig config;

@@ -35,7 +35,10 @@ asio::awaitable<void> save(pipit::KeyValue notes, pipit::ServiceRequest request)
 asio::awaitable<void> run(asio::io_context& io, pipit::Options options, std::string file) {
   asio::signal_set signals(io, SIGINT, SIGTERM);
   const auto server = or_throw(pipit::serve(io, std::move(options)));
-  const auto client = or_throw(server->connect());
+  const auto print = [](const pipit::Error& error) {
+    (void)std::fprintf(stderr, "%s\n", error.text.c_str());
+  };
+  const auto client = or_throw(server->connect({.on_error = print}));
   pipit::JetStream js(*client);
 
   // These are variables because g++ 12 corrupts a braced temporary inside a co_await expression.

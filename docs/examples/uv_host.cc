@@ -49,7 +49,10 @@ int main() {
   if (!server) return failed(server.error());
   program.server = std::move(server).value();
   if (auto started = program.server->start(); !started) return failed(started.error());
-  auto client = program.server->connect({});
+  const auto print = [](const pipit::Error& error) {
+    (void)std::fprintf(stderr, "%s\n", error.text.c_str());
+  };
+  auto client = program.server->connect({.on_error = print});
   if (!client) return failed(client.error());
   program.client = std::move(client).value();
   auto stop = program.client->subscribe("clock.stop", "", [&](const pipit::MessageView& message) {

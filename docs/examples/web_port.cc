@@ -126,7 +126,10 @@ int main(int argc, char** argv) {
   options.websocket.same_origin = true;
   auto broker = pipit::Server::create(options);
   if (!broker || !broker->start()) return 1;
-  auto client = broker->connect({});
+  const auto print = [](const pipit::Error& error) {
+    (void)std::fprintf(stderr, "%s\n", error.text.c_str());
+  };
+  auto client = broker->connect({.on_error = print});
   if (!client) return 1;
   auto greetings = client->subscribe("hello.>", "", [&](const pipit::MessageView& message) {
     if (message.subject == "hello.program") return;

@@ -283,7 +283,10 @@ pipit::Result<void> play(const pipit::Options& options) {
   auto server = pipit::Server::create_with(options, {pipit::parts::http()});
   if (!server) return server.error();
   if (auto started = server->start(); !started) return started;
-  auto client = server->connect();
+  const auto print = [](const pipit::Error& error) {
+    (void)std::fprintf(stderr, "%s\n", error.text.c_str());
+  };
+  auto client = server->connect({.on_error = print});
   if (!client) return client.error();
 
   World world;
