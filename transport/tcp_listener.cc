@@ -46,18 +46,29 @@ bool out_of_descriptors(int error) {
 
 }  // namespace
 
-Result<void> TcpListener::bind(const std::string& host, int port) {
+Result<void> TcpListener::bind(const std::string& host, int port, AddressFamily family) {
   close();
   if (port > 65535) return failed("bind", host, port, 0, "the port is past 65535");
   const auto wanted = static_cast<uint16_t>(port < 0 ? 0 : port);
+  const bool ipv6_only = family == AddressFamily::ipv6;
+  const size_t ip_size = ipv6_only ? 16 : 4;
   if (host.empty() || host == "0.0.0.0" || host == "::") {
     const char* where = "bind";
-    const int fd = listen_on_all(wanted, where);
+    const int fd = family == AddressFamily::any
+                       ? listen_on_all(wanted, where)
+                       : listen_on({std::string(ip_size, '\0'), wanted}, where, ipv6_only);
     return bound(fd, where, host, port);
   }
   const auto found = resolve(host, wanted, Resolve::all);
   if (!found) return failed("getaddrinfo", host, port, 0, found.error().text.c_str());
-  return bind_to(found.value(), host, port);
+  if (family == AddressFamily::any) return bind_to(found.value(), host, port);
+  for (const SocketAddress& address : found.value()) {
+    if (address.ip.size() != ip_size) continue;
+    const char* where = "bind";
+    const int fd = listen_on(address, where, ipv6_only);
+    return bound(fd, where, host, port);
+  }
+  return failed("bind", host, port, 0, "the host has no address in its address_family");
 }
 
 Result<void> TcpListener::bind_to(std::span<const SocketAddress> addresses, const std::string& host,

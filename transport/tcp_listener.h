@@ -9,6 +9,7 @@
 #include <span>
 #include <string>
 
+#include "pipit/listener.h"
 #include "pipit/result.h"
 #include "transport/byte_stream.h"
 #include "transport/loop.h"
@@ -30,7 +31,8 @@ class TcpListener {
   // 0 or less: any free port. `host` is an address or a name; "", "0.0.0.0" and "::" listen on
   // everything, IPv6 included, as nats-server does. Of a name with several addresses the first is
   // listened on, IPv4 before IPv6; that it is taken is an error, whatever the others are.
-  Result<void> bind(const std::string& host, int port);
+  // `family` restricts both wildcards and names to one IP version.
+  Result<void> bind(const std::string& host, int port, AddressFamily family = AddressFamily::any);
   // The same, once `host` was looked up.
   Result<void> bind_to(std::span<const SocketAddress> addresses, const std::string& host, int port);
   // Takes a socket that listens already, and has no port. `name` stands for the host in errors.

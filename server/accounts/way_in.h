@@ -97,6 +97,10 @@ MqttLogin::Name mqtt_name_of(const Options& options, WayIn way);
 inline bool is_from_certificate(MqttLogin::Name name) {
   return name == MqttLogin::Name::common_name || name == MqttLogin::Name::subject;
 }
+// True if such names are unrelated to Authorization::users, and get their permissions from the MqttLogin.
+inline bool has_own_users(MqttLogin::Name name) {
+  return name == MqttLogin::Name::unchecked || is_from_certificate(name);
+}
 // Whether any listener of `options` takes the names of MQTT clients from their certificates.
 bool takes_names_from_certificates(const Options& options);
 

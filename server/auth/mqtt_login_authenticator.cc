@@ -21,9 +21,7 @@
 #include "transport/tls_certificate.h"
 
 namespace pipit {
-namespace {
 
-// With their templates. Null: everything is allowed.
 std::shared_ptr<const PermissionSet> rights_of_name(const Settings& now, const MqttLogin& login,
                                                     const std::string& name) {
   const auto listed = login.users.find(name);
@@ -35,26 +33,33 @@ std::shared_ptr<const PermissionSet> rights_of_name(const Settings& now, const M
   return now.sets->get(with_topic_rules(std::move(rules), Protocol::mqtt));
 }
 
-// Whether the other authenticators would give a client without credentials all rights, although no key says so.
 bool is_open_to_all(const Settings& now, WayIn way) {
   return !now.login_required(way) || now.no_auth_user(way) == kGlobalUser;
 }
 
+namespace {
+
 class MqttLoginProof final : public LoginProof {
  public:
-  MqttLoginProof(WayIn way, const LoginGrant& grant)
-      : way_(way), name_(grant.user), account_(grant.account), rights_(grant.rights) {}
+  MqttLoginProof(WayIn way, MqttLogin::Name source, const LoginGrant& grant)
+      : way_(way),
+        source_(source),
+        name_(grant.user),
+        account_(grant.account),
+        rights_(grant.rights) {}
 
   State now(int64_t /*unix_ns*/) const override { return {}; }
   // Comparing pointers is enough: while `rights_` is alive, equal permissions share that PermissionSet.
   bool holds_with(const Settings& now) const override {
     const MqttLogin& login = *mqtt_login_of(now.options, way_);
-    return login.account == account_ && rights_of_name(now, login, name_) == rights_ &&
+    return login.name == source_ && login.account == account_ &&
+           rights_of_name(now, login, name_) == rights_ &&
            (!name_.empty() || is_open_to_all(now, way_));
   }
 
  private:
   WayIn way_;
+  MqttLogin::Name source_;
   std::string name_, account_;
   std::shared_ptr<const PermissionSet> rights_;
 };
@@ -89,7 +94,7 @@ bool MqttLoginAuthenticator::authenticate(const Settings& now,
   }
   grant.account = login.account;
   grant.rights = rights_of_name(now, login, grant.user);
-  grant.proof = std::make_shared<const MqttLoginProof>(request->way, grant);
+  grant.proof = std::make_shared<const MqttLoginProof>(request->way, login.name, grant);
   const ClientNames names{grant.user, request->connect.name};
   grant.rights = now.sets->for_client(grant.rights, &names);
   if (by_certificate) grant.identity = identity_of(kCertificateIssuer, grant.user);

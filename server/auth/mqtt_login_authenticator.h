@@ -4,10 +4,17 @@
 // A reload that changes the account or the permissions of a name disconnects its clients.
 #pragma once
 #include <memory>
+#include <string>
 
 #include "server/auth/login.h"
 
 namespace pipit {
+
+// The permissions that `login` gives to a name, with unexpanded templates. Null: everything is allowed.
+std::shared_ptr<const PermissionSet> rights_of_name(const Settings& now, const MqttLogin& login,
+                                                    const std::string& name);
+// True if the other authenticators would give an anonymous client all permissions, although no key says so.
+bool is_open_to_all(const Settings& now, WayIn way);
 
 class MqttLoginAuthenticator final : public Authenticator {
  public:

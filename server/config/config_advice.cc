@@ -45,7 +45,9 @@ constexpr auto kUnknownKeys = std::to_array<KeyAdvice>({
      "it belongs into the block `jetstream`"},
     {"", "users user username password pass token openid auth_callout default_permissions",
      "it belongs into the block `authorization`"},
-    {"", "copy_per_subscription_id filter_subscriptions max_queued_messages mqtt_login",
+    {"",
+     "copy_per_subscription_id filter_subscriptions max_queued_messages mqtt_login "
+     "wait_for_keep_alive",
      "it belongs into the block `mqtt`"},
     {"", "remotes", "it belongs into the block `leafnodes`"},
     {"", "log_level loglevel", "for more output write `debug: true` or `trace: true`"},

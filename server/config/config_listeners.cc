@@ -47,12 +47,21 @@ class ListenersReader : private ConfigReader {
       if (expect(v.items[i], Type::map)) entry(v.items[i], out[i]);
   }
 
+  void address_family(const ConfigValue& v, AddressFamily& out) {
+    constexpr std::array<std::string_view, 3> kFamilies = {"any", "ipv4", "ipv6"};
+    const auto* const found = std::ranges::find(kFamilies, proto::lowered(v.text));
+    if (found == kFamilies.end()) return error(v.at, "address_family must be any, ipv4 or ipv6");
+    set(out, static_cast<AddressFamily>(found - kFamilies.begin()), v.at);
+  }
+
  private:
   void entry(const ConfigValue& v, ListenerOptions& out) {
     const ConfigValue *named = nullptr, *tls = nullptr;
     walk(v,
          {{"protocol", [&named](const ConfigValue& value) { named = &value; }},
           {"listen", listen(out.host, out.port)},
+          {"address_family",
+           [this, &out](const ConfigValue& value) { address_family(value, out.address_family); }},
           {"unix", text(out.unix_path)},
           {"mode", [this, &out](const ConfigValue& value) { mode(value, out.mode); }},
           {"tls", [&tls](const ConfigValue& value) { tls = &value; }},
@@ -111,6 +120,8 @@ void validate_listener(const Options& options, const ListenerOptions& listener,
     fail(path, "the path of a Unix socket cannot contain a zero byte");
   if (listener.mode != 0 && path.empty())
     fail(listener.mode, "only a listener with `unix` has a `mode`");
+  if (listener.address_family != AddressFamily::any && !path.empty())
+    fail(path, "a listener with `unix` has no `address_family`");
   if (listener.mode > kAllPermissions) fail(listener.mode, kNeedsOctalMode);
 }
 
@@ -155,6 +166,11 @@ std::string_view protocol_name(ListenerOptions::Protocol protocol) {
 
 void read_listeners(const ConfigValue& v, ConfigOrigins& origins, ConfigFaults& faults) {
   ListenersReader(origins, faults).list(v);
+}
+
+void read_address_family(const ConfigValue& v, AddressFamily& out, ConfigOrigins& origins,
+                         ConfigFaults& faults) {
+  ListenersReader(origins, faults).address_family(v, out);
 }
 
 void warn_of_repeated_blocks(const ConfigValue& root, ConfigFaults& faults) {

@@ -18,6 +18,8 @@ bool serves(const Options& options, ListenerOptions::Protocol protocol);
 std::string_view protocol_name(ListenerOptions::Protocol protocol);
 
 void read_listeners(const ConfigValue& v, ConfigOrigins& origins, ConfigFaults& faults);
+void read_address_family(const ConfigValue& v, AddressFamily& out, ConfigOrigins& origins,
+                         ConfigFaults& faults);
 // Adds a notice for each `mqtt` or `websocket` block of `root` that follows another one.
 void warn_of_repeated_blocks(const ConfigValue& root, ConfigFaults& faults);
 // Checks addresses. Their TLS and no_auth_user are checked together with those of the other ports.

@@ -52,7 +52,7 @@ class MqttReader : private ConfigReader {
                    {"max_retained_messages", integer(o_.max_retained_messages, 0, kMostMqttKept)},
                    {"max_retained_bytes", integer(o_.max_retained_bytes, 0, kMostMqttKept)},
                    {"allow_system_topics", boolean(o_.allow_system_topics)},
-                   {"max_qos2_pending", integer(o_.max_qos2_pending, 0, kMaxPacketIds)},
+                   {"wait_for_keep_alive", boolean(o_.wait_for_keep_alive)},
                    {"copy_per_subscription_id", boolean(o_.copy_per_subscription_id)},
                    {"sender_header", boolean(o_.sender_header)},
                    {"filter_subscriptions", boolean(o_.filter_subscriptions)}};
@@ -60,13 +60,23 @@ class MqttReader : private ConfigReader {
       read_mqtt_login(value, o_.mqtt_login, origins_, faults_);
     };
     for (const char* key : {"ack_wait", "ackwait"}) table[key] = quoted_duration(o_.ack_wait_ns);
+    table["address_family"] = [this](const ConfigValue& value) {
+      read_address_family(value, o_.address_family, origins_, faults_);
+    };
+    const ConfigValue *window = nullptr, *qos2_window = nullptr;
+    table["max_qos2_pending"] = window_size(o_.max_qos2_pending, qos2_window);
     for (const char* key : {"max_ack_pending", "max_pending", "max_inflight"})
-      table[key] = integer(o_.max_ack_pending, 0, kMaxPacketIds);
+      table[key] = window_size(o_.max_ack_pending, window);
     for (const char* key : {"js_api_timeout", "api_timeout"})
       table[key] = quoted_duration(o_.js_api_timeout_ns);
     for (const char* key : {"consumer_inactive_threshold", "consumer_auto_cleanup"})
       table[key] = quoted_duration(o_.consumer_inactive_threshold_ns);
     walk(v, table, {}, "mqtt");
+    if (window != nullptr && qos2_window == nullptr && o_.max_ack_pending > o_.max_qos2_pending &&
+        !o_.downgrade_qos2_subscribe)
+      faults_.notices.push_back(window->at.error(
+          "max_ack_pending does not raise the QoS 2 window of MQTT 3 clients, which stays at " +
+          std::to_string(o_.max_qos2_pending) + "; set max_qos2_pending as well"));
     const MqttOptions standard;
     if (o_.host.empty()) o_.host = standard.host;
     if (o_.ack_wait_ns == 0) o_.ack_wait_ns = standard.ack_wait_ns;
@@ -76,6 +86,13 @@ class MqttReader : private ConfigReader {
   }
 
  private:
+  Handler window_size(uint32_t& out, const ConfigValue*& source) {
+    return [this, &out, &source](const ConfigValue& value) {
+      source = &value;
+      integer(out, 0, kMaxPacketIds)(value);
+    };
+  }
+
   MqttOptions& o_;
 };
 

@@ -343,7 +343,7 @@ inline constexpr auto kTableFor<LeafnodeOptions> = all<LeafnodeOptions>(
     taken("write_timeout", &LeafnodeOptions::write_timeout));
 
 template <>
-inline constexpr auto kTableFor<MqttLogin> = all<MqttLogin>(refused("name", &MqttLogin::name),
+inline constexpr auto kTableFor<MqttLogin> = all<MqttLogin>(taken("name", &MqttLogin::name),
                                                             taken("account", &MqttLogin::account),
                                                             taken("users", &MqttLogin::users),
                                                             taken("default_permissions",
@@ -371,7 +371,9 @@ inline constexpr auto kTableFor<MqttOptions> = all<MqttOptions>(
     taken("sender_header", &MqttOptions::sender_header),
     refused("mqtt_login", &MqttOptions::mqtt_login),
     taken("max_qos2_pending", &MqttOptions::max_qos2_pending),
-    taken("copy_per_subscription_id", &MqttOptions::copy_per_subscription_id));
+    taken("copy_per_subscription_id", &MqttOptions::copy_per_subscription_id),
+    taken("wait_for_keep_alive", &MqttOptions::wait_for_keep_alive),
+    refused("address_family", &MqttOptions::address_family));
 
 template <>
 inline constexpr auto kTableFor<ListenerOptions> = all<ListenerOptions>(
@@ -380,7 +382,8 @@ inline constexpr auto kTableFor<ListenerOptions> = all<ListenerOptions>(
     refused("mode", &ListenerOptions::mode), switched("tls", &ListenerOptions::tls),
     taken("no_auth_user", &ListenerOptions::no_auth_user),
     taken("sender_header", &ListenerOptions::sender_header),
-    refused("mqtt_login", &ListenerOptions::mqtt_login));
+    refused("mqtt_login", &ListenerOptions::mqtt_login),
+    refused("address_family", &ListenerOptions::address_family));
 
 template <>
 inline constexpr auto kTableFor<Options> = all<Options>(

@@ -39,6 +39,13 @@ size_t bytes_of_request(const LoginRequest& request) {
   return sum;
 }
 
+// True if a listener checks a configured or anonymous MQTT user in the same way with both sources of names.
+bool checks_alike(MqttLogin::Name before, MqttLogin::Name now, bool is_anonymous) {
+  if (before == now) return true;
+  if (!is_anonymous) return !has_own_users(now);
+  return before != MqttLogin::Name::off && !is_from_certificate(now);
+}
+
 }  // namespace
 
 Admission::Admission(RemoteEndpoint& client, AddressSlot address) : client_(client) {
@@ -641,6 +648,8 @@ void Admission::check_login_again(const Settings& before) {
       return end_login("the rules for its login have changed", CloseReason::client_closed);
     return take_new_rights(before);
   }
+  if (!checks_alike(mqtt_name_of(before.options, way), mqtt_name_of(now.options, way), unnamed_))
+    return end_login("the rules for its login have changed", CloseReason::client_closed);
   // A client without credentials is the user that no_auth_user names now.
   Credentials shown;
   if (!unnamed_) shown = {details.user, {}, details.token ? "a token" : "", details.user};

@@ -67,7 +67,9 @@ Result<void> Listener::bind(const Options& options) {
       return {};
     }
   const auto [host, port] = host_and_port(options, way_);
-  PIPIT_TRY(with_place_of_address(socket_.bind(host, port), options, host, port));
+  AddressFamily family = way_ == kMqttTcp ? options.mqtt.address_family : AddressFamily::any;
+  if (way_.is_further_listener()) family = options.listeners[way_.listener].address_family;
+  PIPIT_TRY(with_place_of_address(socket_.bind(host, port, family), options, host, port));
   address_ = "tcp " + host + ":" + std::to_string(socket_.port());
   return {};
 }

@@ -12,8 +12,8 @@
 
 namespace pipit::net {
 
-// A listening socket. One of IPv6 accepts IPv4, too. After a failure, `where` names the call.
-int listen_on(const SocketAddress& address, const char*& where);
+// A listening socket. An IPv6 socket also accepts IPv4, unless `ipv6_only` is set. After a failure, `where` names the call.
+int listen_on(const SocketAddress& address, const char*& where, bool ipv6_only = false);
 uint16_t local_port(int socket);
 // The next connection that waits. `peer` is empty for a Unix socket.
 int accept_connection(int listener, PeerAddress& peer);

@@ -58,13 +58,13 @@ void set_no_sigpipe([[maybe_unused]] int socket) {
 #endif
 }
 
-int listen_on(const SocketAddress& address, const char*& where) {
+int listen_on(const SocketAddress& address, const char*& where, bool ipv6_only) {
   const SystemAddress own(address);
   where = "socket";
   const int socket = open_socket(own.family(), SOCK_STREAM, Blocking::no);
   if (socket < 0) return socket;
   set_option(socket, SOL_SOCKET, SO_REUSEADDR, 1);
-  if (own.family() == AF_INET6) set_option(socket, IPPROTO_IPV6, IPV6_V6ONLY, 0);
+  if (own.family() == AF_INET6) set_option(socket, IPPROTO_IPV6, IPV6_V6ONLY, ipv6_only ? 1 : 0);
   where = "bind";
   if (bind(socket, own.get(), own.size) != 0) return close_after_failure(socket);
   where = "listen";

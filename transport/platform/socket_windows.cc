@@ -44,12 +44,12 @@ void add_to_set(fd_set& set, int socket) {
 
 // SO_REUSEADDR would take the port from a server that listens on it, and SO_EXCLUSIVEADDRUSE would refuse a restart while old
 // connections linger. Without either, a port that has only such connections is free.
-int listen_on(const SocketAddress& address, const char*& where) {
+int listen_on(const SocketAddress& address, const char*& where, bool ipv6_only) {
   const SystemAddress own(address);
   where = "socket";
   const int socket = open_stream_socket(own.family());
   if (socket < 0) return socket;
-  if (own.family() == AF_INET6) set_option(socket, IPPROTO_IPV6, IPV6_V6ONLY, 0);
+  if (own.family() == AF_INET6) set_option(socket, IPPROTO_IPV6, IPV6_V6ONLY, ipv6_only ? 1 : 0);
   const SOCKET handle = system_socket(socket);
   where = "bind";
   if (bind(handle, own.get(), own.size) != 0) return close_after_failure(handle);

@@ -72,6 +72,10 @@ struct MqttOptions {
   // A message that matches filters with different subscription identifiers is sent once for each
   // identifier, as Node-RED needs it. Without this, one copy carries all identifiers.
   bool copy_per_subscription_id = false;
+  // A client with a keep-alive may be busy for all of it: the server resends messages only after a
+  // reconnect, and the client's write deadline is at least 1.5 times its keep-alive.
+  bool wait_for_keep_alive = false;
+  AddressFamily address_family = AddressFamily::any;
 
   bool enabled() const { return port != 0; }
   bool operator==(const MqttOptions&) const = default;

@@ -109,6 +109,7 @@ struct ListenerOptions {
   std::string no_auth_user = {};
   bool sender_header = false;  // for all clients of this listener: see User
   MqttLogin mqtt_login = {};   // for the MQTT clients of an `mqtt` or `websocket` listener
+  AddressFamily address_family = AddressFamily::any;
   bool operator==(const ListenerOptions&) const = default;
 };
 

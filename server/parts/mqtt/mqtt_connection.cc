@@ -36,6 +36,11 @@ bool is_other_protocol(std::string_view bytes) {
          bytes.starts_with("CONNECT {") || bytes.starts_with("PING\r");
 }
 
+// See MqttOptions::wait_for_keep_alive.
+bool may_be_busy(const Reactor& reactor, uint16_t keep_alive_s) {
+  return keep_alive_s != 0 && reactor.settings().options.mqtt.wait_for_keep_alive;
+}
+
 }  // namespace
 
 MqttConnection::MqttConnection(Reactor& reactor, uint32_t slot, Accepted&& accepted,
@@ -185,6 +190,9 @@ void MqttConnection::flush() {
 WriteRule MqttConnection::write_rule() const {
   using Needs = WriteRule::Needs;
   const Options& options = reactor_.settings().options;
+  if (may_be_busy(reactor_, keep_alive_s_))
+    return {Needs::some_bytes,
+            std::max(options.write_deadline_ns, keep_alive_s_ * kSilenceNsPerSecond)};
   return {options.write_timeout == WriteTimeout::close ? Needs::all_bytes : Needs::some_bytes,
           options.write_deadline_ns};
 }
@@ -215,8 +223,16 @@ void MqttConnection::on_timer(int64_t now_ns) {
                 CloseReason::stale_connection);
   if (tick_ns_ == 0 || !time.is_over(tick_wait(), now_ns)) return arm_timer();
   // The client's answers may wait unread, or the messages unsent.
-  if (is_reading && !blocked_) repeat_unanswered();
+  if (is_reading && !blocked_ && !may_be_busy(reactor_, keep_alive_s_)) repeat_unanswered();
   plan_tick();
+}
+
+void MqttConnection::send_again(Sending sending, const InflightMessage& flight) {
+  if (blocked_ || may_be_busy(reactor_, keep_alive_s_)) return;
+  std::vector<uint32_t> unused;
+  (void)filters_.match_queued(*this, queue_->session(), sending, unused);
+  sending.qos = flight.qos;
+  (void)write_publish(sending, flight.packet_id);
 }
 
 PeerWait MqttConnection::tick_wait() const {

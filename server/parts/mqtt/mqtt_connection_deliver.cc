@@ -174,14 +174,6 @@ void MqttConnection::transmit(const Sending& sending) {
     queue_->session().make_unfinished().due.push_back(copy_to_repeat(sending, packet_id));
 }
 
-void MqttConnection::send_again(Sending sending, const InflightMessage& flight) {
-  if (blocked_) return;
-  std::vector<uint32_t> unused;
-  (void)filters_.match_queued(*this, queue_->session(), sending, unused);
-  sending.qos = flight.qos;
-  (void)write_publish(sending, flight.packet_id);
-}
-
 // Outside of deliveries.
 void MqttConnection::repeat_unanswered() {
   std::vector<uint16_t> expired;

@@ -14,6 +14,7 @@
 #include "server/https/host_port.h"
 #include "server/parts/built_parts.h"
 #include "server/process/mosquitto/imported_logins.h"
+#include "transport/platform/address.h"
 
 namespace pipit::mosquitto {
 namespace {
@@ -74,15 +75,29 @@ std::string login_text(const MqttLogin& login, const std::string& between) {
   return out + inner + "] }";
 }
 
+// In Mosquitto a wildcard address covers only its own IP version.
+std::string address_text(const Listener& listener) {
+  AddressFamily family = listener.socket_domain;
+  if (const std::string ip = net::parse_ip(listener.host);
+      !ip.empty() && ip.find_first_not_of('\0') == ip.npos)
+    family = ip.size() == 4 ? AddressFamily::ipv4 : AddressFamily::ipv6;
+  const bool is_ipv6 = family == AddressFamily::ipv6;
+  const std::string wildcard = is_ipv6 ? "::" : "0.0.0.0";
+  std::string out =
+      "listen: " + config_string(join_host_port(listener.host.empty() ? wildcard : listener.host,
+                                                static_cast<int>(listener.port)));
+  if (family != AddressFamily::any)
+    out.append(", address_family: ").append(is_ipv6 ? "ipv6" : "ipv4");
+  return out;
+}
+
 // Its address and its `tls` block, with `between` in front of each.
 std::string listener_text(const Listener& listener, const std::string& between) {
   std::string out = between;
   if (listener.port == 0)
     out += "unix: " + config_string(listener.host);
   else
-    out +=
-        "listen: " + config_string(join_host_port(listener.host.empty() ? "0.0.0.0" : listener.host,
-                                                  static_cast<int>(listener.port)));
+    out += address_text(listener);
   if (listener.cert_file.empty()) return out;
   out += between + "tls { cert_file: " + config_string(listener.cert_file) +
          ", key_file: " + config_string(listener.key_file);
@@ -98,16 +113,21 @@ std::string listener_text(const Listener& listener, const std::string& between) 
 
 bool is_websocket(const ImportedListener& each) { return each.listener.websockets; }
 
-// The `mqtt` block needs a port, or WebSocket listeners take no MQTT. Its no_auth_user would also apply to other
-// listeners, so it gets one that needs none, or one that all listeners agree with.
+// The first such listener becomes the `mqtt` block, without whose port WebSocket listeners accept no MQTT. The choice must
+// not depend on logins, because a reload cannot move a listener.
+bool is_tcp(const ImportedListener& each) { return each.listener.port != 0 && !is_websocket(each); }
+
+// The no_auth_user of the `mqtt` block could log in by its name on the other listeners, unless it has a password.
+bool needs_locked_password(const ImportedLogins& logins, const User& user) {
+  const auto first = std::ranges::find_if(logins.listeners, is_tcp);
+  return first != logins.listeners.end() && first->no_auth_user == user.name &&
+         std::ranges::any_of(logins.listeners, [&user](const ImportedListener& each) {
+           return each.no_auth_user != user.name;
+         });
+}
+
 std::string listeners_text(const MosquittoConfig& config, std::vector<ImportedListener> all) {
-  const auto first = std::ranges::find_if(all, [&all](const ImportedListener& one) {
-    const auto agrees = [&one](const ImportedListener& other) {
-      return other.no_auth_user == one.no_auth_user;
-    };
-    return one.listener.port != 0 && !one.listener.websockets &&
-           (one.no_auth_user.empty() || std::ranges::all_of(all, agrees));
-  });
+  const auto first = std::ranges::find_if(all, is_tcp);
   std::string out = "mqtt {";
   if (first != all.end()) {
     if (!first->no_auth_user.empty())
@@ -120,6 +140,7 @@ std::string listeners_text(const MosquittoConfig& config, std::vector<ImportedLi
         "MQTT";
   }
   out += "\n  filter_subscriptions: true\n  copy_per_subscription_id: true\n";
+  out += "  wait_for_keep_alive: true\n";
   if (config.max_queued_messages != 0)
     out += "  max_queued_messages: " + std::to_string(config.max_queued_messages) + "\n";
   const std::string in_flight =
@@ -162,6 +183,11 @@ std::string users_text(const ImportedLogins& logins) {
     out += "    { user: " + config_string(user.name) +
            ", allowed_connection_types: " + config_list(types);
     if (!user.password.empty()) out += "\n      password: " + config_string(user.password);
+    if (needs_locked_password(logins, user))
+      out +=
+          "\n      # No password has this hash, so no client can log in by this name.\n      "
+          "password: \"$6$" +
+          std::string(16, 'A') + "$" + std::string(86, 'A') + "==\"";
     if (user.permissions != logins.default_permissions)
       out += "\n      permissions " + permissions_text(user.permissions, "\n        ");
     out += " }\n";
@@ -204,7 +230,7 @@ void advise(const MosquittoConfig& config, const ImportedLogins& logins, SourceF
     if (!security.password_file.empty() || !security.acl_file.empty())
       files.advise(
           "Users and permissions are copied. Later changes to the password and ACL files have no "
-          "effect: edit the new configuration, or import again.");
+          "effect: edit the new configuration, or import again, and reload.");
     if (!each.listener.cert_file.empty())
       files.advise("A device needs TLS 1.2 or 1.3, and a cipher suite with ECDHE.");
   }

@@ -10,6 +10,7 @@
 #include "protocol/ascii.h"
 #include "protocol/quote.h"
 #include "server/accounts/password_hash.h"
+#include "server/accounts/way_in.h"
 #include "server/process/mosquitto/acl_file.h"
 
 namespace pipit::mosquitto {
@@ -41,9 +42,7 @@ MqttLogin::Name name_source_of(const Listener& listener) {
 }
 
 // Whether the names on this listener have nothing to do with the list of users.
-bool has_own_names(const ImportedListener& each) {
-  return each.login.name != MqttLogin::Name::off && each.login.name != MqttLogin::Name::password;
-}
+bool has_own_names(const ImportedListener& each) { return has_own_users(each.login.name); }
 
 // Whether everybody who logs in on `model` has at least the same rights on `other`.
 bool admits_users_of(const Listener& other, const Listener& model) {

@@ -60,7 +60,7 @@ constexpr LeftOutRow kLeftOutRows[] = {
     {"upgrade_outgoing_qos", {change, "a message keeps the QoS of its publisher"}, kOff},
 
     {"accept_protocol_versions bind_interface crlfile enable_proxy_protocol mount_point psk_hint "
-     "socket_domain tls_engine* websockets_origin",
+     "tls_engine* websockets_origin",
      {obstacle, kNoSuchSetting}},
     {"proxy_protocol_v2_require_tls", {obstacle, kNoSuchSetting}, kOff},
     {"tls_keyform", {obstacle, kNoSuchSetting}, "pem"},

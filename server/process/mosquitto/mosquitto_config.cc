@@ -19,8 +19,6 @@
 namespace pipit::mosquitto {
 namespace {
 
-constexpr std::string_view kAlsoIpv6 =
-    "in Pipit 0.0.0.0 includes IPv6. To exclude it, name an address";
 constexpr int64_t kMaxMqttPayload = (1 << 28) - 1;
 
 // Whether a line is written as in a configuration of nats-server: `key: value`, `key = value` or `key {`.
@@ -217,21 +215,20 @@ class MosquittoReader {
       added.port = number(word_, UINT16_MAX);
       added.host = split_word(split_word(value_).second).first;
       if (added.host.starts_with('#')) added.host.clear();
-      if (added.host == "0.0.0.0") files_.warn(added.place, kAlsoIpv6);
       if (added.port == 0 && added.host.empty()) refuse("a port, or 0 and the path of a socket");
     } else if (key_ == "port" || key_ == "bind_address") {
       opens_default_ = true;
       default_.place = line_->place;
       if (key_ == "port") default_.port = number(word_, UINT16_MAX);
       if (key_ == "bind_address") default_.host = word_;
-      if (word_ == "0.0.0.0") files_.warn(line_->place, kAlsoIpv6);
       if (word_.empty() || default_.port == 0) refuse("an address, or a port above 0");
     } else if (key_ == "protocol") {
       if (!is_one_of(word_, "mqtt websockets http_api")) refuse("mqtt, websockets or http_api");
       current().http_api = word_ == "http_api";
       current().websockets = word_ == "websockets";
-    } else if (key_ == "socket_domain" && word_ == "ipv4") {
-      warn(kAlsoIpv6);
+    } else if (key_ == "socket_domain") {
+      if (!is_one_of(word_, "ipv4 ipv6")) refuse("ipv4 or ipv6");
+      current().socket_domain = word_ == "ipv4" ? AddressFamily::ipv4 : AddressFamily::ipv6;
     } else if (key_ == "accept_protocol_versions") {
       // With fewer versions, it is an obstacle.
       return std::ranges::all_of(std::string_view("345"), [this](char version) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "pipit/listener.h"
 #include "server/process/mosquitto/source_files.h"
 
 namespace pipit::mosquitto {
@@ -23,6 +24,7 @@ struct Listener {
   std::string place;
   int64_t port = 1883;  // 0: `host` is the path of a Unix socket
   std::string host;     // empty: all addresses
+  AddressFamily socket_domain = AddressFamily::any;
   bool websockets = false, http_api = false;
   int64_t max_connections = 0, max_qos = 2;  // 0 connections: no limit
   std::string cert_file, key_file, ca_file, min_tls_version;
