@@ -72,6 +72,8 @@ class Admission final : private net::Timer {
   bool enter();
   // See LoginGrant::by_settings.
   bool by_settings() const { return by_settings_; }
+  // True if the client has logged in without credentials.
+  bool is_anonymous() const { return unnamed_; }
   // The rules of the server, the account, the user, or the client's own choice.
   std::vector<SlowConsumerRule> slow_consumer_rules() const;
 

@@ -257,8 +257,12 @@ void JsApiClient::on_late_timer() {
     reactor_.await_peer(late_timer_, kLookForLateNs);
 }
 
-void JsApiClient::on_close() {
+void JsApiClient::expire_requests() {
   for (const auto& [number, question] : std::exchange(waiting_, {})) question.answered(nullptr);
+}
+
+void JsApiClient::on_close() {
+  expire_requests();
   reactor_.timers().cancel(late_timer_);
   closed_();
   finish();

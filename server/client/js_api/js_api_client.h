@@ -85,6 +85,8 @@ class JsApiClient final : public InternalEndpoint {
   // the API drops all if too many wait. `done` may be null.
   void call(js::api::Request request, Done done);
   void pull(Pull what) { send_pull(std::make_shared<Pulling>(Pulling{std::move(what)})); }
+  // Ends all open requests as if they had timed out.
+  void expire_requests();
   // Calls `tick` once a second, outside of deliveries, as long as the client is open.
   void each_second(std::function<void()> tick);
   void in_a_second(std::function<void()> task);

@@ -8,7 +8,8 @@ mqtt_cold += files('mqtt_connection_login.cc', 'mqtt_connection_retained.cc', 'p
   'sessions/load.cc', 'sessions/nats_records.cc', 'sessions/nats_streams.cc', 'sessions/open_session.cc',
   'sessions/open_session_releases.cc', 'sessions/session.cc', 'sessions/session_maintenance.cc',
   'sessions/session_record.cc', 'sessions/sessions.cc', 'sessions/wills.cc', 'shared_subscriptions.cc',
-  'stream_queries.cc')
+  'sessions/account_storage.cc', 'sessions/copy_progress.cc', 'sessions/permission_updates.cc',
+  'sessions/session_permissions.cc', 'sessions/storage_move.cc', 'stream_queries.cc', 'suspended_filters.cc')
 if has_part['jetstream']
   mqtt_cold += files('sessions/queue_sizes.cc')
 endif

@@ -336,6 +336,14 @@ void MqttConnection::close_as_slow(std::string_view why) {
        CloseReason::slow_consumer_pending);
 }
 
+void MqttConnection::leave_for_move() {
+  if (closing_ || !holds_session_) return;
+  if (state_ == State::open && queue_ == nullptr)
+    return mqtt_account_->sessions().mark_transient(details().name);
+  say(LogLevel::info, "Disconnected while the sessions of its account change their storage");
+  fail(Reason::server_busy, {}, CloseReason::kicked);
+}
+
 // A device that has not sent CONNACK yet is asked again.
 void MqttConnection::save_anew() {
   if (state_ != State::open) return;
@@ -359,19 +367,6 @@ void MqttConnection::on_settings(const Settings& before) {
     if (tick_ns_ != 0) plan_tick();
     if (queue_ != nullptr) queue_->save_session(nullptr);
   }
-}
-
-void MqttConnection::apply_rights(std::shared_ptr<const PermissionSet> rights) {
-  set_rights(std::move(rights));
-  if (state_ != State::open || queue_ == nullptr || closing_) return;
-  const bool has_left = leave_denied_groups();
-  if (note_readable() || has_left) queue_->save_session(nullptr);
-}
-
-bool MqttConnection::note_readable() {
-  std::vector<std::string> now;
-  if (const PermissionSet* const rights = rights_.get()) now = rights->readable();
-  return std::exchange(queue_->session().readable, now) != now;
 }
 
 }  // namespace pipit::mqtt

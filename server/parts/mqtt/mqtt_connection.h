@@ -39,6 +39,7 @@
 #include "server/parts/mqtt/send_window.h"
 #include "server/parts/mqtt/sessions/session.h"
 #include "server/parts/mqtt/sessions/wills.h"
+#include "server/parts/mqtt/suspended_filters.h"
 #include "transport/timer_heap.h"
 
 namespace pipit::mqtt {
@@ -61,6 +62,8 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   void save_anew();
   // [MqttAccount] Its queue in memory is the longest, and `memory_limit` leaves no room.
   void close_as_slow(std::string_view why);
+  // [storage_move.h] Closes the connection if it has a Session or waits for one.
+  void leave_for_move();
   // [OpenSession] PUBREL may be sent for these packet ids, and others may be free again.
   void on_releases(const std::vector<uint16_t>& saved);
 
@@ -113,11 +116,9 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   void on_acknowledgement(proto::mqtt::Packet type, std::string_view body);
   void on_disconnect(std::string_view body);
   void end_session();
-  // Updates Session::readable. True if that has changed.
-  bool note_readable();
   // Sets the time of the window's next tick, or none if nothing may have to be repeated.
-  PeerWait tick_wait() const;
   void plan_tick();
+  PeerWait tick_wait() const;
   void arm_timer();
   // Applies the options. True if the window has grown.
   bool resize_window();
@@ -163,6 +164,8 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   void on_unsubscribe(std::string_view body);
   void end_moves(Subscribing& subscribing, const Result<void>& result);
   Reason add_filter(const proto::mqtt::RequestedFilter& requested, uint32_t id, Way way);
+  // Subscribes to a filter that was granted earlier, or suspends it if the permissions forbid it. Both are a success.
+  Reason restore_filter(const std::string& filter, const Granted& granted);
   bool has_room_for(const proto::mqtt::RequestedFilter& requested);
   Way way_of(const proto::mqtt::RequestedFilter& requested);
   void note_change(std::string_view filter, FilterChanges& changes) const;
@@ -171,7 +174,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
                    const Granted& granted);
   bool remove_filter(std::string_view filter);
   // True: the session has changed.
-  bool leave_denied_groups();
+  bool leave_refused_groups();
 
   // mqtt_connection_retained.cc
   void begin_search();
@@ -204,6 +207,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   Service& service_;
   std::shared_ptr<MqttAccount> realm_;  // owns `mqtt_account_`, which the members below refer to
   GrantedFilters filters_;
+  SuspendedFilters suspended_;
   SendWindow window_;
   PendingWrites writes_{*this};
   // Null: its session began and ends with the connection. Never replaced after CONNACK: `qos2_` and callbacks point to it.

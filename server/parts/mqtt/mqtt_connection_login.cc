@@ -13,6 +13,7 @@
 #include "server/parts/mqtt/message_headers.h"
 #include "server/parts/mqtt/mqtt_connection.h"
 #include "server/parts/mqtt/service.h"
+#include "server/parts/mqtt/sessions/session_permissions.h"
 
 namespace pipit::mqtt {
 
@@ -186,7 +187,7 @@ void MqttConnection::join() {
     if (is_ready) return claim_session();
     refuse(Reason::server_unavailable, {}, CloseReason::kicked);
   });
-  if (mqtt_account_->load(reactor_, loaded)) return claim_session();
+  if (mqtt_account_->storage().load(reactor_, loaded)) return claim_session();
   pauses().pause(Pause::mqtt_session);
 }
 
@@ -270,12 +271,19 @@ void MqttConnection::resume() {
   Session& own = queue_->session();
   own.expiry_s = session_expiry_s_;
   const Origin self = origin();
-  mqtt_account_->upkeep().seats().be_present(own.client_id, own.collected, &self);
+  own.login.reset();
+  if (admission_.by_settings() || has_own_users(mqtt_name_of(reactor_.settings().options, way_))) {
+    const bool is_named =
+        !admission_.is_anonymous() || reactor_.settings().mapped(way_) || !admission_.by_settings();
+    own.login = {is_named ? details().user : std::string(), way_};
+  }
+  (void)set_permissions(own, rights_.shared());
+  mqtt_account_->upkeep().seats().be_present(own, &self);
   queue_->resume();
-  (void)note_readable();
   for (const SessionSubscription& sub : own.subscriptions) {
-    const Reason why = add_filter({sub.filter, sub.qos, sub.no_local, sub.retain_as_published, 2},
-                                  sub.id, sub.by_queue ? Way::queue : Way::live);
+    const Reason why =
+        restore_filter(sub.filter, {sub.id, sub.qos, sub.by_queue ? Way::queue : Way::live,
+                                    sub.no_local, sub.retain_as_published});
     // Without the filter, the connection would drop the queued messages that match it.
     if (why == Reason::quota_exceeded)
       return fail(why,
@@ -284,7 +292,7 @@ void MqttConnection::resume() {
                       " filters of its session now; the session and its messages are kept",
                   CloseReason::kicked);
   }
-  (void)leave_denied_groups();
+  (void)leave_refused_groups();
   window_.skip_packet_ids(reactor_.now_ns());
   for (const Release& release : own.releases()) {
     if (release.is_completed) continue;

@@ -11,6 +11,7 @@
 #include "server/parts/mqtt/mqtt_connection.h"
 #include "server/parts/mqtt/service.h"
 #include "server/parts/mqtt/sessions/filters.h"
+#include "server/parts/mqtt/sessions/session_permissions.h"
 #include "transport/loop.h"
 
 namespace pipit::mqtt {
@@ -49,8 +50,10 @@ void MqttConnection::on_subscribe(std::string_view body) {
   proto::mqtt::SubscribePacket packet;
   if (const Reason why = read_subscribe(body, version_, packet); why != Reason::success)
     return fail(why, "a SUBSCRIBE that is not valid");
+  bool has_shared = false;
   for (RequestedFilter& requested : packet.filters) {
     const bool is_shared = requested.filter.starts_with("$share/");
+    has_shared |= is_shared;
     if (is_shared && requested.no_local)
       return fail(Reason::protocol_error, "a shared subscription with No Local");
     if (!is_bridge_) continue;
@@ -79,13 +82,17 @@ void MqttConnection::on_subscribe(std::string_view body) {
   plan_search(subscribing);
   if (queue_ == nullptr) return finish_subscribe(subscribing);
   pauses().pause(Pause::mqtt_session);
+  // The first shared subscription adds the permissions, which only a whole record can store.
+  Session& session = queue_->session();
+  const bool adds_permissions = has_shared && session.group_permissions == nullptr &&
+                                set_permissions(session, rights_.shared());
   queue_->save_session(
       [this, subscribing](const Result<void>& result) mutable {
         end_moves(subscribing, result);
         finish_subscribe(subscribing);
         pauses().resume(Pause::mqtt_session);
       },
-      &changes);
+      adds_permissions ? nullptr : &changes);
 }
 
 // Before the filter is added or removed.
@@ -250,8 +257,50 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
       &changes);
 }
 
-// A member of a group that may not subscribe any more would else take its share of the messages, and drop it.
-bool MqttConnection::leave_denied_groups() {
+Device::Reason MqttConnection::restore_filter(const std::string& filter, const Granted& granted) {
+  const bool is_narrowed = filter == kAllOfSystem && is_reserved(filter, true);
+  const std::vector<QueueFilter> wishes = wishes_of(is_narrowed ? kAllFigures : filter);
+  const auto is_allowed = [this](const QueueFilter& wish) {
+    return rights_.may_subscribe(wish.pattern, router::queue_of(wish.group), true);
+  };
+  SubscriptionRecord* const parent = subscriptions_.find(parent_id(filter));
+  if (!wishes.empty() && !is_allowed(wishes[0])) {
+    if (parent != nullptr) remove_subscription(*parent);
+    suspended_.add(filter, granted);
+    return Reason::success;
+  }
+  const bool lacks_parent = wishes.size() > 1 && parent == nullptr && is_allowed(wishes[1]);
+  if (subscriptions_.find(filter) != nullptr && !lacks_parent) return Reason::success;
+  return add_filter({filter, granted.qos, granted.no_local, granted.retain_as_published, 2},
+                    granted.id, granted.way);
+}
+
+void MqttConnection::apply_rights(std::shared_ptr<const PermissionSet> rights) {
+  if (state_ != State::open || closing_ || rights.get() == rights_.get())
+    return void(set_rights(std::move(rights)));
+  SuspendedFilters::Filters all = suspended_.take_all();
+  subscriptions_.for_each([&](const SubscriptionRecord& sub) {
+    if (!filters_.of(sub).parent) all.insert_or_assign(std::string(sub.sid()), filters_.of(sub));
+  });
+  set_rights(std::move(rights));
+  // After a reconnect, the client learns from its SUBACK which filters it has.
+  for (const auto& [filter, granted] : all)
+    if (closing_ || is_error(restore_filter(filter, granted)))
+      return fail(Reason::quota_exceeded,
+                  "the filter " + proto::quoted(filter) + " cannot be restored",
+                  CloseReason::kicked);
+  if (queue_ == nullptr || closing_) return;
+  const bool is_changed = set_permissions(queue_->session(), rights_.shared());
+  if (!leave_refused_groups() && !is_changed) return;
+  const Origin self = origin();
+  mqtt_account_->upkeep().seats().be_present(queue_->session(), &self);
+  queue_->save_session(nullptr);
+  // This save finds nothing left to write. Unlike the first, it reports its end even if the connection closes.
+  mqtt_account_->permission_updates().save(*queue_->open_session());
+}
+
+// A seat checks only permissions. If a limit has refused the subscription, the seat would take messages and drop them.
+bool MqttConnection::leave_refused_groups() {
   bool is_changed = false;
   for (const SessionSubscription& sub : queue_->session().subscriptions) {
     const bool lacks = lacks_shared_parent(subscriptions_, sub.filter);
@@ -261,7 +310,8 @@ bool MqttConnection::leave_denied_groups() {
                        [this](const SessionSubscription& sub) {
                          const std::optional<SharedFilter> split = split_shared(sub.filter);
                          return split && !split->group.empty() &&
-                                subscriptions_.find(sub.filter) == nullptr;
+                                subscriptions_.find(sub.filter) == nullptr &&
+                                !suspended_.contains(sub.filter);
                        }) > 0 ||
          is_changed;
 }
@@ -278,7 +328,7 @@ bool MqttConnection::remove_filter(std::string_view filter) {
     remove_subscription(*parent);
   SubscriptionRecord* const sub = subscriptions_.find(filter);
   if (sub != nullptr) remove_subscription(*sub);
-  return sub != nullptr || was_kept;
+  return suspended_.remove(filter) || sub != nullptr || was_kept;
 }
 
 }  // namespace pipit::mqtt

@@ -1,4 +1,5 @@
 // The part mqtt: serves MQTT clients, and keeps all clients waiting until the stored sessions are in effect.
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -9,6 +10,7 @@
 #include "protocol/mqtt/queue_name.h"
 #include "protocol/quote.h"
 #include "server/config/config_listeners.h"
+#include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/parts/mqtt/mqtt_connection.h"
 #include "server/parts/mqtt/service.h"
 #include "server/server_part.h"
@@ -37,6 +39,31 @@ class MqttPart final : public ServerPart {
     return {};
   }
 
+  // JetStream closes the clients in two rounds through the reactors. After a third, the streams have their last messages.
+  void close_clients(const Done& done) override {
+    if (service_ == nullptr) return done();
+    after_rounds(3, [this, done] {
+      await_each(
+          [](const Realm& realm, const Done& then) { realm->upkeep().save_last_progress(then); },
+          done);
+    });
+  }
+
+  void await_accounts(const Done& done) override {
+    if (service_ == nullptr) return done();
+    const auto follow = [&first = *context_.broker.reactors[0]](const Realm& realm,
+                                                                const Done& then) {
+      realm->storage().follow_account([weak = std::weak_ptr(realm), &first, then] {
+        const Realm alive = weak.lock();
+        alive != nullptr ? alive->permission_updates().apply(first, then) : then();
+      });
+    };
+    // An account that was just getting JetStream at the change needs a second round to lose it.
+    after_jetstream([this, follow, done] {
+      after_jetstream([this, follow, done] { await_each(follow, done); });
+    });
+  }
+
   void on_accounts_changed() override {
     if (service_ != nullptr) service_->take_accounts();
   }
@@ -59,6 +86,29 @@ class MqttPart final : public ServerPart {
   }
 
  private:
+  using Realm = std::shared_ptr<mqtt::MqttAccount>;
+
+  void after_rounds(int rounds, const Done& then) {
+    if (rounds == 0) return then();
+    context_.broker.reactors[0]->visit_all(
+        [](Reactor&) {}, [this, rounds, then] { after_rounds(rounds - 1, then); });
+  }
+
+  void after_jetstream(const Done& then) {
+    if (PIPIT_JETSTREAM && context_.broker.jetstream != nullptr)
+      return await_jetstream_accounts(context_.broker, then);
+    then();
+  }
+
+  void await_each(const std::function<void(const Realm&, const Done&)>& step, const Done& done) {
+    const std::vector<Realm> realms = service_->realms();
+    const Done count_down = [left = std::make_shared<size_t>(realms.size() + 1), done] {
+      if (--*left == 0) done();
+    };
+    for (const Realm& realm : realms) step(realm, count_down);
+    count_down();
+  }
+
   PartContext& context_;
   std::unique_ptr<mqtt::Service> service_;  // null: MQTT is off
 };

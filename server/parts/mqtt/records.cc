@@ -53,6 +53,7 @@ Records::Records(const Broker& broker, Retained& retained, Queues& queues,
                  std::shared_ptr<MemoryOwner> retried,
                  std::function<void(MemoryQueues::Overflowing)> queued)
     : retained_(retained),
+      paused_(broker.reactors.size()),
       queues_(queues),
       retried_(std::move(retried)),
       queued_(std::move(queued)),
@@ -151,9 +152,8 @@ std::vector<Release> Records::read_releases(std::string_view text) {
   return releases;
 }
 
-void Records::save_progress(JsApiClient& api, int64_t unix_ns) {
-  api.publish(std::string(kSessionSubjects) + std::string(kProgressToken), {},
-              std::to_string(unix_ns));
+void Records::save_progress(JsApiClient& api, const CopyProgress& progress) {
+  api.publish(std::string(kSessionSubjects) + std::string(kProgressToken), {}, progress.record());
 }
 
 // ---- Messages that wait for their PUBREL.
@@ -203,7 +203,16 @@ void Records::after_handovers(JsApiClient& api, const std::function<void()>& tas
 
 // ---- Published messages.
 
+void Records::pause(const JsApiClient& api) { paused_[api.reactor().index()].emplace(); }
+
+void Records::resume(JsApiClient& api) {
+  if (const auto waiting = std::exchange(paused_[api.reactor().index()], std::nullopt))
+    for (const auto& publish : *waiting) store(api, publish);
+}
+
 void Records::store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
+  if (auto& waiting = paused_[api.reactor().index()]) [[unlikely]]
+    return waiting->push_back(publish);
   if (!publish->result.ok()) publish->result = {};
   if (!queues_.is_kept()) publish->to_retained = false;
   const LeafOutbox* const outbox = publish->to_outbox ? outbox_of(api, publish->subject) : nullptr;
@@ -417,7 +426,7 @@ Retained::Kept Records::take_retained(std::string_view subject, std::string_view
   subject.remove_prefix(std::min(kRetained.size(), subject.size()));
   const auto record = read_retained_record(headers, payload);
   if (!record || record->deletes || subject.empty()) {
-    retained_.remove(subject);
+    if (!limits.is_older) retained_.remove(subject);
     return Retained::Kept::refused;
   }
   std::string rest(headers);

@@ -1,7 +1,6 @@
 // Records: what MQTT writes of one account to JetStream, in the streams and under the subjects of nats-server:
 //
-//   $MQTT_sess   a record for each session, and its changes; the packet ids for which it waits for PUBREL; and up to which
-//                time messages of the account's streams were copied for sessions
+//   $MQTT_sess   a record for each session, and its changes; the packet ids for which it waits for PUBREL; and the CopyProgress
 //   $MQTT_rmsgs  retained messages
 //   $MQTT_qos2in messages with QoS 2 that wait for their PUBREL
 //   $MQTT_msgs   messages with QoS 1 and 2, as long as a session wants them (queues.h)
@@ -16,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,6 +28,7 @@
 #include "server/parts/mqtt/queues/queues.h"
 #include "server/parts/mqtt/retained/retained.h"
 #include "server/parts/mqtt/retained/retained_writes.h"
+#include "server/parts/mqtt/sessions/copy_progress.h"
 #include "server/parts/mqtt/sessions/session.h"
 
 namespace pipit::mqtt {
@@ -99,6 +100,11 @@ class Records {
   static std::vector<Release> read_releases(std::string_view text);
 
   void store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
+  // Until resume(), store() on this reactor only collects its messages, in their order. Publishers get no acknowledgement.
+  void pause(const JsApiClient& api);
+  void resume(JsApiClient& api);
+  // [that reactor] Its JsApiClient has closed.
+  void drop_paused(size_t reactor) { paused_[reactor].reset(); }
   // [any thread] The headers of a retained message in $MQTT_rmsgs. Without a body, it deletes that of its subject.
   std::string retained_headers(std::string_view subject, const proto::Message& message,
                                uint8_t qos) const;
@@ -124,8 +130,7 @@ class Records {
   // Runs `task`, now or later, when a queue may forget the messages with QoS 2 that it has sent by now: see Handovers.
   void after_handovers(JsApiClient& api, const std::function<void()>& task);
 
-  // Everything that streams had by then was copied for the sessions that want it. After a start, catch_up() begins there.
-  static void save_progress(JsApiClient& api, int64_t unix_ns);
+  static void save_progress(JsApiClient& api, const CopyProgress& progress);
   // [any thread] Whether a write has found no room since the last call.
   bool was_full() { return was_full_.exchange(false); }
   // [any thread] Whether a message waits for another attempt to store it.
@@ -151,6 +156,8 @@ class Records {
   Retained& retained_;
   RetainedWrites retained_writes_;
   Handovers handovers_;
+  using Publishes = std::vector<std::shared_ptr<StoredPublish>>;
+  std::vector<std::optional<Publishes>> paused_;  // by reactor
   Queues& queues_;
   const std::shared_ptr<MemoryOwner> retried_;  // of the messages that wait for room in the store
   const std::function<void(MemoryQueues::Overflowing)> queued_;

@@ -71,9 +71,9 @@ bool SendWindow::may_overtake(const Sending& sending) const {
          waiting_->states == 0 && !waiting_->of_senders.contains(sending.sender);
 }
 
-bool SendWindow::has_room(uint8_t qos, uint64_t stream_seq, Releases releases) const {
+bool SendWindow::has_room(uint8_t qos, uint16_t queued_id, Releases releases) const {
   return flights_.size() < size_ && (qos != 2 || qos2_flights_ < qos2_size_) &&
-         (stream_seq == 0 || !is_in_use(packet_id_of(stream_seq), releases));
+         (queued_id == 0 || !is_in_use(queued_id, releases));
 }
 
 bool SendWindow::is_in_use(uint16_t packet_id, Releases releases) const {
@@ -187,8 +187,7 @@ void SendWindow::leave_to(Session& session) {
   if (waiting == nullptr) return;
   for (DueMessage& due : waiting->messages) {
     if (due.stream_seq != 0 && due.qos == 2 && due.duplicate)
-      session.make_unfinished().unanswered.push_back(
-          {due.stream_seq, packet_id_of(due.stream_seq), 2});
+      session.make_unfinished().unanswered.push_back({due.stream_seq, queued_id_of(due), 2});
     if (due.stream_seq != 0 || due.is_unsent_copy() || due.qos == 0 ||
         (session.make_unfinished().due.size() >= kMostDue && !due.duplicate))
       continue;

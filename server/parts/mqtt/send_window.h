@@ -77,7 +77,7 @@ class SendWindow {
   // False: the caller has to keep() the message.
   bool may_send(const Sending& sending, Releases releases) const {
     return (waiting_ == nullptr || may_overtake(sending)) &&
-           (sending.qos == 0 || has_room(sending.qos, sending.stream_seq, releases));
+           (sending.qos == 0 || has_room(sending.qos, queued_id_of(sending), releases));
   }
   void keep(DueMessage due);
   bool has_waiting() const { return waiting_ != nullptr; }
@@ -87,7 +87,7 @@ class SendWindow {
   bool may_pop(Releases releases) const {
     if (waiting_ == nullptr) return false;
     const DueMessage& next = waiting_->messages.front();
-    return next.qos == 0 || has_room(next.qos, next.stream_seq, releases);
+    return next.qos == 0 || has_room(next.qos, queued_id_of(next), releases);
   }
   // Removes the oldest one. Requires: has_waiting().
   DueMessage pop();
@@ -137,7 +137,12 @@ class SendWindow {
   };
 
   bool may_overtake(const Sending& sending) const;
-  bool has_room(uint8_t qos, uint64_t stream_seq, Releases releases) const;
+  // 0: the message is not from the queue. A message in a MovedRange keeps its former packet id.
+  static uint16_t queued_id_of(const auto& message) {
+    if (message.stream_seq == 0) return 0;
+    return message.packet_id != 0 ? message.packet_id : packet_id_of(message.stream_seq);
+  }
+  bool has_room(uint8_t qos, uint16_t queued_id, Releases releases) const;
   bool is_in_use(uint16_t packet_id, Releases releases) const;
 
   std::vector<InflightMessage> flights_;  // the oldest first

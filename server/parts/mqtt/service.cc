@@ -56,19 +56,26 @@ void MqttAccount::retire() {
         [self = shared_from_this(), reactor] { self->close_endpoints(*reactor); });
 }
 
-void MqttAccount::close_endpoints(Reactor& reactor) {
-  // A device is still open if its reactor has skipped a reload, because the next one has defined the account again.
+void MqttAccount::for_each_device(Reactor& reactor,
+                                  const std::function<void(MqttConnection&)>& visit) const {
   for (uint32_t slot = 0; slot < reactor.slot_count(); ++slot)
     if (Endpoint* const each = reactor.at(slot);
         each != nullptr && each->way().protocol == Protocol::mqtt &&
         static_cast<MqttConnection*>(each)->has_joined(*this))
-      each->close(proto::CloseReason::client_closed);
+      visit(static_cast<MqttConnection&>(*each));
+}
+
+void MqttAccount::close_endpoints(Reactor& reactor) {
+  // A device is still open if its reactor has skipped a reload, because the next one has defined the account again.
+  for_each_device(reactor,
+                  [](Endpoint& device) { device.close(proto::CloseReason::client_closed); });
   Local& local = locals_[reactor.index()];
   local.is_retired = true;
   if (local.api != nullptr) local.api->close(proto::CloseReason::client_closed);
   if (reactor.index() != 0) return;
   upkeep_.end();
-  finish_load(Loaded::failed);  // the start of the server may wait for it
+  permission_updates_.abandon();
+  storage_.end();  // the start of the server may wait for it
 }
 
 void MqttAccount::after_queuing(MemoryQueues::Overflowing overflowing) {
@@ -94,45 +101,13 @@ std::string MqttAccount::refusal_of_session(const MemoryOwner& owner) {
   return absent_owner_->refuse(kBytesOfSession);
 }
 
-// On the first reactor, so that SessionMaintenance has begun by then.
-bool MqttAccount::load(Reactor& reactor, std::function<void(bool is_ready)> ready) {
-  const std::lock_guard lock(mutex_);
-  if (loaded_ == Loaded::kept) return true;
-  if (loaded_ == Loaded::in_memory && waiting_.empty()) {
-    const Sessions::Counts counts = sessions_.counts();
-    if (counts.connected + counts.absent > 0 || !has_streams(broker_, account_.name)) return true;
-  }
-  waiting_.emplace_back(&reactor, std::move(ready));
-  if (waiting_.size() > 1) return false;
-  Reactor& first = *broker_.reactors[0];
-  first.mailbox().post([self = shared_from_this(), &first] {
-    if (self->locals_[0].is_retired) return self->finish_load(Loaded::failed);
-    load_realm(*self, first, [&realm = *self](Loaded loaded) { realm.finish_load(loaded); });
-  });
-  return false;
-}
-
-bool MqttAccount::is_loaded() {
-  const std::lock_guard lock(mutex_);
-  return loaded_ == Loaded::kept;
-}
-
-bool MqttAccount::is_loading() {
-  const std::lock_guard lock(mutex_);
-  return !waiting_.empty();
-}
-
-void MqttAccount::finish_load(Loaded loaded) {
-  const std::lock_guard lock(mutex_);
-  loaded_ = loaded;
-  for (auto& [reactor, ready] : std::exchange(waiting_, {}))
-    reactor->mailbox().post([tell = std::move(ready), loaded] { tell(loaded != Loaded::failed); });
-}
-
 JsApiClient& MqttAccount::api(Reactor& reactor) {
   Local& local = locals_[reactor.index()];
   if (local.api != nullptr) return *local.api;
-  JsApiClient& opened = open_api(reactor, [&local] { local.api = nullptr; });
+  JsApiClient& opened = open_api(reactor, [this, &local, index = reactor.index()] {
+    local.api = nullptr;
+    records_.drop_paused(index);
+  });
   local.api = &opened;
   // Late work must not reach the streams of the next account of this name. A closed client lives until the turn ends.
   if (local.is_retired) opened.close(proto::CloseReason::client_closed);
@@ -200,7 +175,7 @@ Service::Service(Broker& broker, int port)
 bool Service::load_sessions(const Account& account, std::function<void()> done) {
   const auto found = has_stored_sessions(broker_, account) ? realm(account) : nullptr;
   return found != nullptr &&
-         !found->load(*broker_.reactors[0], [done = std::move(done)](bool) { done(); });
+         !found->storage().load(*broker_.reactors[0], [done = std::move(done)](bool) { done(); });
 }
 
 std::shared_ptr<MqttAccount> Service::realm(const Account& account) {

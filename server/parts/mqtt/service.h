@@ -18,7 +18,8 @@
 #include "server/parts/mqtt/records.h"
 #include "server/parts/mqtt/retained/retained.h"
 #include "server/parts/mqtt/senders.h"
-#include "server/parts/mqtt/sessions/load.h"
+#include "server/parts/mqtt/sessions/account_storage.h"
+#include "server/parts/mqtt/sessions/permission_updates.h"
 #include "server/parts/mqtt/sessions/session_maintenance.h"
 #include "server/parts/mqtt/sessions/sessions.h"
 
@@ -28,6 +29,7 @@ struct Broker;
 
 namespace pipit::mqtt {
 
+class MqttConnection;
 class Service;
 
 // What the MQTT clients of an account share. It is owned by the Service, by its endpoints, and by posted tasks that run
@@ -38,12 +40,15 @@ class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
   // [any thread] Its account was removed: closes all its endpoints on their reactors, so that the last owner soon frees it.
   void retire();
 
-  // [any reactor] True: clients can be served. Else `ready` is called on that reactor, with false if they cannot. A load
-  // that has failed is tried again for the next client, and so is one that has found no JetStream if there is no session.
-  bool load(Reactor& reactor, std::function<void(bool is_ready)> ready);
-  // Whether a load has found the streams, and is over.
-  bool is_loaded();
-  bool is_loading();
+  // [that reactor] True once retire() has closed the endpoints there.
+  bool is_retired(const Reactor& reactor) const { return locals_[reactor.index()].is_retired; }
+  // [that reactor] Includes the connections that are closing.
+  void for_each_device(Reactor& reactor, const std::function<void(MqttConnection&)>& visit) const;
+
+  AccountStorage& storage() { return storage_; }
+  bool is_loaded() { return storage_.is_loaded(); }
+  bool is_loading() { return storage_.is_loading(); }
+  PermissionUpdates& permission_updates() { return permission_updates_; }
 
   const Account& account() const { return account_; }
   Senders& senders() { return senders_; }
@@ -76,7 +81,6 @@ class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
     StreamSubjects streams;
     bool is_retired = false;
   };
-  void finish_load(Loaded loaded);
   void close_endpoints(Reactor& reactor);
   void after_queuing(MemoryQueues::Overflowing overflowing);
 
@@ -90,9 +94,8 @@ class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
   Queues queues_;
   Records records_;
   SessionMaintenance upkeep_;
-  std::mutex mutex_;  // of what follows
-  Loaded loaded_ = Loaded::failed;
-  std::vector<std::pair<Reactor*, std::function<void(bool)>>> waiting_;  // for the load
+  AccountStorage storage_{broker_, *this};
+  PermissionUpdates permission_updates_{*this};
 };
 
 class Service final : public SessionReports {

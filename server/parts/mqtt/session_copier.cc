@@ -45,20 +45,23 @@ SessionCopier::SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, Mqtt
 }
 
 // A client may publish as soon as it has its SUBACK, so this cannot wait for the reactor. What stays is not interrupted.
-void SessionCopier::change(std::string_view client_id, const QueueFilters& before,
+void SessionCopier::change(const Session& session, const QueueFilters& before,
                            const QueueFilters& now, const Origin* device) {
-  const std::string hash = proto::short_hash(client_id);
+  const std::string hash = proto::short_hash(session.client_id);
   const std::lock_guard lock(mutex_);
-  for (const QueueFilter& wish : now) add(wish, hash, device);
+  for (const QueueFilter& wish : now)
+    if (wish.group.empty())
+      add(wish.pattern);
+    else
+      seats_.add(wish, hash, device, session.group_permissions);
   for (const QueueFilter& wish : before)
     if (wish.group.empty() || !now.contains(wish)) remove(wish, hash);
 }
 
-void SessionCopier::add(const QueueFilter& wish, const std::string& hash, const Origin* device) {
-  if (!wish.group.empty()) return seats_.add(wish, hash, device);
-  if (wanted_by_[wish.pattern]++ > 0) return;
-  account().interest.insert(wish.pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
-  announce_later(wish.pattern);
+void SessionCopier::add(const std::string& pattern) {
+  if (wanted_by_[pattern]++ > 0) return;
+  account().interest.insert(pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
+  announce_later(pattern);
 }
 
 void SessionCopier::remove(const QueueFilter& wish, const std::string& hash) {
@@ -164,15 +167,20 @@ void SessionCopier::flush() {
       copy->held = std::move(each.held);
     }
     copy->from = each.sender;
-    ++copying_;
     copying_bytes_.add(bytes);
-    copy->done = [home = &reactor_, self = origin(), bytes](const Result<void>& result) {
+    copy->done = [home = &reactor_, self = origin(), number = copies_.begin(),
+                  bytes](const Result<void>& result) {
       if (Endpoint* const found = home->find(self))
-        static_cast<SessionCopier*>(found)->end_copy(bytes, result);
+        static_cast<SessionCopier*>(found)->end_copy(number, bytes, result);
     };
     realm_.records().store(realm_.api(reactor_), copy);
   }
   reactor_.mailbox().publish();
+}
+
+void SessionCopier::after_copies(const std::function<void()>& then) {
+  flush();
+  if (!copies_.wait(then)) then();
 }
 
 std::string SessionCopier::failure_name() const {
@@ -189,8 +197,8 @@ void SessionCopier::withdraw() {
     account().interest.remove(pattern, {}, {slot_, 0, heard_since_, reactor_.index()});
 }
 
-void SessionCopier::end_copy(size_t bytes, const Result<void>& result) {
-  --copying_;
+void SessionCopier::end_copy(uint64_t number, size_t bytes, const Result<void>& result) {
+  copies_.end(number);
   copying_bytes_.remove(bytes);
   if (loses_copies_ || !result.ok())
     broker_.incidents.set_failure(failure_name(), result.error().text);

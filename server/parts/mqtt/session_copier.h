@@ -21,6 +21,7 @@
 
 #include "server/broker/internal_endpoint.h"
 #include "server/buffers/memory/ledger.h"
+#include "server/parts/mqtt/open_writes.h"
 #include "server/parts/mqtt/sessions/session.h"
 #include "server/parts/mqtt/shared_subscriptions.h"
 
@@ -38,14 +39,15 @@ class SessionCopier final : public InternalEndpoint {
 
   // [any thread] A session wants `now` in place of `before`. Both may leave out what stays. In effect when this returns.
   // `device`: null if its client is away.
-  void change(std::string_view client_id, const QueueFilters& before, const QueueFilters& now,
+  void change(const Session& session, const QueueFilters& before, const QueueFilters& now,
               const Origin* device);
 
   // [the reactor] Closes it, and takes the interest of all sessions out of the account.
   void withdraw();
 
-  // [the reactor] Whether there are copies that are not on the disk.
-  bool is_copying() const { return !collected_.empty() || copying_ > 0; }
+  // [the reactor, not inside a delivery] Calls `then`, perhaps inside a delivery, when the copies of all messages that it
+  // has received so far are stored or have failed.
+  void after_copies(const std::function<void()>& then);
   // [the reactor] Whether it has copied a message of a stream since the last call.
   bool has_copied() { return std::exchange(has_copied_, false); }
 
@@ -68,8 +70,8 @@ class SessionCopier final : public InternalEndpoint {
   void on_close() override;
   void take_retained(const proto::Message& message);
   std::string failure_name() const;
-  void end_copy(size_t bytes, const Result<void>& result);
-  void add(const QueueFilter& wish, const std::string& hash, const Origin* device);
+  void end_copy(uint64_t number, size_t bytes, const Result<void>& result);
+  void add(const std::string& pattern);
   void remove(const QueueFilter& wish, const std::string& hash);
   void announce_later(const std::string& pattern);
   void announce(const std::string& pattern);
@@ -84,7 +86,7 @@ class SessionCopier final : public InternalEndpoint {
   std::map<std::string, uint32_t, std::less<>> wanted_by_;  // patterns, and how many have them
   // Of the reactor:
   std::vector<Collected> collected_;
-  size_t copying_ = 0;
+  OpenWrites copies_;
   // While the store is full, copies wait in memory for another attempt. Beyond 16 MiB, or without room, they get only one.
   MemoryCharge copying_bytes_;
   bool loses_copies_ = false;  // the last one could not be stored

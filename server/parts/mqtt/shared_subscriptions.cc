@@ -6,6 +6,7 @@
 #include "protocol/short_hash.h"
 #include "protocol/subject.h"
 #include "server/broker/reactor.h"
+#include "server/parts/mqtt/sessions/filters.h"
 
 namespace pipit::mqtt {
 
@@ -61,12 +62,14 @@ void SharedSubscriptions::begin(Account& account, const router::SubRef& owner) {
 }
 
 void SharedSubscriptions::add(const QueueFilter& wish, const std::string& hash,
-                              const Origin* device) {
+                              const Origin* device,
+                              std::shared_ptr<const PermissionSet> permissions) {
   const Seat seat{wish.group, wish.pattern, hash};
   const std::lock_guard lock(mutex_);
-  if (numbers_.contains(seat)) return;
+  if (members_.contains(seat)) return;
   router::SubRef ref = owner_;
-  ref.sub = numbers_[seat] = ++last_number_;
+  ref.sub = ++last_number_;
+  members_[seat] = {ref.sub, std::move(permissions)};
   seats_[ref.sub] = seat;
   place(seat, device);
   is_empty_.store(false, std::memory_order_release);
@@ -75,15 +78,15 @@ void SharedSubscriptions::add(const QueueFilter& wish, const std::string& hash,
 
 void SharedSubscriptions::remove(const QueueFilter& wish, const std::string& hash) {
   const std::lock_guard lock(mutex_);
-  const auto found = numbers_.find({wish.group, wish.pattern, hash});
-  if (found == numbers_.end()) return;
+  const auto found = members_.find({wish.group, wish.pattern, hash});
+  if (found == members_.end()) return;
   router::SubRef ref = owner_;
-  ref.sub = found->second;
+  ref.sub = found->second.number;
   account_->interest.remove(wish.pattern, wish.group, ref);
   seats_.erase(ref.sub);
   place(found->first, nullptr);
-  numbers_.erase(found);
-  is_empty_.store(numbers_.empty(), std::memory_order_release);
+  members_.erase(found);
+  is_empty_.store(members_.empty(), std::memory_order_release);
 }
 
 void SharedSubscriptions::clear() {
@@ -94,17 +97,18 @@ void SharedSubscriptions::clear() {
     account_->interest.remove(std::get<1>(seat), std::get<0>(seat), ref);
   }
   seats_.clear();
-  numbers_.clear();
+  members_.clear();
   is_empty_.store(true, std::memory_order_release);
 }
 
-void SharedSubscriptions::be_present(std::string_view client_id, const QueueFilters& wishes,
-                                     const Origin* device) {
-  for (const QueueFilter& wish : wishes) {
+void SharedSubscriptions::be_present(const Session& session, const Origin* device) {
+  for (const QueueFilter& wish : session.collected) {
     if (wish.group.empty()) continue;
-    const Seat seat{wish.group, wish.pattern, proto::short_hash(client_id)};
+    const Seat seat{wish.group, wish.pattern, proto::short_hash(session.client_id)};
     const std::lock_guard lock(mutex_);
     place(seat, device);
+    if (const auto found = members_.find(seat); found != members_.end())
+      found->second.permissions = session.group_permissions;
   }
 }
 
@@ -131,14 +135,22 @@ std::string SharedSubscriptions::taker_for(uint32_t number, std::string_view sub
   if (seat == seats_.end()) return {};
   const auto& [group, pattern, hash] = seat->second;
   if (subject.front() == '$' && (pattern.front() == '*' || pattern.front() == '>')) return {};
+  if (!accepts(seat->second, subject)) return {};
   if (present_.contains(seat->second)) return hash;
   // Connected members take turns at the messages for an absent member.
-  for (const auto at : {present_.upper_bound({group, pattern, last_taker_}),
-                        present_.lower_bound({group, pattern, {}})})
-    if (at != present_.end() && std::get<0>(at->first) == group &&
-        std::get<1>(at->first) == pattern)
-      return last_taker_ = std::get<2>(at->first);
+  for (auto at : {present_.upper_bound({group, pattern, last_taker_}),
+                  present_.lower_bound({group, pattern, {}})})
+    for (; at != present_.end() && std::get<0>(at->first) == group &&
+           std::get<1>(at->first) == pattern;
+         ++at)
+      if (accepts(at->first, subject)) return last_taker_ = std::get<2>(at->first);
   return hash;
+}
+
+bool SharedSubscriptions::accepts(const Seat& seat, std::string_view subject) const {
+  const auto found = members_.find(seat);
+  return found != members_.end() &&
+         may_read(found->second.permissions.get(), std::get<1>(seat), std::get<0>(seat), subject);
 }
 
 bool SharedSubscriptions::is_seat(router::SubRef member) const {
@@ -147,8 +159,8 @@ bool SharedSubscriptions::is_seat(router::SubRef member) const {
 }
 
 bool SharedSubscriptions::has_group(const std::string& name) const {
-  const auto first = numbers_.lower_bound({name, {}, {}});
-  return first != numbers_.end() && std::get<0>(first->first) == name;
+  const auto first = members_.lower_bound({name, {}, {}});
+  return first != members_.end() && std::get<0>(first->first) == name;
 }
 
 // Whether the member is a device that has a seat for this message.

@@ -6,11 +6,12 @@
 //
 // The publisher writes the copy for a chosen seat with its other copies, before it acknowledges. In the trie the name
 // of a group includes a hash of the filter, so filters with one group name stay apart.
-// A member that may not subscribe any more leaves the group, at the latest when it connects again.
+// A seat accepts only the messages that Session::group_permissions allow.
 #pragma once
 #include <atomic>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <set>
@@ -50,12 +51,14 @@ class SharedSubscriptions {
   // Once, before all else. In the account's trie a seat is `owner`, with the number of the seat as SubRef::sub.
   void begin(Account& account, const router::SubRef& owner);
   // `hash`: of the client id. `device`: null if the client is away.
-  void add(const QueueFilter& wish, const std::string& hash, const Origin* device);
+  void add(const QueueFilter& wish, const std::string& hash, const Origin* device,
+           std::shared_ptr<const PermissionSet> permissions);
   void remove(const QueueFilter& wish, const std::string& hash);
   // Removes all seats.
   void clear();
-  // Call it before a device subscribes to these wishes, and with null after its subscriptions have ended.
-  void be_present(std::string_view client_id, const QueueFilters& wishes, const Origin* device);
+  // Updates the seats of a session. Call it before a device subscribes, when its permissions have changed, and with null
+  // after its subscriptions have ended.
+  void be_present(const Session& session, const Origin* device);
   bool empty() const { return is_empty_.load(std::memory_order_acquire); }
 
   // The session whose queue gets a message that has reached this seat. Its hash is empty if the seat does not take it.
@@ -64,12 +67,17 @@ class SharedSubscriptions {
  private:
   // The group, its pattern, and the hash of the client id.
   using Seat = std::tuple<std::string, std::string, std::string>;
+  struct Member {
+    uint32_t number = 0;
+    std::shared_ptr<const PermissionSet> permissions;
+  };
   // The reactor and the slot of a device.
   using Place = std::pair<uint16_t, uint32_t>;
 
   // All with the mutex.
   void place(const Seat& seat, const Origin* device);
   std::string taker_for(uint32_t number, std::string_view subject);
+  bool accepts(const Seat& seat, std::string_view subject) const;
   bool is_seat(router::SubRef member) const;
   bool has_group(const std::string& name) const;
   bool is_seated(const router::SubRef& member, const std::string& group,
@@ -80,7 +88,7 @@ class SharedSubscriptions {
   std::mutex mutex_;  // of what follows
   Account* account_ = nullptr;
   router::SubRef owner_;
-  std::map<Seat, uint32_t> numbers_;
+  std::map<Seat, Member> members_;
   std::map<uint32_t, Seat> seats_;
   std::map<Seat, Place> present_;
   std::set<std::pair<Place, Seat>> by_place_;  // the same

@@ -170,6 +170,22 @@ std::vector<UserStream> user_streams(const Broker& broker, const Account& accoun
   return found;
 }
 
+std::vector<StreamPosition> stream_positions(const Broker& broker, const Account& account,
+                                             int64_t since_unix_ns) {
+  std::vector<StreamPosition> positions;
+  const js::Manager* const manager = manager_of(broker, account);
+  if (manager == nullptr) return positions;
+  for (const js::SetupRef& stream : manager->catalogue().all()) {
+    if (std::ranges::all_of(stream->config.subjects,
+                            [](const std::string& subject) { return subject.starts_with('$'); }))
+      continue;
+    const auto state = stream->store->state_now(stream->id);
+    if (state && state.value().last_ts_ns >= since_unix_ns)
+      positions.push_back({stream->name(), stream->life_ns(), state.value().last_seq});
+  }
+  return positions;
+}
+
 bool StreamSubjects::take(const Broker& broker, const Account& account,
                           const proto::Message& message, int64_t now_ns) {
   // A consumer delivers under the subject of the stored message, and no stream gets that again.
@@ -206,6 +222,7 @@ void look_at_queued_ids(const Broker&, const Account&, std::function<void(const 
 std::string fault_of_queues(const Broker&, const Account&) { return {}; }
 bool has_stored_sessions(const Broker&, const Account&) { return false; }
 std::vector<UserStream> user_streams(const Broker&, const Account&) { return {}; }
+std::vector<StreamPosition> stream_positions(const Broker&, const Account&, int64_t) { return {}; }
 bool StreamSubjects::take(const Broker&, const Account&, const proto::Message&, int64_t) {
   return false;
 }

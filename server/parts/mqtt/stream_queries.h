@@ -59,6 +59,15 @@ struct UserStream {
 // The streams of an account, without the server's own.
 std::vector<UserStream> user_streams(const Broker& broker, const Account& account);
 
+struct StreamPosition {
+  std::string stream;
+  int64_t life_ns = 0;  // differs for a stream that was recreated or restored
+  uint64_t last_seq = 0;
+};
+// The ends of those user_streams() whose last message was stored at `since_unix_ns` or later.
+std::vector<StreamPosition> stream_positions(const Broker& broker, const Account& account,
+                                             int64_t since_unix_ns);
+
 // The subjects of user_streams(), for one reactor.
 class StreamSubjects {
  public:

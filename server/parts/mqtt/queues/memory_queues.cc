@@ -146,6 +146,30 @@ MemoryQueues::Overflowing MemoryQueues::add(std::string_view subject, std::strin
   return overflowing;
 }
 
+bool MemoryQueues::empty() const {
+  const std::lock_guard lock(mutex_);
+  return queues_.empty();
+}
+
+size_t MemoryQueues::list(const std::string& name,
+                          std::map<uint64_t, const proto::Message*>& messages) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = queues_.find(name);
+  if (found == queues_.end()) return 0;
+  for (const Stored* const message : found->second.messages)
+    messages.try_emplace(messages.end(), message->seq, &message->held.message);
+  return found->second.messages.size();
+}
+
+uint64_t MemoryQueues::first_unsent(const std::string& name) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = queues_.find(name);
+  if (found == queues_.end()) return UINT64_MAX;
+  const Queue& queue = found->second;
+  const auto first = std::ranges::upper_bound(queue.messages, queue.taken_seq, {}, seq_of);
+  return first == queue.messages.end() ? UINT64_MAX : (*first)->seq;
+}
+
 uint64_t MemoryQueues::bytes_of_absent() const {
   const std::lock_guard lock(mutex_);
   return absent_.bytes();

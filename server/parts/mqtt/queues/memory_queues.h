@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -57,6 +58,13 @@ class MemoryQueues {
   void leave(const std::string& name);
   bool has_after(const std::string& name, uint64_t seq) const;
   void acknowledge(const std::string& name, uint64_t seq);
+
+  bool empty() const;
+  // Adds the messages of a queue to `messages`, by sequence, and returns their number. The pointers are valid until a
+  // queue changes.
+  size_t list(const std::string& name, std::map<uint64_t, const proto::Message*>& messages) const;
+  // The first message that take() has not returned yet; UINT64_MAX: there is none.
+  uint64_t first_unsent(const std::string& name) const;
 
   uint64_t bytes_of_absent() const;
   struct Shortage {

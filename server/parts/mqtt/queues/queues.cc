@@ -57,8 +57,7 @@ void Queues::set(JsApiClient& api, const std::string& name, const QueueState* ol
   constexpr int64_t kNoLimit = -1;
   const MqttOptions& options = api.reactor().settings().options.mqtt;
   if (!is_kept()) {
-    memory_.create(name);
-    patterns_.set(name, patterns);
+    set_in_memory(name, patterns);
     return api.later([done = std::move(done)] { done({}); });
   }
   const std::vector<std::string> all{">"};
@@ -107,10 +106,19 @@ bool Queues::change(JsApiClient& api, const QueueState& queue, std::vector<std::
 }
 
 void Queues::drop(JsApiClient& api, const std::string& name, Done done) {
-  patterns_.set(name, {});
   if (is_kept()) return api.call(js::api::delete_consumer(kQueueStream, name), std::move(done));
-  memory_.drop(name);
+  drop_from_memory(name);
   if (done) api.later([done = std::move(done)] { done({}); });
+}
+
+void Queues::set_in_memory(const std::string& name, const std::vector<std::string>& patterns) {
+  memory_.create(name);
+  patterns_.set(name, patterns);
+}
+
+void Queues::drop_from_memory(const std::string& name) {
+  patterns_.set(name, {});
+  memory_.drop(name);
 }
 
 void Queues::rewind(JsApiClient& api, const QueueState& queue) const {

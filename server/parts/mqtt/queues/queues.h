@@ -27,6 +27,9 @@
 
 namespace pipit::mqtt {
 
+// A session with more filters has a narrowed consumer.
+inline constexpr size_t kListedFiltersMost = 256;
+
 class Queues {
  public:
   using Done = JsApiClient::Done;
@@ -37,7 +40,7 @@ class Queues {
 
   // [any thread] Whether the account's sessions are in JetStream.
   bool is_kept() const { return kept_.load(std::memory_order_acquire); }
-  void be_kept() { kept_.store(true, std::memory_order_release); }
+  void be_kept(bool is_kept = true) { kept_.store(is_kept, std::memory_order_release); }
   MemoryQueues& memory() { return memory_; }
   // [any thread] Counts how often SessionMaintenance has recreated $MQTT_msgs or $MQTT_sess, modulo 256.
   uint8_t remakes() const { return remakes_.load(std::memory_order_acquire); }
@@ -63,6 +66,9 @@ class Queues {
   bool change(JsApiClient& api, const QueueState& queue, std::vector<std::string> removed,
               std::vector<std::string> added, Done done);
   void drop(JsApiClient& api, const std::string& name, Done done);
+  // [any thread] These two concern the queue in memory, whatever is_kept() says.
+  void set_in_memory(const std::string& name, const std::vector<std::string>& patterns);
+  void drop_from_memory(const std::string& name);
 
   // Its unacknowledged messages are sent again before all others, the oldest first.
   void rewind(JsApiClient& api, const QueueState& queue) const;

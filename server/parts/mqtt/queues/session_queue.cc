@@ -260,6 +260,11 @@ void SessionQueue::send(Sending sending) {
   Session& own = session();
   // The client has it already. flush() acknowledges it to the queue.
   if (std::ranges::find(own.releases(), seq, &Release::stream_seq) != own.releases().end()) return;
+  if (const std::optional<uint16_t> former_id = own.packet_id_before_move(seq)) {
+    if (*former_id == 0) return settle(seq);
+    sending.packet_id = *former_id;
+    sending.duplicate = true;
+  }
   std::vector<uint32_t> ids;
   std::vector<Wanted> copies;
   const bool splits = device_.filters().may_overlap() && device_.gets_copy_per_id();
@@ -294,6 +299,7 @@ void SessionQueue::send(Sending sending) {
 void SessionQueue::send_further_copies(Sending sending, std::span<const Wanted> copies) {
   sending.copy_of_seq = std::exchange(sending.stream_seq, 0);
   sending.duplicate = false;
+  sending.packet_id = 0;
   if (const Unfinished* const rest = session().unfinished.get()) {
     if (sending.copy_of_seq < rest->copied_seq) return;
     if (sending.copy_of_seq == rest->copied_seq)
@@ -311,7 +317,8 @@ void SessionQueue::note_copy_sent(uint64_t seq) {
 
 // The client may have this message with QoS 2, and must not get it again. PUBREL frees its packet id.
 void SessionQueue::release_unsent(uint64_t seq) {
-  const InflightMessage flight{seq, SendWindow::packet_id_of(seq), 2, true};
+  const InflightMessage flight{
+      seq, session().packet_id_before_move(seq).value_or(SendWindow::packet_id_of(seq)), 2, true};
   device_.window().add(flight);
   open_->begin_write();
   // Outside of the delivery, and perhaps after the device's end.

@@ -74,6 +74,7 @@ Retained::Kept Retained::set(std::string_view subject, std::string_view reply,
   made->is_exempt = limits.is_exempt;
   made->expires_ms = expiry_in(headers).value_or(0);
   const std::unique_lock lock(mutex_);
+  if (limits.is_older && by_subject_.contains(subject)) return Kept::yes;
   const Growth growth = check(subject, made->held.slab.capacity(), limits);
   if (growth.kept == Kept::no_memory) (void)charge_.owner()->refuse(growth.asked);
   if (growth.kept != Kept::yes) return growth.kept;
@@ -160,6 +161,11 @@ bool Retained::find_some(std::string_view pattern, std::string& from, size_t& lo
 size_t Retained::size() const {
   const std::shared_lock lock(mutex_);
   return by_subject_.size();
+}
+
+bool Retained::has_client_messages() const {
+  const std::shared_lock lock(mutex_);
+  return std::cmp_greater(by_subject_.size(), exempt_messages_);
 }
 
 int64_t Retained::bytes() const {

@@ -44,6 +44,7 @@ class Retained {
     int64_t messages = 0, bytes = 0;
     Memory memory = Memory::usual;
     bool is_exempt = false;  // the message does not count against the limits of later messages
+    bool is_older = false;   // a message that the subject has already stays
   };
   enum class Kept : uint8_t {
     yes,
@@ -71,6 +72,7 @@ class Retained {
                  std::vector<RetainedRef>& found) const;
 
   size_t size() const;
+  bool has_client_messages() const;
   int64_t bytes() const;
 
  private:

@@ -54,7 +54,7 @@ Delivered RetainedListener::deliver(const router::SubRef& ref, const proto::Mess
   if ((origin_cid & kStoresOwnMessages) == 0)
     (void)realm->records().set_retained(message, reactor_.settings().options.mqtt);
   if (std::exchange(listening.is_over, true)) return Delivered::no;
-  (void)realm->load(reactor_, [](bool) {});
+  (void)realm->storage().load(reactor_, [](bool) {});
   // Runs after the task by which a new MqttAccount opens its SessionCopier.
   reactor_.mailbox().post(
       [account = listening.account, subjects = subjects_, own = ref_of(*listening.account)] {

@@ -33,6 +33,8 @@ struct CatchingUp {
   std::deque<std::shared_ptr<StoredPublish>> missed = {};
   std::deque<size_t> copies_of_each = {};  // how many entries of `missed` each stream message made
   size_t missed_bytes = 0, storing = 0;
+  std::map<std::string, uint64_t> copied_seqs = {};  // by stream
+  uint64_t copied_seq = 0;                           // of the stream that is being read
   size_t turn = 0;  // of the members of groups
 };
 using CatchingUpRef = std::shared_ptr<CatchingUp>;
@@ -60,6 +62,8 @@ void add_copy(CatchingUp& work, const JsApiClient::Answer& message, int64_t stor
               Share share) {
   const auto copy = work.copied.find(copy_key(message.subject, message.body, share.group));
   if (copy != work.copied.end()) return void(work.copied.erase(copy));
+  // This comes second, so that the copy of an old message never counts for a new one with the same content.
+  if (message.place().stream_seq <= work.copied_seq) return;
   work.missed_bytes += 2 * sizeof(StoredPublish) + message.headers.size() + message.body.size();
   work.missed.push_back(
       copy_of_missed(message.subject, message.headers, message.body, stored_ns, std::move(share)));
@@ -75,7 +79,9 @@ void take_missed(CatchingUp& work, const JsApiClient::Answer& message) {
   for (const auto& [group, members] : work.what.groups)
     for (size_t i = 0; i < members.size(); ++i) {
       const CatchUp::Member& member = members[(work.turn + i) % members.size()];
-      if (member.since_ns > stored_ns || !proto::matches(member.pattern, message.subject)) continue;
+      if (member.since_ns > stored_ns || !proto::matches(member.pattern, message.subject) ||
+          !may_read(member.permissions.get(), member.pattern, group, message.subject))
+        continue;
       add_copy(work, message, stored_ns, {group, member.hash});
       break;
     }
@@ -110,7 +116,9 @@ void store_missed(const CatchingUpRef& work, const std::function<void()>& then) 
 
 void read_next(const CatchingUpRef& work) {
   if (work->streams.empty()) return work->done(true);
-  StreamRead read{.stream = work->streams.back().name, .since_unix_ns = work->what.since_unix_ns};
+  StreamRead read{.stream = work->streams.back().name,
+                  .since_unix_ns = work->what.progress.unix_ns};
+  work->copied_seq = work->copied_seqs[read.stream];
   work->streams.pop_back();
   // Under a limit, copies cannot wait in memory until it is known which are the latest. SessionMaintenance drops the others.
   ReadPause pause;
@@ -128,6 +136,20 @@ void read_next(const CatchingUpRef& work) {
     store_missed(work, [work] { read_next(work); });
   };
   read_stream(work->api, std::move(read), take, done, pause);
+}
+
+// A stream that was recreated, or has lost its last messages, uses its sequences again.
+std::map<std::string, uint64_t> valid_positions(const JsApiClient& api,
+                                                const CopyProgress& progress) {
+  std::map<std::string, uint64_t> valid;
+  for (const StreamPosition& now :
+       stream_positions(api.reactor().broker(), api.account(), progress.unix_ns)) {
+    const auto saved = std::ranges::find(progress.positions, now.stream, &StreamPosition::stream);
+    if (saved != progress.positions.end() && saved->life_ns == now.life_ns &&
+        saved->last_seq <= now.last_seq)
+      valid[now.stream] = saved->last_seq;
+  }
+  return valid;
 }
 
 }  // namespace
@@ -160,11 +182,12 @@ void catch_up(JsApiClient& api, Records& records, CatchUp what,
     return std::ranges::none_of(
         stream.subjects, [&](const std::string& subjects) { return is_wanted_of(what, subjects); });
   });
-  if (streams.empty() || what.since_unix_ns == 0) return done(true);
+  if (streams.empty() || what.progress.unix_ns == 0) return done(true);
   const auto work = std::make_shared<CatchingUp>(
       CatchingUp{api, records, std::move(streams), std::move(what), std::move(done)});
+  work->copied_seqs = valid_positions(api, work->what.progress);
   const StreamRead copies{.stream = std::string(kQueueStream),
-                          .since_unix_ns = work->what.since_unix_ns};
+                          .since_unix_ns = work->what.progress.unix_ns};
   const auto take = [work](const JsApiClient::Answer& message) {
     if (!missed_at(message.headers)) return;
     std::string_view subject = message.subject.substr(kQueueSubjects.size());

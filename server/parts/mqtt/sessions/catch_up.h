@@ -26,10 +26,11 @@ struct CatchUp {
     std::string pattern;
     std::string hash;      // of the client id
     int64_t since_ns = 0;  // as in SessionSubscription
+    std::shared_ptr<const PermissionSet> permissions;
   };
   std::vector<std::string> patterns;  // of all other subscriptions with QoS 1 or 2
   std::map<std::string, std::vector<Member>> groups;
-  int64_t since_unix_ns = 0;  // up to then everything was copied
+  CopyProgress progress;
   size_t most = 0;            // messages of each stream that are copied; the latest ones
 };
 // [the reactor of `api`, not inside a delivery] `done` is called there when the copies are on the disk, or with

@@ -53,16 +53,31 @@ std::vector<QueueFilter> wishes_of(std::string_view filter) {
   return wishes;
 }
 
+bool may_subscribe(const PermissionSet* permissions, const QueueFilter& wish) {
+  return permissions == nullptr ||
+         permissions->may_subscribe(wish.pattern, router::queue_of(wish.group));
+}
+
+bool may_read(const PermissionSet* permissions, std::string_view pattern, std::string_view group,
+              std::string_view subject) {
+  if (permissions == nullptr) return true;
+  const std::string_view queue = router::queue_of(group);
+  return permissions->may_subscribe(pattern, queue) && permissions->may_receive(subject, queue);
+}
+
 void add_wishes(const Session& session, const SessionSubscription& sub, QueueFilters& wishes) {
   if (!sub.by_queue) return;
   for (QueueFilter& wish : wishes_of(sub.filter)) {
+    // A denied member keeps its seat, and so its queue. The seat accepts no message.
+    const bool is_denied =
+        !wish.group.empty() && !may_subscribe(session.group_permissions.get(), wish);
     if (session.readable.empty() || !wish.group.empty())
       wishes.insert(std::move(wish));
     else
       for (const std::string& readable : session.readable)
         if (proto::collide(wish.pattern, readable))
           wishes.insert({common_pattern(wish.pattern, readable), {}});
-    if (sub.without_parent) break;
+    if (sub.without_parent || is_denied) break;
   }
 }
 

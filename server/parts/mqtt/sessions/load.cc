@@ -10,7 +10,6 @@
 #include <utility>
 #include <vector>
 
-#include "pipit_config.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/api_requests.h"
@@ -20,7 +19,6 @@
 #include "server/broker/reactor.h"
 #include "server/client/js_api/ordered_reader.h"
 #include "server/client/js_api/stream_records.h"
-#include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/parts/mqtt/message_headers.h"
 #include "server/parts/mqtt/own_copy.h"
 #include "server/parts/mqtt/service.h"
@@ -29,7 +27,9 @@
 #include "server/parts/mqtt/sessions/nats_records.h"
 #include "server/parts/mqtt/sessions/nats_streams.h"
 #include "server/parts/mqtt/sessions/open_session.h"
+#include "server/parts/mqtt/sessions/session_permissions.h"
 #include "server/parts/mqtt/sessions/session_record.h"
+#include "server/parts/mqtt/sessions/storage_move.h"
 #include "server/parts/mqtt/stream_queries.h"
 #include "transport/loop.h"
 
@@ -59,17 +59,18 @@ std::string stream_json(const StreamSettings& stream, uint64_t first_seq) {
 
 class Loader : public std::enable_shared_from_this<Loader> {
  public:
-  Loader(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done)
+  Loader(MqttAccount& realm, Reactor& reactor, const MemoryState& memory, LoadDone done)
       : realm_(realm),
         reactor_(reactor),
         broker_(reactor.broker()),
         api_(realm.api(reactor)),
+        memory_(memory),
         done_(std::move(done)),
         had_streams_(missing_stream(broker_, api_.account()).empty()) {}
 
   void create(size_t which) {
     if (which == std::size(kStreams)) {
-      if (!had_streams_) unstored_ = realm_.retained().find(">");
+      if (!had_streams_ && !memory_.is_in_use) unstored_ = realm_.retained().find(">");
       return convert_nats_streams(api_, realm_.records(),
                                   [self = shared_from_this()] { self->read(0); });
     }
@@ -94,10 +95,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
     const bool has_queues = stream_exists(broker_, api_.account().name, kQueueStream);
     if (has_queues || (may_pass(result) && !is_lack_of_room(result)))
       return fail(std::string(stream) + " cannot be created: " + result.error().text);
-    broker_.log.line(LogLevel::warning, "MQTT sessions of account " + api_.account().name +
-                                            " are kept in memory only: " + result.error().text);
     set_failure({});
-    done_(Loaded::in_memory);
+    done_({Loaded::refused, result.error().text});
   }
 
   void set_failure(const std::string& why) {
@@ -106,10 +105,11 @@ class Loader : public std::enable_shared_from_this<Loader> {
   }
 
   void fail(const std::string& why) {
+    if (memory_.is_in_use) return done_({Loaded::refused, why});
     set_failure(why);
     broker_.log.line(LogLevel::error, "MQTT clients of account " + api_.account().name +
                                           " are refused for now: " + why);
-    done_(Loaded::failed);
+    done_({});
   }
 
   void read(size_t which) {
@@ -133,7 +133,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   void read_all(const StreamRead& what, TakeMessage each, const std::function<void()>& then) {
     const auto done = [self = shared_from_this(), name = what.stream, then](const auto& result) {
       if (result.ok()) return then();
-      if (result.error().code == Errc::closed) return self->done_(Loaded::failed);
+      if (result.error().code == Errc::closed && !self->memory_.is_in_use) return self->done_({});
       self->fail(name + " cannot be read: " + result.error().text);
     };
     read_stream(api_, what, std::move(each), done);
@@ -154,9 +154,15 @@ class Loader : public std::enable_shared_from_this<Loader> {
   void take(size_t which, const JsApiClient::Answer& message) {
     if (which == kSessions) return take_session(message);
     if (which == kReceivedMessages) return take_received(message);
+    if (memory_.has_all_retained && message.subject.starts_with(Records::kRetained)) {
+      if (realm_.retained().find(message.subject.substr(Records::kRetained.size())).empty())
+        markers_.push_back(message.place().stream_seq);
+      return;
+    }
     const Retained::Kept kept =
         realm_.records().take_retained(message.subject, message.headers, message.body,
-                                       {INT64_MAX, INT64_MAX, Retained::Memory::stored});
+                                       {INT64_MAX, INT64_MAX, Retained::Memory::stored,
+                                        /*is_exempt=*/false, /*is_older=*/memory_.is_in_use});
     if (kept == Retained::Kept::refused && !read_retained_record(message.headers, message.body))
       return log_unknown_record(api_, message.subject, message.place().stream_seq);
     if (kept == Retained::Kept::refused) markers_.push_back(message.place().stream_seq);
@@ -166,8 +172,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
   void take_session(const JsApiClient::Answer& message) {
     std::string_view name = message.subject.substr(kSessionSubjects.size());
     if (name == Records::kProgressToken) {
-      std::from_chars(message.body.data(), message.body.data() + message.body.size(),
-                      copied_until_ns_);
+      progress_ = CopyProgress::read(message.body);
+      progress_.unix_ns = std::max(progress_.unix_ns, memory_.left_store_ns);
     } else if (name.ends_with(Records::kReleasedToken)) {
       name.remove_suffix(Records::kReleasedToken.size());
       releases_.emplace(name, message.body);
@@ -249,12 +255,13 @@ class Loader : public std::enable_shared_from_this<Loader> {
   void find_copies() {
     if (const std::string fault = fault_of_queues(broker_, api_.account()); !fault.empty())
       return fail(fault);
-    if (unreleased_.empty()) return mend();
+    if (unreleased_.empty()) return move_memory();
     const auto self = shared_from_this();
     look_at_queued_ids(
         broker_, api_.account(), [self](const HasQueuedId& has_id) { self->note_copies(has_id); },
         [self, api = api_.origin()](const std::string& fault) {
-          if (self->reactor_.find(api) != nullptr) fault.empty() ? self->mend() : self->fail(fault);
+          if (self->reactor_.find(api) != nullptr)
+            fault.empty() ? self->move_memory() : self->fail(fault);
         });
   }
 
@@ -281,12 +288,74 @@ class Loader : public std::enable_shared_from_this<Loader> {
     }
   }
 
+  void move_memory() {
+    if (!memory_.is_in_use) return mend();
+    const auto find_stored = [this](const Session& session) -> const Session* {
+      const auto found = sessions_.find(proto::short_hash(session.client_id));
+      if (found == sessions_.end() || found->second->consumer.empty()) return nullptr;
+      const bool has_ended =
+          memory_.left_store_ns != 0 && found->second->consumer != session.consumer;
+      return has_ended ? nullptr : found->second.get();
+    };
+    move_to_store(realm_, api_, find_stored,
+                  [self = shared_from_this()](const Result<SessionList>& moved) {
+                    if (!moved) return self->done_({Loaded::not_moved, moved.error().text});
+                    self->merge(moved.value());
+                    self->mend();
+                  });
+  }
+
+  // The sessions from memory replace the stored ones of the same clients.
+  void merge(const SessionList& moved) {
+    auto stored = std::exchange(sessions_, {});
+    for (const auto& session : moved) {
+      const std::string hash = proto::short_hash(session->client_id);
+      sessions_[hash] = session;
+      if (releases_.erase(hash) > 0 || !session->releases().empty()) save_releases(*session);
+      if (session->unfinished == nullptr) continue;
+      for (auto& [packet_id, received] : session->unfinished->received) {
+        session->has_side_records = true;
+        unreleased_[&received] = {Records::received_subject(session->client_id, packet_id), 0,
+                                  true};
+      }
+    }
+    for (const auto& [hash, session] : stored) {
+      if (memory_.left_store_ns == 0 && !realm_.sessions().contains(session->client_id)) {
+        sessions_[hash] = session;
+        continue;
+      }
+      for (auto& [packet_id, received] : session->make_unfinished().received) {
+        unreleased_.erase(&received);
+        unowned_.push_back(std::exchange(received.stored_seq, 0));
+      }
+      if (sessions_.contains(hash)) continue;
+      session->has_side_records = true;
+      realm_.records().drop_session(api_, *session, expect_write());
+    }
+  }
+
+  // copy_missed() waits for the returned callback.
+  JsApiClient::Done expect_write() {
+    ++saving_;
+    return [self = shared_from_this()](const Result<void>& result) {
+      self->has_unsaved_ |= !result.ok();
+      if (--self->saving_ == 0) self->copy_missed();
+    };
+  }
+
+  void save_releases(Session& session) {
+    session.has_side_records = true;
+    realm_.records().save_releases(api_, session.client_id, session.make_unfinished().releases,
+                                   expect_write());
+  }
+
   // The new record replaces the old one. If there is no room for it, the session knows the copies until the server ends.
   void save_copies(ReceivedPublish& received, const std::string& subject) {
     std::string names(received.is_queued ? Records::kCommonCopy : std::string_view());
     if (received.is_in_outbox) names.append(names.empty() ? "" : " ").append(Records::kOutboxCopy);
     for (const Share& share : received.shares)
       names.append(names.empty() ? "" : " ").append(share.group);
+    if (received.is_finished) names = Records::kAllCopies;
     const proto::Message& message = received.held.message;
     ++saving_;
     api_.write(subject, Records::received_headers(message, names), message.body(),
@@ -303,14 +372,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
     for (auto at = pubrels_.lower_bound({hash, 0}); at != pubrels_.end() && at->first == hash; ++at)
       if (std::ranges::count(session.releases(), at->second, &Release::packet_id) == 0)
         session.make_unfinished().releases.push_back({.packet_id = at->second, .is_saved = true});
-    if (session.releases().size() == known) return;
-    session.has_side_records = true;
-    ++saving_;
-    realm_.records().save_releases(api_, session.client_id, session.unfinished->releases,
-                                   [self = shared_from_this()](const Result<void>& result) {
-                                     self->has_unsaved_ |= !result.ok();
-                                     if (--self->saving_ == 0) self->copy_missed();
-                                   });
+    if (session.releases().size() != known) save_releases(session);
   }
 
   // A session of nats-server has a queue already if its new record could not be written. That queue is further.
@@ -345,14 +407,18 @@ class Loader : public std::enable_shared_from_this<Loader> {
       }
       inherit_pubrels(hash, *session);
       session->stored_changes = changed_.contains(hash) ? 1 : 0;
+      const bool has_new_permissions =
+          follow_settings(*session, reactor_.settings(), api_.account().name) &&
+          hash_of_record(*session) != session->record_hash;
+      realm_.upkeep().seats().be_present(*session, nullptr);
       QueueFilters wishes = wishes_of(*session);
       const bool is_whole =
-          session->record_hash != 0 && session->stored_changes == 0 &&
+          !has_new_permissions && session->record_hash != 0 && session->stored_changes == 0 &&
           session->inherited().empty() &&
           (wishes.empty() || std::ranges::binary_search(queues, session->consumer)) &&
           !takes_all_messages(broker_, api_.account(),
                               session->consumer);  // it may have to be narrowed
-      realm_.upkeep().collect(session->client_id, {}, wishes, nullptr);
+      realm_.upkeep().collect(*session, session->collected, wishes, nullptr);
       session->collected = std::move(wishes);
       if (is_whole) continue;
       ++saving_;
@@ -399,25 +465,28 @@ class Loader : public std::enable_shared_from_this<Loader> {
     CatchUp what;
     for (const auto& [hash, session] : sessions_)
       for (const SessionSubscription& sub : session->subscriptions) {
-        if (!sub.by_queue) continue;
-        for (QueueFilter& wish : wishes_of(sub.filter))
+        QueueFilters wishes;
+        add_wishes(*session, sub, wishes);
+        for (const QueueFilter& wish : wishes)
           if (wish.group.empty())
-            patterns.insert(std::move(wish.pattern));
+            patterns.insert(wish.pattern);
           else
-            what.groups[wish.group].push_back({std::move(wish.pattern), hash, sub.since_ns});
+            what.groups[wish.group].push_back(
+                {wish.pattern, hash, sub.since_ns, session->group_permissions});
       }
     what.patterns.assign(patterns.begin(), patterns.end());
-    what.since_unix_ns = copied_until_ns_;
+    what.progress = std::move(progress_);
     what.most = to_size(broker_.settings()->options.mqtt.max_queued_messages);
     catch_up(api_, realm_.records(), std::move(what),
-             [self = shared_from_this(), now_ns = net::Loop::unix_ns()](bool is_complete) {
-               if (is_complete) Records::save_progress(self->api_, now_ns);
+             [self = shared_from_this(),
+              progress = CopyProgress::now(reactor_, api_.account())](bool is_complete) {
+               if (is_complete) Records::save_progress(self->api_, progress);
                self->charge_ = {};
                for (const auto& [hash, session] : std::exchange(self->sessions_, {}))
                  self->realm_.sessions().park(session, self->reactor_.now_ns());
                self->warn_of_excess();
                self->set_failure({});
-               self->done_(Loaded::kept);
+               self->done_({Loaded::kept, {}, self->unloaded_ == 0});
              });
   }
 
@@ -436,7 +505,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
   Reactor& reactor_;
   Broker& broker_;
   JsApiClient& api_;
-  const std::function<void(Loaded)> done_;
+  const MemoryState memory_;
+  const LoadDone done_;
   const bool had_streams_;
   MemoryCharge charge_{realm_.absent_owner(), MemoryKind::mqtt};           // of `sessions_`
   std::map<std::string, std::shared_ptr<Session>, std::less<>> sessions_;  // by hash
@@ -448,7 +518,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   std::set<std::pair<std::string, uint16_t>> pubrels_;  // hash and packet id
   bool has_pubrels_ = false;                            // kPubrelStream exists
   std::vector<RetainedRef> unstored_;                   // set before the streams were created
-  int64_t copied_until_ns_ = 0;                         // see Records::save_progress()
+  CopyProgress progress_;
   size_t saving_ = 0;
   size_t unloaded_ = 0;                             // retained messages
   bool has_unknown_ = false, has_unsaved_ = false;  // records
@@ -469,16 +539,8 @@ void create_stream(JsApiClient& api, std::string_view name, uint64_t first_seq,
   api.call(js::api::create_stream(name, stream_json(stream, first_seq)), std::move(done));
 }
 
-void load_realm(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done) {
-  const auto load = [&realm, owner = realm.shared_from_this(), &reactor, done = std::move(done)] {
-    if (!has_streams(reactor.broker(), realm.account().name)) return done(Loaded::in_memory);
-    std::make_shared<Loader>(realm, reactor, done)->create(0);
-  };
-  // The first login of an operator's account comes before the account has its JetStream.
-  if (PIPIT_JETSTREAM && reactor.broker().options.operators.enabled())
-    await_jetstream_accounts(reactor.broker(), load);
-  else
-    load();
+void load_realm(MqttAccount& realm, Reactor& reactor, const MemoryState& memory, LoadDone done) {
+  std::make_shared<Loader>(realm, reactor, memory, std::move(done))->create(0);
 }
 
 }  // namespace pipit::mqtt

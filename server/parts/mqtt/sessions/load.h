@@ -6,6 +6,7 @@
 #pragma once
 #include <cstdint>
 #include <functional>
+#include <string>
 #include <string_view>
 
 #include "server/client/js_api/js_api_client.h"
@@ -16,11 +17,27 @@ class MqttAccount;
 
 enum class Loaded : uint8_t {
   kept,       // the realm has all that the streams have
-  in_memory,  // the account has no JetStream, or may not have the streams
+  in_memory,  // the account has no JetStream
+  refused,    // in memory, because the streams could not be created or read
+  not_moved,  // in memory, because the store has refused a part of the queues or retained messages
   failed,     // there are records, and they could not be read; the log says why
 };
-// [the first reactor, not inside a delivery] Calls `done` there, unless the server stops.
-void load_realm(MqttAccount& realm, Reactor& reactor, std::function<void(Loaded)> done);
+struct LoadResult {
+  Loaded state = Loaded::failed;
+  std::string fault = {};         // with `refused` and `not_moved`
+  bool has_all_retained = false;  // with `kept`: `memory_limit` has left none on disk
+};
+// What the account has in memory before a load.
+struct MemoryState {
+  bool is_in_use = false;  // clients were served from it, so the load has to move it to the store
+  // Unix time at which the account lost JetStream after a load; 0: it did not. A stored session that is not in memory has
+  // ended since then. With `has_all_retained`, the same applies to retained messages.
+  int64_t left_store_ns = 0;
+  bool has_all_retained = false;
+};
+using LoadDone = std::function<void(const LoadResult&)>;
+// [the first reactor, not inside a delivery] For an account with JetStream. Calls `done` there, unless the server stops.
+void load_realm(MqttAccount& realm, Reactor& reactor, const MemoryState& memory, LoadDone done);
 
 // [a reactor] One of MQTT's streams that the account lacks, $MQTT_msgs before the others. Empty: none, or it has no JetStream.
 std::string_view missing_stream(const Broker& broker, const Account& account);

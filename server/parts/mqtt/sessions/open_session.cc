@@ -9,12 +9,11 @@
 #include "server/parts/mqtt/own_copy.h"
 #include "server/parts/mqtt/service.h"
 #include "server/parts/mqtt/sessions/filters.h"
+#include "server/parts/mqtt/sessions/session_permissions.h"
 #include "server/parts/mqtt/sessions/session_record.h"
 
 namespace pipit::mqtt {
 namespace {
-
-constexpr size_t kListedFiltersMost = 256;  // in the configuration of a queue's consumer
 
 // The consumer needs no message up to this sequence.
 uint64_t done_seq_of(const QueueState& queue) {
@@ -25,6 +24,8 @@ uint64_t done_seq_of(const QueueState& queue) {
 // Notes the places of nats-server's consumers, and forgets them once the session's own queue, at `done_seq`, has passed them.
 void update_places(Session& session, const QueueStats& look, uint64_t done_seq) {
   if (session.unfinished == nullptr) return;
+  std::erase_if(session.unfinished->moved,
+                [done_seq](const MovedRange& range) { return range.last_seq <= done_seq; });
   std::vector<InheritedPlace>& places = session.unfinished->places;
   if (places.empty())
     for (const QueueState& theirs : look.queues) {
@@ -183,7 +184,7 @@ void OpenSession::inherit(const QueueStats& look, uint64_t& start_seq) {
 }
 
 void OpenSession::collect(const QueueFilters& removed, const QueueFilters& added) {
-  realm_.upkeep().collect(session_->client_id, removed, added,
+  realm_.upkeep().collect(*session_, removed, added,
                           has_ended_ || holder_.cid == 0 ? nullptr : &holder_);
   QueueFilters& collected = session_->collected;
   for (const QueueFilter& wish : removed)
@@ -277,7 +278,7 @@ void OpenSession::end_write() {
 void OpenSession::end() {
   has_ended_ = true;
   Session& session = *session_;
-  realm_.upkeep().seats().be_present(session.client_id, session.collected, nullptr);
+  realm_.upkeep().seats().be_present(session, nullptr);
   if (session.expiry_s == 0) return drop(nullptr);
   bool is_lowered = false;
   for (const SessionSubscription& sub : session.subscriptions)
@@ -313,6 +314,11 @@ void OpenSession::write_last_state() {
 
 void OpenSession::give_back() {
   if (!has_ended_ || session_ == nullptr || !steps_.empty() || writes_ > 0) return;
+  // PermissionUpdates skips the sessions that have a holder.
+  if (follow_settings(*session_, reactor_.settings(), realm_.account().name)) {
+    realm_.upkeep().seats().be_present(*session_, nullptr);
+    return realm_.permission_updates().save(*this);
+  }
   std::shared_ptr<Session> session = std::move(session_);
   if (Unfinished* const rest = session->unfinished.get()) {
     // The client has no PUBREC for these, and sends them again.

@@ -35,6 +35,7 @@ int64_t weight_of(const Session& session) {
   size_t bytes = sizeof(session) + kEntryBytes + 2 * session.client_id.size();
   if (session.record_hash == 0 && !session.consumer.empty()) bytes += kQueueBytes;
   for (const std::string& pattern : session.readable) bytes += sizeof(std::string) + pattern.size();
+  if (session.login) bytes += session.login->user.size();
   if (const Unfinished* const rest = session.unfinished.get()) {
     bytes += sizeof(*rest) + rest->releases.size() * sizeof(Release);
     for (const DueMessage& due : rest->due) bytes += due.weight();
@@ -44,6 +45,17 @@ int64_t weight_of(const Session& session) {
   auto sum = static_cast<int64_t>(bytes);
   for (const SessionSubscription& sub : session.subscriptions) sum += weight_of(sub);
   return sum;
+}
+
+std::optional<uint16_t> Session::packet_id_before_move(uint64_t seq) const {
+  if (unfinished == nullptr) return {};
+  for (const MovedRange& range : unfinished->moved) {
+    if (seq < range.first_seq || seq > range.last_seq) continue;
+    const auto found = std::ranges::lower_bound(range.unacknowledged, static_cast<int64_t>(seq));
+    if (found == range.unacknowledged.end() || std::cmp_not_equal(*found, seq)) return 0;
+    return static_cast<uint16_t>(range.packet_ids.begin()[found - range.unacknowledged.begin()]);
+  }
+  return {};
 }
 
 bool Session::had_before_import(uint64_t seq, std::string_view subject) const {

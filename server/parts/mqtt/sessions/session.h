@@ -12,6 +12,8 @@
 #include <string_view>
 #include <vector>
 
+#include "server/accounts/permission_set.h"
+#include "server/accounts/way_in.h"
 #include "server/buffers/held_message.h"
 #include "server/buffers/memory/ledger.h"
 #include "server/parts/mqtt/senders.h"
@@ -144,6 +146,21 @@ struct InheritedPlace {
   std::vector<int64_t> unacknowledged = {};  // rising
 };
 
+// Messages that were moved from memory to $MQTT_msgs, and that the session's queue had sent or dropped by then. The stream
+// has one copy for all sessions, so the queue offers them again.
+struct MovedRange {
+  uint64_t first_seq = 0, last_seq = 0;
+  std::vector<int64_t> unacknowledged = {};  // rising; the session skips all other messages
+  std::vector<int64_t> packet_ids = {};      // under which the unacknowledged messages were sent
+};
+
+// The latest login of a client whose permissions come from the configuration.
+struct ConfiguredLogin {
+  std::string user;  // empty: the client was anonymous
+  WayIn way = kMqttTcp;
+  bool operator==(const ConfiguredLogin&) const = default;
+};
+
 // What a session has only with QoS 2, with messages that are not from its queue, with a will that waits, or after an import.
 struct Unfinished {
   std::vector<Release> releases;
@@ -158,6 +175,7 @@ struct Unfinished {
   // Consumers that nats-server has made for the subscriptions. Session::consumer takes their place.
   std::vector<std::string> inherited;
   std::vector<InheritedPlace> places;  // until the queue has passed them all
+  std::vector<MovedRange> moved;       // until the queue has passed them
   // Of the latest connection, until its delay is over. Null: there is none.
   std::unique_ptr<WillMessage> will;
 };
@@ -171,6 +189,9 @@ struct Session {
   // With `filter_subscriptions`, the patterns that its user may read. The queue takes only these, so that other messages do
   // not use up its limit. Empty: all.
   std::vector<std::string> readable;
+  // The permissions of its user, for shared subscriptions. Null: it has no such subscription, or may read everything.
+  std::shared_ptr<const PermissionSet> group_permissions;
+  std::optional<ConfiguredLogin> login;    // nothing: a token or callback has decided
   QueueFilters collected;                  // what the SessionCopier listens to for it
   std::unique_ptr<Unfinished> unfinished;  // null: all of it is empty
   std::string consumer;                    // the name of its queue; empty: it has none
@@ -188,6 +209,8 @@ struct Session {
   std::span<Release> releases() { return unfinished ? unfinished->releases : std::span<Release>(); }
   // Whether the client has acknowledged this message of its queue to nats-server.
   bool had_before_import(uint64_t seq, std::string_view subject) const;
+  // Nothing: the message is in no MovedRange. 0: the session skips it. Otherwise the packet id under which it was sent.
+  std::optional<uint16_t> packet_id_before_move(uint64_t seq) const;
   WillMessage* will() const { return unfinished ? unfinished->will.get() : nullptr; }
   std::span<const std::string> inherited() const {
     return unfinished ? unfinished->inherited : std::span<const std::string>();

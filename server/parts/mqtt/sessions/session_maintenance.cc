@@ -43,6 +43,7 @@ void SessionMaintenance::begin(Reactor& reactor) {
 }
 
 void SessionMaintenance::end() {
+  continue_stop();
   if (api_ != nullptr) api_->close(proto::CloseReason::client_closed);
   for (const std::string& what : failures_) broker_.incidents.set_failure(what, {});
   std::unique_lock lock(mutex_);
@@ -51,10 +52,10 @@ void SessionMaintenance::end() {
   if (copier != nullptr) copier->withdraw();
 }
 
-void SessionMaintenance::collect(std::string_view client_id, const QueueFilters& before,
+void SessionMaintenance::collect(const Session& session, const QueueFilters& before,
                                  const QueueFilters& now, const Origin* device) {
   const std::lock_guard lock(mutex_);
-  if (collector_ != nullptr) collector_->change(client_id, before, now, device);
+  if (collector_ != nullptr) collector_->change(session, before, now, device);
 }
 
 uint64_t SessionMaintenance::dropped() const {
@@ -62,6 +63,7 @@ uint64_t SessionMaintenance::dropped() const {
 }
 
 void SessionMaintenance::tend() {
+  realm_.storage().tend();
   remake_streams();
   tend_sessions();
   note_progress();
@@ -119,6 +121,7 @@ void SessionMaintenance::finish_remake(std::string_view stream, const Result<voi
 
 // Deletes the expired sessions of absent clients, publishes their due wills, and saves the sessions that changed.
 void SessionMaintenance::tend_sessions() {
+  if (realm_.is_loading()) return;  // a move waits until no session is held
   const MqttOptions& options = reactor_->settings().options.mqtt;
   if (const int64_t offset_ns = broker_.clock.look();
       std::exchange(clock_offset_ns_, offset_ns) != offset_ns)
@@ -162,16 +165,44 @@ void SessionMaintenance::expire_retained() {
     realm_.records().rewrite_retained(*api_, std::move(subject));
 }
 
-// What comes now may be on its way to this reactor for a moment.
 void SessionMaintenance::note_progress() {
-  constexpr int64_t kOnItsWayNs = kNsPerSecond / 2;
+  // A stop does not wait for room in the store. The next start copies these messages again.
+  if (realm_.records().is_retrying()) continue_stop();
   if (collector_ == nullptr || !realm_.is_loaded()) return;  // catch_up() comes first
-  // The second write is for what has come just before the first one.
+  // The second write covers a message that was copied before its stream stored it.
   if (collector_->has_copied()) progress_writes_ = 2;
-  if (progress_writes_ == 0 || collector_->is_copying()) return;
-  --progress_writes_;
-  const int64_t turn_began_ns = net::Loop::unix_ns() - (net::Loop::now_ns() - reactor_->now_ns());
-  Records::save_progress(*api_, turn_began_ns - kOnItsWayNs);
+  if (progress_writes_ > 0 && !is_saving_progress_) save_progress();
+}
+
+void SessionMaintenance::save_last_progress(std::function<void()> done) {
+  if (api_ == nullptr || collector_ == nullptr || !realm_.is_loaded()) return done();
+  collector_->flush();
+  if (!collector_->has_copied() && progress_writes_ == 0 && !is_saving_progress_) return done();
+  on_last_progress_ = std::move(done);
+  save_progress();
+}
+
+void SessionMaintenance::save_progress() {
+  is_saving_progress_ = true;
+  progress_writes_ = std::max(progress_writes_ - 1, 0);
+  const auto write = [this, progress = CopyProgress::now(*reactor_, account_),
+                      is_last = on_last_progress_ != nullptr] {
+    is_saving_progress_ = false;
+    Records::save_progress(*api_, progress);
+    reactor_->mailbox().publish();
+    if (is_last) api_->after_publishes([this] { continue_stop(); });
+  };
+  // After this round, the copier has received every message up to these positions.
+  api_->after_publishes([this, write] {
+    if (collector_ == nullptr) return;
+    collector_->after_copies([this, write] {
+      if (api_ != nullptr) api_->later(write);
+    });
+  });
+}
+
+void SessionMaintenance::continue_stop() {
+  if (on_last_progress_) std::exchange(on_last_progress_, nullptr)();
 }
 
 void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
@@ -274,6 +305,7 @@ void SessionMaintenance::finish_shortening() {
   api_->after_publishes([this] {
     if (const Sessions::Client& client = to_shorten_.back().client; client.is_absent)
       realm_.sessions().release(client.id, Sessions::kServer, nullptr, reactor_->now_ns());
+    realm_.permission_updates().apply_to(*reactor_, to_shorten_.back().client.id);
     to_shorten_.pop_back();
     shorten_next();
   });

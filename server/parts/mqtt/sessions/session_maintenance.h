@@ -4,6 +4,7 @@
 #pragma once
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <set>
@@ -31,8 +32,10 @@ class SessionMaintenance {
   void begin(Reactor& reactor);
   // [the first reactor] The account was removed: closes its endpoints, and ends their interest.
   void end();
+  // [the first reactor] The server stops, and its clients are closed. Saves the CopyProgress, and calls `done` there.
+  void save_last_progress(std::function<void()> done);
   // [any thread, after begin()] As SessionCopier::change().
-  void collect(std::string_view client_id, const QueueFilters& before, const QueueFilters& now,
+  void collect(const Session& session, const QueueFilters& before, const QueueFilters& now,
                const Origin* device);
   SharedSubscriptions& seats() { return seats_; }
   // [any thread] These queues in memory have begun to drop messages. `why`: static text.
@@ -58,8 +61,9 @@ class SessionMaintenance {
   void finish_remake(std::string_view stream, const Result<void>& result);
   void tend_sessions();
   void expire_retained();
-  // Remembers up to when messages of streams were copied.
   void note_progress();
+  void save_progress();
+  void continue_stop();
   // `full`: there was no room for a message.
   void look_at_queues(bool full);
   void shorten_all(const std::vector<LongQueue>& queues, bool full, int64_t began_ns);
@@ -95,6 +99,8 @@ class SessionMaintenance {
   std::pair<uint64_t, int64_t> looked_at_;  // the last sequence and max_queued_messages then
   int64_t clock_offset_ns_ = 0;             // by which the stored wills are dated
   std::set<std::string> failures_;          // as Incidents may know them
+  std::function<void()> on_last_progress_;  // not null while the stop waits
+  bool is_saving_progress_ = false;
   bool had_surplus_ = false;
   bool is_remaking_ = false, remake_failed_ = false;
   bool awaits_saves_ = false;  // a stream was recreated, and some sessions may be outdated

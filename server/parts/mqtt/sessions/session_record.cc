@@ -24,6 +24,9 @@ struct OwnPart {
   int64_t expiry_s = Session::kNeverExpires;
   std::optional<WillMessage> will;
   std::vector<InheritedPlace> places;
+  std::vector<MovedRange> moved;
+  std::optional<ConfiguredLogin> login;
+  Permissions permissions;
 };
 struct InheritedConsumer {
   std::string durable;
@@ -105,7 +108,71 @@ void write_places(proto::JsonWriter& json, const std::vector<InheritedPlace>& pl
   json.end_array();
 }
 
+constexpr proto::JsonField<MovedRange> kMovedFields[] = {
+    {"first", [](JsonReader& json, MovedRange& m) { json.read(m.first_seq); }},
+    {"last", [](JsonReader& json, MovedRange& m) { json.read(m.last_seq); }},
+    {"unacknowledged",
+     [](JsonReader& json, MovedRange& m) { json.read(m.unacknowledged, "int64"); }},
+    {"packet_ids", [](JsonReader& json, MovedRange& m) { json.read(m.packet_ids, "int64"); }},
+};
+constexpr proto::JsonShape<MovedRange> kMoved{"moved", kMovedFields};
+
+// Omits an empty list.
+void write_list(proto::JsonWriter& json, std::string_view key, const auto& values) {
+  if (values.empty()) return;
+  json.key(key).begin_array();
+  for (const auto& value : values) json.value(value);
+  json.end_array();
+}
+
+void write_moved(proto::JsonWriter& json, const std::vector<MovedRange>& ranges) {
+  if (ranges.empty()) return;
+  json.key("moved").begin_array();
+  for (const MovedRange& range : ranges) {
+    json.begin_object().field("first", range.first_seq).field("last", range.last_seq);
+    write_list(json, "unacknowledged", range.unacknowledged);
+    write_list(json, "packet_ids", range.packet_ids);
+    json.end_object();
+  }
+  json.end_array();
+}
+
+constexpr proto::JsonField<ConfiguredLogin> kLoginFields[] = {
+    {"user", [](JsonReader& json, ConfiguredLogin& l) { json.read(l.user); }},
+    {"listener",
+     [](JsonReader& json, ConfiguredLogin& l) {
+       l.way.listener = static_cast<uint16_t>(read_at_most(json, UINT16_MAX));
+     }},
+    {"websocket",
+     [](JsonReader& json, ConfiguredLogin& l) {
+       bool is_websocket = false;
+       json.read(is_websocket);
+       if (is_websocket) l.way.transport = Transport::websocket;
+     }},
+};
+constexpr proto::JsonShape<ConfiguredLogin> kLogin{"login", kLoginFields};
+
+void write_permissions(proto::JsonWriter& json, const Session& session) {
+  write_list(json, "readable", session.readable);
+  if (session.group_permissions != nullptr) {
+    const SubjectPermissions rules = session.group_permissions->permissions().subscribe;
+    write_list(json, "allow", rules.allow);
+    write_list(json, "deny", rules.deny);
+  }
+  if (!session.login) return;
+  const auto& [user, way] = *session.login;
+  json.key("login").begin_object();
+  if (!user.empty()) json.field("user", user);
+  if (way.is_further_listener()) json.field("listener", int{way.listener});
+  if (way.transport == Transport::websocket) json.field("websocket", true);
+  json.end_object();
+}
+
 constexpr proto::JsonField<OwnPart> kOwnFields[] = {
+    {"moved", [](JsonReader& json, OwnPart& o) { json.read(o.moved, kMoved, false); }},
+    {"login", [](JsonReader& json, OwnPart& o) { json.read(o.login, kLogin); }},
+    {"allow", [](JsonReader& json, OwnPart& o) { json.read(o.permissions.subscribe.allow); }},
+    {"deny", [](JsonReader& json, OwnPart& o) { json.read(o.permissions.subscribe.deny); }},
     {"places", [](JsonReader& json, OwnPart& o) { json.read(o.places, kPlace, false); }},
     {"subscriptions",
      [](JsonReader& json, OwnPart& o) { json.read(o.subscriptions, kSubscription, false); }},
@@ -184,11 +251,8 @@ std::string write_session_record(const Session& session, std::string_view origin
   json.field("consumer", session.consumer);
   if (session.will() != nullptr) write_will(json, *session.will());
   if (session.unfinished != nullptr) write_places(json, session.unfinished->places);
-  if (!session.readable.empty()) {
-    json.key("readable").begin_array();
-    for (const std::string& pattern : session.readable) json.value(pattern);
-    json.end_array();
-  }
+  if (session.unfinished != nullptr) write_moved(json, session.unfinished->moved);
+  write_permissions(json, session);
   json.key("subscriptions").begin_array();
   for (const SessionSubscription& sub : session.subscriptions) write_subscription(json, sub);
   json.end_array().end_object().end_object();
@@ -209,6 +273,13 @@ std::optional<Session> read_session_record(std::string_view json) {
     for (SessionSubscription& sub : record.own->subscriptions)
       put_subscription(session, std::move(sub));
     session.readable = std::move(record.own->readable);
+    session.login = std::move(record.own->login);
+    if (const Permissions& rules = record.own->permissions;
+        rules != Permissions() && pipit::fault_of(rules).empty())
+      session.group_permissions = std::make_shared<const PermissionSet>(rules);
+    for (MovedRange& range : record.own->moved)
+      if (range.packet_ids.size() == range.unacknowledged.size())
+        session.make_unfinished().moved.push_back(std::move(range));
     session.consumer = std::move(record.own->consumer);
     if (!record.own->places.empty())
       session.make_unfinished().places = std::move(record.own->places);

@@ -73,6 +73,7 @@ void Sessions::release(const std::string& client_id, const Origin& device,
   entry.charge = {};
   if (session != nullptr) count(entry, *session, absent_owner_);
   entry.holder.reset();
+  entry.is_transient = false;
   if (const std::unique_ptr<Origin> next = std::move(entry.waiting)) {
     entry.holder = *next;
     entry.parked = std::move(session);
@@ -88,8 +89,13 @@ void Sessions::release(const std::string& client_id, const Origin& device,
 }
 
 void Sessions::park(std::shared_ptr<Session> session, int64_t now_ns) {
-  const std::lock_guard lock(mutex_);
-  Entry& entry = entries_[session->client_id];
+  std::unique_lock lock(mutex_);
+  const std::string& client_id = session->client_id;
+  Entry& entry = entries_[client_id];
+  if (is_same(entry.holder, kServer)) {
+    lock.unlock();
+    return release(client_id, kServer, session, now_ns);
+  }
   if (entry.holder || entry.parked != nullptr) return;
   count(entry, *session, absent_owner_);
   entry.parked = std::move(session);
@@ -132,20 +138,14 @@ Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most) {
   if (std::exchange(max_ns_, max_ns) == max_ns && now_ns < next_due_ns_ && absent_ <= most)
     return due;
   next_due_ns_ = INT64_MAX;
-  const auto take = [&](Entry& entry, std::vector<std::shared_ptr<Session>>& to) {
-    to.push_back(std::move(entry.parked));
-    entry.holder = kServer;
-    --absent_;
-    ++with_server_;
-  };
   for (auto& [client_id, entry] : entries_) {
     if (entry.holder) continue;
     const WillMessage* const will = entry.parked->will();
     if (end_of(entry, max_ns) <= now_ns)
-      take(entry, due.to_drop);
+      due.to_drop.push_back(take_parked(entry));
     else if ((will != nullptr && will->due_ns <= now_ns) || entry.is_outdated ||
              (entry.parked->is_unsaved && due.to_save.size() < kRetriesAtOnce))
-      take(entry, due.to_save);
+      due.to_save.push_back(take_parked(entry));
     else
       plan(entry);
   }
@@ -156,7 +156,8 @@ Sessions::Due Sessions::take_due(int64_t now_ns, int64_t max_ns, size_t most) {
     if (!entry.holder) away.emplace_back(entry.parked_ns, client_id);
   const auto last = away.begin() + static_cast<std::ptrdiff_t>(due.surplus);
   std::nth_element(away.begin(), last - 1, away.end());
-  for (auto each = away.begin(); each != last; ++each) take(entries_[each->second], due.to_drop);
+  for (auto each = away.begin(); each != last; ++each)
+    due.to_drop.push_back(take_parked(entries_[each->second]));
   return due;
 }
 
@@ -181,6 +182,43 @@ bool Sessions::hold_absent(const std::string& client_id) {
   --absent_;
   ++with_server_;
   return true;
+}
+
+std::shared_ptr<Session> Sessions::take_parked(Entry& entry) {
+  entry.holder = kServer;
+  --absent_;
+  ++with_server_;
+  return std::move(entry.parked);
+}
+
+std::shared_ptr<Session> Sessions::take_absent_if(const std::string& client_id,
+                                                  const std::function<bool(Session&)>& test) {
+  const std::lock_guard lock(mutex_);
+  const auto found = entries_.find(client_id);
+  if (found == entries_.end() || found->second.holder || !test(*found->second.parked))
+    return nullptr;
+  return take_parked(found->second);
+}
+
+void Sessions::mark_transient(const std::string& client_id) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = entries_.find(client_id); found != entries_.end())
+    found->second.is_transient = true;
+}
+
+std::optional<std::vector<std::shared_ptr<Session>>> Sessions::take_all() {
+  const std::lock_guard lock(mutex_);
+  for (const auto& [client_id, entry] : entries_)
+    if (entry.holder && !entry.is_transient) return std::nullopt;
+  std::vector<std::shared_ptr<Session>> all;
+  for (auto& [client_id, entry] : entries_)
+    if (!entry.holder) all.push_back(take_parked(entry));
+  return all;
+}
+
+bool Sessions::contains(const std::string& client_id) const {
+  const std::lock_guard lock(mutex_);
+  return entries_.contains(client_id);
 }
 
 void Sessions::outdate(uint8_t remakes) {

@@ -53,7 +53,7 @@ class Sessions {
   // The device holds the session no more, or does not wait for it any more. `session`: to be kept; null: it is over.
   void release(const std::string& client_id, const Origin& device, std::shared_ptr<Session> session,
                int64_t now_ns);
-  // A session that was read from its record.
+  // A session that was read from its record, or that the caller has got from take_all().
   void park(std::shared_ptr<Session> session, int64_t now_ns);
   // These set or increase the memory that is counted for a held session; see weight_of().
   void set_weight(const std::string& client_id, int64_t bytes);
@@ -74,6 +74,15 @@ class Sessions {
   void redate_wills(int64_t clock_offset_ns);
   // Holds the session as kServer, so that its client waits for release(). False: the client is not absent.
   bool hold_absent(const std::string& client_id);
+  // Calls `test` with the lock held if the session is offline and has no holder. If `test` returns true, the caller holds
+  // the session as kServer. Otherwise the result is null.
+  std::shared_ptr<Session> take_absent_if(const std::string& client_id,
+                                          const std::function<bool(Session&)>& test);
+  // The device that holds this client id has no Session.
+  void mark_transient(const std::string& client_id);
+  // Takes all sessions, which the caller then holds as kServer. Nothing: a holder that is not marked as transient remains.
+  std::optional<std::vector<std::shared_ptr<Session>>> take_all();
+  bool contains(const std::string& client_id) const;
 
   // A stream was recreated, so each session is outdated until confirm(). `remakes`: as Queues::remakes().
   void outdate(uint8_t remakes);
@@ -103,10 +112,11 @@ class Sessions {
     std::shared_ptr<Session> parked;  // null: the holder has it; with a holder: not collected yet
     int64_t parked_ns = 0;
     MemoryCharge charge;
-    bool is_outdated = false;
+    bool is_outdated = false, is_transient = false;
   };
   // Of an entry whose session is parked.
   static int64_t end_of(const Entry& entry, int64_t max_ns);
+  std::shared_ptr<Session> take_parked(Entry& entry);
   void plan(const Entry& entry);
   static void count(Entry& entry, Session& session, const std::shared_ptr<MemoryOwner>& owner);
 

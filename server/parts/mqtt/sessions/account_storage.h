@@ -1,0 +1,57 @@
+// AccountStorage: decides whether the MQTT state of an account is in JetStream or in memory, and decides again after each
+// change of the account. New clients wait while a load (load.h) or a move (storage_move.h) runs.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "pipit/accounts.h"
+#include "server/parts/mqtt/sessions/load.h"
+
+namespace pipit::mqtt {
+
+class AccountStorage {
+ public:
+  AccountStorage(Broker& broker, MqttAccount& realm) : broker_(broker), realm_(realm) {}
+
+  // [any thread] True: clients can be served. Otherwise `ready` is called on `reactor`, with false if they cannot. A load
+  // that has failed is tried again for the next client.
+  bool load(Reactor& reactor, std::function<void(bool is_ready)> ready);
+  // [any thread] True if the state is in JetStream, and no load or move runs.
+  bool is_loaded();
+  bool is_loading();
+
+  // [the first reactor] Calls `done` there when the storage matches the account's present JetStream, or cannot.
+  void follow_account(const std::function<void()>& done);
+  // [the first reactor] Once a second: follows the account, and updates its health.
+  void tend();
+  // [the first reactor] The account was removed.
+  void end();
+
+ private:
+  // The time of the last reload, and the account's limits.
+  using Conditions = std::pair<int64_t, AccountJetStream>;
+  Conditions conditions() const;
+  bool is_current() const;  // needs the mutex
+  void begin();
+  void finish(const LoadResult& result);
+  void report_health();
+
+  Broker& broker_;
+  MqttAccount& realm_;
+  // Used on the first reactor:
+  MemoryState memory_;
+  std::string fault_;  // of the last attempt
+  int seconds_since_attempt_ = 0;
+  bool is_reported_ = false;
+
+  std::mutex mutex_;  // of what follows; only the first reactor changes `state_`
+  Loaded state_ = Loaded::failed;
+  Conditions tried_with_;
+  std::vector<std::pair<Reactor*, std::function<void(bool)>>> waiting_;
+};
+
+}  // namespace pipit::mqtt

@@ -1,0 +1,21 @@
+// Derives what a session's queue collects from the permissions of its user. The connection checks each message again when
+// it delivers the message.
+//
+// Only the holder of a session may call these functions. They return true if the session has changed and has to be saved.
+#pragma once
+#include <memory>
+#include <string_view>
+
+#include "server/broker/settings.h"
+#include "server/parts/mqtt/sessions/session.h"
+
+namespace pipit::mqtt {
+
+// For a connected client. Null permissions allow everything.
+bool set_permissions(Session& session, const std::shared_ptr<const PermissionSet>& permissions);
+
+// For an offline client. A session without a ConfiguredLogin keeps its last known permissions. The queue is only widened,
+// because narrowing it would delete acknowledged messages that the user may be allowed to read again before it returns.
+bool follow_settings(Session& session, const Settings& settings, std::string_view account);
+
+}  // namespace pipit::mqtt
