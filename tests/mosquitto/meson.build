@@ -5,8 +5,10 @@ if get_option('mqtt').allowed()
     test('mosquitto, ' + name, python, args: [files(name + '_test.py'), pipit], env: python_env, suite: 'mqtt',
       protocol: 'tap', timeout: 200)
   endforeach
-  foreach name : ['devices'] + (get_option('websocket') and tls_found ? ['behaviour', 'modems', 'options'] : [])
+  foreach name : ['devices', 'running'] + (get_option('websocket') and tls_found ? ['behaviour', 'modems', 'options'] : [])
     test('mosquitto, ' + name, python, args: [files(name + '_test.py'), pipit], env: python_env, suite: 'mqtt',
       protocol: 'tap', timeout: 200)
   endforeach
+  test('mosquitto, a pause with the default timers', python, args: [files('running_test.py'), pipit, '--default-timers'],
+    env: python_env, suite: ['mqtt', 'deep'], protocol: 'tap', timeout: 300)
 endif

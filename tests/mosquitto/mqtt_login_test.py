@@ -5,7 +5,6 @@ mqtt_login_test.py PIPIT [CASE]
 """
 
 import json
-import signal
 import socket
 import subprocess
 import sys
@@ -114,9 +113,14 @@ def case_a_reload_disconnects_the_names_whose_permissions_change():
         lamp.subscribe("own/backend")
         watcher.close()
         equal(lamp.next().payload, b"gone")
-        home.config.write_text(home.config.read_text().replace(UNCHECKED.replace("light", "other"), ""))
-        home.send(signal.SIGHUP)
-        home.wait_log("a running server cannot change mqtt")
+        home.reload(UNCHECKED.replace("light", "other"), "")
+        while lamp.read():
+            pass
+        home.device(version=5, user="lamp", expect=REFUSED)
+        backend = home.device(version=5, user="backend", password="secret")
+        home.reload("mqtt {", "mqtt { " + UNCHECKED + "\n")
+        while backend.read():
+            pass
 
 
 def case_what_cannot_work_is_refused():

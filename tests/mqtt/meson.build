@@ -2,11 +2,11 @@
 if get_option('mqtt').allowed()
   mqtt_tests = {'between': 'between MQTT and NATS', 'crowd': 'many clients', 'home': 'devices at home', 'kept': 'sessions', 'kill': 'sessions over kills', 'limits': 'small boxes', 'odd': 'odd packets', 'programs': 'known programs',
                 'corners': 'slow lines, expiry and interrupted saves', 'order': 'order of one client',
-                'retained_search': 'long searches for retained messages',
+                'changes': 'changes of storage and permissions', 'retained_search': 'long searches for retained messages',
                 'granted': 'rights on every way', 'known': 'settings of known programs', 'model': 'sessions against a model', 'once': 'each copy once', 'queue': 'queues', 'records': 'records', 'restart': 'restarts and deleted streams', 'rights': 'logins and rights'}
   foreach name, what : mqtt_tests
     test('mqtt, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env,
-      suite: name in ['between', 'order', 'queue'] ? ['mqtt', 'threads'] : 'mqtt', protocol: 'tap', timeout: 200)
+      suite: name in ['between', 'changes', 'order', 'queue'] ? ['mqtt', 'threads'] : 'mqtt', protocol: 'tap', timeout: 200)
   endforeach
   foreach name : ['between', 'corners', 'crowd', 'home', 'kept', 'limits', 'odd', 'order', 'rights']
     test('mqtt, ' + mqtt_tests[name] + ', by paho', python, args: [files('paho_test.py'), pipit, name], env: python_env,

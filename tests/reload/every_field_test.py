@@ -340,7 +340,8 @@ rows(as_if_started, JS, see.jetstream_errors, "jetstream.", "jetstream.limits.",
 rows(accepted, JS, None, "jetstream.", "jetstream.limits.batch.", max_batch_size=Keys(max_msgs=1),
      max_batch_inflight_per_stream=Keys(max_inflight_per_stream=1), max_batch_inflight_total=Keys(max_inflight_total=1),
      max_batch_timeout=Keys(timeout=NEVER))
-rows(refused, changed(MQTT, {"jetstream.domain": "x"}), None, "mqtt.", js_api_timeout=NEVER, js_domain="x")
+rows(refused, changed(MQTT, {"jetstream.domain": "x"}), None, "mqtt.", js_api_timeout=NEVER, js_domain="x",
+     address_family="ipv4")
 rows(as_if_started, MQTT, see.mqtt_rules, "mqtt.", downgrade_qos2_subscribe=True, allow_system_topics=True,
      max_retained_messages=2, max_retained_bytes=150)
 rows(as_if_started, changed(MQTT, {"no_auth_user": "lamp", "authorization.users": [
@@ -352,7 +353,7 @@ rows(as_if_started, MQTT, see.copies, "mqtt.", copy_per_subscription_id=True)
 rows(happens, changed(MQTT, {"mqtt.ack_wait": NEVER}), see.sent_again, "mqtt.", ack_wait=SOON)
 rows(happens, MQTT, see.absent_sessions_end, "mqtt.", consumer_inactive_threshold=SOON, max_absent_sessions=1)
 rows(happens, MQTT, see.queue_is_cut, "mqtt.", max_queued_messages=2)
-rows(accepted, MQTT, None, "mqtt.", stream_replicas=1, consumer_memory_storage=True)
+rows(accepted, MQTT, None, "mqtt.", stream_replicas=1, consumer_memory_storage=True, wait_for_keep_alive=True)
 
 # Leaf nodes.
 LEAF_USERS = changed(HUB, {"accounts.A": {}, "leafnodes.authorization": JOE_ALONE[0]})
@@ -489,7 +490,7 @@ rows(refused, changed(WEB, {"websocket.tls": FILES}), None, "websocket.", no_tls
 rows(refused, BASE, listeners=LISTENERS["listeners"])
 rows(refused, LISTENERS, None, "listeners.", "listeners.0.", protocol="leaf", unix="b.sock", mode="0600")
 rows(refused, {**BASE, "listeners": [{"protocol": "nats", "listen": ANY}]}, None, "listeners.", "listeners.0.",
-     host=Keys(listen="localhost:-1"), port=Keys(listen="127.0.0.1:1"))
+     address_family="ipv4", host=Keys(listen="localhost:-1"), port=Keys(listen="127.0.0.1:1"))
 rows(as_if_started, {**LISTENERS, **USERS}, lambda server: see.greet_nats(see.by_file(server)), "listeners.",
      "listeners.0.", no_auth_user="joe")
 rows(accepted, LISTENERS, None, "listeners.", "listeners.0.", sender_header=True)
@@ -500,7 +501,7 @@ for at, under, base, port in (
 ):
     unchecked = changed({**base, **USERS}, {"accounts.A": {"mappings": {"a": "b"}}, under + "name": "unchecked"})
     uses = see.mqtt_uses(port, user="lamp")
-    rows(refused, unchecked, None, at, under, name="password")
+    rows(as_if_started, unchecked, see.mqtt_login(port, user="lamp"), at, under, name="password")
     rows(as_if_started, unchecked, uses, at, under, account="A", users=[{"user": "lamp", "permissions": {"publish": "b"}}])
     permission_rows(unchecked, uses, at + "default_permissions.", under + "default_permissions.")
 

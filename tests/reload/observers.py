@@ -73,9 +73,9 @@ def device(server: ServerProcess, *args: Any, **more: Any) -> Device:
     return Device(server.port("MQTT clients"), *args, **more)
 
 
-def mqtt_login(**login: Any) -> Observer:
+def mqtt_login(port: str = "MQTT clients", **login: Any) -> Observer:
     def observe(server: ServerProcess) -> object:
-        with closing(device(server, expect=None, **login)) as client:
+        with closing(Device(server.port(port), expect=None, **login)) as client:
             return client.connack()[1]
 
     return observe

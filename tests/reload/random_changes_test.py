@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Proves that a confirmed change of accounts, users and rights has taken effect whole: the server admits, refuses and serves as one that
 was started with the new definitions on a copy of its store. Meanwhile messages flow, and no client whose rights have stayed or grown
-loses one. When all accounts are removed, the ledger is back at its start.
+loses one. MQTT clients subscribe only once, and offline sessions keep their messages. When all accounts are removed, the ledger is back at its start.
 
     random_changes_test.py PIPIT [STEPS [FIRST_SEED LAST_SEED]]
 """
@@ -21,7 +21,7 @@ from tests.support.server_process import Missing, attempts, check, equal, tap
 PIPIT = sys.argv[1]
 STEPS = int(sys.argv[2]) if len(sys.argv) > 2 else 6
 SEEDS = range(int(sys.argv[3]), int(sys.argv[4]) + 1) if len(sys.argv) > 4 else [1]
-# The first has a leaf node, and is never removed. Only the last loses JetStream, and so it retains nothing: a restart would lose that.
+# The first has a leaf node, and is never removed. Only the last is ever without JetStream, as it is at the beginning.
 NUMBERS = LINKED, STORING, SWITCHING = 0, 1, 2
 
 
@@ -82,11 +82,30 @@ class Crowd(contextlib.ExitStack):
     def stored(self, number):
         info = api(self.boss(number), "STREAM.INFO.ORDERS")
         seen = [info.get("error", {}).get("err_code"), info.get("state", {}).get("messages")]
-        if number == SWITCHING:
-            return seen
+        if not self.landlord.tenants[number].jetstream:
+            return seen  # MQTT is in memory, which a restart loses
         with contextlib.closing(self.landlord.device(number, "boss", "sleeper", clean=False, properties=[(0x11, 3600)])) as device:
             device.subscribe("kept/#", qos=1)
-            return [*seen, bool(device.session_present), retained(device, "kept")]
+            seen += [bool(device.session_present), retained(device, "kept")]
+        return [*seen, self.backlog(number)]
+
+    def offline_session(self, number):
+        return self.landlord.device(number, "ann", "offline", clean=False, properties=[(0x11, 3600)])
+
+    def backlog(self, number):
+        """What the offline session gets of its earlier messages, and of a new one on each subject."""
+        if "ann" in self.landlord.tenants[number].revoked:
+            return None
+        with contextlib.closing(self.landlord.device(number, "boss")) as boss:
+            for subject in SUBJECTS:
+                equal(boss.publish(subject, "queued", 1), 0)
+            device = self.offline_session(number)
+            device.subscribe(*SUBJECTS, "flow", qos=1)
+            boss.publish("flow", "end", 1)
+        got = list(iter(lambda: device.next()[:2], ("flow", b"end")))
+        device.unsubscribe("flow")  # a write, after which the store also has the acknowledgements
+        device.goodbye()
+        return got
 
     def look(self):
         """All that clients can find out."""
@@ -107,9 +126,9 @@ class Crowd(contextlib.ExitStack):
         boss = self.boss(number)
         if "error" not in api(boss, "STREAM.CREATE.ORDERS", '{"name":"ORDERS"}'):
             check(b'"seq"' in boss.request("ORDERS", "x").data)
-        if number != SWITCHING:
-            with contextlib.closing(self.landlord.device(number, "boss")) as device:
-                equal(device.publish(f"kept/{step}", "x", 1, retain=True), 0)
+        with contextlib.closing(self.landlord.device(number, "boss")) as device:
+            equal(device.publish(f"kept/{step}", "x", 1, retain=True), 0)
+            equal(device.publish("a", f"before {step}", 1), 0)
 
 
 class LeafNode:
@@ -191,11 +210,12 @@ def changed(chance, number, tenant):
     return tenant
 
 
-def take_step(chance, landlord, crowd, leaf, step):
-    number = chance.choice(NUMBERS)
+def take_step(chance, landlord, crowd, leaf, step, planned=None):
+    """`planned`: the next definition of SWITCHING, in place of a random change."""
+    number = SWITCHING if planned else chance.choice(NUMBERS)
     before = landlord.tenants.get(number)
-    removes = before and number != LINKED and landlord.way != "url" and chance.random() < 0.4
-    after = None if removes else changed(chance, number, before or Tenant())
+    removes = not planned and before and number != LINKED and landlord.way != "url" and chance.random() < 0.4
+    after = None if removes else planned or changed(chance, number, before or Tenant())
     if before:
         crowd.store(number, step)
     if removes and chance.random() < 0.5:
@@ -228,6 +248,18 @@ def take_step(chance, landlord, crowd, leaf, step):
     for of, tenant in landlord.tenants.items():
         for user in set(USERS) - tenant.revoked:
             equal(seen[of, user, "MqttVisitor"][1], sorted(tenant.subscribe[user]))
+    return seen
+
+
+def take_planned_steps(chance, landlord, crowd, leaf):
+    """A permission is removed. Then it returns, and JetStream is switched on."""
+    device = crowd.offline_session(SWITCHING)
+    device.subscribe("a", qos=1)
+    device.goodbye()
+    take_step(chance, landlord, crowd, leaf, "less", Tenant(jetstream=False, subscribe={user: set() for user in USERS}))
+    *_, kept, backlog = take_step(chance, landlord, crowd, leaf, "more", Tenant())[SWITCHING]
+    equal(kept, ["kept/less", "kept/more"])
+    equal((backlog[0], backlog[-1]), (("a", b"before less"), ("a", b"queued")))
 
 
 def run(way, seed):
@@ -237,11 +269,12 @@ def run(way, seed):
             landlord.system.flush()
         at_start = landlord.ledger()
         for number in NUMBERS:
-            landlord.define(number, Tenant())
+            landlord.define(number, Tenant(jetstream=number != SWITCHING))
         with Crowd(landlord) as crowd, landlord.leaf_node(PIPIT, LINKED) as node, NatsClient(node.ready().port()) as client:
             leaf = LeafNode(client, crowd.boss(LINKED))
             leaf.meet("first")
             crowd.look()
+            take_planned_steps(chance, landlord, crowd, leaf)
             for step in range(STEPS):
                 take_step(chance, landlord, crowd, leaf, step)
             if way == "url":

@@ -270,13 +270,16 @@ class MqttVisitor:
     def __init__(self, landlord: Landlord, number: int, user: str) -> None:
         self.device = landlord.device(number, user, expect=None)
         self.is_in = self.device.connack()[1] == 0
+        self.granted: set[str] = set()
         self.got: list[tuple[str, bytes]] = []
 
     def close(self) -> None:
         self.device.close()
 
     def subscribe(self, subject: str) -> None:
-        self.device.subscribe(subject)
+        """A device is not told that it has lost a subscription, so it never repeats a granted one."""
+        if subject not in self.granted and self.device.subscribe(subject) == [0]:
+            self.granted.add(subject)
 
     def publish(self, subject: str) -> None:
         self.device.publish(subject, "x")
