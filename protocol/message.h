@@ -16,6 +16,7 @@ struct Message {
   bool is_pulled = false;  // a consumer of this server delivers it for a pull request
   // Of a pull request and its deliveries: the inbox had a subscriber without wildcards when the request was published.
   bool literal_inbox = false;
+  bool stays_local = false;  // JetStream sends it to itself, so leaf links must not forward it
   // Of a program that hands its bytes over: the header block lies here and `payload` is the body.
   const char* block_apart = nullptr;
   // Of a message that a consumer delivers: the subject by which subscribers are found. Imports rename this one, and

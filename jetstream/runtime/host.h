@@ -113,6 +113,10 @@ class Host {
   // As any client would: the SUB is in effect when this returns. 0: not a valid subject.
   virtual Subscription subscribe(std::string_view subject, std::string_view queue,
                                  Receiver& receiver) = 0;
+  // The same for messages that were published on this server. Leaf links neither announce nor serve the subscription.
+  virtual Subscription subscribe_locally(std::string_view subject, Receiver& receiver) {
+    return subscribe(subject, {}, receiver);
+  }
   virtual void unsubscribe(Subscription subscription) = 0;
   // The guest's turn() comes by this time of the store's monotonic clock; 0: not before something
   // else happens. Replaces the time given before.

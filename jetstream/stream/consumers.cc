@@ -14,7 +14,6 @@
 namespace pipit::js {
 namespace {
 
-constexpr std::string_view kNext = "$JS.API.CONSUMER.MSG.NEXT.", kFlow = "$JS.FC.";
 constexpr std::string_view kDeleted = "409 Consumer Deleted";
 constexpr std::string_view kForeignStatus = "NATS/1.0 403 Consumer Belongs To Another User\r\n\r\n";
 
@@ -204,20 +203,6 @@ void Consumers::retry_later() {
   shard_.tend_at(stream_, retry_at_);
 }
 
-// What they all listen to.
-void Consumers::listen() {
-  Host* const host = shard_.host();
-  if (host == nullptr || all_.empty() == subscriptions_.empty()) return;
-  for (const Host::Subscription each : subscriptions_) host->unsubscribe(each);
-  subscriptions_.clear();
-  if (all_.empty()) return;
-  const std::string& name = stream().name();
-  for (const std::string& subject :
-       {std::string(kNext) + name + ".*", std::string(kAckPrefix) + name + ".*.*.*.*.*.*",
-        std::string(kFlow) + name + ".*.*"})
-    subscriptions_.push_back(host->subscribe(subject, "", *this));
-}
-
 void Consumers::server_stops() {
   for (const auto& [name, consumer] : all_) consumer->server_stops();
 }
@@ -245,7 +230,7 @@ void Consumers::close() {
   remembering_.clear();
   timers_ = {};
   all_.clear();
-  listen();
+  subscriptions_.close(shard_.host());
 }
 
 Consumer* Consumers::find(std::string_view name) const {
@@ -260,7 +245,8 @@ void Consumers::insert(Shared consumer) {
   if (Consumer* const former = find(one.name())) remove_filters(*former);
   all_.erase(one.name());
   all_.emplace(one.name(), std::move(consumer));
-  listen();
+  subscriptions_.open(shard_.host(), stream());
+  subscriptions_.add(shard_.host(), one.setup());
   add_filters(one);
   find_receiver(one);
 }
@@ -371,7 +357,8 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name, bo
   timers_.set(*gone, 0);
   all_.erase(found);
   remove_filters(*gone);
-  listen();
+  subscriptions_.remove(shard_.host(), gone->name());
+  if (all_.empty()) subscriptions_.close(shard_.host());
   stream_changed();
   Result<store::Ticket> forgotten = store::Ticket{0};
   if (ConsumerLog notes(*stream().store, gone->setup().notes());
@@ -437,7 +424,7 @@ std::optional<ConsumerStats> Consumers::stats(std::string_view name) const {
 }
 
 bool Consumers::receive(const HostMessage& message) {
-  if (message.subject.starts_with(kNext)) {
+  if (message.subject.starts_with(ConsumerSubscriptions::kPullPrefix)) {
     Consumer* const one = find(token_before_end(message.subject, 0));
     if (one == nullptr) return false;
     const std::string_view refusal = refusal_of_pull(*one, message);
@@ -454,7 +441,7 @@ bool Consumers::receive(const HostMessage& message) {
     }
     return true;
   }
-  if (message.subject.starts_with(kFlow)) {
+  if (message.subject.starts_with(kFlowPrefix)) {
     Consumer* const one = find(token_before_end(message.subject, 1));
     if (one == nullptr || is_foreign(*one, message)) return false;
     one->flow(message);

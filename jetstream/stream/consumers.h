@@ -1,5 +1,5 @@
-// Consumers: those of one stream, on its reactor. Listens for all of them, so that an idle one costs
-// no subscription, and runs a consumer only if it has received a request or an acknowledgement, if a
+// Consumers: those of one stream, on its reactor. Receives the messages for all of them,
+// and runs a consumer only if it has received a request or an acknowledgement, if a
 // message has arrived that it waits for, or if its timer has expired.
 //
 // Owned by the Stream, which tells when messages were committed.
@@ -26,6 +26,7 @@
 #include "jetstream/runtime/host.h"
 #include "jetstream/runtime/timer_queue.h"
 #include "jetstream/setup/stream_setup.h"
+#include "jetstream/stream/consumer_subscriptions.h"
 #include "protocol/instant.h"
 #include "protocol/jetstream/api_errors.h"
 
@@ -151,7 +152,6 @@ class Consumers final : public Receiver, public Consumer::World {
   void log_ignored_key(const ConsumerSetup& consumer) const;
   SetupRef advisory_stream(const Consumer& consumer) const;
 
-  void listen();
   bool keeps_all() const { return stream().config.retention == Retention::limits; }
   void count_consumers();
   void add_filters(Consumer& consumer);
@@ -204,7 +204,7 @@ class Consumers final : public Receiver, public Consumer::World {
   } gaps_;
   RecentMessages recent_;
   Interest interest_;
-  std::vector<Host::Subscription> subscriptions_;
+  ConsumerSubscriptions subscriptions_{*this};
   bool lost_ = false;
   bool is_unread_ = false;  // the stored consumers are not known yet
   Instant retry_at_;        // when to repeat what the disk has failed

@@ -20,7 +20,7 @@ struct AckPlace {
   uint64_t pending = 0;  // messages that the consumer has still to deliver
 };
 
-inline constexpr std::string_view kAckPrefix = "$JS.ACK.";
+inline constexpr std::string_view kAckPrefix = "$JS.ACK.", kFlowPrefix = "$JS.FC.";
 
 // True for the reply subject of a message that belongs to a fast batch.
 inline bool is_fast_reply(std::string_view reply) {

@@ -43,6 +43,10 @@ SubscribeError ClientSubscriptions::check_texts(std::string_view subject, std::s
           std::string(proto::err::kNoMemoryForSubscription).append(lack)};
 }
 
+bool ClientSubscriptions::is_local(const SubscriptionRecord& sub) const {
+  return owner_.way() == kInternal && sub.sid().starts_with(kLocalSid);
+}
+
 router::SubRef ClientSubscriptions::ref_of(const SubscriptionRecord& sub) const {
   return {owner_.slot(), sub.slot, sub.generation, owner_.reactor().index()};
 }
@@ -75,7 +79,7 @@ void ClientSubscriptions::set_entry(Account& account, std::string_view subject,
     account.interest.remove(subject, sub.group(), ref);
   }
   if (InterestObserver* const observer = reactor.observer_of(account)) [[unlikely]]
-    observer->changed(account, change_of(subject, sub, on, by_import));
+    if (!is_local(sub)) observer->changed(account, change_of(subject, sub, on, by_import));
 }
 
 void ClientSubscriptions::set_imported_entry(const StreamRoute& route,
@@ -131,7 +135,7 @@ uint32_t ClientSubscriptions::visit_interest(
   const StreamImports* const imports = owner_.reactor().delivery().imports(owner_.account());
   if (!is_own && imports == nullptr) return 0;
   return for_some(slot, count, [&](const SubscriptionRecord& sub) {
-    if (served_by(sub)) return;
+    if (served_by(sub) || is_local(sub)) return;
     if (is_own) visit(change_of(sub.subject(), sub, true, false));
     if (imports == nullptr) return;
     for (const StreamRoute& route : imports->routes()) {

@@ -1,5 +1,6 @@
 // ClientSubscriptions: the table of one endpoint's subscriptions, with their limits and their entries in the tries: that of
-// its own account, and those of the accounts from which it imports streams. Leaf links are notified of each entry.
+// its own account, and those of the accounts from which it imports streams. Leaf links are notified of each entry,
+// unless is_local() is true for it.
 //
 // Used on the thread of its reactor.
 #pragma once
@@ -38,6 +39,9 @@ struct SubscribeError {
 
 class ClientSubscriptions : public Subscriptions {
  public:
+  // An InternalEndpoint begins a sid with this character to hide the subscription from leaf links.
+  static constexpr char kLocalSid = '~';
+
   // Reads only the reactor, the account, the way and the numbers of `owner`.
   explicit ClientSubscriptions(const Endpoint& owner) : owner_(owner) {}
 
@@ -51,6 +55,8 @@ class ClientSubscriptions : public Subscriptions {
   SubscribeError check_texts(std::string_view subject, std::string_view group,
                              std::string_view sid) const;
 
+  // See kLocalSid.
+  bool is_local(const SubscriptionRecord& sub) const;
   router::SubRef ref_of(const SubscriptionRecord& sub) const;
   // ServedSubject::Kind::none: no service has `sub`, and it belongs in the tries.
   ServedSubject served_by(const SubscriptionRecord& sub) const;

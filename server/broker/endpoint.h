@@ -99,7 +99,7 @@ class Endpoint : private Pauses::Reader {
   uint32_t slot() const { return slot_; }
   uint64_t cid() const { return cid_; }
   // As people see it: in monitoring, in events and in the log.
-  uint64_t number() const { return cid_ & ~kStoresOwnMessages; }
+  uint64_t number() const { return cid_ & ~kClientFlags; }
   Origin origin() const;
   WayIn way() const { return way_; }
   // The address of its socket; "in-process" if it has none.

@@ -5,7 +5,8 @@
 //   bit 62       the other server is a hub of this one
 //   bit 61       always set
 //   bit 60       kOfFronts
-//   bits 40-59   the cluster of the other server, as LeafDirectory::enter_cluster() numbers it; 0: none
+//   bit 59       kLocalClient; never set for a link
+//   bits 40-58   the cluster of the other server, as LeafDirectory::enter_cluster() numbers it; 0: none
 //   bits 0-39    the number that people see
 //
 // Numbers of clients have only the lowest bits, and 0 stands for the clients of this server together.
@@ -24,8 +25,15 @@ inline constexpr std::string_view kImportedHeader = "Nmqtt-Imported";
 inline constexpr uint64_t kOfHub = uint64_t{1} << 62, kOfLink = uint64_t{1} << 61;
 // The endpoint may use the subjects of front_subjects.h: a link between a front and its hub, or the front itself.
 inline constexpr uint64_t kOfFronts = uint64_t{1} << 60;
+// The endpoint is an internal client of a part. Links do not send its messages, with the exceptions in
+// server/parts/leaf/local_traffic.h.
+inline constexpr uint64_t kLocalClient = uint64_t{1} << 59;
+// Begins the reply subjects of such a client. These subjects never cross a link.
+inline constexpr std::string_view kLocalInboxes = "_INBOX.$LOCAL.";
+// The bits of a client's cid that are not part of its number.
+inline constexpr uint64_t kClientFlags = kStoresOwnMessages | kLocalClient;
 inline constexpr int kClusterShift = 40;
-inline constexpr uint32_t kMaxClusters = (uint32_t{1} << 20) - 1;
+inline constexpr uint32_t kMaxClusters = (uint32_t{1} << 19) - 1;
 
 constexpr uint64_t link_id(uint64_t number, uint32_t cluster, bool of_hub, bool of_fronts = false) {
   return number | kOfLink | uint64_t{cluster} << kClusterShift | (of_hub ? kOfHub : 0) |

@@ -151,9 +151,8 @@ class Reactor {
   }
   // Null: no client of this reactor has that number. Looks at the numbers of all of them.
   Endpoint* find_client(uint64_t cid) {
-    const auto found = std::ranges::find_if(cids_, [cid](uint64_t each) {
-      return (each & ~kStoresOwnMessages) == (cid & ~kStoresOwnMessages);
-    });
+    const auto found = std::ranges::find_if(
+        cids_, [cid](uint64_t each) { return (each & ~kClientFlags) == (cid & ~kClientFlags); });
     Endpoint* const client = at(static_cast<uint32_t>(found - cids_.begin()));
     return client != nullptr && client->is_client() && !client->closing() ? client : nullptr;
   }

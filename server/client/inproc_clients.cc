@@ -187,7 +187,8 @@ Result<Grant> check_credentials(const Broker& broker, const ClientOptions& optio
 }
 
 Result<std::shared_ptr<ClientLink>> make_client(Broker& broker, Reactor& home,
-                                                const ClientOptions& options, Grant grant) {
+                                                const ClientOptions& options, Grant grant,
+                                                bool is_local) {
   if (std::string fault = fault_of_slow_consumer(options.slow_consumer); !fault.empty())
     return Error{Errc::invalid_argument, 0, "Server::connect", std::move(fault)};
   const std::shared_ptr<const Settings> settings = broker.settings();
@@ -213,10 +214,13 @@ Result<std::shared_ptr<ClientLink>> make_client(Broker& broker, Reactor& home,
     return Error{Errc::exhausted, 0, "Server::connect", std::string(proto::err::kMaxConnections)};
   }
   broker.total_connections.fetch_add(1, std::memory_order_relaxed);
-  const uint64_t cid = broker.next_cid.fetch_add(1, std::memory_order_relaxed);
+  const uint64_t cid =
+      broker.next_cid.fetch_add(1, std::memory_order_relaxed) | (is_local ? kLocalClient : 0);
+  const std::string inbox =
+      std::string(is_local ? kLocalInboxes : "_INBOX.") + make_unique_id() + ".";
   auto link = std::make_shared<ClientLink>(
       home.doorbell(), broker.client_limits_of(account), home.slabs(), broker.memory.call_budget(),
-      ClientLink::Identity{cid, "_INBOX." + make_unique_id() + ".", options, std::move(grant)});
+      ClientLink::Identity{cid, inbox, options, std::move(grant)});
   if (!nobody(given)) link->set_rights(login.rights);
   return link;
 }

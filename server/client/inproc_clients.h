@@ -96,6 +96,12 @@ Result<std::shared_ptr<const LoginGrant>> check_credentials(const Broker& broker
 // A client on that reactor, which knows nothing of it until it is opened there.
 Result<std::shared_ptr<ClientLink>> make_client(Broker& broker, Reactor& home,
                                                 const ClientOptions& options,
-                                                std::shared_ptr<const LoginGrant> grant = nullptr);
+                                                std::shared_ptr<const LoginGrant> grant = nullptr,
+                                                bool is_local = false);
+// The same for a part of the server. The client's messages and inboxes stay on this server: see kLocalClient.
+inline Result<std::shared_ptr<ClientLink>> make_local_client(Broker& broker, Reactor& home,
+                                                             const ClientOptions& options) {
+  return make_client(broker, home, options, nullptr, true);
+}
 
 }  // namespace pipit

@@ -19,10 +19,11 @@ constexpr int64_t kLastPurgeNs = 2 * kNsPerSecond;
 void LastPurges::send(const Account& account, OpenTransfers& transfers) {
   if (std::exchange(transfers.ended, true) || transfers.purges.empty()) return;
   ++senders_;
-  JsApiClient& api = JsApiClient::open(reactor_, account, {"_INBOX.", kLastPurgeNs}, [this] {
-    --senders_;
-    check_done();
-  });
+  JsApiClient& api =
+      JsApiClient::open(reactor_, account, {"_INBOX.", kLastPurgeNs, 0, true}, [this] {
+        --senders_;
+        check_done();
+      });
   const auto left = std::make_shared<size_t>(transfers.purges.size());
   const auto answered = [&api, left](const JsApiClient::Answer*) {
     if (--*left == 0) api.later([&api] { api.close(proto::CloseReason::client_closed); });

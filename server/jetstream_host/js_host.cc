@@ -24,6 +24,14 @@
 namespace pipit {
 namespace {
 
+// Set in the ids that subscribe_locally() returns.
+constexpr js::Host::Subscription kLocalSubscription = uint64_t{1} << 63;
+
+std::string sid_of_subscription(js::Host::Subscription id) {
+  const std::string number = std::to_string(id & ~kLocalSubscription);
+  return (id & kLocalSubscription) != 0 ? ClientSubscriptions::kLocalSid + number : number;
+}
+
 js::HostMessage host_message(const proto::Message& message, uint64_t origin_cid) {
   return {.subject = message.subject,
           .reply = message.reply,
@@ -129,6 +137,7 @@ JsHost::~JsHost() { reactor_.timers().cancel(wake_timer_); }
                                                                 js::HostMessage& passed) {
   const SubscriptionRecord* const sub = wanted(ref, message.subject, passed.from);
   if (sub == nullptr || proto::is_barred_from_api(message) ||
+      (passed.by_link && subscriptions_.is_local(*sub)) ||
       is_kept_from_bans(account(), sub->subject(), message, passed.from))
     return nullptr;
   js::Receiver* const receiver = receivers_[sub->slot];
@@ -217,7 +226,11 @@ void JsHost::send_run() {
 }
 
 void JsHost::on_undelivered(const proto::Message& message) {
-  publish({.subject = message.reply, .payload = js::kUnseenNak, .by_server = true});
+  if (closing_) return;
+  Composed nak = compose({.subject = message.reply, .bytes = js::kUnseenNak}, area_, true);
+  nak.message.stays_local = true;
+  waiting_.push_back({nak.message, nak.own ? std::move(nak.own) : area_.slab().share()});
+  if (!in_turn_) wake();
 }
 
 void JsHost::send(const proto::Message& message, const net::SlabRef& slab, bool only_by_links) {
@@ -361,8 +374,16 @@ bool JsHost::has_literal_interest(std::string_view subject, std::string_view gro
 
 js::Host::Subscription JsHost::subscribe(std::string_view subject, std::string_view queue,
                                          js::Receiver& receiver) {
-  const uint64_t id = next_sid_++;
-  const std::string sid = std::to_string(id);
+  return add_receiver(next_sid_++, subject, queue, receiver);
+}
+
+js::Host::Subscription JsHost::subscribe_locally(std::string_view subject, js::Receiver& receiver) {
+  return add_receiver(next_sid_++ | kLocalSubscription, subject, {}, receiver);
+}
+
+js::Host::Subscription JsHost::add_receiver(Subscription id, std::string_view subject,
+                                            std::string_view queue, js::Receiver& receiver) {
+  const std::string sid = sid_of_subscription(id);
   // The receiver has to be there before the first message, which may be on its way at once.
   if (closing_ || Endpoint::subscribe(subject, queue, sid)) return 0;
   const uint32_t slot = subscriptions_.find(sid)->slot;
@@ -372,7 +393,7 @@ js::Host::Subscription JsHost::subscribe(std::string_view subject, std::string_v
 }
 
 void JsHost::unsubscribe(Subscription subscription) {
-  if (SubscriptionRecord* const sub = subscriptions_.find(std::to_string(subscription)))
+  if (SubscriptionRecord* const sub = subscriptions_.find(sid_of_subscription(subscription)))
     remove_subscription(*sub);
 }
 

@@ -51,6 +51,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   bool has_literal_interest(std::string_view subject, std::string_view group) override;
   Subscription subscribe(std::string_view subject, std::string_view queue,
                          js::Receiver& receiver) override;
+  Subscription subscribe_locally(std::string_view subject, js::Receiver& receiver) override;
   void unsubscribe(Subscription subscription) override;
   void wake_at(int64_t monotonic_ns) override;
   const PeerTime& peer_time() const override;
@@ -98,6 +99,8 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   // Null: the message is not for this subscription.
   js::Receiver* receiver_of(const router::SubRef& ref, const proto::Message& message,
                             js::HostMessage& passed);
+  Subscription add_receiver(Subscription id, std::string_view subject, std::string_view queue,
+                            js::Receiver& receiver);
   bool gather(const Outgoing& message);
   void send_run();
   void send(const proto::Message& message, const net::SlabRef& slab, bool only_by_links);

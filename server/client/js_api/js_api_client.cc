@@ -55,8 +55,8 @@ bool may_pass(const Result<void>& result) {
 JsApiClient& JsApiClient::open(Reactor& reactor, const Account& account, const Setup& setup,
                                std::function<void()> closed) {
   const uint32_t slot = reactor.take_slot();
-  const uint64_t cid =
-      reactor.broker().next_cid.fetch_add(1, std::memory_order_relaxed) | setup.cid_bits;
+  const uint64_t cid = reactor.broker().next_cid.fetch_add(1, std::memory_order_relaxed) |
+                       setup.cid_bits | (setup.uses_links ? 0 : kLocalClient);
   auto api = std::make_unique<JsApiClient>(reactor, slot, cid, account, setup, std::move(closed));
   JsApiClient& opened = *api;
   reactor.add(std::move(api));

@@ -54,6 +54,7 @@ class JsApiClient final : public InternalEndpoint {
     std::string inbox_prefix;  // of its reply subjects; ends with a dot
     int64_t timeout_ns = 0;    // for an answer that does not need the disk
     uint64_t cid_bits = 0;     // set in its connection id, which subscribers see with each message
+    bool uses_links = false;   // its requests may go to other servers; otherwise see kLocalClient
   };
 
   // [the reactor] `closed` is called when the reactor closes it.

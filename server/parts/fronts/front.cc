@@ -39,9 +39,9 @@ Front& Front::open(Fronts& owner, Reactor& reactor, const Account& account, bool
   Front& front = *made;
   reactor.add(std::move(made));
   // Each of the two closes the other, so the reactor destroys both after the same turn.
-  front.api_ =
-      &JsApiClient::open(reactor, account, {std::string(kFrontInboxes), kHubAnswerNs, kOfFronts},
-                         [&front] { front.close(proto::CloseReason::client_closed); });
+  front.api_ = &JsApiClient::open(reactor, account,
+                                  {std::string(kFrontInboxes), kHubAnswerNs, kOfFronts, true},
+                                  [&front] { front.close(proto::CloseReason::client_closed); });
   return front;
 }
 

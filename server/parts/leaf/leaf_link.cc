@@ -31,6 +31,7 @@
 #include "server/parts/leaf/account_interest.h"
 #include "server/parts/leaf/compressed_stream.h"
 #include "server/parts/leaf/interest_updates.h"
+#include "server/parts/leaf/local_traffic.h"
 #include "server/parts/leaf/request_info.h"
 #include "transport/platform/error.h"
 
@@ -363,7 +364,7 @@ void LeafLink::on_message() {
   stats_.count_in(args.size);
   proto::Message message = args.message;
   std::string_view to = message.subject;
-  if (!joined_) return;
+  if (!joined_ || is_local_subject(to)) return;
   const net::SlabRef* slab = &inbound_.slab();
   const auto use = [&](const HeldMessage& changed) {
     message = changed.message;

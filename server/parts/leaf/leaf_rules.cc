@@ -6,6 +6,7 @@
 #include "protocol/subject.h"
 #include "server/accounts/mapping.h"
 #include "server/broker/mqtt_subjects.h"
+#include "server/parts/leaf/local_traffic.h"
 
 namespace pipit {
 
@@ -103,6 +104,7 @@ bool LeafRules::ignores(std::string_view pattern, std::string_view queue) const 
 }
 
 bool LeafRules::announces(std::string_view pattern) const {
+  if (is_local_subject(pattern)) return false;
   if (is_answer(pattern) || is_for_inbox(pattern)) return true;
   if (pattern.starts_with(kMqttSubjects) && original_of_mqtt_copy(pattern).empty()) return false;
   if (!taken_->may_subscribe(pattern, {})) return false;

@@ -25,6 +25,7 @@
 #include "server/broker/mqtt_subjects.h"
 #include "server/broker/reactor.h"
 #include "server/parts/leaf/leaf_link.h"
+#include "server/parts/leaf/local_traffic.h"
 
 namespace pipit {
 namespace {
@@ -71,6 +72,10 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
   const SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   const std::string_view to = message.routed_subject();
   if (sub == nullptr || !joined_ || !rules_->sends(to, *sub, reactor_.verdicts()))
+    return Delivered::no;
+  // A user has configured the import, which may have renamed an advisory.
+  const bool is_imported = ref.import != 0 && ref.import < router::kByLink;
+  if (is_local_message(message, is_imported && !to.starts_with("$JS.") ? 0 : origin_cid))
     return Delivered::no;
   const bool is_special = to.starts_with('$') || (message.header_size != 0 && !peer_.knows_senders);
   if (is_special && !may_send_special(*sub, to, message, origin_cid)) return Delivered::no;

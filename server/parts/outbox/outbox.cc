@@ -123,7 +123,7 @@ void Outbox::open() {
   ClientOptions options;
   options.name = "outbox " + options_.stream;
   options.account = account_;
-  auto made = make_client(broker_, home_, options);
+  auto made = make_local_client(broker_, home_, options);
   if (!made.ok()) {  // all connections of the server or the account are taken
     home_.timers().arm(open_timer_, home_.after(kAgain.count() * kNsPerMs));
     return set_fault("has no client: " + made.error().text);

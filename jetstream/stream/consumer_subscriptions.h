@@ -1,0 +1,44 @@
+// ConsumerSubscriptions: the subscriptions by which the consumers of one stream receive pull requests, acknowledgements
+// and flow control replies.
+//
+// All consumers share the first two kinds, so an idle pull consumer needs no subscription. Each consumer with flow control
+// has its own: with a wildcard, an edge would receive the replies that the mirrors of all other edges send to the hub.
+//
+// Consumers owns it, and uses it on its reactor. The destructor does not unsubscribe. `host` is null after the reactor has
+// closed, and then the methods do nothing.
+#pragma once
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "jetstream/runtime/host.h"
+#include "jetstream/setup/consumer_setup.h"
+#include "jetstream/setup/stream_setup.h"
+
+namespace pipit::js {
+
+class ConsumerSubscriptions {
+ public:
+  static constexpr std::string_view kPullPrefix = "$JS.API.CONSUMER.MSG.NEXT.";
+
+  // `receiver` outlives this.
+  explicit ConsumerSubscriptions(Receiver& receiver) : receiver_(receiver) {}
+
+  // Makes the shared subscriptions, unless they exist. Call it before add().
+  void open(Host* host, const StreamSetup& stream);
+  // `consumer` is new, or replaces the one of its name.
+  void add(Host* host, const ConsumerSetup& consumer);
+  void remove(Host* host, std::string_view consumer);
+  // Ends all subscriptions.
+  void close(Host* host);
+
+ private:
+  Receiver& receiver_;
+  std::string stream_tokens_;
+  std::vector<Host::Subscription> shared_;
+  std::map<std::string, Host::Subscription, std::less<>> flow_;  // by the consumer's name
+};
+
+}  // namespace pipit::js
