@@ -49,6 +49,7 @@ struct Settings {
     return std::map<std::string, AccountLimits>();
   };
   std::string domain;
+  bool ack_fc_v2 = false;  // consumers use the long format of ack_subject.h
   std::string server_name, server_id, server_version;
   std::string folder;  // of JetStream; the store lies in one of its own there
   bool sync_always = true;

@@ -73,6 +73,8 @@ class Consumer final : private PullQueue::Wire {
     virtual ~World() = default;
     virtual const StreamSetup& stream() const = 0;
     virtual const Settings& settings() const = 0;
+    // The tokens that identify the stream in the subjects for acknowledgements and flow control.
+    virtual const std::string& stream_tokens() const { return stream().name(); }
     virtual Instant now() = 0;
     // Converts between now() and dates. It outlives the consumers.
     virtual const ClockOffset& clock() const = 0;

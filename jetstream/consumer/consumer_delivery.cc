@@ -319,7 +319,7 @@ bool Consumer::send(const store::MessageView& message, From from) {
     if (const Replay* const replay = jobs_->replay_of(message.seq); replay && replay->ts_ns != 0)
       place.stream_seq = replay->job, place.ts_ns = replay->ts_ns;
   }
-  write_ack_subject(world_.ack_subject_, world_.stream().name(), name(), place);
+  write_ack_subject(world_.ack_subject_, world_.stream_tokens(), name(), place);
   if (place.stream_seq != message.seq) mark_replay_ack(world_.ack_subject_);
   HostMessage out{message.subject, world_.ack_subject_, message.headers, message.payload};
   std::string headers;
@@ -423,7 +423,7 @@ int64_t Consumer::charge(const proto::Permit& permit, uint64_t seq, size_t bytes
 void Consumer::ask_for_flow() {
   constexpr std::string_view kDigits =
       "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-  std::string reply = "$JS.FC." + world_.stream().name() + '.' + name() + '.';
+  std::string reply = std::string(kFlowPrefix) + world_.stream_tokens() + '.' + name() + '.';
   auto number = static_cast<uint64_t>(world_.now().ns()) + state_.delivered().consumer;
   for (int i = 0; i < 4; ++i, number /= kDigits.size())
     reply += kDigits[to_size(number % kDigits.size())];

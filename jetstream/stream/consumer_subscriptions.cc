@@ -5,7 +5,7 @@
 
 namespace pipit::js {
 
-void ConsumerSubscriptions::open(Host* host, const StreamSetup& stream) {
+void ConsumerSubscriptions::open(Host* host, const Settings& settings, const StreamSetup& stream) {
   if (host == nullptr || !shared_.empty()) return;
   const auto subscribe = [&](std::string_view prefix, const std::string& rest, bool for_links) {
     const std::string subject = std::string(prefix) + rest;
@@ -13,9 +13,12 @@ void ConsumerSubscriptions::open(Host* host, const StreamSetup& stream) {
                                 : host->subscribe_locally(subject, receiver_));
   };
   const bool is_internal = is_servers_own(stream.config);
-  stream_tokens_ = stream.name();
+  const bool is_long = settings.ack_fc_v2 && !is_internal;
+  scope_ = ack_scope(settings.domain, settings.account);
+  stream_tokens_ = is_long ? scope_ + stream.name() : stream.name();
   subscribe(kPullPrefix, stream.name() + ".*", true);
-  subscribe(kAckPrefix, stream.name() + ".*.*.*.*.*.*", !is_internal);
+  subscribe(kAckPrefix, stream.name() + ".*.*.*.*.*.*", !is_internal && !is_long);
+  if (!is_internal) subscribe(kAckPrefix, scope_ + stream.name() + ".*.*.*.*.*.>", is_long);
 }
 
 void ConsumerSubscriptions::add(Host* host, const ConsumerSetup& consumer) {

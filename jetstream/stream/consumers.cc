@@ -245,7 +245,7 @@ void Consumers::insert(Shared consumer) {
   if (Consumer* const former = find(one.name())) remove_filters(*former);
   all_.erase(one.name());
   all_.emplace(one.name(), std::move(consumer));
-  subscriptions_.open(shard_.host(), stream());
+  subscriptions_.open(shard_.host(), settings(), stream());
   subscriptions_.add(shard_.host(), one.setup());
   add_filters(one);
   find_receiver(one);
@@ -447,7 +447,7 @@ bool Consumers::receive(const HostMessage& message) {
     one->flow(message);
     return true;
   }
-  Consumer* const one = find(consumer_of_ack(message.subject));
+  Consumer* const one = find(consumer_of_ack(message.subject, subscriptions_.scope()));
   // Without acknowledgements nobody listens to them.
   if (one == nullptr || one->setup().rules().ack_policy == AckPolicy::none ||
       is_foreign(*one, message))

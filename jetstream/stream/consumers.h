@@ -129,6 +129,7 @@ class Consumers final : public Receiver, public Consumer::World {
   // Consumer::World
   const StreamSetup& stream() const override;
   const Settings& settings() const override;
+  const std::string& stream_tokens() const override { return subscriptions_.stream_tokens(); }
   Instant now() override;
   const PeerTime& peer_time() const override;
   const ClockOffset& clock() const override;

@@ -6,6 +6,8 @@
 #include "protocol/ascii.h"
 #include "protocol/go_duration.h"
 #include "protocol/json_reader.h"
+#include "protocol/short_hash.h"
+#include "protocol/subject.h"
 #include "protocol/writer.h"
 
 namespace pipit::js {
@@ -68,6 +70,10 @@ constexpr proto::JsonShape<NakOptions> kNak{"ConsumerNakOptions", kNakFields};
 
 }  // namespace
 
+std::string ack_scope(std::string_view domain, std::string_view account) {
+  return std::string(domain.empty() ? "_" : domain) + '.' + proto::short_hash(account) + '.';
+}
+
 void write_ack_subject(std::string& out, std::string_view stream, std::string_view consumer,
                        const AckPlace& place) {
   constexpr size_t kNumberMost = 21;  // with a dot or a sign
@@ -105,9 +111,12 @@ std::optional<AckSubject> parse_ack_subject(std::string_view subject) {
   return parse_from_stream(rest, true);
 }
 
-std::string_view consumer_of_ack(std::string_view subject) {
+std::string_view consumer_of_ack(std::string_view subject, std::string_view scope) {
+  constexpr size_t kShortTokens = 9;
   if (!subject.starts_with(kAckPrefix)) return {};
   std::string_view rest = subject.substr(kAckPrefix.size());
+  if (rest.starts_with(scope) && proto::count_tokens(subject) > kShortTokens)
+    rest.remove_prefix(scope.size());
   std::string_view stream;
   return take_token(rest, stream) ? rest.substr(0, rest.find('.')) : std::string_view();
 }

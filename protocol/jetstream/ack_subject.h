@@ -3,6 +3,8 @@
 //
 //   $JS.ACK.<stream>.<consumer>.<deliveries>.<stream seq>.<consumer seq>.<time>.<pending>
 //
+// In the long format (`js_ack_fc_v2`), "<domain>.<account hash>." precedes the stream, also in flow control subjects.
+//
 // Pure; any thread.
 #pragma once
 #include <cstdint>
@@ -27,7 +29,10 @@ inline bool is_fast_reply(std::string_view reply) {
   return reply.size() > 4 && reply.ends_with(".$FI");
 }
 
-// Replaces what is in `out` by the prefix "$JS.ACK.<stream>.<consumer>." and the rest.
+// The two additional tokens of the long format, each with its dot. `domain` may be empty.
+std::string ack_scope(std::string_view domain, std::string_view account);
+// Replaces what is in `out` by the prefix "$JS.ACK.<stream>.<consumer>." and the rest. `stream` may begin with
+// ack_scope().
 void write_ack_subject(std::string& out, std::string_view stream, std::string_view consumer,
                        const AckPlace& place);
 // Marks the ack subject of a replayed dead letter by a zero before the digits of its time, so all its numbers stay as they are.
@@ -37,11 +42,11 @@ struct AckSubject : AckPlace {
   std::string_view stream, consumer;
   bool is_replay = false;  // see mark_replay_ack()
 };
-// Also accepts the longer form of other servers, which has a domain and the hash of an account before the stream, and may
+// Also accepts the long format, which may
 // have more tokens at the end. Nothing: the subject has neither form.
 std::optional<AckSubject> parse_ack_subject(std::string_view subject);
-// The consumer's name in such a subject; empty: it is none.
-std::string_view consumer_of_ack(std::string_view subject);
+// The consumer's name in a subject of the short format, or of the long one with this ack_scope(); empty: it is none.
+std::string_view consumer_of_ack(std::string_view subject, std::string_view scope = {});
 
 enum class AckKind : uint8_t { ack, nak, progress, next, term, unknown };
 

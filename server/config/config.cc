@@ -224,7 +224,9 @@ void OptionsReader::top(ConfigValue& root) {
   const auto feature_flags = [this](const ConfigValue& v) {
     if (!expect(v, Type::map)) return;
     for (const ConfigEntry& e : v.entries)
-      if (expect(e.value, Type::boolean) && e.value.boolean)
+      if (e.key == "js_ack_fc_v2")
+        boolean(o_.jetstream.ack_fc_v2)(e.value);
+      else if (expect(e.value, Type::boolean) && e.value.boolean)
         faults_.notices.push_back(
             e.value.at.error("feature flag \"" + e.key + "\" has no effect here"));
   };

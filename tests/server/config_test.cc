@@ -332,12 +332,13 @@ TEST_CASE("what is not built is refused by name and never ignored") {
 
 TEST_CASE("what has no meaning here is told and stops nothing") {
   const Read read_all = read(
-      "prof_port: 6060\nprof_block_rate: 1\nfeature_flags { js_ack_fc_v2: true, other: false }");
+      "prof_port: 6060\nprof_block_rate: 1\nfeature_flags { js_api_reply_v2: true, other: false }");
   CHECK(read_all.faults.errors.empty());
   CHECK(read_all.faults.warnings.empty());
   REQUIRE(read_all.faults.notices.size() == 2);
   CHECK(read_all.faults.notices[0].starts_with("f:1:1: profiles are those of the Go runtime"));
-  CHECK(read_all.faults.notices[1] == "f:3:17: feature flag \"js_ack_fc_v2\" has no effect here");
+  CHECK(read_all.faults.notices[1] ==
+        "f:3:17: feature flag \"js_api_reply_v2\" has no effect here");
   CHECK(read("prof_port: 0").faults.notices.empty());
 }
 

@@ -158,6 +158,9 @@ struct JetStreamOptions {
   int64_t max_batch_inflight_total = 0;
   int64_t max_batch_size = 0;        // messages of an atomic batch; 0: 1,000
   int64_t max_batch_timeout_ns = 0;  // between two messages of a batch; 0: 10 s
+  // `js_ack_fc_v2` in `feature_flags`: the subjects for acknowledgements and flow control contain the
+  // domain and a hash of the account. Set it where linked servers have streams with equal names.
+  bool ack_fc_v2 = false;
   bool operator==(const JetStreamOptions&) const = default;
 };
 

@@ -1,1 +1,1 @@
-jetstream_host_cold += files('part.cc', 'takeover.cc')
+jetstream_host_cold += files('ack_rules.cc', 'part.cc', 'takeover.cc')

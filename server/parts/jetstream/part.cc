@@ -10,6 +10,7 @@
 #include "server/jetstream_host/setup/jetstream_accounts.h"
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/monitor/streams/jetstream_reports.h"
+#include "server/parts/jetstream/ack_rules.h"
 #include "server/parts/jetstream/takeover.h"
 #include "server/server_part.h"
 #include "transport/descriptor_reserve.h"
@@ -120,7 +121,8 @@ class JetStreamPart final : public ServerPart {
 #endif
 };
 
-constexpr PartType kJetStreamPart{PartId::jetstream, &make_part<JetStreamPart>};
+constexpr PartType kJetStreamPart{
+    PartId::jetstream, &make_part<JetStreamPart>, {}, &validate_ack_rules};
 
 }  // namespace
 
