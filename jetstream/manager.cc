@@ -147,9 +147,10 @@ Manager::~Manager() {
 void Manager::started() {
   homes_.running();
   if (started_.exchange(true)) return;
+  // First, so that the followers can tell stored streams from those that a request creates.
+  followers_->start(storage_.pools().followers);
   worker_->start(storage_.pools().requests);
   reader_.start(storage_.pools().reads);
-  followers_->start(storage_.pools().followers);
 }
 
 void Manager::finish_requests() {

@@ -31,6 +31,7 @@ void Follower::tell(std::optional<ApiError> error) {
   const std::lock_guard lock(mutex_);
   report_.error = std::move(error);
   report_.leftover = leftover_;
+  if (remote_) report_.former_consumer = remote_->former_consumer();
   report_.may_repeat = may_repeat_;
 }
 

@@ -37,6 +37,8 @@ struct FollowerWorld {
   const Settings& settings;
   uint64_t note_every = 8192;          // messages of the stream
   std::function<void()> wake = [] {};  // [any thread] step() is called soon
+  bool has_recovered =
+      false;  // the followers of all stored streams exist; read only by constructors
 };
 
 // How it stands with an origin.
@@ -51,6 +53,8 @@ struct FollowReport {
   bool may_repeat = false;  // the position is lost, and the origin was not reached yet
   std::string refusal =
       {};  // why the latest messages could not be read or stored; empty: they were
+  // One of RemoteConsumerName::former() that the origin still has, and that no server reads; empty: none.
+  std::string former_consumer = {};
 };
 
 class Follower : public std::enable_shared_from_this<Follower> {

@@ -12,7 +12,7 @@ bool Follower::step_remote() {
   if (!begun_) {
     if (!can_begin()) return false;
     left_.clear();
-    const auto loaded = remote_->inherited().load();
+    const auto loaded = remote_->load();
     auto start = loaded ? begin_remote(false) : loaded.error();
     if (!start) {
       refused(start.error());

@@ -148,6 +148,10 @@ Interest::Need Followers::need(const StreamSetup& stream, uint64_t seq,
 }
 
 void Followers::start(WorkerPool& pool) {
+  {
+    const std::lock_guard lock(mutex_);
+    world_.has_recovered = true;
+  }
   for (const Shared& each : all()) each->start();
   job_.begin(pool);
   wake();

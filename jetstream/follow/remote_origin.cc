@@ -1,6 +1,7 @@
 #include "jetstream/follow/remote_origin.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "jetstream/config/consumer_config_json.h"
@@ -10,7 +11,6 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/stream_identity.h"
 #include "protocol/json_reader.h"
-#include "protocol/short_hash.h"
 #include "server/buffers/budget/limit_sizes.h"
 
 namespace pipit::js {
@@ -25,12 +25,14 @@ constexpr int64_t kNsASecond = 1'000'000'000;
 struct AnsweredConfig {
   std::string durable, deliver, acks, retention;
   bool sourcing = false;
+  std::map<std::string, std::string, std::less<>> metadata;
 };
 constexpr JsonField<AnsweredConfig> kAnsweredConfigFields[] = {
     {"durable_name", [](JsonReader& json, AnsweredConfig& c) { json.read(c.durable); }},
     {"deliver_subject", [](JsonReader& json, AnsweredConfig& c) { json.read(c.deliver); }},
     {"ack_policy", [](JsonReader& json, AnsweredConfig& c) { json.read(c.acks); }},
     {"sourcing", [](JsonReader& json, AnsweredConfig& c) { json.read(c.sourcing); }},
+    {"metadata", [](JsonReader& json, AnsweredConfig& c) { json.read(c.metadata); }},
     {"retention", [](JsonReader& json, AnsweredConfig& c) { json.read(c.retention); }},
 };
 constexpr JsonShape<AnsweredConfig> kAnsweredConfig{"ConsumerConfig", kAnsweredConfigFields};
@@ -60,6 +62,7 @@ struct RemoteOrigin::Reply {
   AnsweredPlace delivered;
   AnsweredState state;  // of a stream
   uint64_t pending = 0;
+  bool is_bound = false;
   std::optional<proto::Timestamp> created;
 
   static const JsonField<Reply> kFields[];
@@ -69,6 +72,7 @@ constexpr JsonField<RemoteOrigin::Reply> RemoteOrigin::Reply::kFields[] = {
     {"delivered", [](JsonReader& json, Reply& r) { json.read(r.delivered, kPlace); }},
     {"state", [](JsonReader& json, Reply& r) { json.read(r.state, kAnsweredState); }},
     {"num_pending", [](JsonReader& json, Reply& r) { json.read(r.pending); }},
+    {"push_bound", [](JsonReader& json, Reply& r) { json.read(r.is_bound); }},
     {"created", [](JsonReader& json, Reply& r) { read_timestamp(json, r.created); }},
 };
 
@@ -77,13 +81,17 @@ RemoteOrigin::RemoteOrigin(FollowerWorld& world, const StreamSetup& stream,
     : world_(world),
       source_(source),
       stream_(stream),
-      id_(proto::short_hash(world.settings.account + ' ' + stream.name() + ' ' +
-                            std::to_string(stream.created_ns) + ' ' + source_key(source))),
       is_mirror_(stream.config.mirror.has_value()),
       wire_(std::make_shared<RemoteWire>(
           world.homes, world.homes.of(stream.name()), world.wake,
           sizes::kRemoteArrivals.within(stream.memory().limit, RemoteWire::kMostBytes))),
-      inherited_(world.settings, stream, source_) {}
+      inherited_(world.settings, stream, source_),
+      name_(world.settings, stream, source_, world.has_recovered) {}
+
+Result<void> RemoteOrigin::load() {
+  PIPIT_TRY(inherited_.load());
+  return name_.load();
+}
 
 std::string RemoteOrigin::subject_of(const api::Request& request) const {
   if (!source_.external) return request.subject();
@@ -134,10 +142,29 @@ bool RemoteOrigin::is_lost() {
     reopen("the line was cut");
     return true;
   }
-  if (leftover_at_ns_ != 0) look_for_leftover(now);
+  if (!possible_leftovers_.empty()) look_for_leftover(now);
   if (now - heard_ns_ < kSilenceNs) return false;
   reopen(is_cut ? "the line is cut" : "its consumer is silent");
   return true;
+}
+
+bool RemoteOrigin::ask_for_consumer_info(const std::string& name) {
+  return wire_->ask(subject_of(api::consumer_info(source_.name, name)),
+                    "$JSC.R." + world_.settings.new_id().substr(0, 8), {}, {});
+}
+
+// Only a consumer with acknowledgements outlasts its reader, and keeps messages at the origin.
+void RemoteOrigin::list_leftovers() {
+  leftover_.clear();
+  former_consumer_.clear();
+  possible_leftovers_.clear();
+  leftover_at_ns_ = 0;
+  if (!acknowledges_ || source_.consumer) return;
+  const std::string inherited = inherited_.name();
+  if (continues_) name_.remember(inherited);
+  possible_leftovers_ = name_.former();
+  std::erase(possible_leftovers_, inherited);
+  if (!continues_) possible_leftovers_.push_back(inherited);
 }
 
 // It is only reported: nothing here proves that its messages were copied, or that it is not another server's.
@@ -145,14 +172,30 @@ void RemoteOrigin::look_for_leftover(int64_t now_ns) {
   if (const auto answer = wire_->take_answer()) {
     Reply reply;
     JsonReader(answer->body, false).read(reply, JsonShape<Reply>{"ConsumerInfo", Reply::kFields});
-    leftover_ = reply.config && reply.config->sourcing ? reply.config->durable : std::string();
-    if (leftover_.empty()) leftover_at_ns_ = 0;
-  } else if (now_ns >= leftover_at_ns_) {
-    wire_->ask(subject_of(api::consumer_info(source_.name, inherited_.name())),
-               "$JSC.R." + world_.settings.new_id().substr(0, 8), {}, {});
-    // An origin may not allow this request. Then it is not repeated.
-    leftover_at_ns_ = leftover_.empty() ? INT64_MAX : now_ns + kAnswerNs;
+    const bool is_inherited = possible_leftovers_.back() == inherited_.name();
+    // The server from which this one was cloned may still read the former consumer.
+    const bool is_left =
+        reply.config && reply.config->sourcing && (is_inherited || !reply.is_bound);
+    (is_inherited ? leftover_ : former_consumer_) = is_left ? reply.config->durable : std::string();
+    leftover_at_ns_ = is_left ? now_ns + kAnswerNs : 0;
+    if (!is_left) possible_leftovers_.pop_back();
   }
+  if (possible_leftovers_.empty() || now_ns < leftover_at_ns_) return;
+  ask_for_consumer_info(possible_leftovers_.back());
+  // An origin may not allow this request. Then it is not repeated.
+  leftover_at_ns_ = leftover_.empty() && former_consumer_.empty() ? INT64_MAX : now_ns + kAnswerNs;
+}
+
+void RemoteOrigin::verify_name(const Reply& reply, const std::optional<ApiError>& error) {
+  state_ = State::closed;
+  try_at_ns_ = 0;
+  verifying_ = Verifying::unanswered;
+  if (error && (error->is(JsErr::consumer_not_found) || error->is(JsErr::stream_not_found)))
+    return name_.verify(false);
+  if (!reply.config) return;
+  const auto& metadata = reply.config->metadata;
+  const auto domain = metadata.find(is_mirror_ ? "_nats.mirror.domain" : "_nats.src.domain");
+  name_.verify(domain != metadata.end() && domain->second == world_.settings.domain);
 }
 
 bool RemoteOrigin::tend(const std::function<void(const Opened&)>& opened,
@@ -163,6 +206,7 @@ bool RemoteOrigin::tend(const std::function<void(const Opened&)>& opened,
     hear(opened, anew);
     if (state_ == State::asked && now - asked_ns_ > kAnswerNs) {
       state_ = State::closed;
+      if (verifying_ == Verifying::asked) verifying_ = Verifying::unanswered;
       kept_ = std::exchange(looks_, false) ? Kept::no_answer : Kept::unknown;
     }
   }
@@ -250,6 +294,13 @@ void RemoteOrigin::looked(const Reply& reply, const std::function<Start()>& anew
 void RemoteOrigin::ask() {
   asked_ns_ = world_.clock.monotonic_ns();
   try_at_ns_ = asked_ns_ + kPauseNs;
+  if (name_.needs_verifying() && verifying_ != Verifying::unanswered && !inherited_.is_marked()) {
+    verifying_ = ask_for_consumer_info(name_.current()) ? Verifying::asked : Verifying::due;
+    if (verifying_ == Verifying::asked) {
+      state_ = State::asked;
+      return;
+    }
+  }
   if ((simple_ || has_doubted_) && kept_ == Kept::unknown) look_at_stream();
   if (looks_) return;
   const auto name = [this] { return world_.settings.new_id().substr(0, 8); };
@@ -269,8 +320,7 @@ void RemoteOrigin::ask() {
                   : prefix.ends_with('.') ? prefix.substr(0, prefix.size() - 1)
                                           : prefix;
     deliver_to_ += (is_mirror_ ? ".M." : ".S.") + name();
-    std::string consumer =
-        continues_ ? inherited_.name() : (is_mirror_ ? "JS_MIRROR_" : "JS_SRC_") + id_;
+    std::string consumer = continues_ ? inherited_.name() : name_.current();
     // A work queue has one consumer for a message, and the last one may still be there.
     if (is_queue()) wire_->send(subject_of(api::delete_consumer(source_.name, consumer)), {});
     if (simple_ && !is_queue()) consumer += '_' + name();
@@ -291,6 +341,7 @@ void RemoteOrigin::ask() {
     return;
   }
   kept_ = Kept::unknown;
+  verifying_ = Verifying::due;  // the link is down, which may be why no answer came
   if (std::exchange(said_, subject) != subject)
     log(Settings::Say::info,
         "waits for its origin '" + source_.name + "': nobody answers on " + subject_of({">"}));
@@ -303,6 +354,7 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   Reply reply;
   JsonReader json(answer->body, false);
   json.read(reply, JsonShape<Reply>{"JSApiConsumerCreateResponse", Reply::kFields});
+  if (verifying_ == Verifying::asked) return verify_name(reply, read_api_error(answer->body));
   if (std::exchange(looks_, false)) return looked(reply, anew);
   if (const auto error = read_api_error(answer->body)) return refuse(*error, anew);
   if (!json.fault().empty() || !reply.config)
@@ -333,8 +385,8 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   pending_ = reply.pending;
   consumed_ = consumed_seq_ = 0;
   acknowledges_ = reply.config->acks != "none";
-  leftover_.clear();
-  leftover_at_ns_ = acknowledges_ && !continues_ && !source_.consumer ? asked_ns_ : 0;
+  name_.verify(!continues_);  // if the origin has not told whose consumer it is
+  list_leftovers();
   consumer_ns_ = source_.consumer && reply.created ? reply.created->unix_ns() : 0;
   // Without a note: a consumer that is older than the last message has delivered it. INT64_MAX is no real time.
   if (LastRead& last = start_.last_read;

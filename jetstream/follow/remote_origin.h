@@ -18,6 +18,7 @@
 #include "jetstream/config/settings.h"
 #include "jetstream/follow/inherited_consumer.h"
 #include "jetstream/follow/origin.h"
+#include "jetstream/follow/remote_consumer_name.h"
 #include "jetstream/follow/remote_wire.h"
 #include "jetstream/setup/stream_setup.h"
 #include "protocol/jetstream/api_errors.h"
@@ -54,6 +55,8 @@ class RemoteOrigin {
   RemoteOrigin(FollowerWorld& world, const StreamSetup& stream, const StreamSource& source);
   static bool is_for(const StreamSource& source) { return source.external || source.consumer; }
 
+  // Reads from the store which consumer to use. It has to succeed before begin().
+  Result<void> load();
   // Forgets where it was: opening begins with `start`.
   void begin(Start start);
   // One step towards an open consumer. True: it is open, and read() may be called. `opened` is called when it has just
@@ -70,8 +73,8 @@ class RemoteOrigin {
   uint64_t pending() const { return pending_; }  // messages behind the last one that was read
   uint64_t next() const { return last_ + 1; }    // the first sequence that was not read yet
   LastRead last_read() const { return start_.last_read; }
-  const InheritedConsumer& inherited() const { return inherited_; }
   const std::string& leftover() const { return leftover_; }  // as in FollowReport
+  const std::string& former_consumer() const { return former_consumer_; }  // the same
 
  private:
   enum class State : uint8_t { closed, asked, open };
@@ -84,6 +87,9 @@ class RemoteOrigin {
   void ask();
   void hear(const std::function<void(const Opened&)>& opened, const std::function<Start()>& anew);
   bool is_queue() const { return simple_ && kept_ == Kept::as_queue; }
+  bool ask_for_consumer_info(const std::string& name);
+  void verify_name(const Reply& reply, const std::optional<ApiError>& error);
+  void list_leftovers();
   void look_at_stream();
   void looked(const Reply& reply, const std::function<Start()>& anew);
   void refuse(const ApiError& error, const std::function<Start()>& anew);
@@ -99,14 +105,17 @@ class RemoteOrigin {
   FollowerWorld& world_;
   const StreamSource source_;
   const StreamSetup& stream_;  // that copies
-  const std::string id_;       // the same after each start
   const bool is_mirror_;
   const std::shared_ptr<RemoteWire> wire_;
   const InheritedConsumer inherited_;
   bool continues_ = false;  // that consumer was asked for
-  std::string leftover_;
-  int64_t leftover_at_ns_ =
-      0;  // when to ask whether the origin has it beside the open one; 0: never
+  RemoteConsumerName name_;
+  // The request for the consumer's info, which RemoteConsumerName::verify() needs.
+  enum class Verifying : uint8_t { due, asked, unanswered };
+  Verifying verifying_ = Verifying::due;
+  std::string leftover_, former_consumer_;
+  std::vector<std::string> possible_leftovers_;  // the origin is asked about the last one
+  int64_t leftover_at_ns_ = 0;                   // when to ask
 
   State state_ = State::closed;
   Start start_;

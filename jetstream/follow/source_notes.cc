@@ -92,7 +92,8 @@ void SourceNotes::keep_only(const std::vector<StreamSource>& sources) const {
   if (notes == 0) return;
   std::set<std::string, std::less<>> kept;
   for (const StreamSource& source : sources)
-    kept.insert({subject_of(source_key(source)), subject_of(key_of_mark(source))});
+    kept.insert({subject_of(source_key(source)), subject_of(key_of_mark(source)),
+                 subject_of(key_of_consumer(source))});
   const std::string prefix = subject_of({});
   store::SubjectFilter filter;
   filter.prefix = prefix;

@@ -38,6 +38,10 @@ class SourceNotes {
 
   // Of the note in which InheritedConsumer keeps its mark. No stream's name has a '*'.
   static std::string key_of_mark(const StreamSource& source) { return "* " + source_key(source); }
+  // Of the note that RemoteConsumerName keeps.
+  static std::string key_of_consumer(const StreamSource& source) {
+    return "** " + source_key(source);
+  }
   // `key`: source_key().
   Result<std::optional<Note>> find(std::string_view key) const;
   void write(std::string_view key, const Note& note) const;

@@ -52,9 +52,10 @@ struct HealthReason {
     failed_logins,          // from one address
     certificate,            // it ends soon
     import_outdated,        // nats-server has written to its store since the import
-    import_leftover,  // an earlier import has left a mirror or a source that needs the operator
-    declared_stream,  // JetStream refuses a stream of the configuration
-    reload,           // the new configuration was not taken
+    import_leftover,    // an earlier import has left a mirror or a source that needs the operator
+    leftover_consumer,  // a mirror or a source has changed its consumer with the domain
+    declared_stream,    // JetStream refuses a stream of the configuration
+    reload,             // the new configuration was not taken
   };
   // What to show of it.
   enum class Show : uint8_t { nothing, stream, clients, links };

@@ -30,14 +30,32 @@ HealthReason reason_of_copy(const std::string& account, const std::string& strea
   return reason;
 }
 
+HealthReason reason_of_former_consumer(const std::string& account, const std::string& stream,
+                                       const js::Followers::Report& report) {
+  HealthReason reason{HealthReason::Kind::leftover_consumer, {}, account, stream};
+  reason.what = reason.text =
+      "An unused consumer retains the messages of " + name_text(report.source.name);
+  reason.more = name_text(stream) + " used the consumer " +
+                name_text(report.progress.former_consumer) +
+                " before this server's domain changed.";
+  reason.todo =
+      "Delete the consumer at the origin once no offline server or unused clone of this disk needs "
+      "its messages.";
+  return reason;
+}
+
 }  // namespace
 
 void JetStreamReports::add_import_reasons(std::vector<HealthReason>& reasons) const {
   for (const js::Manager* const manager : jetstream_.all())
     for (const js::SetupRef& stream : manager->catalogue().all())
-      for (const js::Followers::Report& report : manager->followers().reports(*stream))
+      for (const js::Followers::Report& report : manager->followers().reports(*stream)) {
+        if (!report.progress.former_consumer.empty())
+          reasons.push_back(
+              reason_of_former_consumer(manager->settings().account, stream->name(), report));
         if (report.progress.may_repeat || !report.progress.leftover.empty())
           reasons.push_back(reason_of_copy(manager->settings().account, stream->name(), report));
+      }
 }
 
 }  // namespace pipit
