@@ -161,18 +161,11 @@ std::string begin_tls(SecureSocket& socket, Dialed& dialed, const LeafTls& tls) 
   return "TLS handshake error: " + (socket.timed_out() ? "it takes too long" : fault);
 }
 
-// Up to the point where this side has to say who it is. Returns a fault, or nothing.
+// From the TCP connection, which was started at `begin`, up to the login. Returns a fault, or nothing.
 std::string greet(SecureSocket& socket, const DialSettings& settings, Dialed& dialed,
-                  std::string_view early) {
+                  std::string_view early, bool by_proxy, TimedSocket::Clock::time_point begin) {
   const LeafUrl& url = dialed.url;
-  const std::optional<LeafUrl> proxy = parse_proxy_url(settings.proxy.url);
-  const LeafUrl& next = proxy ? *proxy : url;
-  if (std::string fault = socket.find_host(next.host, next.port); !fault.empty()) return fault;
-  const TimedSocket::Clock::time_point begin = TimedSocket::Clock::now();
-  socket.extend(within(settings.dial_timeout_ns));
-  if (std::string fault = socket.connect_to_host(); !fault.empty())
-    return socket.timed_out() ? "no connection in time" : fault;
-  if (proxy)
+  if (by_proxy)
     if (std::string fault = pass_proxy(socket, settings.proxy, dialed); !fault.empty())
       return fault;
   const bool first =
@@ -203,6 +196,35 @@ std::string greet(SecureSocket& socket, const DialSettings& settings, Dialed& di
   return secure && !first ? begin_tls(socket, dialed, settings.tls) : std::string();
 }
 
+std::shared_ptr<Dialed> dial_addresses(SecureSocket& socket, web::FailedAddresses& failed,
+                                       const LeafUrl& url, const DialSettings& settings,
+                                       std::string_view early) {
+  const std::optional<LeafUrl> proxy = parse_proxy_url(settings.proxy.url);
+  const LeafUrl& next = proxy ? *proxy : url;
+  std::string fault = socket.find_host(next.host, next.port);
+  std::shared_ptr<Dialed> first;
+  while (true) {
+    auto dialed = std::make_shared<Dialed>();
+    dialed->url = url;
+    dialed->as_leaf = settings.as_leaf;
+    const TimedSocket::Clock::time_point begin = TimedSocket::Clock::now();
+    if (fault.empty()) {
+      socket.extend(within(settings.dial_timeout_ns));
+      fault = socket.connect_to_host();
+      if (socket.timed_out()) fault = "no connection in time";
+    }
+    const bool is_connected = fault.empty();
+    dialed->fault =
+        is_connected ? greet(socket, settings, *dialed, early, proxy.has_value(), begin) : fault;
+    dialed->timed_out = socket.timed_out();
+    if (dialed->fault.empty()) return dialed;
+    if (first == nullptr) first = std::move(dialed);
+    if (is_connected) failed.add(socket.address());
+    // `early` may have a password in the clear, and the next server may require TLS.
+    if (!is_connected || !socket.has_next_address() || !early.empty()) return first;
+  }
+}
+
 }  // namespace
 
 Dialed::~Dialed() {
@@ -228,13 +250,10 @@ void Dialer::cancel() { cancelled_.set(); }
 
 std::shared_ptr<Dialed> Dialer::dial(const LeafUrl& url, const DialSettings& settings,
                                      std::string_view early) {
-  auto dialed = std::make_shared<Dialed>();
-  dialed->url = url;
-  dialed->as_leaf = settings.as_leaf;
-  SecureSocket socket(within(kNameLookupNs), cancelled_.descriptor());
-  dialed->fault = greet(socket, settings, *dialed, early);
-  dialed->timed_out = socket.timed_out();
+  SecureSocket socket(within(kNameLookupNs), cancelled_.descriptor(), failed_);
+  std::shared_ptr<Dialed> dialed = dial_addresses(socket, failed_, url, settings, early);
   if (!dialed->fault.empty()) return dialed;
+  address_ = socket.address();
   SecureSocket::Parts parts = socket.release();
   dialed->fd = parts.fd;
   dialed->session = std::move(parts.session);

@@ -8,6 +8,7 @@
 #include "pipit/leafnodes.h"
 #include "protocol/leaf/leaf_hello.h"
 #include "server/config/leaf_url.h"
+#include "server/https/failed_addresses.h"
 #include "transport/byte_stream.h"
 #include "transport/loop.h"
 #include "transport/platform/wake.h"
@@ -54,15 +55,21 @@ struct Dialed {
 
 class Dialer {
  public:
+  // Tries the host's addresses until one sends an INFO. Each address that accepts the connection gets the full timeouts.
+  // If all fail, the result has the fault of the first of those.
   // `early`: a CONNECT that is sent in the clear before the INFO has arrived, which saves a round trip; empty: none.
   // dial() fails if the server then asks for TLS.
   std::shared_ptr<Dialed> dial(const LeafUrl& url, const DialSettings& settings,
                                std::string_view early = {});
+  // The login after the last successful dial() has failed, so the next one prefers other addresses. Not during a dial().
+  void skip_address() { failed_.add(address_); }
   // [any thread] Ends the running dial(), and lets all later ones fail.
   void cancel();
 
  private:
   net::Wake cancelled_;
+  web::FailedAddresses failed_;
+  net::SocketAddress address_;  // of the last successful dial()
 };
 
 }  // namespace pipit

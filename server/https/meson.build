@@ -1,1 +1,1 @@
-core_cold += files('host_port.cc', 'name_lookup.cc', 'secure_socket.cc', 'timed_socket.cc')
+core_cold += files('failed_addresses.cc', 'host_port.cc', 'name_lookup.cc', 'secure_socket.cc', 'timed_socket.cc')

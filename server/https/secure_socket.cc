@@ -8,6 +8,13 @@ namespace pipit::web {
 
 using net::TlsSession;
 
+std::string SecureSocket::connect_to_host() {
+  session_.reset();
+  sealed_.clear();
+  ended_ = false;
+  return socket_.connect_to_host();
+}
+
 std::string SecureSocket::secure(std::shared_ptr<const net::TlsContext> context,
                                  const std::string& host) {
   // Certificates and SNI have neither the final dot of an absolute name nor the zone of an IPv6 address.

@@ -11,12 +11,12 @@ namespace pipit::web {
 
 class SecureSocket {
  public:
-  SecureSocket(TimedSocket::Clock::time_point deadline, int cancelled)
-      : socket_(deadline, cancelled) {}
+  SecureSocket(TimedSocket::Clock::time_point deadline, int cancelled, FailedAddresses& failed)
+      : socket_(deadline, cancelled, failed) {}
 
   // These functions return an error text, or an empty string. timed_out(): whether the cause was the deadline.
   std::string find_host(const std::string& host, int port) { return socket_.find_host(host, port); }
-  std::string connect_to_host() { return socket_.connect_to_host(); }
+  std::string connect_to_host();
   // Makes a TLS handshake as the client. The server's certificate has to be valid for `host`.
   std::string secure(std::shared_ptr<const net::TlsContext> context, const std::string& host);
   std::string send_all(std::string_view bytes);
@@ -24,6 +24,8 @@ class SecureSocket {
   // close alert is no error.
   std::string receive(std::string& out);
 
+  const net::SocketAddress& address() const { return socket_.address(); }
+  bool has_next_address() const { return socket_.has_next_address(); }
   bool timed_out() const { return socket_.timed_out(); }
   // After an error of secure(): true if TLS itself has failed, and not the connection.
   bool tls_failed() const { return session_ == nullptr || !session_->fault().empty(); }

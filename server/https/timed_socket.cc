@@ -19,18 +19,21 @@ std::string TimedSocket::find_host(const std::string& host, int port) {
       host, port, deadline_,
       [this] { return net::wait_for_socket(-1, net::Ready::to_read, cancelled_, 0) == -ECANCELED; },
       fault);
+  failed_.sort(addresses_);
+  tried_ = 0;
   timed_out_ = addresses_.empty() && Clock::now() >= deadline_;
   return fault;
 }
 
 std::string TimedSocket::connect_to_host() {
   // They share the time: a machine may have a route for IPv6 on which nothing answers.
-  auto left = static_cast<int>(addresses_.size());
+  auto left = static_cast<int>(addresses_.size() - tried_);
   int last = ECONNREFUSED;
-  for (const net::SocketAddress& address : addresses_) {
+  while (has_next_address()) {
     const Clock::time_point now = Clock::now();
-    last = try_address(address, now + (deadline_ - now) / left--);
+    last = try_address(addresses_[tried_++], now + (deadline_ - now) / left--);
     if (last == 0 || last == ECANCELED) break;
+    failed_.add(address());
   }
   return text_of(last);
 }

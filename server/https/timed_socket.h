@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "server/https/failed_addresses.h"
 #include "server/https/name_lookup.h"
 #include "transport/platform/socket.h"
 
@@ -15,20 +16,24 @@ namespace pipit::web {
 class TimedSocket {
  public:
   using Clock = std::chrono::steady_clock;
-  // Once `cancelled`, a descriptor of the caller's, can be read, everything ends with ECANCELED.
-  TimedSocket(Clock::time_point deadline, int cancelled)
-      : deadline_(deadline), cancelled_(cancelled) {}
+  // Once `cancelled`, a descriptor of the caller's, can be read, everything ends with ECANCELED. `failed` outlives this.
+  TimedSocket(Clock::time_point deadline, int cancelled, FailedAddresses& failed)
+      : deadline_(deadline), cancelled_(cancelled), failed_(failed) {}
   ~TimedSocket();
   TimedSocket(const TimedSocket&) = delete;
 
   // All return nothing, or why they failed; timed_out() tells more.
   std::string find_host(const std::string& host, int port);
-  // Connects to one of the addresses that find_host() has found.
+  // Connects to the first address of find_host() that accepts, and adds those before it to `failed`. A further call
+  // closes that connection, and continues with the next address.
   std::string connect_to_host();
   std::string send_all(std::string_view bytes);
   // Appends what has come to `out`; nothing, if the other side has ended the connection.
   std::string receive(std::string& out);
 
+  // After connect_to_host(): the address that it tried last, and whether any is left.
+  const net::SocketAddress& address() const { return addresses_[tried_ - 1]; }
+  bool has_next_address() const { return tried_ < addresses_.size(); }
   bool timed_out() const { return timed_out_; }
   // What follows has until `deadline`.
   void extend(Clock::time_point deadline) { deadline_ = deadline; }
@@ -44,7 +49,9 @@ class TimedSocket {
 
   Clock::time_point deadline_;
   const int cancelled_;
+  FailedAddresses& failed_;
   Addresses addresses_;
+  size_t tried_ = 0;
   int fd_ = -1;
   bool timed_out_ = false;
 };

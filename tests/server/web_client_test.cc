@@ -106,7 +106,9 @@ struct DeadFirstAddress {
 TEST_CASE("an address at which nothing answers leaves time for the next") {
   const DeadFirstAddress host;
   if (host.port == 0) return;  // there is no IPv6 here
-  pipit::web::TimedSocket socket(std::chrono::steady_clock::now() + std::chrono::seconds(2), -1);
+  pipit::web::FailedAddresses failed;
+  pipit::web::TimedSocket socket(std::chrono::steady_clock::now() + std::chrono::seconds(2), -1,
+                                 failed);
   REQUIRE(socket.find_host("localhost", host.port) == "");
   CHECK(socket.connect_to_host() == "");
 }

@@ -25,6 +25,8 @@ class Reconnector final : private net::Timer {
   void dial_after(int64_t pause_ns, LeafUrl url);
   // The result of the attempt, once; nullopt: there is none yet.
   std::optional<Result<Greeted>> take_result();
+  // The login after the last attempt has failed, so the next attempt prefers the host's other addresses.
+  void skip_address() { dialer_.skip_address(); }
 
  private:
   void on_timer(int64_t now_ns) override;

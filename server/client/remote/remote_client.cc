@@ -112,6 +112,7 @@ void RemoteClient::look_after_connection() {
     const bool was_connected = is_connected();
     connection_.reset();
     setup_.timers.cancel(timer_);
+    if (!was_connected) reconnector_.skip_address();
     was_connected ? on_lost(*failure) : on_attempt_failed(*failure);
   }
 }

@@ -146,6 +146,7 @@ void HubRemote::dial() {
   } else if (!early) {
     if (dialed->connect_ns > kSlowNs && dialed->session == nullptr) slow_plain_.insert(url.shown());
     dialed->fault = say_hello(broker_, *settings, account_, announced_, *dialed, connect);
+    if (!dialed->fault.empty()) dialer_.skip_address();
   }
   if (dialed->has_only_common_name && !std::exchange(warned_of_common_name_, true))
     broker_.log.line(LogLevel::warning,
@@ -313,6 +314,8 @@ void HubRemote::discover(const LeafUrl& by, const std::vector<std::string>& urls
 
 void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
   if (connected_.load()) lost_ns_ = net::Loop::now_ns();
+  else
+    dialer_.skip_address();
   connected_ = false;
   const bool was_joined = std::exchange(joined_, false);
   if (outbox_) outbox_->link_down();

@@ -1,6 +1,7 @@
 #include "server/parts/tokens/https/web_client.h"
 
 #include <algorithm>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -20,6 +21,10 @@ constexpr std::chrono::minutes kTrustLasts{10};
 
 Error failed(Errc code, const WebAddress& address, std::string_view why) {
   return {code, 0, kWhere, address.shown() + ": " + std::string(why)};
+}
+
+Error broken(const SecureSocket& channel, const WebAddress& address, std::string_view why) {
+  return failed(channel.timed_out() ? Errc::timeout : Errc::io, address, why);
 }
 
 }  // namespace
@@ -55,18 +60,31 @@ Result<std::string> WebClient::get(const WebAddress& address) {
 
 Result<std::string> WebClient::try_get(const WebAddress& address, Clock::time_point deadline,
                                        std::string& redirect) {
-  SecureSocket channel(deadline, cancelled_.descriptor());
-  const auto broken = [&](const std::string& why) {
-    return failed(channel.timed_out() ? Errc::timeout : Errc::io, address, why);
-  };
+  SecureSocket channel(deadline, cancelled_.descriptor(), failed_);
   if (std::string why = channel.find_host(address.host, address.port); !why.empty())
-    return broken(why);
-  if (std::string why = channel.connect_to_host(); !why.empty()) return broken(why);
+    return broken(channel, address, why);
+  if (std::string why = channel.connect_to_host(); !why.empty())
+    return broken(channel, address, why);
+  std::optional<Error> first;
+  do {
+    Result<std::string> found = exchange(channel, address, redirect);
+    if (found.ok() || !redirect.empty()) return found;
+    failed_.add(channel.address());
+    // "Not found" and "too large" are answers about the document.
+    if (found.error().code != Errc::io && found.error().code != Errc::timeout) return found;
+    if (!first) first = found.take_error();
+  } while (Clock::now() < deadline && channel.has_next_address() &&
+           channel.connect_to_host().empty());
+  return *first;
+}
+
+Result<std::string> WebClient::exchange(SecureSocket& channel, const WebAddress& address,
+                                        std::string& redirect) {
   if (address.secure) {
     auto trust = context();
     if (!trust.ok()) return failed(Errc::io, address, trust.error().text);
     if (std::string why = channel.secure(std::move(trust).value(), address.host); !why.empty())
-      return broken(why);
+      return broken(channel, address, why);
   }
   const std::string origin = address.origin();
   const std::string host = origin.substr(origin.find("://") + 3);
@@ -74,14 +92,15 @@ Result<std::string> WebClient::try_get(const WebAddress& address, Clock::time_po
                                          "\r\nUser-Agent: pipit\r\nAccept: */*\r\n"
                                          "Accept-Encoding: identity\r\nConnection: close\r\n\r\n");
       !why.empty())
-    return broken(why);
+    return broken(channel, address, why);
 
   using State = net::HttpResponseParser::State;
   net::HttpResponseParser answer(settings_.max_size);
   State state = State::more;
   while (state == State::more) {
     std::string bytes;
-    if (std::string why = channel.receive(bytes); !why.empty()) return broken(why);
+    if (std::string why = channel.receive(bytes); !why.empty())
+      return broken(channel, address, why);
     state = bytes.empty() ? answer.end() : answer.parse(bytes);
   }
   if (state == State::failed)

@@ -2,6 +2,8 @@
 //
 // The server's certificate has to be good for the name, by an authority that is trusted. A redirect is followed
 // on the same host and port only: nobody else is trusted with the answer.
+//
+// After a failure it tries the host's next address: at once while time is left, and otherwise in the next get().
 #pragma once
 #include <chrono>
 #include <cstddef>
@@ -12,6 +14,7 @@
 
 #include "pipit/result.h"
 #include "pipit/tls.h"
+#include "server/https/secure_socket.h"
 #include "server/parts/tokens/https/web_address.h"
 #include "transport/platform/wake.h"
 #include "transport/tls_context.h"
@@ -44,10 +47,13 @@ class WebClient {
   Result<std::string> try_get(const WebAddress& address,
                               std::chrono::steady_clock::time_point deadline,
                               std::string& redirect);
+  Result<std::string> exchange(SecureSocket& channel, const WebAddress& address,
+                               std::string& redirect);
   Result<std::shared_ptr<const net::TlsContext>> context();
 
   const Settings settings_;
   net::Wake cancelled_;
+  FailedAddresses failed_;
   std::mutex mutex_;  // of what follows
   std::shared_ptr<const net::TlsContext> context_;
   std::chrono::steady_clock::time_point loaded_;
