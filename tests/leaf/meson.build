@@ -24,6 +24,14 @@ if tls_found
     env: python_env + (sanitized ? {} : {'SLOW_LOOKUP': slow_lookup.full_path()}), suite: 'process', protocol: 'tap',
     timeout: 120)
 endif
+if tls_found and not sanitized
+  two_addresses = shared_module('two_addresses', 'two_addresses.c', name_prefix: '', dependencies: dependency('dl'),
+    override_options: ['c_std=gnu11'])
+  retrying_client = executable('retrying_client', 'retrying_client.cc', dependencies: server, override_options: light)
+  test('next address of a name', python, args: [files('next_address_test.py'), pipit],
+    env: python_env + {'TWO_ADDRESSES': two_addresses.full_path(), 'CLIENT': retrying_client.full_path()},
+    depends: [two_addresses, retrying_client], suite: 'process', protocol: 'tap', timeout: 240)
+endif
 if sodium.found()
   test('accounts from a hub', python, args: [files('hub_accounts_test.py'), pipit], env: python_env, suite: 'genuine',
     protocol: 'tap', timeout: 180)
@@ -46,6 +54,12 @@ if get_option('jetstream')
   test('outbox unordered', python, args: [files('outbox_unordered_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 400)
   if get_option('mqtt').allowed()
+    test('equal names on edges', python, args: [files('equal_names_test.py'), pipit], env: python_env,
+      suite: 'genuine', protocol: 'tap', timeout: 240)
+    test('fleet of edges', python, args: [files('fleet_test.py'), pipit], env: python_env, suite: 'genuine',
+      protocol: 'tap', timeout: 400)
+    test('fleet of edges, many faults', python, args: [files('fleet_test.py'), pipit],
+      env: python_env + {'PASSES': '6'}, suite: ['genuine', 'deep'], protocol: 'tap', timeout: 900)
     test('neighbours of a slow link', python, args: [files('link_neighbours_test.py'), pipit], env: python_env,
       protocol: 'tap', timeout: 180)
     test('outbox mqtt', python, args: [files('outbox_mqtt_test.py'), pipit], env: python_env, protocol: 'tap',
