@@ -32,6 +32,10 @@ struct StreamModel {
   std::string last_id() const { return stored.empty() ? "" : stored.back().id; }
 };
 
+HubStreams::Stream standalone(std::string name, std::vector<std::string> subjects) {
+  return {.name = std::move(name), .subjects = std::move(subjects), .is_standalone = true};
+}
+
 struct OutboxRun {
   struct Sent {
     uint64_t seq;
@@ -44,13 +48,15 @@ struct OutboxRun {
   OutboxWindow window{streams};
   std::deque<Sent> on_way;
   std::map<std::string, StreamModel> hub;
-  uint64_t next = 1, total, sends = 0;
+  uint64_t next = 1, total, sends = 0, conditions = 0;
   size_t subjects;
   bool loses = false, answers = true, has_others = false, has_two_streams = false;
   int64_t now = kSecond;
 
   OutboxRun(uint64_t seed, uint64_t count, size_t many)
-      : random(seed), total(count), subjects(many) {}
+      : random(seed), total(count), subjects(many) {
+    streams.set({standalone("first", {"s.*"})});
+  }
   bool chance(int percent) { return static_cast<int>(random() % 100) < percent; }
   std::string stream_of(const std::string& subject) const {
     return has_two_streams && subject == "s.1" ? "second" : "first";
@@ -73,6 +79,7 @@ struct OutboxRun {
                         entry->message.subject, behind, is_silent});
       window.sent(*entry, now, is_silent);
       ++sends;
+      if (!behind.empty()) ++conditions;
     }
   }
   void hub_takes() {
@@ -198,12 +205,29 @@ TEST_CASE("two streams of the hub take turns") {
     run.has_two_streams = true;
     run.loses = seed % 2 == 1;
     for (const char* const name : {"first", "second"}) run.hub[name].stored = {{"edge-0", "s.0"}};
-    if (seed % 4 < 2) run.streams.set({{"first", {"s.0", "s.2"}}, {"second", {"s.1"}}});
+    run.streams.set({standalone("first", {"s.0", "s.2"}), standalone("second", {"s.1"})});
     run.finish();
     REQUIRE(run.own("first").size() + run.own("second").size() == 502);
     REQUIRE(std::ranges::is_sorted(run.own("first")));
     REQUIRE(std::ranges::is_sorted(run.own("second")));
     if (!run.loses) CHECK(run.sends <= 560);
+  }
+}
+
+TEST_CASE("a stream that may be in a cluster gets no condition, and each subject keeps its order") {
+  for (uint64_t seed = 0; seed < 12; ++seed) {
+    OutboxRun run(seed, 300, 3);
+    run.loses = true;
+    run.has_two_streams = seed >= 8;
+    if (seed % 4 == 0) run.streams.set({{"first", {"s.*"}}});
+    if (seed % 4 == 1) run.streams.set({});
+    if (seed % 4 == 2) run.streams.set({standalone("first", {"other"})});
+    if (seed % 4 == 3) run.streams.begin_link();
+    run.finish();
+    CHECK(run.conditions == 0);
+    REQUIRE(run.own("first").size() + run.own("second").size() == 300);
+    for (const char* const subject : {"s.0", "s.1", "s.2"})
+      REQUIRE(std::ranges::is_sorted(run.own(run.stream_of(subject), subject)));
   }
 }
 
@@ -221,9 +245,10 @@ TEST_CASE("many are on their way at a time once they have waited") {
 
 TEST_CASE("a message that comes again takes its old place") {
   HubStreams streams;
+  streams.set({standalone("first", {"s"})});
   OutboxWindow window(streams);
   for (const uint64_t seq : {2U, 3U, 1U, 3U})
-    window.add({.seq = seq, .id = std::to_string(seq)}, false, 0);
+    window.add({.seq = seq, .subject = "s", .id = std::to_string(seq)}, false, 0);
   std::string behind;
   for (const uint64_t seq : {1U, 2U, 3U}) {
     OutboxWindow::Entry* const entry = window.next(behind, kSecond);

@@ -7,6 +7,7 @@
 #include "pipit/options.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/api_errors.h"
+#include "protocol/json_reader.h"
 #include "protocol/message_ids.h"
 #include "protocol/to_size.h"
 #include "server/broker/reactor.h"
@@ -23,7 +24,27 @@ constexpr size_t kMostSearched = 8192;
 // For so long a hub may fail to answer, as while it elects leaders. Then it is not asked for a while.
 constexpr int64_t kFailingNs = 60 * kNsPerSecond, kMuteNs = 600 * kNsPerSecond;
 
-HubStreams::Stream hub_stream_of(const StreamInfo& info) {
+using JsonMembers = std::map<std::string, proto::JsonText, std::less<>>;
+
+template <class Value>
+Value parse_json_as(std::string_view text) {
+  Value value;
+  if (!text.empty()) proto::JsonReader(text, false).read(value);
+  return value;
+}
+
+// `list` is the answer to STREAM.LIST. A standalone server omits `cluster` from a stream's info, or names only a leader there.
+bool lists_clustered_stream(std::string_view list) {
+  const auto streams =
+      parse_json_as<std::vector<proto::JsonText>>(parse_json_as<JsonMembers>(list)["streams"].text);
+  return std::ranges::any_of(streams, [](const proto::JsonText& stream) {
+    const auto cluster =
+        parse_json_as<JsonMembers>(parse_json_as<JsonMembers>(stream.text)["cluster"].text);
+    return cluster.size() > cluster.count("leader");
+  });
+}
+
+HubStreams::Stream hub_stream_of(const StreamInfo& info, bool is_clustered) {
   const StreamConfig& config = info.config;
   const bool renames = config.more.find(R"("subject_transform")") != std::string::npos;
   std::string republished = republished_subjects(config);
@@ -35,7 +56,8 @@ HubStreams::Stream hub_stream_of(const StreamInfo& info) {
           .max_message = static_cast<size_t>(std::max(config.max_msg_size, 0)),
           .max_per_subject = to_size(std::max<int64_t>(config.max_msgs_per_subject, 0)),
           .republished = std::move(republished),
-          .last_seq = info.last_seq};
+          .last_seq = info.last_seq,
+          .is_standalone = !is_clustered};
 }
 
 }  // namespace
@@ -155,7 +177,9 @@ void HubLookup::on_streams(const Result<MessageView>& answer) {
       fail_if_temporary(Error{Errc::timeout, 0, kLookup, "a stream has no leader"});
       return;
     }
-    for (const StreamInfo& stream : page.value().records) listed_.push_back(hub_stream_of(stream));
+    const bool is_clustered = lists_clustered_stream(answer.value().payload);
+    for (const StreamInfo& stream : page.value().records)
+      listed_.push_back(hub_stream_of(stream, is_clustered));
   }
   if (!requests_.empty()) return;
   streams_.set(std::exchange(listed_, {}));

@@ -6,8 +6,21 @@
 
 namespace pipit {
 
+void HubStreams::begin_link() {
+  is_list_current_ = false;
+  std::ranges::fill(observed_, Observed());
+}
+
+HubStreams::Pipelining HubStreams::pipelining(const std::string& subject) const {
+  const Stream* const stream = is_list_current_ ? listed(subject) : nullptr;
+  return stream != nullptr && stream->is_standalone &&
+                 !observed_[number_of(subject)].shares_subjects
+             ? Pipelining::chain
+             : Pipelining::none;
+}
+
 void HubStreams::set(std::vector<Stream> list) {
-  was_set_ = true;
+  was_set_ = is_list_current_ = true;
   list_.clear();
   for (Stream& stream : list) {
     const uint32_t number = number_by_name(stream.name);
@@ -45,17 +58,18 @@ void HubStreams::set_last_seq(uint32_t number, uint64_t seq) {
 }
 
 uint32_t HubStreams::number_of(const std::string& subject) const {
-  if (names_.size() <= 1) return 0;
+  if (list_.empty() && names_.size() <= 1) return 0;
   if (const Stream* const stream = listed(subject))
     for (const auto& each : list_)
       if (&each.first == stream) return each.second;
   const auto found = learned_.find(subject);
-  return found == learned_.end() ? 0 : found->second;
+  return found == learned_.end() ? kUnknown : found->second;
 }
 
 uint32_t HubStreams::number_by_name(std::string_view name) {
   const auto number = static_cast<uint32_t>(std::ranges::find(names_, name) - names_.begin());
   if (number == names_.size()) names_.emplace_back(name);
+  observed_.resize(names_.size());
   return number;
 }
 
@@ -64,7 +78,12 @@ bool HubStreams::has_number(std::string_view name) const {
 }
 
 bool HubStreams::learn(const std::string& subject, uint32_t number) {
-  if (number == number_of(subject) || listed(subject) != nullptr) return false;
+  const uint32_t expected = number_of(subject);
+  if (number == expected) return false;
+  if (listed(subject) != nullptr) {
+    observed_[expected].shares_subjects = true;
+    return false;
+  }
   if (learned_.size() >= kMostLearned) learned_.clear();
   learned_[subject] = number;
   return true;

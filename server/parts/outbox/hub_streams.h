@@ -23,7 +23,17 @@ class HubStreams {
     size_t max_per_subject = 0;    // messages; 0: no limit
     std::string republished = {};  // the pattern of `republish`; empty: none
     uint64_t last_seq = 0;
+    bool is_standalone = false;  // the stream's info shows that its server is not in a cluster
   };
+  // How several messages of one subject can be in flight without losing their order.
+  enum class Pipelining : uint8_t { none, chain };
+  static constexpr uint32_t kUnknown = UINT32_MAX;
+
+  // Forgets what the streams support, because a new link may lead to a different or reconfigured server.
+  void begin_link();
+  // Never returns `chain` for a stream that may be in a cluster: after one mismatch of `Nats-Expected-Last-Msg-Id`, a
+  // replicated stream of nats-server 2.15.3 stores nothing more from any publisher.
+  Pipelining pipelining(const std::string& subject) const;
 
   void set(std::vector<Stream> list);
   bool was_set() const { return was_set_; }
@@ -37,7 +47,8 @@ class HubStreams {
   uint64_t last_seq(std::string_view subject) const;
   // The stream with this number has stored a message at `seq`.
   void set_last_seq(uint32_t number, uint64_t seq);
-  // A small number for each stream, which stays. Subjects that are not known count for the first one.
+  // A small number for each stream, which stays. A subject that is neither listed nor learned has kUnknown, unless the
+  // list is empty and at most one stream has answered.
   uint32_t number_of(const std::string& subject) const;
   uint32_t number_by_name(std::string_view name);
   bool has_number(std::string_view name) const;
@@ -48,7 +59,14 @@ class HubStreams {
  private:
   static constexpr size_t kMostLearned = 16'384;
 
+  // What the answers on the current link have shown about a stream.
+  struct Observed {
+    bool shares_subjects = false;  // a second stream, which may be in a cluster, answers too
+  };
+
   bool was_set_ = false;
+  bool is_list_current_ = false;    // the list came over the current link
+  std::vector<Observed> observed_;  // by number
   std::vector<std::string> names_;  // by number
   std::vector<std::pair<Stream, uint32_t>> list_;
   std::unordered_map<std::string, uint32_t> learned_;

@@ -67,6 +67,7 @@ void Outbox::link_up(OutboundLeafLink& link) {
   }
   if (std::exchange(is_deaf_, false)) set_fault({});
   link_ = &link;
+  streams_.begin_link();
   paused_until_ns_ = pinged_ns_ = ponged_ns_ = stuck_ns_ = 0;
   lookup_->set_link(link_);
   most_on_way_ = 4 * kLeastOnWay;

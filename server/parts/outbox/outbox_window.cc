@@ -7,6 +7,7 @@
 namespace pipit {
 
 using State = OutboxWindow::Entry::State;
+using Pipelining = HubStreams::Pipelining;
 
 // ---- Entries.
 
@@ -114,7 +115,10 @@ OutboxWindow::Pace OutboxWindow::wanted_pace(int64_t now_ns) {
   const int64_t waited_ns = now_ns - std::max(entries_[from_].added_ns, resumed_ns_);
   if (has_others_ ? waited_ns > kWaitBesideOthersNs : waited_ns > kWaitNs || count() >= kBacklog)
     catches_up_ = true;
-  if (catches_up_) return Pace::chain;
+  const bool continues = on_way_ > 0 && pace_ != Pace::by_subject;
+  const Pipelining pipelining =
+      streams_.pipelining(continues ? first_subject_ : entries_[from_].message.subject);
+  if (catches_up_) return pipelining == Pipelining::chain ? Pace::chain : Pace::by_subject;
   return has_others_ ? Pace::by_subject : Pace::single;
 }
 
@@ -129,7 +133,8 @@ OutboxWindow::Entry* OutboxWindow::next(std::string& behind, int64_t now_ns) {
     holds_ = is_broken_ = false;
     turn_end_ = 0;
     next_ = from_;
-    stream_ = streams_.number_of(entries_[next_].message.subject);
+    first_subject_ = entries_[next_].message.subject;
+    stream_ = streams_.number_of(first_subject_);
     return &entries_[next_];
   }
   if (pace_ == Pace::single && wanted == Pace::chain) pace_ = wanted;
@@ -154,13 +159,21 @@ OutboxWindow::Entry* OutboxWindow::next_by_subject() {
   return nullptr;
 }
 
+// True if the message is for the stream whose turn it is. An unlisted subject may belong to a clustered stream of the same name.
+bool OutboxWindow::is_in_turn(const Entry& entry) const {
+  const std::string& subject = entry.message.subject;
+  return subject == first_subject_ ||
+         (streams_.number_of(subject) == stream_ &&
+          (pace_ != Pace::chain || streams_.listed(subject) != nullptr));
+}
+
 OutboxWindow::Entry* OutboxWindow::next_in_chain() {
   if (has_others_ && on_way_ >= std::max(kLeastRun, 2 * std::max(run_, usual_run_))) return nullptr;
   for (next_ = turn_end_ == 0 ? from_ : place_of(last_seq_); next_ < entries_.size(); ++next_) {
     Entry& entry = entries_[next_];
     if (turn_end_ != 0 && entry.message.seq > turn_end_) break;
     if (entry.state != State::waiting) continue;
-    if (streams_.number_of(entry.message.subject) == stream_) return &entry;
+    if (is_in_turn(entry)) return &entry;
     if (turn_end_ == 0) turn_end_ = entries_.back().message.seq;
   }
   hold();
@@ -173,8 +186,7 @@ const OutboxWindow::Entry* OutboxWindow::follower() const {
   const Entry &entry = entries_[next_], &behind = entries_[next_ + 1];
   const bool is_due = silent_ >= kSilentMost || silent_bytes_ + entry.message.size() > kSilentBytes;
   const bool follows = behind.state == State::waiting &&
-                       (turn_end_ == 0 || behind.message.seq <= turn_end_) &&
-                       streams_.number_of(behind.message.subject) == stream_;
+                       (turn_end_ == 0 || behind.message.seq <= turn_end_) && is_in_turn(behind);
   return follows && !is_due && entry.attempt == 0 && on_way_ > 0 ? &behind : nullptr;
 }
 
@@ -262,18 +274,13 @@ void OutboxWindow::refused_behind(const Answer& answer, std::string_view last_id
   Entry* const entry = on_way(answer.seq, answer.attempt);
   if (entry == nullptr) return;
   const bool is_first = !is_broken_;
-  const bool is_misled = streams_.learn(entry->message.subject, answer.stream);
+  streams_.learn(entry->message.subject, answer.stream);
   change(*entry, State::waiting);
   break_chain();
   if (!is_first) return;
   // What was sent before it and is not answered was lost, or its answer was.
   for (auto each = entries_.begin(); &*each != entry; ++each)
     if (each->state == State::sent) change(*each, State::doubtful);
-  // Where the hub does not list its streams, each new subject may be another one's.
-  if (is_misled) {
-    if (++misled_ % kMisledMost == 0) collided(true, now_ns);
-    return;
-  }
   // Publishers at the edge may give ids, too.
   const auto has_it = [&](const Entry& each) { return each.message.id == last_id; };
   if (is_own || (!last_id.empty() && (std::ranges::find(stored_, last_id) != stored_.end() ||

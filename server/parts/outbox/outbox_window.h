@@ -128,9 +128,8 @@ class OutboxWindow {
   // How far unordered messages may be ahead of the oldest one. A lookup has to read about so many from the hub.
   static constexpr size_t kMostAhead = 512;
   static constexpr size_t kRemembered = 256;
-  static constexpr size_t kLookedAt = 512;   // waiting messages
-  static constexpr size_t kLeastRun = 8;     // messages that the hub stores one behind the other
-  static constexpr size_t kMisledMost = 16;  // count as much as one message of another publisher
+  static constexpr size_t kLookedAt = 512;  // waiting messages
+  static constexpr size_t kLeastRun = 8;    // messages that the hub stores one behind the other
   static constexpr size_t kSilentMost = 31, kSilentBytes = 32u << 10;  // until an answer is due
   // Chains begin when so many messages are here, or when one has waited for so long: alone, and beside others.
   static constexpr size_t kBacklog = 1024;
@@ -145,6 +144,7 @@ class OutboxWindow {
   void trim();
   Pace wanted_pace(int64_t now_ns);
   Entry* next_by_subject();
+  bool is_in_turn(const Entry& entry) const;
   Entry* next_in_chain();
   void break_chain();
   void notice_gap(const Answer& answer, size_t count, int64_t now_ns);
@@ -168,11 +168,11 @@ class OutboxWindow {
   int64_t resumed_ns_ = 0, added_ns_ = 0;  // the last calls of resume() and add()
   // Of a chain:
   uint32_t stream_ = 0;
+  std::string first_subject_;
   std::string last_id_;    // of the message that was sent last
   uint64_t last_seq_ = 0;  // of the same
   uint64_t turn_end_ = 0;  // the last sequence of its turn; 0: no other stream waits
   bool is_broken_ = false;
-  size_t misled_ = 0;  // chains that broke because a subject is another stream's
   // About other publishers:
   bool has_others_ = false;
   int64_t others_ns_ = 0, collided_ns_ = 0;  // when the last sign came; 0: none did
