@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "protocol/headers.h"
+#include "protocol/jetstream/outbox_batch.h"
 #include "protocol/json_reader.h"
 
 namespace pipit::js {
@@ -48,9 +49,9 @@ std::string imported_fast_reply(std::string_view reply, std::string_view headers
   if (!reply.starts_with("_R_.")) return {};
   const auto info = proto::header_value(headers, "Nats-Request-Info");
   std::string given;
-  if (info && info->find(".$FI") != std::string_view::npos)
+  if (info && (info->find(".$FI") != info->npos || info->find(kBatchQuery) != info->npos))
     (void)proto::read_json_request(*info, false, given, {"ClientInfo", kFields});
-  return is_fast_reply(given) ? given : std::string();
+  return is_fast_reply(given) || is_batch_query(given) ? given : std::string();
 }
 
 std::optional<FastReply> parse_fast_reply(std::string_view reply) {

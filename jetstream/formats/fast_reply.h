@@ -28,10 +28,11 @@ struct FastReply {
   bool gaps_are_ok = false;
   uint64_t seq = 0;  // of the message in its batch, from 1 on; of a ping, of the message before
   Operation operation = Operation::start;
+  bool is_from_outbox = false;  // set by the stream: see protocol/jetstream/outbox_batch.h
 };
 
 // The reply subject of a fast batch that an import has replaced with `reply`, and has named in the header
-// `Nats-Request-Info`. Empty: there is none.
+// `Nats-Request-Info`. Also returns a reply subject that ends with kBatchQuery. Empty: there is none.
 std::string imported_fast_reply(std::string_view reply, std::string_view headers);
 
 // Nothing: it is none, or makes no sense.

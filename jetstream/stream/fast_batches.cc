@@ -61,6 +61,7 @@ FastBatch& FastBatches::begin(const FastReply& said) {
   batch.id = said.id;
   by_id_.emplace(batch.id, &batch);
   batch.gaps_are_ok = said.gaps_are_ok;
+  batch.is_from_outbox = said.is_from_outbox;
   batch.flow_max = said.flow;
   batch.flow = open_.size() > 1 ? uint16_t{1} : std::min(kFlowMax, said.flow);
   return batch;
@@ -71,7 +72,8 @@ FastBatches::Step FastBatches::take(const StreamConfig& config, const FastReply*
   if (config.sealed) return refusal(JsErr::sealed);
   if (proto::exceeds_limit(headers, bytes, config.max_msg_size))
     return refusal(JsErr::message_too_large);
-  if (!config.allow_batched) return refusal(JsErr::batch_disabled);
+  if (!config.allow_batched && (said == nullptr || !said->is_from_outbox))
+    return refusal(JsErr::batch_disabled);
   if (said == nullptr) return refusal(JsErr::batch_invalid_pattern);
   if (said->id.size() > kIdBytesMax) return refusal(JsErr::batch_invalid_id);
 
@@ -109,7 +111,8 @@ FastBatches::Step FastBatches::take(const StreamConfig& config, const FastReply*
     return step;
   }
   step.stores = true;
-  step.begins = said->seq == 1 && said->operation != Operation::commit;
+  // A service import passes only one answer for each message, and an outbox needs the acknowledgement.
+  step.begins = said->seq == 1 && said->operation != Operation::commit && !said->is_from_outbox;
   return step;
 }
 
@@ -192,6 +195,11 @@ void FastBatches::let_go(FastBatch& batch) {
 
 void FastBatches::run_out(int64_t now_ns) {
   while (!open_.empty() && time_.is_over(open_.front().wait, now_ns)) close(open_.front());
+}
+
+void FastBatches::close_except_outboxes() {
+  for (auto next = open_.begin(); next != open_.end();)
+    if (FastBatch& batch = *next++; !batch.is_from_outbox) close(batch);
 }
 
 void FastBatches::clear() {

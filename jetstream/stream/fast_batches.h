@@ -26,6 +26,7 @@ namespace pipit::js {
 struct FastBatch {
   std::string id;
   bool gaps_are_ok = false;
+  bool is_from_outbox = false;
   uint16_t flow = 0;  // it is answered after so many messages
   uint16_t flow_max = 0;
   uint64_t taken = 0;     // the sequence that came last
@@ -118,6 +119,8 @@ class FastBatches {
   void run_out(int64_t now_ns);
   // Closes everything.
   void clear();
+  // Closes the batches that need `allow_batched`.
+  void close_except_outboxes();
 
  private:
   using Batches = std::list<FastBatch>;

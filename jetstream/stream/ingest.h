@@ -48,6 +48,7 @@ struct Publish {
       0;  // the newest message of its subject; only a stream that republishes looks it up
   bool has_note = false;  // RollupNotes knows of it
   uint64_t replaces = 0;  // as in store::NewMessage
+  bool offers_batches = false;  // the acknowledgement includes kBatchOffer
   bool in_batch = false;  // of one of either kind, whose headers are checked in another order
   // For messages that are stored together: the effects of the earlier ones. Null: this one is stored alone.
   const BatchSoFar* batch = nullptr;

@@ -15,6 +15,7 @@
 #include "jetstream/stream/storage_limits.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/dead_letter.h"
+#include "protocol/jetstream/outbox_batch.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -74,7 +75,7 @@ void Stream::answer_for_origin() {
 void Stream::update(SetupRef setup) {
   setup_ = std::move(setup);
   if (!setup_->config.allow_atomic) batches_.clear();
-  if (!setup_->config.allow_batched) fast_.clear();
+  if (!setup_->config.allow_batched) fast_.close_except_outboxes();
   subscriptions_.follow(shard_.host(), *setup_, *this);
   direct_.follow(setup_);
   answer_for_origin();
@@ -162,10 +163,17 @@ void Stream::take(const HostMessage& message, store::Patience patience) {
     if (const auto fault = check_schedule_permit(publish.headers, settings.server_id))
       return answers_.refuse(publish.reply, *fault);
   if (is_fast_reply(message.reply)) return take_fast(publish, message.reply, message.reply);
-  if (!message.headers.empty())
-    if (const std::string given = imported_fast_reply(message.reply, message.headers);
-        !given.empty())
+  publish.offers_batches = message.by_link && is_batch_query(message.reply);
+  if (!message.headers.empty()) {
+    const std::string given = imported_fast_reply(message.reply, message.headers);
+    // A direct batch is for a stream in another account, and the import may pass on only some of its messages.
+    if (message.by_link && is_outbox_batch(given, kDirectOutboxBatch))
+      publish.reply = {};
+    else if (is_fast_reply(given))
       return take_fast(publish, message.reply, given);
+    else if (is_batch_query(given))
+      publish.offers_batches = message.by_link;
+  }
   const bool batches = setup_->config.allow_atomic && !publish.headers.empty();
   if (batches && take_batch(publish)) return;
   if (!stops_) publish.patience = patience;
@@ -189,6 +197,7 @@ Schedules::Sent Stream::append(Publish& publish) {
   if (verdict.kind == Verdict::Kind::duplicate) {
     // The first one may still be under way; what was appended last is not safe before it.
     publish.extra = PubAckWriter::kDuplicate;
+    if (publish.offers_batches) publish.extra += kBatchOffer;
     wait(publish, {verdict.seq, last_ticket_, last_ticket_}, {});
     return Schedules::Sent::refused;
   }
@@ -214,6 +223,7 @@ Schedules::Sent Stream::append(Publish& publish) {
         appended.error().code == Errc::exhausted && !store::is_no_room_in_memory(appended.error());
     return is_final ? Schedules::Sent::refused : Schedules::Sent::later;
   }
+  if (publish.offers_batches) publish.extra += kBatchOffer;
   if (publish.rolls_up_later) [[unlikely]]
     begin_rollup(publish, appended.value(), place);
   else

@@ -6,6 +6,7 @@
 #include "jetstream/stream/stream.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/outbox_batch.h"
 
 namespace pipit::js {
 
@@ -14,7 +15,8 @@ void Stream::take_fast(Publish& publish, std::string_view reply, std::string_vie
   shard_.tell_failures();
   if (!setup_->config.sealed && !has_room(*setup_))
     return refuse_behind(publish.reply, api_error(JsErr::insufficient_resources));
-  const auto said = parse_fast_reply(fast_reply);
+  auto said = parse_fast_reply(fast_reply);
+  if (said) said->is_from_outbox = publish.by_link && said->id.starts_with(kOutboxBatch);
   const FastBatches::Step step =
       fast_.take(setup_->config, said ? &*said : nullptr, publish.headers,
                  publish.headers.size() + publish.payload.size(), instant_of(publish.ts_ns).ns());

@@ -18,4 +18,18 @@ struct PubAckText {
 };
 PubAckText scan_pub_ack(std::string_view text);
 
+// A stream's report on the progress of a fast batch. scan_pub_ack() finds the error and the stream's name, if there are any.
+struct BatchProgress {
+  enum class Kind : uint8_t {
+    none,   // the text is no such report
+    ack,    // the first `count` messages are stored
+    gap,    // the stream stores no message after the first `count`
+    error,  // the stream has refused a message
+    end,    // the batch has ended, and exactly its first `count` messages are stored
+  };
+  Kind kind = Kind::none;
+  uint64_t count = 0;
+};
+BatchProgress scan_batch_progress(std::string_view text);
+
 }  // namespace pipit::js

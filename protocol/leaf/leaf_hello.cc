@@ -32,6 +32,7 @@ constexpr JsonField<LeafInfo> kLeafInfoFields[] = {
     {"connect_info", [](JsonReader& json, LeafInfo& i) { json.read(i.connect_info); }},
     {"acc_is_sys", [](JsonReader& json, LeafInfo& i) { json.read(i.account_is_system); }},
     {"pipit_senders", [](JsonReader& json, LeafInfo& i) { json.read(i.knows_senders); }},
+    {"pipit_batches", [](JsonReader& json, LeafInfo& i) { json.read(i.accepts_outbox_batches); }},
     {"pipit_rules", [](JsonReader& json, LeafInfo& i) { json.read(i.has_new_rules); }},
     {"client_id", [](JsonReader& json, LeafInfo& i) { json.read(i.client_id); }},
     {"max_payload", [](JsonReader& json, LeafInfo& i) { json.read(i.max_payload); }},
@@ -136,6 +137,7 @@ void write_leaf_info(std::string& out, const LeafInfo& info) {
   text("remote_account", info.remote_account);
   flag("acc_is_sys", info.account_is_system);
   flag("pipit_senders", info.knows_senders);
+  flag("pipit_batches", info.accepts_outbox_batches);
   flag("pipit_rules", info.has_new_rules);
   // Servers before 2.15 tell by this list, even if it is empty, that the port is one for leaf nodes.
   if (!info.leaf_urls.empty() || !info.connect_info) {

@@ -31,6 +31,7 @@ struct LeafInfo {
   bool connect_info = false;     // this is the second one
   bool account_is_system = false;
   bool knows_senders = false;  // it obeys the headers of protocol/sender_headers.h
+  bool accepts_outbox_batches = false;  // see protocol/jetstream/outbox_batch.h
   bool has_new_rules = false;  // the rules for imports and exports replace those of the second INFO
   uint64_t client_id = 0;
   int64_t max_payload = 0;

@@ -11,6 +11,7 @@
 #include "protocol/api_subjects.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/outbox_batch.h"
 #include "protocol/jetstream/outbox_copy.h"
 #include "protocol/to_size.h"
 #include "server/broker/broker.h"
@@ -59,6 +60,8 @@ bool adapt_for(const js::Receiver& receiver, const router::SubRef& ref,
       proto::header_value(passed.headers, "Nmqtt-Response") == passed.reply &&
       !passed.subject.starts_with("$JS.")) [[unlikely]]
     passed.reply = {};
+  if (passed.by_link && ref.import != 0) [[unlikely]]
+    passed.reply = js::reply_after_stream_import(passed.reply);
   // An outbox takes nothing from a hub, because that would go from one hub to another. For MQTT see outbox_copy.h.
   const bool is_special =
       (origin_cid & (kOfHub | kStoresOwnMessages)) != 0 || passed.subject.starts_with('$');

@@ -7,6 +7,7 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/outbox_batch.h"
 #include "server/broker/broker.h"
 #include "server/broker/delivery.h"
 #include "server/broker/endpoint.h"
@@ -196,7 +197,8 @@ void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
   // An import with `share` adds the server's name if no import before it did.
   if (from.route != nullptr && route->share_client && next.asker.server.empty())
     next.asker.server = reactor_.settings().tcp_info.server_name;
-  if (js::is_fast_reply(message.reply)) next.asker.reply = message.reply;
+  if (js::is_fast_reply(message.reply) || js::is_batch_query(message.reply))
+    next.asker.reply = message.reply;
   std::string headers(message.headers());
   proto::replace_headers(headers, kRequestInfo, next.asker.json());
   if (needs_import_mark(publisher, message)) proto::set_header(headers, kImportedHeader, "1");

@@ -51,6 +51,7 @@ proto::LeafInfo InboundLeafLink::info() const {
   info.headers = info.knows_senders = own.headers;
   info.max_payload = own.max_payload;
   info.jetstream = own.jetstream;
+  info.accepts_outbox_batches = true;
   info.domain = own.domain;
   info.client_id = shown_number(cid_);
   info.info_on_connect = true;

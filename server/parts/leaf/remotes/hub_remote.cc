@@ -27,7 +27,7 @@ LeafRemote as_announced(LeafRemote remote, const LinkOutbox* outbox) {
   if (outbox == nullptr) return remote;
   std::vector<std::string>& denied = remote.deny_imports;
   denied.insert(denied.end(), remote.outbox.subjects.begin(), remote.outbox.subjects.end());
-  std::erase_if(denied, [answers = outbox->inbox() + '*'](const std::string& pattern) {
+  std::erase_if(denied, [answers = outbox->inbox() + '>'](const std::string& pattern) {
     return proto::collide(pattern, answers);
   });
   return remote;
