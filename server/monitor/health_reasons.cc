@@ -285,17 +285,19 @@ void judge_lost_link(const LeafnodeInfo& remote, const HealthFigures& now,
 
 void judge_links(const HealthFigures& now, std::vector<HealthReason>& reasons) {
   for (const LeafnodeInfo& remote : now.unconnected) judge_lost_link(remote, now, reasons);
-  for (const OutboxInfo& outbox : now.outboxes)
-    if (!outbox.warning.empty())
-      reasons.push_back(stalled_outbox(outbox.account, outbox.stream,
-                                       "The reason: " + name_text(outbox.warning) + ".",
-                                       "Change the subjects of the outbox."));
-    else if (!outbox.fault.empty() && !has_lost_link(now, outbox))
+  for (const OutboxInfo& outbox : now.outboxes) {
+    if (!outbox.fault.empty() && !has_lost_link(now, outbox))
       reasons.push_back(
           stalled_outbox(outbox.account, outbox.stream,
                          count_text(outbox.waiting, "message waits", "messages wait") +
                              ". The reason: " + name_text(outbox.fault) + ".",
                          "Remove the cause. The outbox keeps its messages, and tries again."));
+    if (outbox.warning.empty()) continue;
+    HealthReason& reason = reasons.emplace_back(stalled_outbox(
+        outbox.account, outbox.stream, "The reason: " + name_text(outbox.warning) + ".",
+        "Change the setting that the reason names."));
+    reason.what = reason.text = "A setting hinders the outbox " + name_text(outbox.stream);
+  }
 }
 
 // The consumer of an outbox or an MQTT session. It has no program that somebody could start or change.

@@ -51,6 +51,10 @@ if get_option('jetstream')
     suite: 'genuine', protocol: 'tap', timeout: 240)
   test('outbox over kills and power cuts', python, args: [files('outbox_once_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 400)
+  test('outbox batches', python, args: [files('outbox_batches_test.py'), pipit], env: python_env,
+    suite: 'genuine', protocol: 'tap', timeout: 400)
+  test('outbox limits', python, args: [files('outbox_limits_test.py'), pipit], env: python_env, protocol: 'tap',
+    timeout: 240)
   test('outbox unordered', python, args: [files('outbox_unordered_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 400)
   if get_option('mqtt').allowed()

@@ -204,10 +204,55 @@ def test_sequences_that_are_given_again():
         equal(numbers(there, "telemetry"), list(range(done)))
 
 
+def publish_as_others(there, count, size=1):
+    there.send(there.frame("telemetry.a", b"%*d" % (size, -1)) * (count - 1))
+    there.request("telemetry.a", b"-1")
+
+
+def test_a_subject_that_others_share():
+    """The edge has lost all that it knew, so it searches backwards from the newest message."""
+    rights = 'publish: ["telemetry.>", "$JS.hub.API.STREAM.LIST", "$JS.hub.API.STREAM.MSG.GET.*"]'
+    for binary in (None, PIPIT):
+        with forgetful_edge(binary=binary, rights=rights) as (near, far, here, there, line):
+            cut(near, line)
+            done = backlog(here, 0, 50)
+            keep_disk(near)
+            line.heal()
+            wait_empty(here)
+            publish_as_others(there, 500)
+            wait_empty(lose_power(near, far, there))
+            equal([at_hub(there), state(near)["repeated"]], [done + 500, 0])
+
+
+def test_a_shared_subject_beyond_the_limit_of_the_search():
+    """The outbox still finds what follows its last confirmed message, and reports the others."""
+    with forgetful_edge(outbox=OUTBOX + ", compression: off", binary=PIPIT) as (near, far, here, there, line):
+        store(here, 0, 1)
+        wait_empty(here)
+        events = watch(near)
+        for is_stored in (True, False):
+            before, sent = at_hub(there), near.json("/leafz")["leafs"][0]["out_msgs"]
+            if is_stored:
+                line.on_piece = lambda piece: line.freeze() if b"HMSG telemetry.a" in piece else None
+            else:
+                line.freeze()
+            store(here, 1, 1)
+            wait_until(lambda sent=sent: near.json("/leafz")["leafs"][0]["out_msgs"] > sent)
+            wait_at_hub(there, before + is_stored)
+            cut(near, line)
+            line.on_piece = lambda _: None
+            publish_as_others(there, 400, 50_000)
+            let_the_hub_forget(far, there)
+            line.heal()
+            wait_empty(here)
+            equal([at_hub(there), state(near)["repeated"]], [before + 401, int(not is_stored)])
+        equal(event(events), "REPEATED")
+
+
 def test_a_hub_that_cannot_tell():
-    """The edge may not read its stream, it has no domain, or another publisher's message is the newest. Nothing is lost."""
+    """The edge may not read its stream, or it has no domain. Nothing is lost."""
     no_domain = JETSTREAM_HUB.replace("domain: hub, ", "")
-    for odd in ({"rights": 'publish: ["telemetry.>"]'}, {"hub": no_domain}, {"hub": no_domain, "binary": PIPIT}, {}):
+    for odd in ({"rights": 'publish: ["telemetry.>"]'}, {"hub": no_domain}, {"hub": no_domain, "binary": PIPIT}):
         with forgetful_edge(**odd) as (near, far, here, there, line):
             cut(near, line)
             store(here, 0, 5)

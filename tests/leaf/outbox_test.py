@@ -95,6 +95,7 @@ def event(client):
     message = client.next()
     told = json.loads(message.data)
     equal(message.subject.decode(), f"$JS.EVENT.ADVISORY.OUTBOX.{told['event']}.OUTBOX")
+    equal([told["server"], told["domain"]], ["spoke", "edge"])
     return told["event"]
 
 

@@ -41,9 +41,10 @@ def test_a_stream_that_republishes():
         with edge(binary=binary, republish={"src": "telemetry.b", "dest": "alarm"}) as (near, _, here, there, line):
             add_stream(there, "alarms", subjects=["alarm"])
             drain_backlog(near, here, line)
-            near.wait_log(SWITCHED)
             wait_messages(there, "alarms", COUNT // 3)
             equal([numbers(there, "telemetry"), numbers(there, "alarms")], [[*range(COUNT)], [*range(1, COUNT, 3)]])
+            # Batches carry no condition, so they keep the order here, too.
+            equal(SWITCHED in near.stop()[1], binary is None)
 
 
 def test_other_subjects_are_republished():

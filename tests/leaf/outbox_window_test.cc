@@ -15,6 +15,7 @@
 
 #include "protocol/header_edit.h"
 #include "server/parts/outbox/outbox_marks.h"
+#include "server/parts/outbox/subject_search.h"
 
 namespace pipit {
 namespace {
@@ -284,6 +285,44 @@ TEST_CASE("a refused message is not taken for stored, and hides nothing when it 
   CHECK(third.judge(marked(marks, 9)) == Verdict::stored);
   marks.forget_before(4);
   CHECK(marks.header_of(marked(marks, 10)).empty());
+}
+
+TEST_CASE("the search of a shared subject is exact, or says that it is not") {
+  std::mt19937_64 random(1);
+  for (int round = 0; round < 60; ++round) {
+    OutboxMarks marks("edge");
+    // The hub has the outbox's first `stored` messages, between those of other publishers and subjects.
+    std::map<uint64_t, StoredMessage> hub;
+    uint64_t last_seq = 0;
+    const auto add = [&](const std::string& id) {
+      last_seq += 1 + random() % 9;
+      hub[last_seq].seq = last_seq;
+      proto::append_header(hub[last_seq].headers, "Nats-Msg-Id", id);
+    };
+    const uint64_t stored = random() % 4;
+    for (int i = 0; i < 50; ++i) add("other");
+    const uint64_t lowest = round % 2 == 0 ? 0 : last_seq + 1;
+    for (uint64_t seq = 0; seq <= stored; ++seq) {
+      if (seq > 0) add(marked(marks, seq).id);
+      for (uint64_t others = random() % 200; others > 0; --others) add("other");
+    }
+    SubjectSearch search(marks, {.name = "S", .subjects = {"a"}, .last_seq = last_seq}, lowest,
+                         SIZE_MAX);
+    const size_t limit = round % 3 == 0 ? 60 : 3 * hub.size();
+    std::vector<SubjectSearch::Query> queries(1);
+    for (size_t i = 0; i < queries.size(); ++i) {
+      const auto found = hub.lower_bound(i == 0 ? last_seq : queries[i].from);
+      const auto more =
+          i < limit ? search.on_answer(queries[i], &found->second) : search.on_unanswered();
+      queries.insert(queries.end(), more.begin(), more.end());
+    }
+    REQUIRE(search.is_done());
+    marks.learn("a", search.take_findings());
+    for (uint64_t seq = 1; seq <= 4; ++seq)
+      if (const Verdict verdict = marks.judge(marked(marks, seq));
+          verdict != Verdict::unknown || round % 3 != 0)
+        CHECK(verdict == (seq <= stored ? Verdict::stored : Verdict::missing));
+  }
 }
 
 TEST_CASE("without a chain a mark covers acknowledged messages only") {

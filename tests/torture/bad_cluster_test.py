@@ -36,7 +36,7 @@ from tests.support.server_process import (
 from tests.torture.bad_line_test import BACKLOG, BATCH, FORGETS_NS, OF_THE_EDGE, SECONDS, SEED, Trial, equal_numbers
 
 STREAMS = {
-    "telemetry": {"subjects": ["telemetry.>"], "duplicate_window": FORGETS_NS},
+    "telemetry": {"subjects": ["telemetry.>"], "duplicate_window": FORGETS_NS, "allow_batched": True},
     "orders": {"subjects": ["orders"]},
     "mirror": {"mirror": OF_THE_EDGE},
     "readings": {"subjects": ["readings.>"], "duplicate_window": FORGETS_NS, "republish": {"src": "readings.>", "dest": "copy.>"}},
@@ -138,6 +138,14 @@ class TrialWithDevice(Trial):
     def write_backlog(self):
         super().write_backlog()
         self.publish_readings(BACKLOG // 3)
+
+    def telemetry_at(self, there):
+        """A cluster without fast batches gets one message of each subject at a time, which keeps only each subject's order."""
+        if not is_older(14):
+            return super().telemetry_at(there)
+        found = [(each["subject"], int(base64.b64decode(each["data"]))) for each in stored(there, "telemetry")]
+        equal(sorted(found, key=lambda each: each[0]), sorted(found))
+        return sorted(number for _, number in found)
 
     def is_in_outage(self, message):
         stored_at = datetime.fromisoformat(message["time"]).timestamp()

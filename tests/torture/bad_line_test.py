@@ -116,12 +116,15 @@ class Trial:
                     return
                 time.sleep(PAUSE_S)
 
+    def telemetry_at(self, there):
+        return numbers(there, "telemetry")
+
     def check(self):
         wait_empty(self.here)
         with self.hub.client() as there:
             self.copied(there, "mirror", self.here, "log")
             self.copied(self.here, "all", there, "orders")
-            equal_numbers("outbox", numbers(there, "telemetry"), list(range(self.written["telemetry"])))
+            equal_numbers("outbox", self.telemetry_at(there), list(range(self.written["telemetry"])))
             equal_numbers("log", numbers(self.here, "log"), list(range(self.written["log"])))
             equal_numbers("mirror", numbers(there, "mirror"), list(range(self.written["log"])))
             equal_numbers("source", numbers(self.here, "all"), numbers(there, "orders"))

@@ -48,9 +48,9 @@ struct LeafOutbox {
   int64_t max_age_ns = 0;  // messages are deleted after this time; 0: never
   // The name of the stream. Each outbox of an account needs its own.
   std::string stream = "OUTBOX";
-  // Set it to false if a second stream at the hub stores these messages, for example by an import.
-  // Messages then carry no condition, and one that the hub has refused or dropped may arrive after
-  // later ones. The outbox does so by itself for a stream of the hub that has `republish`.
+  // False: the outbox sends neither fast batches nor conditions, so a message that the hub has refused
+  // or dropped may arrive after later ones. Use it for a nats-server whose streams cannot all have
+  // `allow_batched`. The outbox does so by itself for such a stream with `republish`.
   bool ordered = true;
   bool operator==(const LeafOutbox&) const = default;
 };
@@ -197,7 +197,7 @@ struct OutboxInfo {
   uint64_t repeated = 0;       // sent again although the hub may have them
   uint64_t refused = 0;        // refused by the hub, and tried again later
   uint64_t deleted = 0;        // the oldest ones, by max_bytes or max_age; the hub never got them
-  std::string warning = {};    // names a subject that can never pass the connection; empty: none
+  std::string warning = {};    // settings that block, limit or slow the outbox; empty: none
 };
 
 }  // namespace pipit

@@ -93,6 +93,10 @@ class StreamPlan {
       if (remote.outbox.subjects.empty() || global_if_empty(remote.account) != account) continue;
       const auto config = std::make_shared<js::StreamConfig>();
       (void)read_declared_stream(write_stream_config(outbox_stream(remote.outbox)), *config);
+      // An outbox whose max_bytes cannot fit works without it, and reserves nothing.
+      if (config->max_bytes > server.max_storage ||
+          (limits.max_storage >= 0 && config->max_bytes > limits.max_storage))
+        config->max_bytes = -1;
       streams_.put(config);
     }
     // They were counted before.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "jetstream/config/stream_config.h"
@@ -43,6 +44,11 @@ bool is_marked_as_outbox(const js::StreamSetup& stream) {
   return stream.config.metadata.contains(js::kOutboxKey);
 }
 
+bool exceeds_store_of(const js::StreamSetup& stream, int64_t max_bytes) {
+  return max_bytes > 0 && stream.store_limit != nullptr &&
+         std::cmp_greater(max_bytes, stream.store_limit->load(std::memory_order_relaxed));
+}
+
 }  // namespace
 
 StreamConfig outbox_stream(const LeafOutbox& outbox) {
@@ -61,6 +67,12 @@ bool is_outbox_stream(const StreamConfig& config) {
   return config.metadata.contains(std::string(js::kOutboxKey));
 }
 
+bool refuses_max_bytes(const Error& error) {
+  const js::JsErr code{error.api_error};
+  return code == js::JsErr::storage_resources_exceeded ||
+         code == js::JsErr::max_stream_bytes_exceeded;
+}
+
 void settle_outbox_streams(Broker& broker, js::Manager& manager) {
   if (!broker.parts.has(PartId::outbox)) return;
   const std::shared_ptr<const Settings> settings = broker.settings();
@@ -75,15 +87,20 @@ void settle_outbox_streams(Broker& broker, js::Manager& manager) {
       retire_outbox_stream(broker, manager, stream->name());
   for (const LeafOutbox* const outbox : wanted) {
     const js::SetupRef there = manager.catalogue().find(outbox->stream);
-    if (there != nullptr &&
-        (!is_marked_as_outbox(*there) || there->config.subjects == outbox->subjects))
+    // After max_file_store was lowered, its reservation would leave no room for the declared streams.
+    const bool is_too_large = there != nullptr && exceeds_store_of(*there, there->config.max_bytes);
+    if (there != nullptr && (!is_marked_as_outbox(*there) ||
+                             (there->config.subjects == outbox->subjects && !is_too_large)))
       continue;
     StreamConfig config = outbox_stream(*outbox);
     // Outbox changes the limits, and counts the messages that lower ones delete.
     if (there != nullptr) {
-      config.max_bytes = there->config.max_bytes;
+      config.max_bytes = is_too_large ? -1 : there->config.max_bytes;
       config.max_age = std::chrono::nanoseconds(there->config.max_age_ns);
     }
+    const auto made = create_or_update_stream(manager, outbox->stream, write_stream_config(config));
+    if (made.ok() || !refuses_max_bytes(made.error())) continue;
+    config.max_bytes = -1;  // Outbox warns about it
     (void)create_or_update_stream(manager, outbox->stream, write_stream_config(config));
   }
 }
@@ -92,6 +109,13 @@ bool is_store_read_only(const Broker& broker) {
   if (broker.jetstream == nullptr) return false;
   const auto fault = broker.jetstream->storage().fault();
   return fault && js::store::forbids_writes(*fault);
+}
+
+bool exceeds_file_store(const Broker& broker, const std::string& account,
+                        const LeafOutbox& outbox) {
+  if (broker.jetstream == nullptr || outbox.max_bytes <= 0) return false;
+  const js::SetupRef stream = broker.jetstream->find_stream(account, outbox.stream);
+  return stream != nullptr && exceeds_store_of(*stream, outbox.max_bytes);
 }
 
 void count_waiting(const Broker& broker, OutboxInfo& outbox) {

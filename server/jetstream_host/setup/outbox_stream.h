@@ -1,5 +1,6 @@
 // The streams of outboxes: their settings, and what happens to one whose outbox is not configured any more.
 #pragma once
+#include <string>
 #include <string_view>
 
 #include "pipit/jetstream.h"
@@ -18,6 +19,8 @@ inline constexpr std::string_view kOutboxConsumer = "hub";
 // Any thread.
 StreamConfig outbox_stream(const LeafOutbox& outbox);
 bool is_outbox_stream(const StreamConfig& config);
+// True if creating or updating a stream has failed because the store or the account has no room for its max_bytes.
+bool refuses_max_bytes(const Error& error);
 
 // Gives the account of `manager` the streams of the outboxes in the current settings. The stream of any other outbox takes
 // no more messages, and is deleted if it is empty. Outbox reports a stream that cannot be made.
@@ -29,5 +32,8 @@ void settle_outbox_streams(Broker& broker, js::Manager& manager);
 void count_waiting(const Broker& broker, OutboxInfo& outbox);
 // [the same] True if the store has found its disk read-only, and so cannot delete what the hub has acknowledged.
 bool is_store_read_only(const Broker& broker);
+// [the same] True if the outbox has its stream, and a max_bytes above max_file_store. The API does not check that for a
+// stream that already has this max_bytes.
+bool exceeds_file_store(const Broker& broker, const std::string& account, const LeafOutbox& outbox);
 
 }  // namespace pipit

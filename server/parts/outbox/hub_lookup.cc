@@ -1,14 +1,11 @@
 #include "server/parts/outbox/hub_lookup.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "pipit/options.h"
-#include "protocol/headers.h"
 #include "protocol/jetstream/api_errors.h"
 #include "protocol/json_reader.h"
-#include "protocol/message_ids.h"
 #include "protocol/to_size.h"
 #include "server/broker/reactor.h"
 #include "server/client/js_api/stream_records.h"
@@ -18,9 +15,10 @@ namespace pipit {
 namespace {
 
 constexpr const char* kLookup = "outbox";
-constexpr size_t kAskedAtOnce = 256;
-// Of one subject. An outbox needs far fewer, unless others publish to that subject, too.
-constexpr size_t kMostSearched = 8192;
+// Many large answers at once would make the hub close a slow link.
+constexpr size_t kAskedAtOnce = 256, kAnswerBytesAtOnce = 2u << 20;
+// The limits of one lookup for all subjects that other publishers share.
+constexpr size_t kMostScanRequests = 20'000, kMostScanBytes = 16u << 20;
 // For so long a hub may fail to answer, as while it elects leaders. Then it is not asked for a while.
 constexpr int64_t kFailingNs = 60 * kNsPerSecond, kMuteNs = 600 * kNsPerSecond;
 
@@ -57,7 +55,9 @@ HubStreams::Stream hub_stream_of(const StreamInfo& info, bool is_clustered) {
           .max_per_subject = to_size(std::max<int64_t>(config.max_msgs_per_subject, 0)),
           .republished = std::move(republished),
           .last_seq = info.last_seq,
-          .is_standalone = !is_clustered};
+          .is_standalone = !is_clustered,
+          .allows_batches =
+              parse_json_as<JsonMembers>("{" + config.more + "}")["allow_batched"].text == "true"};
 }
 
 }  // namespace
@@ -83,6 +83,7 @@ void HubLookup::cancel() {
   listed_.clear();
   steps_.clear();
   searches_.clear();
+  scan_requests_ = scan_bytes_ = largest_answer_ = 0;
 }
 
 // ---- Requests.
@@ -138,6 +139,20 @@ void HubLookup::get_subject(std::string_view stream, uint64_t seq,
       });
 }
 
+void HubLookup::get_last_seq(const std::string& subject, std::function<void(uint64_t)> then) {
+  const HubStreams::Stream* const stream = streams_.listed(subject);
+  if (stream == nullptr) return;
+  js::MessageGetRequest query;
+  query.last_by_subject = subject;
+  ask(subject_requests_, js::api::get_message(stream->name, query),
+      [then = std::move(then)](const Result<MessageView>& answer) {
+        if (!answer.ok()) return;
+        const auto message = read_stored_message(answer.value().payload, kLookup);
+        if (message.ok() || message.error().api_error == kNoMessageFound)
+          then(message.ok() ? message.value().seq : 0);
+      });
+}
+
 // False: another lookup would get the same error.
 bool HubLookup::fail_if_temporary(const Error& error) {
   if ((error.code != Errc::timeout && error.api_code < 500) ||
@@ -183,12 +198,15 @@ void HubLookup::on_streams(const Result<MessageView>& answer) {
   }
   if (!requests_.empty()) return;
   streams_.set(std::exchange(listed_, {}));
-  for (std::string& subject : events_.on_listed()) {
+  for (const auto& [subject, lowest] : events_.on_listed()) {
     // A stream that is not listed may be behind the hub, or in another account.
-    if (streams_.listed(subject) == nullptr)
+    const HubStreams::Stream* const stream = streams_.listed(subject);
+    if (stream == nullptr) {
       events_.on_found(subject, {});
-    else
-      steps_.push_back({.subject = std::move(subject)});
+      continue;
+    }
+    searches_.try_emplace(subject, marks_, *stream, lowest, link_->max_message());
+    steps_.push_back({.subject = subject});
   }
   run_steps();
 }
@@ -197,11 +215,18 @@ void HubLookup::on_streams(const Result<MessageView>& answer) {
 
 // The newest step runs first, so only few searches are incomplete at a time.
 void HubLookup::run_steps() {
-  while (!steps_.empty() && requests_.size() < kAskedAtOnce) {
+  while (!steps_.empty() && requests_.size() < kAskedAtOnce &&
+         requests_.size() <= kAnswerBytesAtOnce / (largest_answer_ + 1)) {
     const Step step = std::move(steps_.back());
     steps_.pop_back();
-    js::MessageGetRequest query{.seq = step.from};
-    (step.from == 0 ? query.last_by_subject : query.next_by_subject) = step.subject;
+    if (SubjectSearch& search = searches_.find(step.subject)->second;
+        step.query.from != 0 && search.is_scanning() &&
+        (++scan_requests_ > kMostScanRequests || scan_bytes_ > kMostScanBytes)) {
+      advance(step.subject, search.on_unanswered());
+      continue;
+    }
+    js::MessageGetRequest query{.seq = step.query.from};
+    (step.query.from == 0 ? query.last_by_subject : query.next_by_subject) = step.subject;
     ask(requests_, js::api::get_message(streams_.listed(step.subject)->name, query),
         [this, step](const Result<MessageView>& answer) { on_message(step, answer); });
   }
@@ -211,49 +236,25 @@ void HubLookup::run_steps() {
   events_.on_done();
 }
 
-// Each answer halves the rest of its range, so a search of n messages takes about log2(n) round trips.
-void HubLookup::add_steps(const std::string& subject, uint64_t from, uint64_t end) {
-  if (from >= end) return;
-  const uint64_t middle = from + (end - from) / 2;
-  for (const Step& half : {Step{subject, from, middle}, Step{subject, middle, end}}) {
-    if (half.from == half.end) continue;
-    steps_.push_back(half);
-    ++searches_[subject].steps;
-  }
+void HubLookup::advance(const std::string& subject,
+                        const std::vector<SubjectSearch::Query>& queries) {
+  for (const SubjectSearch::Query& query : queries) steps_.push_back({subject, query});
+  if (const auto search = searches_.find(subject); search->second.is_done())
+    events_.on_found(subject, searches_.extract(search).mapped().take_findings());
 }
 
 void HubLookup::on_message(const Step& step, const Result<MessageView>& answer) {
   const auto found = answer.ok() ? read_stored_message(answer.value().payload, kLookup)
                                  : Result<StoredMessage>(answer.error());
   if (!found.ok() && fail_if_temporary(found.error())) return;
-  const HubStreams::Stream& stream = *streams_.listed(step.subject);
-  Search& search = searches_[step.subject];
-  OutboxMarks::Findings& findings = search.findings;
-  const bool is_answered = found.ok() || found.error().api_error == kNoMessageFound;
-  if (step.from == 0) findings.is_complete = findings.has_all_ids = is_answered && stream.keeps;
-  if (!is_answered || search.messages >= kMostSearched) {
-    findings.has_all_ids = false;
-  } else if (found.ok() && (step.from == 0 || found.value().seq < step.end)) {
-    const StoredMessage& message = found.value();
-    const std::string_view id = proto::header_value(message.headers, "Nats-Msg-Id").value_or("");
-    findings.ids.emplace(id);
-    // A link with `rooms` has removed the scope with which the outbox has sent it.
-    findings.ids.emplace(proto::scoped_id(proto::sender_in(message.headers), id));
-    // The limit may have deleted messages that the search does not find.
-    if (++search.messages == stream.max_per_subject) findings.has_all_ids = false;
-    if (step.from != 0) {
-      add_steps(step.subject, std::max(step.from, message.seq) + 1, step.end);
-    } else {
-      findings.newest = message.headers;
-      if (const std::optional<uint64_t> after = marks_.search_after(message.headers)) {
-        // Otherwise the stream was made again in between.
-        findings.has_all_ids = findings.has_all_ids && *after < message.seq;
-        add_steps(step.subject, *after + 1, message.seq);
-      }
-    }
-  }
-  if (--search.steps == 0)
-    events_.on_found(step.subject, std::move(searches_.extract(step.subject).mapped().findings));
+  SubjectSearch& search = searches_.find(step.subject)->second;
+  const size_t bytes = answer.ok() ? answer.value().payload.size() : 0;
+  largest_answer_ = std::max(largest_answer_, bytes);
+  if (step.query.from != 0 && search.is_scanning()) scan_bytes_ += bytes;
+  if (found.ok() || found.error().api_error == kNoMessageFound)
+    advance(step.subject, search.on_answer(step.query, found.ok() ? &found.value() : nullptr));
+  else
+    advance(step.subject, search.on_unanswered());
   run_steps();
 }
 

@@ -1,7 +1,6 @@
 // HubLookup: asks the JetStream API of the hub for the streams of an outbox, and for the messages that these have.
 //
-// A lookup lists the streams, and then gets the newest message of each subject that is in doubt. If the mark of that message
-// does not cover all earlier ones (outbox_marks.h), the lookup also reads those that the hub has stored shortly before it.
+// A lookup lists the streams, and then runs a SubjectSearch for each subject that is in doubt.
 //
 // Lives on the reactor of the link. No callback is called inside the function that has started its request.
 #pragma once
@@ -20,6 +19,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "server/parts/outbox/hub_streams.h"
 #include "server/parts/outbox/outbox_marks.h"
+#include "server/parts/outbox/subject_search.h"
 
 namespace pipit {
 
@@ -29,8 +29,8 @@ class Reactor;
 class HubLookup : public std::enable_shared_from_this<HubLookup> {
  public:
   struct Events {
-    // HubStreams has the new list. Returns the subjects to look up.
-    std::function<std::vector<std::string>()> on_listed;
+    // HubStreams has the new list. Returns the subjects to look up, each with the `lowest` of its SubjectSearch.
+    std::function<std::map<std::string, uint64_t>()> on_listed;
     std::function<void(const std::string& subject, OutboxMarks::Findings)> on_found;
     std::function<void()> on_done;
     // The lookup has ended with an error that may pass, as while a cluster elects leaders.
@@ -54,6 +54,8 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
   // of a lookup.
   void get_subject(std::string_view stream, uint64_t seq,
                    std::function<void(const std::string&)> then);
+  // The same for the sequence of the subject's newest message; 0: there is none. Does nothing if no listed stream has the subject.
+  void get_last_seq(const std::string& subject, std::function<void(uint64_t)> then);
   // `name`: the reply subject after the inbox. False: the message is no answer to a request of this class.
   bool on_answer(std::string_view name, const MessageView& message);
 
@@ -67,15 +69,9 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
  private:
   using Then = std::function<void(const Result<MessageView>&)>;
   using Requests = std::map<std::string, Then, std::less<>>;  // by the end of their reply subject
-  // Asks for the first message of a subject in [from, end); `from` 0: for its newest message.
   struct Step {
     std::string subject;
-    uint64_t from = 0, end = 0;
-  };
-  struct Search {
-    OutboxMarks::Findings findings;
-    size_t steps = 1;     // that are not answered yet
-    size_t messages = 0;  // that the hub has returned
+    SubjectSearch::Query query = {};
   };
 
   void ask(Requests& requests, const js::api::Request& request, Then then);
@@ -84,7 +80,7 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
   void on_streams(const Result<MessageView>& answer);
   void run_steps();
   void on_message(const Step& step, const Result<MessageView>& answer);
-  void add_steps(const std::string& subject, uint64_t from, uint64_t end);
+  void advance(const std::string& subject, const std::vector<SubjectSearch::Query>& queries);
 
   Reactor& home_;
   const std::string inbox_;
@@ -97,10 +93,13 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
   int64_t failing_ns_ = 0;     // since when lookups fail; 0: they do not
   int64_t mute_until_ns_ = 0;  // the hub is not asked, because it did not answer for long
   uint64_t last_request_ = 0;
-  Requests requests_, subject_requests_;  // of the lookup, and of get_subject()
+  Requests requests_, subject_requests_;  // of the lookup, and of the get_...() calls
   std::vector<HubStreams::Stream> listed_;
   std::vector<Step> steps_;
-  std::map<std::string, Search> searches_;  // by subject
+  std::map<std::string, SubjectSearch> searches_;  // by subject
+  // What this lookup has spent on subjects that other publishers share.
+  size_t scan_requests_ = 0, scan_bytes_ = 0;
+  size_t largest_answer_ = 0;  // bytes
 };
 
 }  // namespace pipit

@@ -6,17 +6,24 @@
 
 namespace pipit {
 
-void HubStreams::begin_link() {
+void HubStreams::begin_link(bool accepts_marked) {
+  accepts_marked_ = accepts_marked;
   is_list_current_ = false;
   std::ranges::fill(observed_, Observed());
 }
 
-HubStreams::Pipelining HubStreams::pipelining(const std::string& subject) const {
+HubStreams::Pipelining HubStreams::pipelining(const std::string& subject, int64_t now_ns) const {
+  const uint32_t number = number_of(subject);
+  if (number >= observed_.size()) return Pipelining::none;
+  const Observed& observed = observed_[number];
   const Stream* const stream = is_list_current_ ? listed(subject) : nullptr;
-  return stream != nullptr && stream->is_standalone &&
-                 !observed_[number_of(subject)].shares_subjects
-             ? Pipelining::chain
-             : Pipelining::none;
+  const bool batches =
+      stream != nullptr ? takes_batches(*stream) : hears_batches_ && observed.offers_batches;
+  if (batches && now_ns >= observed.suspended_until_ns) return Pipelining::batch;
+  // Streams that get the messages by `republish` or an import would refuse a chain. A Pipit hub promises to serve these.
+  const bool chains = stream != nullptr && stream->is_standalone && !observed.shares_subjects &&
+                      (!batches || (!accepts_marked_ && stream->republished.empty()));
+  return chains ? Pipelining::chain : Pipelining::none;
 }
 
 void HubStreams::set(std::vector<Stream> list) {
@@ -42,7 +49,8 @@ bool HubStreams::lists_other_than(std::string_view name) const {
 const HubStreams::Stream* HubStreams::republishing(const std::vector<std::string>& patterns) const {
   for (const auto& [stream, number] : list_)
     for (const std::string& pattern : patterns)
-      if (!stream.republished.empty() && proto::collide(stream.republished, pattern))
+      if (!stream.republished.empty() && !takes_batches(stream) &&
+          proto::collide(stream.republished, pattern))
         return &stream;
   return nullptr;
 }
@@ -54,7 +62,7 @@ uint64_t HubStreams::last_seq(std::string_view subject) const {
 
 void HubStreams::set_last_seq(uint32_t number, uint64_t seq) {
   for (auto& [stream, own_number] : list_)
-    if (own_number == number) stream.last_seq = seq;
+    if (own_number == number) stream.last_seq = std::max(stream.last_seq, seq);
 }
 
 uint32_t HubStreams::number_of(const std::string& subject) const {

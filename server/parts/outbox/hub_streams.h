@@ -23,17 +23,26 @@ class HubStreams {
     size_t max_per_subject = 0;    // messages; 0: no limit
     std::string republished = {};  // the pattern of `republish`; empty: none
     uint64_t last_seq = 0;
-    bool is_standalone = false;  // the stream's info shows that its server is not in a cluster
+    bool is_standalone = false;   // the stream's info shows that its server is not in a cluster
+    bool allows_batches = false;  // `allow_batched`
   };
   // How several messages of one subject can be in flight without losing their order.
-  enum class Pipelining : uint8_t { none, chain };
+  enum class Pipelining : uint8_t { none, chain, batch };
   static constexpr uint32_t kUnknown = UINT32_MAX;
 
   // Forgets what the streams support, because a new link may lead to a different or reconfigured server.
-  void begin_link();
+  // `accepts_marked`: the hub's own streams accept an outbox's batches without `allow_batched`.
+  void begin_link(bool accepts_marked = false);
+  // Batches need a subscription for their longer reply subjects, which the hub's permissions may forbid.
+  void set_hears_batches(bool hears) { hears_batches_ = hears; }
+  // The stream with this number has answered with js::kBatchOffer.
+  void note_batch_offer(uint32_t number) { observed_[number].offers_batches = true; }
+  void suspend_batches(uint32_t number, int64_t until_ns) {
+    observed_[number].suspended_until_ns = until_ns;
+  }
   // Never returns `chain` for a stream that may be in a cluster: after one mismatch of `Nats-Expected-Last-Msg-Id`, a
   // replicated stream of nats-server 2.15.3 stores nothing more from any publisher.
-  Pipelining pipelining(const std::string& subject) const;
+  Pipelining pipelining(const std::string& subject, int64_t now_ns) const;
 
   void set(std::vector<Stream> list);
   bool was_set() const { return was_set_; }
@@ -41,11 +50,11 @@ class HubStreams {
   const Stream* listed(std::string_view subject) const;
   // Whether the list has a stream of another name.
   bool lists_other_than(std::string_view name) const;
-  // A stream that republishes messages on one of these patterns; null: none does. Valid until set().
+  // A stream that republishes messages on one of these patterns and takes no batches; null: there is none. Valid until set().
   const Stream* republishing(const std::vector<std::string>& patterns) const;
   // The stream of `subject` stores new messages after this sequence; 0: not known.
   uint64_t last_seq(std::string_view subject) const;
-  // The stream with this number has stored a message at `seq`.
+  // The stream with this number has stored a message at `seq`. An older sequence changes nothing.
   void set_last_seq(uint32_t number, uint64_t seq);
   // A small number for each stream, which stays. A subject that is neither listed nor learned has kUnknown, unless the
   // list is empty and at most one stream has answered.
@@ -62,8 +71,15 @@ class HubStreams {
   // What the answers on the current link have shown about a stream.
   struct Observed {
     bool shares_subjects = false;  // a second stream, which may be in a cluster, answers too
+    bool offers_batches = false;
+    int64_t suspended_until_ns = 0;  // the stream has refused a batch
   };
 
+  bool takes_batches(const Stream& stream) const {
+    return hears_batches_ && (accepts_marked_ || stream.allows_batches);
+  }
+
+  bool accepts_marked_ = false, hears_batches_ = false;
   bool was_set_ = false;
   bool is_list_current_ = false;    // the list came over the current link
   std::vector<Observed> observed_;  // by number

@@ -26,9 +26,12 @@ namespace pipit {
 namespace {
 
 constexpr const char* kOutbox = "outbox";
+constexpr const char* kLosing = ". Messages on its subjects are neither stored nor sent to the hub";
 constexpr std::string_view kConsumer = kOutboxConsumer;
+constexpr const char* kClientClosed = "its client was closed, so the outbox starts again";
 constexpr std::chrono::milliseconds kAgain{1000}, kTick{250}, kIdleTick{1000};
 constexpr int64_t kPullExpiresNs = 30 * kNsPerSecond, kLookEveryNs = 2 * kNsPerSecond;
+constexpr int64_t kResizeEveryNs = 60 * kNsPerSecond;
 
 // Names the first subject of the outbox whose messages can never reach the hub; empty: there is none.
 std::string warning_of(const LeafRemote& remote) {
@@ -56,9 +59,10 @@ Outbox::Outbox(Broker& broker, Reactor& home, const LeafRemote& remote)
       deny_exports_(remote.deny_exports),
       answer_inbox_("_INBOX." + make_unique_id() + "."),
       window_charge_(broker.memory, MemoryKind::outbox),
+      batches_(proto::sha256_hex(answer_inbox_).substr(0, 12)),
       lookup_(make_lookup()) {
   window_.set_ordered(options_.ordered);
-  status_.warning = warning_of(remote);
+  warnings_[static_cast<size_t>(Warning::subjects)] = warning_of(remote);
   status_.stream = options_.stream;
   status_.account = account_.empty() ? "$G" : account_;
 }
@@ -67,6 +71,8 @@ OutboxInfo Outbox::status() const {
   std::unique_lock lock(mutex_);
   OutboxInfo status = status_;
   if (status.fault.empty()) status.fault = unchanged_;
+  for (const std::string& warning : warnings_)
+    if (!warning.empty()) status.warning += (status.warning.empty() ? "" : "; ") + warning;
   lock.unlock();
   count_waiting(broker_, status);
   return status;
@@ -101,12 +107,23 @@ void Outbox::set_fault(const std::string& why, std::string_view event) {
   if (!why.empty() && say(true, why) && !event.empty()) tell(event, status_.waiting, why);
 }
 
-// For programs that watch the outbox.
+// An empty text ends the warning.
+void Outbox::set_warning(Warning kind, const std::string& text) {
+  std::string& warning = warnings_[static_cast<size_t>(kind)];
+  if (warning == text) return;
+  note([&](OutboxInfo&) { warning = text; });
+  if (!text.empty()) say(true, text);
+}
+
+// For programs that watch the outbox. At the hub, all edges of a fleet use the same subject, so the event names its edge.
 void Outbox::tell(std::string_view what, uint64_t count, const std::string& why) {
   if (!client_ || client_->closed()) return;
   std::string text;
   proto::JsonWriter json(text);
   json.begin_object().field("type", "io.pipit.advisory.v1.outbox").field("id", make_unique_id());
+  const Settings& settings = home_.settings();
+  json.field("server", settings.tcp_info.server_name).field("account", status_.account);
+  json.field_if_set("domain", settings.tcp_info.domain);
   json.field("stream", options_.stream).field("event", what).field("messages", count);
   json.field("reason", why).end_object();
   const std::string subject =
@@ -119,7 +136,8 @@ void Outbox::tell(std::string_view what, uint64_t count, const std::string& why)
 void Outbox::open() {
   // Lame duck mode waits until all clients have left, and would not close a new one.
   if (stopped_ || broker_.lame_duck.load(std::memory_order_acquire)) return;
-  if (!status_.warning.empty()) say(true, status_.warning);
+  for (const std::string& warning : warnings_)
+    if (!warning.empty()) say(true, warning);
   ClientOptions options;
   options.name = "outbox " + options_.stream;
   options.account = account_;
@@ -130,15 +148,29 @@ void Outbox::open() {
   }
   client_ = std::move(made).value();
   InprocClients::of(home_).serve(client_);
-  answers_ = listen(answer_inbox_, &Outbox::on_answer);
-  if (!answers_) return set_fault("cannot subscribe");
+  answers_ = listen(answer_inbox_ + '*', &Outbox::on_answer);
+  if (!answers_) return replace_client("its client was refused, or cannot subscribe");
+  follow_batch_answers();
   make_stream();
   tick();
 }
 
-std::shared_ptr<SubscriptionState> Outbox::listen(const std::string& inbox,
+// A kick or a lower limit of connections closes the outbox's client like any other.
+void Outbox::replace_client(const std::string& why) {
+  if (stopped_ || broker_.lame_duck.load(std::memory_order_acquire)) return;
+  stop_reading();
+  // The consumer may have missed the last acknowledgements.
+  sent_before_ = std::max(sent_before_, highest_done_);
+  answers_come_ = false;
+  client_->close();
+  batch_answers_ = nullptr;
+  set_fault(why);
+  home_.timers().arm(open_timer_, home_.after(kAgain.count() * kNsPerMs));
+}
+
+std::shared_ptr<SubscriptionState> Outbox::listen(const std::string& pattern,
                                                   void (Outbox::*take)(const MessageView&)) {
-  auto made = client_->subscribe(inbox + "*", {}, [weak = weak_from_this(), take](const auto& m) {
+  auto made = client_->subscribe(pattern, {}, [weak = weak_from_this(), take](const auto& m) {
     if (const auto self = weak.lock()) (self.get()->*take)(m);
   });
   return made.ok() ? std::move(made).value() : nullptr;
@@ -163,6 +195,7 @@ void Outbox::stop_reading() {
     if (entry->attempt > 0 && (entry->state != Entry::State::waiting || entry->may_repeat))
       marks_.suspect(entry->message);
   window_.clear();
+  batches_.clear();
   window_charge_.set(0);
   marks_.forget_answers();
 }
@@ -186,19 +219,50 @@ void Outbox::make_stream() {
     const auto there = read_stream_info(answer.value().payload, kOutbox);
     if (!there.ok() && there.error().code != Errc::not_found) return open_later(there.error().text);
     if (there.ok() && !is_outbox_stream(there.value().config))
-      return open_later("there is another stream of this name; set `stream` of the outbox");
+      return open_later("there is another stream of this name; set `stream` of the outbox" +
+                        std::string(kLosing));
     if (there.ok()) return take_stream(there.value());
     change_stream([this](const Result<StreamInfo>& stream) {
-      if (!stream.ok()) return open_later("its stream cannot be made: " + stream.error().text);
+      if (!stream.ok())
+        return open_later("its stream cannot be made: " + stream.error().text + kLosing);
       take_stream(stream.value());
     });
   });
 }
 
 // Gives it the settings of this outbox, or makes it.
-void Outbox::change_stream(const std::function<void(const Result<StreamInfo>&)>& then) {
+void Outbox::change_stream(const OnStream& then) {
+  if (exceeds_file_store(broker_, status_.account, options_))
+    return change_stream_unlimited("it exceeds max_file_store", then);
+  configure_stream(outbox_stream(options_), [this, then](const Result<StreamInfo>& stream) {
+    if (!stream.ok() && options_.max_bytes > 0 && refuses_max_bytes(stream.error())) {
+      resize_after_ns_ = home_.now_ns() + kResizeEveryNs;
+      return change_stream_unlimited(stream.error().text, then);
+    }
+    if (stream.ok()) set_warning(Warning::max_bytes, {});
+    then(stream);
+  });
+}
+
+// A lower max_bytes would delete messages of a backlog. Without max_bytes, the store limits the stream by refusing new ones.
+void Outbox::change_stream_unlimited(const std::string& why, const OnStream& then) {
+  StreamConfig config = outbox_stream(options_);
+  config.max_bytes = -1;
+  configure_stream(config, [this, why, then](const Result<StreamInfo>& stream) {
+    if (stream.ok())
+      set_warning(Warning::max_bytes,
+                  "its max_bytes of " + std::to_string(options_.max_bytes) +
+                      " is not applied: " + why +
+                      ". The outbox uses up to three quarters of the free storage, and then "
+                      "refuses new messages. Lower max_bytes, "
+                      "or raise the storage limit");
+    then(stream);
+  });
+}
+
+void Outbox::configure_stream(const StreamConfig& config, const OnStream& then) {
   const auto asked = change_or_create(
-      JsApi(*client_), outbox_stream(options_), nullptr, kTimeout,
+      JsApi(*client_), config, nullptr, kTimeout,
       [weak = weak_from_this(), then](const Result<StreamInfo>& stream) {
         const auto self = weak.lock();
         if (self && !self->stopped_) then(stream);
@@ -223,6 +287,7 @@ void Outbox::take_stream(const StreamInfo& stream) {
   if (name != marks_.name()) {
     marks_ = OutboxMarks(std::move(name));
     sent_before_ = stream.last_seq;
+    highest_done_ = 0;
     left_before_.reset();
   }
   make_consumer();
@@ -278,7 +343,7 @@ void Outbox::begin_counting() {
 void Outbox::begin_reading() {
   // A new one, so that nothing arrives that was asked for before the consumer was reset.
   pull_inbox_ = client_->make_inbox() + ".";
-  pulled_ = listen(pull_inbox_, &Outbox::on_pulled);
+  pulled_ = listen(pull_inbox_ + '*', &Outbox::on_pulled);
   if (!pulled_) return open_later("cannot subscribe");
   puller_.forget();
   if (holds_nothing_back() && !is_deaf_) set_fault({});
@@ -396,7 +461,9 @@ void Outbox::pump_soon() {
 }
 
 void Outbox::tick() {
-  if (stopped_ || client_->closed()) return;
+  if (stopped_) return;
+  if (client_->closed()) return replace_client(kClientClosed);
+  check_backlog();
   if (pulled_ && link_ != nullptr) {
     constexpr size_t kProbed = 1000;
     look_for_late();
@@ -413,12 +480,14 @@ void Outbox::tick() {
     tell("REPEATED", count, "the hub's streams do not tell whether they had these messages");
   }
   const bool is_busy = link_ != nullptr && (window_.count() > 0 || !aside_.empty());
-  (void)client_->call_later(
-      answers_, is_busy ? kTick : kIdleTick,
-      [weak = weak_from_this()](const auto&) {
+  // Unlike the timer of a subscription, this one also calls back when the client is closed.
+  const auto started = client_->start_timer(
+      client_->next_number(), is_busy ? kTick : kIdleTick,
+      [weak = weak_from_this()](const Error&) {
         if (const auto self = weak.lock()) self->tick();
       },
       kOutbox);
+  if (!started.ok()) replace_client(kClientClosed);
 }
 
 void Outbox::look_at_stream() {
@@ -429,7 +498,12 @@ void Outbox::look_at_stream() {
     const auto stream = read_stream_info(answer.value().payload, kOutbox);
     if (!stream.ok()) return open_later("its stream is gone");
     count_deleted(stream.value());
-    if (!unchanged_.empty())
+    // A reload can change max_file_store, and leave the outbox as it is.
+    const bool has_max_bytes = stream.value().config.max_bytes > 0;
+    const bool wants_max_bytes =
+        options_.max_bytes > 0 && !exceeds_file_store(broker_, status_.account, options_);
+    if (!unchanged_.empty() ||
+        (has_max_bytes != wants_max_bytes && !is_read_only_ && home_.now_ns() >= resize_after_ns_))
       change_stream([this](const Result<StreamInfo>& changed) {
         set_unchanged(changed.ok() ? "" : changed.error().text);
       });

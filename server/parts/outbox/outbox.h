@@ -15,10 +15,12 @@
 // - A subject that can never pass the link, such as `$KV.B.>`, causes a warning in the log, /leafz and health.
 // - After an outage the hub is asked what it has, so its `duplicate_window` does not matter.
 // - A read-only disk keeps acknowledged messages, and a restart has to ask the hub for them. So messages pass only if it can tell.
+// - If `max_bytes` does not fit into the store, the outbox warns, and works as one without `max_bytes`.
 // - If a reload gives settings that the stream cannot have, it keeps the earlier ones; the log and /leafz give the reason.
 //
 //   outbox.cc           the stream, its consumer, and what is read ahead
 //   outbox_delivery.cc  messages on their way, and the answers of the hub
+//   outbox_batching.cc  the same for fast batches
 //   outbox_aside.cc     subjects that the hub does not take
 //   outbox_lookup.cc    settles messages of which it is not known whether the hub has them
 //
@@ -28,6 +30,7 @@
 // line causes no repeats. Messages of a subject that the hub does not take stay in the stream and take no memory; when
 // the subject can pass, the consumer begins again.
 #pragma once
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -53,6 +56,7 @@
 #include "server/client/client_link.h"
 #include "server/parts/leaf/remotes/link_outbox.h"
 #include "server/parts/outbox/hub_streams.h"
+#include "server/parts/outbox/outbox_batches.h"
 #include "server/parts/outbox/outbox_marks.h"
 #include "server/parts/outbox/outbox_window.h"
 
@@ -82,14 +86,20 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   static constexpr size_t kLeastOnWay = 64u << 10;
   static constexpr std::chrono::milliseconds kTimeout{10'000};
 
+  enum class Warning : uint8_t { subjects, max_bytes, slow_backlog };
+  using OnStream = std::function<void(const Result<StreamInfo>&)>;
+
   // outbox.cc
   void open();
-  std::shared_ptr<SubscriptionState> listen(const std::string& inbox,
+  void replace_client(const std::string& why);
+  std::shared_ptr<SubscriptionState> listen(const std::string& pattern,
                                             void (Outbox::*take)(const MessageView&));
   void open_later(const std::string& why);
   void stop_reading();
   void make_stream();
-  void change_stream(const std::function<void(const Result<StreamInfo>&)>& then);
+  void change_stream(const OnStream& then);
+  void change_stream_unlimited(const std::string& why, const OnStream& then);
+  void configure_stream(const StreamConfig& config, const OnStream& then);
   void set_unchanged(const std::string& why);
   void take_stream(const StreamInfo& stream);
   void make_consumer();
@@ -108,6 +118,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   bool say(bool is_bad, const std::string& text, const std::string& once = {});
   void tell(std::string_view what, uint64_t count, const std::string& why);
   void set_fault(const std::string& why, std::string_view event = {});
+  void set_warning(Warning kind, const std::string& text);
   template <class Change>
   void note(const Change& change) {
     const std::lock_guard lock(mutex_);
@@ -117,6 +128,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   // outbox_delivery.cc
   void pump();
   bool send(Entry& entry, const std::string& behind);
+  std::string reply_for(const Entry& entry, bool is_alone);
   size_t room_for(const std::string& subject) const;
   bool can_follow(const OutboxMessage& message, const OutboxMessage& before);
   void count_repeated(const Entry& entry);
@@ -124,10 +136,21 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   void look_for_late();
   void on_answer(const MessageView& message);
   void on_stored(const OutboxWindow::Answer& answer);
+  void finish_stored(int64_t sent_ns);
   void on_refusal(const OutboxWindow::Answer& answer, const Error& error);
   void give_up(uint64_t seq, const std::string& why);
   void done(const OutboxMessage& message);
   void pause(int64_t span_ns);
+
+  // outbox_batching.cc
+  void follow_batch_answers();
+  std::string add_to_batch(const Entry& entry);
+  void on_batch_answer(const MessageView& message);
+  void confirm_batch(uint64_t count);
+  void cut_batch(uint64_t count);
+  bool fail_batch();
+  void on_batch_refusal(const OutboxWindow::Answer& answer, const Error& error);
+  void check_backlog();
 
   // outbox_aside.cc
   enum class Obstacle : uint8_t { none, deny_exports, no_right, nobody, no_answer, full };
@@ -146,12 +169,13 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
 
   // outbox_lookup.cc
   std::shared_ptr<HubLookup> make_lookup();
-  std::vector<std::string> on_listed();
+  std::map<std::string, uint64_t> on_listed();
   void on_lookup_failed(const Error& error, int64_t failing_for_ns);
   // Neither a list nor an acknowledgement has come. nats-server does not answer for an account without JetStream.
   bool hub_was_always_silent() const { return !streams_.was_set() && status_.sent == 0; }
   void settle(const std::string& subject, OutboxMarks::Findings findings);
   void check_mapping(const std::string& subject, uint32_t stream, uint64_t hub_seq);
+  void note_stored_as(const std::string& subject, const std::string& stored_as);
 
   Broker& broker_;
   Reactor& home_;
@@ -163,11 +187,12 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   mutable std::mutex mutex_;
   OutboxInfo status_;      // changed under mutex_
   std::string unchanged_;  // the same: why the stream still has earlier settings; empty: it has not
+  std::array<std::string, 3> warnings_;  // by Warning; changed under mutex_
 
   // Of the reactor:
   bool stopped_ = false;
   std::shared_ptr<ClientLink> client_;
-  MemberTimer<Outbox> open_timer_{*this, &Outbox::open};  // armed only while there is no client
+  MemberTimer<Outbox> open_timer_{*this, &Outbox::open};  // armed only without an open client
   std::shared_ptr<SubscriptionState> answers_;  // what the hub says; timers belong to it, too
   std::set<std::string> said_;
   HubStreams streams_;
@@ -183,7 +208,9 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   int64_t asked_ns_ = 0;
   uint64_t sent_before_ =
       0;  // messages up to this sequence may have been sent before this outbox began
+  uint64_t highest_done_ = 0;  // the highest sequence that the hub has acknowledged
   int64_t looked_ns_ = 0;
+  int64_t resize_after_ns_ = 0;  // when a refused max_bytes is tried again
   bool is_read_only_ = false;  // the disk
   // Messages that had left the stream when counting began, less those that were counted then.
   std::optional<int64_t> left_before_;
@@ -203,6 +230,12 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   uint64_t repeated_ = 0;  // not reported yet
   // How many more messages before `sent_before_` may count as repeated: at most one window was in flight.
   size_t may_be_repeated_ = kMostMessages;
+
+  // Batches:
+  OutboxBatches batches_;
+  std::shared_ptr<SubscriptionState> batch_answers_;
+  bool has_batch_failed_ = false;  // and no single message was sent since
+  int64_t slow_since_ns_ = 0;      // since when a backlog lacks batches; 0: none does
 
   // Subjects whose messages stay in the stream.
   struct Aside {

@@ -6,6 +6,7 @@
 #include "jetstream/formats/publish_headers.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/outbox_batch.h"
 #include "protocol/jetstream/pub_ack_text.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
@@ -24,8 +25,6 @@ constexpr int64_t kPauseNs = kNsPerSecond;
 // A chain needs a list of the hub's streams that is not older than this.
 constexpr int64_t kListAgeNs = 60 * kNsPerSecond;
 constexpr size_t kMostOnWay = 16u << 20;
-// More than the outbox adds to a message, apart from ids that publishers have given.
-constexpr size_t kAddedBytes = 256;
 constexpr uint16_t kWrongLastId = 10070, kIsInProcess = 10158, kTooManyRequests = 429;
 // It has the code 500, although the fault lies with one message.
 constexpr uint16_t kRollupFailed = 10111;
@@ -67,7 +66,8 @@ void Outbox::link_up(OutboundLeafLink& link) {
   }
   if (std::exchange(is_deaf_, false)) set_fault({});
   link_ = &link;
-  streams_.begin_link();
+  streams_.begin_link(link.accepts_outbox_batches());
+  follow_batch_answers();
   paused_until_ns_ = pinged_ns_ = ponged_ns_ = stuck_ns_ = 0;
   lookup_->set_link(link_);
   most_on_way_ = 4 * kLeastOnWay;
@@ -79,6 +79,7 @@ void Outbox::link_up(OutboundLeafLink& link) {
 void Outbox::link_down() {
   link_ = nullptr;
   lookup_->set_link(nullptr);
+  follow_batch_answers();
   not_found_.clear();
   window_.doubt();
 }
@@ -93,7 +94,7 @@ void Outbox::pump() {
   const int64_t now = home_.now_ns();
   pull();
   if (link_ == nullptr || !pulled_ || lookup_->is_running() || now < paused_until_ns_) return;
-  if (notice_read_only_disk()) return;
+  if (client_->closed() || notice_read_only_disk()) return;
   if (window_.has_doubts() || (wants_list_ && (window_.count() > 0 || !aside_.empty()))) {
     if (window_.on_way() == 0) lookup_->begin(options_.subjects);
     return;
@@ -130,7 +131,7 @@ size_t Outbox::room_for(const std::string& subject) const {
 // Whether send() will send `message` right behind `before`.
 bool Outbox::can_follow(const OutboxMessage& message, const OutboxMessage& before) {
   if (window_.on_way_bytes() + before.size() >= allowed_on_way_ || marks_.is_overtaken(message) ||
-      message.size() + before.id.size() + kAddedBytes > room_for(message.subject))
+      message.size() + before.id.size() + OutboxMessage::kAddedBytes > room_for(message.subject))
     return false;
   return message.subject == before.subject ||
          (!aside_.contains(message.subject) && obstacle_of(message.subject) == Obstacle::none);
@@ -172,16 +173,30 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
   }
   const Entry* const follower = is_alone ? nullptr : window_.follower();
   const bool is_silent = follower != nullptr && can_follow(follower->message, message);
-  std::string reply;
-  if (!is_silent)
-    reply = answer_inbox_ + std::to_string(message.seq) + '-' + std::to_string(entry.attempt + 1);
+  const std::string reply = is_silent ? std::string() : reply_for(entry, is_alone);
   link_->forward(
       {.subject = message.subject, .reply = reply, .headers = headers, .bytes = message.payload});
-  if (entry.may_repeat) count_repeated(entry);
-  marks_.sent(message, streams_.last_seq(message.subject), window_.is_ordered());
+  const uint64_t hub_seq = streams_.last_seq(message.subject);
+  if (entry.may_repeat)
+    count_repeated(entry);
+  else
+    entry.hub_from = hub_seq + 1;
+  marks_.sent(message, hub_seq, window_.is_ordered());
   window_.sent(entry, home_.now_ns(), is_silent);
   if (is_alone) window_.hold();
   return true;
+}
+
+std::string Outbox::reply_for(const Entry& entry, bool is_alone) {
+  if (window_.is_batching() && !is_alone) {
+    if (const std::string in_batch = add_to_batch(entry); !in_batch.empty())
+      return answer_inbox_ + in_batch;
+    window_.hold();
+  }
+  std::string reply =
+      answer_inbox_ + std::to_string(entry.message.seq) + '-' + std::to_string(entry.attempt + 1);
+  if (batch_answers_ && link_->accepts_outbox_batches()) reply += js::kBatchQuery;
+  return reply;
 }
 
 void Outbox::count_repeated(const Entry& entry) {
@@ -236,6 +251,8 @@ void Outbox::on_answer(const MessageView& message) {
     // The last list has failed, or is older than this stream, which may republish.
     if (lookup_->hub_lists() && !streams_.has_number(receipt.stream)) wants_list_ = true;
     answer.stream = streams_.number_by_name(receipt.stream);
+    if (message.payload.find(js::kBatchOffer) != std::string_view::npos)
+      streams_.note_batch_offer(answer.stream);
   }
   if (!is_of_stream(receipt)) {
     if (message.status() != "503") return;
@@ -251,17 +268,24 @@ void Outbox::on_answer(const MessageView& message) {
 }
 
 void Outbox::on_stored(const OutboxWindow::Answer& answer) {
-  const int64_t now = home_.now_ns(), sent_ns = window_.oldest_ns();
+  const int64_t sent_ns = window_.oldest_ns();
   stored_.clear();
-  window_.stored(answer, now, stored_);
-  if (stored_.empty()) return;
-  answers_come_ = true;
-  size_t size = 0;
+  window_.stored(answer, home_.now_ns(), stored_);
+  // The messages of one answer have consecutive sequences at the hub.
   size_t following = stored_.size();
-  for (const OutboxMessage& taken : stored_) {
-    // The messages of one answer have consecutive sequences at the hub.
+  for (const OutboxMessage& taken : stored_)
     if (--following < answer.hub_seq)
       check_mapping(taken.subject, answer.stream, answer.hub_seq - following);
+  finish_stored(sent_ns);
+}
+
+// Removes the messages in stored_ from the outbox. `sent_ns`: when the oldest message in flight before this answer was sent.
+void Outbox::finish_stored(int64_t sent_ns) {
+  if (stored_.empty()) return;
+  const int64_t now = home_.now_ns();
+  answers_come_ = true;
+  size_t size = 0;
+  for (const OutboxMessage& taken : stored_) {
     size += taken.size();
     stream_has_room(taken.subject);
     done(taken);
@@ -284,6 +308,7 @@ void Outbox::on_stored(const OutboxWindow::Answer& answer) {
 
 void Outbox::done(const OutboxMessage& message) {
   marks_.stored(message);
+  highest_done_ = std::max(highest_done_, message.seq);
   (void)client_->publish({.subject = message.taken, .bytes = "+ACK"}, kDelivery);
   note([](OutboxInfo& status) { ++status.sent; });
 }

@@ -16,7 +16,7 @@ std::shared_ptr<HubLookup> Outbox::make_lookup() {
     settle(subject, std::move(findings));
   };
   events.on_done = [this] {
-    if (std::exchange(wants_list_, false)) window_.resume(home_.now_ns());
+    if (std::exchange(wants_list_, false) && slow_since_ns_ == 0) window_.resume(home_.now_ns());
     sought_.clear();
     pump_soon();
   };
@@ -26,20 +26,21 @@ std::shared_ptr<HubLookup> Outbox::make_lookup() {
   return std::make_shared<HubLookup>(home_, answer_inbox_, streams_, marks_, std::move(events));
 }
 
-// Returns the subjects that have messages in doubt.
-std::vector<std::string> Outbox::on_listed() {
+// Returns the subjects that have messages in doubt, each with the lowest sequence that these can have at the hub.
+std::map<std::string, uint64_t> Outbox::on_listed() {
   const HubStreams::Stream* const republishing = streams_.republishing(options_.subjects);
   if (options_.ordered && republishing != nullptr && window_.is_ordered())
     say(false, "the hub's stream '" + republishing->name +
                    "' republishes its messages, so they are sent as with `ordered: false`");
   window_.set_ordered(options_.ordered && republishing == nullptr);
   sought_.clear();
-  for (const Entry* const entry : window_.all())
-    if (entry->state == Entry::State::doubtful)
-      sought_[entry->message.subject].push_back(entry->message.seq);
-  std::vector<std::string> subjects;
-  subjects.reserve(sought_.size());
-  for (const auto& [subject, sequences] : sought_) subjects.push_back(subject);
+  std::map<std::string, uint64_t> subjects;
+  for (const Entry* const entry : window_.all()) {
+    if (entry->state != Entry::State::doubtful) continue;
+    sought_[entry->message.subject].push_back(entry->message.seq);
+    uint64_t& from = subjects.try_emplace(entry->message.subject, UINT64_MAX).first->second;
+    from = std::min(from, entry->hub_from);
+  }
   return subjects;
 }
 
@@ -56,6 +57,7 @@ void Outbox::on_lookup_failed(const Error& error, int64_t failing_for_ns) {
 }
 
 void Outbox::settle(const std::string& subject, OutboxMarks::Findings findings) {
+  const bool covers_only_sought = findings.covers_only_sought;
   marks_.learn(subject, std::move(findings));
   uint32_t unanswered = 0;
   for (const uint64_t seq : sought_[subject]) {
@@ -72,23 +74,32 @@ void Outbox::settle(const std::string& subject, OutboxMarks::Findings findings) 
     unanswered = std::max(unanswered, entry->unanswered);
     window_.send_again(*entry);
   }
+  if (covers_only_sought) marks_.forget_answer(subject);
   // Somebody at the hub subscribes to it, and that is no stream. Without a list, a stream may have lost one message.
   if (streams_.listed(subject) == nullptr && unanswered >= (lookup_->hub_lists() ? 1 : 2))
     set_aside(subject, Obstacle::no_answer, sought_[subject].back());
 }
 
 // A lookup finds nothing under a subject that the hub maps to another one. Only the next stored message shows that.
+// `hub_seq` is 0 for a message of a batch.
 void Outbox::check_mapping(const std::string& subject, uint32_t stream, uint64_t hub_seq) {
   const auto entry = not_found_.find(subject);
   if (entry == not_found_.end() || std::exchange(entry->second.is_checked, true)) return;
-  lookup_->get_subject(streams_.name_of(stream), hub_seq, [this, subject](const std::string& to) {
-    const auto checked = not_found_.extract(subject);
-    if (checked.empty() || to == subject) return;
-    say(true, "the hub maps " + subject + " to " + to +
-                  ", so after an outage the outbox cannot look up which messages it has");
-    marks_.learn(subject, {});
-    add_repeated(std::min(checked.mapped().messages, kMostMessages));
-  });
+  if (hub_seq == 0)
+    return lookup_->get_last_seq(subject, [this, subject](uint64_t seq) {
+      note_stored_as(subject, seq != 0 ? subject : "another subject");
+    });
+  lookup_->get_subject(streams_.name_of(stream), hub_seq,
+                       [this, subject](const std::string& to) { note_stored_as(subject, to); });
+}
+
+void Outbox::note_stored_as(const std::string& subject, const std::string& stored_as) {
+  const auto checked = not_found_.extract(subject);
+  if (checked.empty() || stored_as == subject) return;
+  say(true, "the hub maps " + subject + " to " + stored_as +
+                ", so after an outage the outbox cannot look up which messages it has");
+  marks_.learn(subject, {});
+  add_repeated(std::min(checked.mapped().messages, kMostMessages));
 }
 
 }  // namespace pipit

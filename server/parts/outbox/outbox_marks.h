@@ -1,4 +1,4 @@
-// OutboxMarks: which messages of an outbox the hub has stored, by the newest one of each subject there.
+// OutboxMarks: which messages of an outbox the hub has stored, by its newest one of each subject there.
 //
 // The hub stores the messages of a subject in the order of their sequences. So each message carries a mark, which says "the
 // hub has this subject up to here", and one question for each subject settles any number of messages. Usually the mark is
@@ -41,10 +41,12 @@ class OutboxMarks {
   // What a lookup has found at the hub on one subject.
   struct Findings {
     std::optional<std::string> newest =
-        {};                    // the headers of its newest message; nullopt: none, or not known
+        {};  // the headers of this outbox's newest message; nullopt: none, or not known
     bool is_complete = false;  // the hub would still have a newer one
     std::unordered_set<std::string> ids = {};  // of that message, and of those after search_after()
     bool has_all_ids = false;                  // the hub has stored no others since then
+    // The search has left out older messages of the hub, so the findings apply only to the messages in doubt.
+    bool covers_only_sought = false;
   };
 
   // `name` tells this outbox from all others, and has no '-'.
@@ -69,6 +71,8 @@ class OutboxMarks {
   // The outbox has no message before this sequence any more.
   void forget_before(uint64_t seq);
 
+  // True if these headers have a mark of this outbox.
+  bool is_own(std::string_view headers) const { return mark_in(headers).has_value(); }
   // For the headers of the hub's newest message on a subject. If its mark does not cover all earlier messages, learn() needs
   // the ids of those that the hub has after the returned sequence.
   std::optional<uint64_t> search_after(std::string_view newest) const;
@@ -76,6 +80,7 @@ class OutboxMarks {
   // For a message that was not sent since learn().
   Verdict judge(const OutboxMessage& message) const;
   void forget_answers() { answers_.clear(); }
+  void forget_answer(const std::string& subject) { answers_.erase(subject); }
 
  private:
   static constexpr size_t kMostAnswers = 16'384;

@@ -7,6 +7,9 @@
 namespace pipit {
 
 struct OutboxMessage {
+  // More than the outbox adds to a message, apart from ids that publishers have given.
+  static constexpr size_t kAddedBytes = 256;
+
   uint64_t seq = 0;      // in the stream of the outbox
   uint64_t time_ms = 0;  // when that has stored it, since 1970
   std::string subject = {}, headers = {}, payload = {};

@@ -13,7 +13,8 @@ using Pipelining = HubStreams::Pipelining;
 
 OutboxWindow::Entry& OutboxWindow::add(OutboxMessage message, bool doubtful, int64_t now_ns) {
   // The hub may be quicker than the reading of a backlog, which is not over then.
-  if (entries_.empty() && (has_others_ || now_ns - added_ns_ > kWaitNs)) catches_up_ = false;
+  if (entries_.empty() && ((has_others_ && pace_ != Pace::batch) || now_ns - added_ns_ > kWaitNs))
+    catches_up_ = false;
   added_ns_ = now_ns;
   const bool is_new = entries_.empty() || entries_.back().message.seq < message.seq;
   const size_t place = is_new ? entries_.size() : place_of(message.seq);
@@ -111,14 +112,17 @@ void OutboxWindow::resume(int64_t now_ns) {
 OutboxWindow::Pace OutboxWindow::wanted_pace(int64_t now_ns) {
   if (!is_ordered_) return Pace::unordered;
   if (now_ns - others_ns_ > kOthersNs) has_others_ = false;
-  if (now_ns < short_runs_until_ns_) return Pace::by_subject;
-  const int64_t waited_ns = now_ns - std::max(entries_[from_].added_ns, resumed_ns_);
-  if (has_others_ ? waited_ns > kWaitBesideOthersNs : waited_ns > kWaitNs || count() >= kBacklog)
-    catches_up_ = true;
   const bool continues = on_way_ > 0 && pace_ != Pace::by_subject;
   const Pipelining pipelining =
-      streams_.pipelining(continues ? first_subject_ : entries_[from_].message.subject);
-  if (catches_up_) return pipelining == Pipelining::chain ? Pace::chain : Pace::by_subject;
+      streams_.pipelining(continues ? first_subject_ : entries_[from_].message.subject, now_ns);
+  const bool chains = pipelining == Pipelining::chain;
+  if (chains && now_ns < short_runs_until_ns_) return Pace::by_subject;
+  const int64_t waited_ns = now_ns - std::max(entries_[from_].added_ns, resumed_ns_);
+  if (chains && has_others_ ? waited_ns > kWaitBesideOthersNs
+                            : waited_ns > kWaitNs || count() >= kBacklog)
+    catches_up_ = true;
+  if (catches_up_ && pipelining == Pipelining::batch) return Pace::batch;
+  if (catches_up_) return chains ? Pace::chain : Pace::by_subject;
   return has_others_ ? Pace::by_subject : Pace::single;
 }
 
@@ -144,8 +148,8 @@ OutboxWindow::Entry* OutboxWindow::next(std::string& behind, int64_t now_ns) {
     next_ = from_;
     return next_ < kMostAhead ? &entries_[next_] : nullptr;
   }
-  behind = last_id_;
-  return next_in_chain();
+  if (pace_ == Pace::chain) behind = last_id_;
+  return next_in_turn();
 }
 
 OutboxWindow::Entry* OutboxWindow::next_by_subject() {
@@ -167,8 +171,10 @@ bool OutboxWindow::is_in_turn(const Entry& entry) const {
           (pace_ != Pace::chain || streams_.listed(subject) != nullptr));
 }
 
-OutboxWindow::Entry* OutboxWindow::next_in_chain() {
-  if (has_others_ && on_way_ >= std::max(kLeastRun, 2 * std::max(run_, usual_run_))) return nullptr;
+OutboxWindow::Entry* OutboxWindow::next_in_turn() {
+  if (pace_ == Pace::chain && has_others_ &&
+      on_way_ >= std::max(kLeastRun, 2 * std::max(run_, usual_run_)))
+    return nullptr;
   for (next_ = turn_end_ == 0 ? from_ : place_of(last_seq_); next_ < entries_.size(); ++next_) {
     Entry& entry = entries_[next_];
     if (turn_end_ != 0 && entry.message.seq > turn_end_) break;
@@ -178,6 +184,22 @@ OutboxWindow::Entry* OutboxWindow::next_in_chain() {
   }
   hold();
   return nullptr;
+}
+
+bool OutboxWindow::turn_continues(bool has_unread) const {
+  for (size_t i = next_ + 1; i < entries_.size(); ++i) {
+    if (turn_end_ != 0 && entries_[i].message.seq > turn_end_) return false;
+    if (entries_[i].state == State::waiting && is_in_turn(entries_[i])) return true;
+  }
+  return has_unread && turn_end_ == 0 && next_ + 1 == entries_.size();
+}
+
+bool OutboxWindow::lacks_batches(int64_t now_ns) const {
+  if (!is_ordered_ || count() <= on_way_) return false;
+  const Entry& oldest = entries_.front();
+  if (!catches_up_ && now_ns - oldest.added_ns <= kWaitNs) return false;
+  const Pipelining pipelining = streams_.pipelining(oldest.message.subject, now_ns);
+  return pipelining == Pipelining::none || (pipelining == Pipelining::chain && has_others_);
 }
 
 const OutboxWindow::Entry* OutboxWindow::follower() const {
@@ -265,7 +287,7 @@ void OutboxWindow::notice_gap(const Answer& answer, size_t count, int64_t now_ns
 
 void OutboxWindow::notice_others(int64_t now_ns) {
   others_ns_ = now_ns;
-  if (std::exchange(has_others_, true)) return;
+  if (std::exchange(has_others_, true) || pace_ == Pace::batch) return;
   resume(now_ns);
 }
 

@@ -1,11 +1,13 @@
 // OutboxWindow: the messages of an outbox that are on their way to the hub, and the order in which they may be sent.
 //
 // If several are on their way, a hub may lose one of them and store those behind it, for example when its stream gets a
-// new leader. There are three paces that keep the order all the same:
+// new leader. There are four paces that keep the order all the same:
 //
 //   single      One message is on its way.
 //   by_subject  One message of each subject is, which keeps the order of each subject. It takes the place of `single` where
 //               others publish to the hub's stream, too.
+//   batch       The messages of one stream form a fast batch (outbox_batches.h), and streams take turns. A backlog uses this
+//               pace wherever the hub allows it, otherwise `chain` on a standalone server, otherwise `by_subject`.
 //   chain       Each message says which one the hub must have stored last (`Nats-Expected-Last-Msg-Id`). If one is lost, all
 //               behind it are refused, and are sent again from there on. That id is one stream's, so a chain has the
 //               messages of one stream, and streams take turns.
@@ -18,16 +20,16 @@
 // answer, as long as nobody else publishes. If something then goes wrong, it is looked up which of them the hub has.
 //
 // A condition stays with a message that the hub passes on to a second stream, which then refuses it. So a window that is not
-// ordered has a fourth pace: many messages are on their way, each without a condition and with an answer of its own.
+// ordered has a fifth pace: many messages are on their way, each without a condition and with an answer of its own.
 //
 // No I/O. One thread.
 //
 // Why each message has an id. The figure is the CPU time of nats-server 2.15.3 for a message of 128 bytes, where a plain
 // publish that is acknowledged costs 1:
-//   an id, and the id of the message before   1.4  This is used.
+//   an id, and the id of the message before   1.4  The chain.
 //   a mark, and the expected sequence         1.0  Another publisher's message can take the sequence of a lost one.
 //   a fast batch with a mark                  1.2  Needs allow_batched; a hub that cannot be asked stores repeats.
-//   a fast batch with ids                     1.5  Needs allow_batched, and saves nothing.
+//   a fast batch with ids                     1.5  The batch. Other publishers cannot break it.
 //   atomic batches of 100                     5    Needs allow_atomic, and costs more.
 #pragma once
 #include <cstdint>
@@ -58,6 +60,7 @@ class OutboxWindow {
     uint32_t attempt = 0;
     uint32_t unanswered = 0;  // attempts that the hub has read and not answered
     int64_t added_ns = 0, sent_ns = 0;
+    uint64_t hub_from = 0;  // the lowest sequence at which the hub can have stored it; 0: unknown
     bool is_silent = false;
     bool may_repeat = false;  // the hub may have it, and cannot tell
   };
@@ -85,6 +88,12 @@ class OutboxWindow {
   Entry* next(std::string& behind, int64_t now_ns);
   // The message that is sent right behind the one of next(), so that this one may be silent; null: it needs an answer.
   const Entry* follower() const;
+  // True if the message of next() has to be part of a batch, or the only one in flight.
+  bool is_batching() const { return pace_ == Pace::batch; }
+  // True if another message for the same stream follows that of next(). `has_unread`: the outbox has more to add().
+  bool turn_continues(bool has_unread) const;
+  // True if the outbox sends more slowly than it would if the oldest message's stream accepted batches.
+  bool lacks_batches(int64_t now_ns) const;
   // The hub does not tell what it has, so from now on it has to answer all messages.
   void ask_always() { asks_always_ = true; }
   void sent(Entry& entry, int64_t now_ns, bool is_silent = false);
@@ -124,14 +133,14 @@ class OutboxWindow {
   void clear();
 
  private:
-  enum class Pace : uint8_t { single, by_subject, chain, unordered };
+  enum class Pace : uint8_t { single, by_subject, chain, batch, unordered };
   // How far unordered messages may be ahead of the oldest one. A lookup has to read about so many from the hub.
   static constexpr size_t kMostAhead = 512;
   static constexpr size_t kRemembered = 256;
   static constexpr size_t kLookedAt = 512;  // waiting messages
   static constexpr size_t kLeastRun = 8;    // messages that the hub stores one behind the other
   static constexpr size_t kSilentMost = 31, kSilentBytes = 32u << 10;  // until an answer is due
-  // Chains begin when so many messages are here, or when one has waited for so long: alone, and beside others.
+  // Chains and batches begin when so many messages are here, or when one has waited for so long: alone, and beside others.
   static constexpr size_t kBacklog = 1024;
   static constexpr int64_t kWaitNs = 250'000'000, kWaitBesideOthersNs = 5'000'000'000;
   static constexpr int64_t kOthersNs = 60'000'000'000;  // after their last sign
@@ -145,7 +154,7 @@ class OutboxWindow {
   Pace wanted_pace(int64_t now_ns);
   Entry* next_by_subject();
   bool is_in_turn(const Entry& entry) const;
-  Entry* next_in_chain();
+  Entry* next_in_turn();
   void break_chain();
   void notice_gap(const Answer& answer, size_t count, int64_t now_ns);
   void notice_others(int64_t now_ns);
@@ -166,7 +175,7 @@ class OutboxWindow {
   Pace pace_ = Pace::single;
   bool catches_up_ = false;  // messages have waited for long, and more have followed since
   int64_t resumed_ns_ = 0, added_ns_ = 0;  // the last calls of resume() and add()
-  // Of a chain:
+  // Of a chain or batch:
   uint32_t stream_ = 0;
   std::string first_subject_;
   std::string last_id_;    // of the message that was sent last
