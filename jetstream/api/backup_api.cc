@@ -97,6 +97,11 @@ void BackupApi::send(const SetupRef& stream, Backup& backup, const ChunkSender::
   const std::string fault = outcome_of(outcome);
   advise_(snapshot_ended(settings_, start, clock_.wall_ns(), stream->name(), fault));
   const std::string name = "'" + settings_.account + " > " + stream->name() + "'";
+  if (outcome && backup.written_messages < backup.state.messages)
+    settings_.log(Settings::Say::warning,
+                  "Snapshot for stream " + name + " lacks " +
+                      std::to_string(backup.state.messages - backup.written_messages) +
+                      " messages that are damaged or were erased");
   if (outcome)
     settings_.log(Settings::Say::info, "Completed snapshot for stream " + name);
   else

@@ -19,17 +19,30 @@ void cut_at(DeliveryState::Values& state, uint64_t last_seq) {
   state.redelivered.erase(state.redelivered.upper_bound(last_seq), state.redelivered.end());
 }
 
-Result<void> write_messages(store::Snapshot& messages, archive::EntryWriter& entries) {
+// The store rebuilds a damaged index when a call meets it. That call fails if the new index lacks damaged messages.
+bool has_met_damage(const Error& error) { return error.code == Errc::io && error.sys_errno == 0; }
+
+Result<std::vector<uint64_t>> list_despite_damage(store::Snapshot& messages, uint64_t from,
+                                                  size_t most) {
+  auto listed = messages.list({}, from, most);
+  for (size_t left = most; left > 0 && !listed && has_met_damage(listed.error()); --left)
+    listed = messages.list({}, from, most);
+  return listed;
+}
+
+Result<void> write_messages(store::Snapshot& messages, archive::EntryWriter& entries,
+                            uint64_t& written) {
   for (uint64_t next = 0;;) {
-    const auto listed = messages.list({}, next, kListedAtOnce);
+    const auto listed = list_despite_damage(messages, next, kListedAtOnce);
     if (!listed) return listed.error();
     for (const uint64_t seq : listed.value()) {
       const auto message = messages.read(seq);
-      // Erased, or lost to damage, since the moment of the snapshot.
-      if (message.is_absent()) continue;
+      // Erased since the snapshot, or damaged. The store reports damage as a loss.
+      if (message.is_gone()) continue;
       if (!message.is_found()) return message.error();
       const store::StoredMessage& one = message.value();
       PIPIT_TRY(entries.write(one.subject, one.ts_ns, one.seq, one.headers, one.payload));
+      ++written;
     }
     if (listed.value().size() < kListedAtOnce) return {};
     next = listed.value().back() + 1;
@@ -51,7 +64,7 @@ Result<ArchivedState> state_of_snapshot(store::Snapshot& messages, const store::
     state.bytes = 0;
     return state;
   }
-  const auto first = messages.list({}, 0, 1);
+  const auto first = list_despite_damage(messages, 0, 1);
   if (!first) return first.error();
   if (first.value().empty()) return state;
   state.first_seq = first.value().front();
@@ -73,7 +86,7 @@ Result<void> write_backup(Backup& backup, int64_t now_ns, archive::ByteSink& to)
     PIPIT_TRY(entries.write("consumers/" + consumer.config.name, now_ns, 0, {},
                             write_archived_consumer(consumer)));
   }
-  PIPIT_TRY(write_messages(*backup.messages, entries));
+  PIPIT_TRY(write_messages(*backup.messages, entries, backup.written_messages));
   PIPIT_TRY(entries.end());
   return compressed.end();
 }

@@ -16,6 +16,8 @@ struct Backup {
   ArchivedState state;
   std::vector<ArchivedConsumer> consumers;  // as many as the state says, or none
   std::unique_ptr<store::Snapshot> messages;
+  // Set by write_backup(). It is below `state.messages` if messages were damaged, or erased meanwhile.
+  uint64_t written_messages = 0;
 };
 
 // The state of what `messages` holds; `now`: what the store says of the stream at about that time.
