@@ -1,6 +1,7 @@
 #include "jetstream/storage.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <system_error>
 #include <utility>
 
@@ -41,6 +42,19 @@ Result<void> Storage::open_store() {
   options.copies_definitions = options.shares_disk = settings_.folder != kNoDisk;
   options.on_unreadable = [damage = settings_.damage](const Error& error) {
     damage->add({.kind = DamageLog::Kind::unreadable, .detail = error.text});
+  };
+  if (settings_.folder != kNoDisk) options.compact_interval_ns = settings_.compact_interval_ns;
+  options.on_ids_forgotten = [this] {
+    settings_.log(
+        Settings::Say::warning,
+        "JetStream store: the disk is full, and the ids of deleted messages were dropped to free "
+        "space; a message that is repeated within its duplicate window may be stored again");
+  };
+  options.on_compaction_overdue = [this] {
+    settings_.log(
+        Settings::Say::warning,
+        "JetStream store: deleted payloads remain in a segment that is unreadable, in use by a "
+        "backup, or too large for the free space; the compaction will try again");
   };
   options.descriptors = settings_.descriptors;
   options.sync_always = settings_.sync_always;
@@ -93,6 +107,11 @@ void Storage::tell_recovery() const {
                             (report.damaged_tail ? "; the end of what was written" : "");
   if (has_lost || report.damaged_checkpoints > 0)
     settings_.log(Settings::Say::warning, "JetStream store: damage was found: " + found);
+  if (const std::string files = files_set_aside(); !files.empty())
+    settings_.log(
+        Settings::Say::warning,
+        "JetStream store: segments that may have missing messages were set aside: " + files +
+            ". To restore the messages, stop the server and run: " + repair_command());
   if (has_lost) settings_.damage->add({.kind = DamageLog::Kind::records, .detail = found});
   for (const auto& [id, name] : file_->streams()) {
     if (!name.empty()) continue;
@@ -100,6 +119,28 @@ void Storage::tell_recovery() const {
       settings_.damage->add(
           {.kind = DamageLog::Kind::nameless, .id = id, .messages = state.value().messages});
   }
+}
+
+std::string Storage::files_set_aside() const {
+  constexpr size_t kNamedMost = 16;
+  std::string list;
+  size_t count = 0;
+  for (const std::string& name : file_->recovery().set_aside) {
+    // The operator may have moved it away. A disk that refuses writes still has it under its old name.
+    const auto file = vfs_->open(name, store::Vfs::Mode::existing);
+    if (!file && file.error().sys_errno == ENOENT && !fault()) continue;
+    if (++count > kNamedMost) return list + ", and more";
+    list += (list.empty() ? "" : ", ") + name;
+  }
+  return list;
+}
+
+std::string Storage::repair_command() const {
+  return "pipit check " + store_folder(settings_.folder) + " --repair";
+}
+
+uint64_t Storage::folder_bytes() const {
+  return folder_size_.bytes(*vfs_, store::SystemClock().monotonic_ns());
 }
 
 void Storage::start_clock() {

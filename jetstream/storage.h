@@ -22,6 +22,7 @@
 #include "jetstream/store/disk_activity.h"
 #include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/file_store.h"
+#include "jetstream/store/folder_size.h"
 #include "jetstream/store/memory_store.h"
 #include "jetstream/store/store_thread.h"
 #include "jetstream/stream/js_clock.h"
@@ -93,6 +94,11 @@ class Storage final : public store::StoreListener {
   // [any thread] DamageLog::recent(), without streams that were deleted since.
   std::vector<DamageLog::Entry> damage(int64_t now_ns, int64_t span_ns) const;
   const store::CommitCounts& commit_counts() const { return file_->counts(); }
+  // [any thread that may wait for the disk] The size of all files of the store, as measured recently.
+  uint64_t folder_bytes() const;
+  // [the same] Names the files that a start has set aside, and that still wait for a repair. Empty: there are none.
+  std::string files_set_aside() const;
+  std::string repair_command() const;
   uint64_t lost_messages() const;  // that damage took, of all streams that there are
 
   // StoreListener
@@ -130,6 +136,7 @@ class Storage final : public store::StoreListener {
   std::vector<StorageUser*> told_;
   store::DiskActivity disk_activity_;
   std::unique_ptr<store::Vfs> vfs_;
+  mutable store::FolderSize folder_size_;
   std::unique_ptr<store::FileStore> file_;
   std::unique_ptr<store::MemoryStore> memory_;
   std::unique_ptr<Stores> stores_;

@@ -54,6 +54,7 @@ struct Settings {
   std::string folder;  // of JetStream; the store lies in one of its own there
   bool sync_always = true;
   int64_t sync_interval_ns = 0;
+  int64_t compact_interval_ns = 0;  // 0: off
   bool strict = true;
   size_t descriptors = SIZE_MAX;  // the most files that the store may have open
   std::shared_ptr<StoreLimits> max = std::make_shared<StoreLimits>();  // of all accounts

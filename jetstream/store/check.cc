@@ -8,7 +8,9 @@
 #include "jetstream/store/definition_copies.h"
 #include "jetstream/store/disk_vfs.h"
 #include "jetstream/store/file_store.h"
+#include "jetstream/store/lineage.h"
 #include "jetstream/store/mark.h"
+#include "jetstream/store/salvage.h"
 #include "jetstream/store/segment_files.h"
 #include "jetstream/store/segment_scan.h"
 
@@ -17,11 +19,6 @@ namespace {
 
 constexpr size_t kCacheBytes = 1u << 20;
 constexpr const char* kDamagedIndex = "the index is damaged";
-
-std::string span_of(SequenceRange range) {
-  const std::string first = std::to_string(range.first);
-  return range.first == range.last ? first : first + " to " + std::to_string(range.last);
-}
 
 class Checker {
  public:
@@ -38,16 +35,16 @@ class Checker {
     if (!names) return names.take_error();
     names_ = {names.value().begin(), names.value().end()};
     PIPIT_TRY(check_checkpoint());
-    report_.streams = state_.streams.size();
+    for (const auto& [id, stream] : state_.streams) configs_[id] = stream->settings.config;
     report_.segments = state_.segments.size();
     const std::vector<std::shared_ptr<Segment>> segments = state_.segments;
-    for (const auto& segment : segments) {
-      if (segment == segments.back())
-        PIPIT_TRY(check_active(*segment));
-      else
-        PIPIT_TRY(check_sealed(segment));
-    }
+    // The active segment comes first, because it says which messages of the others were erased.
+    PIPIT_TRY(check_active(*segments.back()));
+    for (const auto& segment : segments)
+      if (segment != segments.back()) PIPIT_TRY(check_sealed(segment));
     if (!needs_recovery()) check_definitions();
+    report_.streams = configs_.size();
+    for (auto& [id, config] : configs_) report_.configs.push_back(std::move(config));
     note_other_files();
     if (repair_ && changed_) PIPIT_TRY(save());
     return std::move(report_);
@@ -93,7 +90,7 @@ class Checker {
       tell(Finding::Kind::repairable, name,
            std::to_string(differing.value()) + " definitions are damaged, and have second copies")
           .repaired = repair_;
-    std::set<StreamId> defined;
+    std::vector<std::pair<StreamId, uint64_t>> unreadable;  // messages
     auto bytes = open(name, segment.capacity);
     if (!bytes) return bytes.take_error();
     uint64_t places = 0, bodies = 0;
@@ -112,18 +109,27 @@ class Checker {
       places += found == SegmentScan::Found::damage;
       if (found != SegmentScan::Found::record) continue;
       const Record& record = scan.parsed().record;
-      if (record.kind == RecordKind::stream_put && scan.parsed().body_good)
-        defined.insert(record.stream);
-      if (record.kind == RecordKind::stream_drop) undefined_.erase(record.stream);
-      if (record.kind == RecordKind::message && !state_.streams.contains(record.stream) &&
-          !defined.contains(record.stream))
-        undefined_.insert(record.stream);
-      if (!scan.parsed().body_good)
-        ++bodies;
-      else
+      const bool is_good = scan.parsed().body_good;
+      if (StreamSettings settings; record.kind == RecordKind::stream_put && is_good &&
+                                   decode_settings(record.payload, settings))
+        configs_[record.stream] = std::move(settings.config);
+      if (record.kind == RecordKind::stream_drop) {
+        undefined_.erase(record.stream);
+        configs_.erase(record.stream);
+      }
+      if (record.erases && is_good) add_deletions(record, erased_[record.stream]);
+      if (record.kind != RecordKind::message) {
+        bodies += !is_good;
+        continue;
+      }
+      if (!configs_.contains(record.stream)) undefined_.insert(record.stream);
+      if (is_good)
         count(scan.parsed());
+      else
+        unreadable.emplace_back(record.stream, record.seq);
     }
     PIPIT_TRY(view.status());
+    for (const auto& [stream, seq] : unreadable) bodies += !erased_[stream].contains(seq);
     if (places + bodies > 0)
       tell(Finding::Kind::loss, name,
            std::to_string(places) + " damaged places and " + std::to_string(bodies) +
@@ -226,7 +232,7 @@ class Checker {
       if (!next) return next.take_error();
       number = next.value();
       if (number >= index.value()->size()) break;
-      if (good.contains(entry.seq)) continue;
+      if (good.contains(entry.seq) || erased_[stream.id].contains(entry.seq)) continue;
       if (!missing.empty() && missing.back().last + 1 == entry.seq)
         missing.back().last = entry.seq;
       else
@@ -263,7 +269,7 @@ class Checker {
         const SequenceRange range{part->first_seq, part->last_seq};
         tell(Finding::Kind::loss, file,
              why + "; stream " + stream->name + ": messages " + span_of(range) +
-                 "; the next start reports them");
+                 "; --repair restores what other segments have of them");
       }
     }
   }
@@ -276,24 +282,34 @@ class Checker {
       const bool is_defined = repair_ && define_again(vfs_, state_, *stream, make_);
       if (is_defined) text += "; it is now the stream " + stream->name;
       tell(Finding::Kind::repairable, "checkpoint", std::move(text)).repaired = is_defined;
+      if (is_defined) configs_[id] = stream->settings.config;
       changed_ = changed_ || is_defined;
     }
   }
 
   void note_other_files() {
     std::set<std::string> known{
-        "checkpoint.a",         "checkpoint.b", "checkpoint.new", "spare", "reserve",
-        SyncMark::kName,        "scrub",        "room",           "probe", "imported",
-        DefinitionCopies::kName};
+        "checkpoint.a",          "checkpoint.b",    "checkpoint.new", "spare", "reserve",
+        SyncMark::kName,         "scrub",           "room",           "probe", "imported",
+        DefinitionCopies::kName, Compaction::kName, Lineage::kName};
     for (const auto& segment : state_.segments) {
       known.insert(SegmentFiles::data_name(segment->id));
       known.insert(SegmentFiles::index_name(segment->id));
     }
     for (const std::string& name : names_) {
-      if (known.contains(name)) continue;
-      const bool aside = name.ends_with(SegmentFiles::kDamagedSuffix);
+      if (known.contains(name) || name.starts_with(LossRecord::kPrefix)) continue;
+      if (name.ends_with(FolderAudit::kAsideSuffix)) {
+        if (!repair_)
+          tell(Finding::Kind::repairable, name,
+               "set aside by a start; --repair restores missing messages from it");
+        continue;
+      }
       tell(Finding::Kind::note, name,
-           aside ? "put aside because of damage; nothing needs it" : "belongs to nothing any more");
+           name.ends_with(SegmentFiles::kDamagedSuffix)
+               ? "put aside because of damage; nothing needs it"
+           : name.ends_with(".seg") ? "the checkpoint does not list it; a start deletes it, or "
+                                      "sets it aside if segments are missing"
+                                    : "belongs to nothing any more");
     }
   }
 
@@ -321,6 +337,8 @@ class Checker {
   const bool repair_;
   const MakeDefinition& make_;
   std::set<StreamId> undefined_;  // streams with messages in the active segment
+  std::map<StreamId, std::string> configs_;  // of the streams that exist after the active segment
+  std::map<StreamId, SequenceSet> erased_;   // by records of the active segment
   CheckReport report_;
   std::set<std::string> names_;
   State state_;
@@ -345,6 +363,7 @@ Result<void> recover_once(Vfs& vfs, std::vector<Finding>& findings) {
   auto store = FileStore::open(vfs, clock, listener, {});
   if (!store) return store.take_error();
   PIPIT_TRY(store.value()->close());
+  if (store.value()->recovery().missing_segments > 0) return {};  // salvage() reports the losses
   for (const auto& [id, name] : store.value()->streams())
     for (const auto& [stream, range] : listener.losses)
       if (stream == id)
@@ -353,7 +372,41 @@ Result<void> recover_once(Vfs& vfs, std::vector<Finding>& findings) {
   return {};
 }
 
+// True if the segments in the folder differ from those that the checkpoint lists. Files with `suffix` count as segments, too.
+Result<bool> differs_from_checkpoint(Vfs& vfs, std::string_view suffix = ".seg") {
+  State state(nullptr);
+  PIPIT_TRY(load_state(vfs, state));
+  const auto names = vfs.list();
+  if (!names) return names.error();
+  std::set<std::string> listed, present;
+  for (const auto& segment : state.segments) listed.insert(SegmentFiles::data_name(segment->id));
+  for (const std::string& name : names.value())
+    if (name.ends_with(".seg") || name.ends_with(suffix)) present.insert(name);
+  return listed != present;
+}
+
+Result<CheckReport> repair_with_salvage(Vfs& vfs, const MakeDefinition& make, Ambiguous ambiguous) {
+  std::vector<Finding> findings;
+  PIPIT_TRY(recover_once(vfs, findings));
+  const auto before = Checker(vfs, true, make).run();
+  if (!before) return before.error();
+  for (const Finding& finding : before.value().findings)
+    if (finding.repaired) findings.push_back(finding);
+  PIPIT_TRY(salvage(vfs, ambiguous, findings));
+  PIPIT_TRY(recover_once(vfs, findings));  // applies the limits of the streams
+  auto report = Checker(vfs, true, make).run();
+  if (report)
+    report.value().findings.insert(report.value().findings.begin(), findings.begin(),
+                                   findings.end());
+  return report;
+}
+
 }  // namespace
+
+std::string span_of(SequenceRange range) {
+  const std::string first = std::to_string(range.first);
+  return range.first == range.last ? first : first + " to " + std::to_string(range.last);
+}
 
 bool CheckReport::sound() const {
   return std::all_of(findings.begin(), findings.end(), [](const Finding& finding) {
@@ -361,7 +414,12 @@ bool CheckReport::sound() const {
   });
 }
 
-Result<CheckReport> check(Vfs& vfs, bool repair, const MakeDefinition& make) {
+Result<CheckReport> check(Vfs& vfs, bool repair, const MakeDefinition& make, Ambiguous ambiguous) {
+  if (repair) {
+    const auto differs = differs_from_checkpoint(vfs, FolderAudit::kAsideSuffix);
+    if (!differs) return differs.error();
+    if (differs.value()) return repair_with_salvage(vfs, make, ambiguous);
+  }
   Checker checker(vfs, repair, make);
   auto first = checker.run();
   if (!first || !repair || !checker.needs_recovery()) return first;
@@ -375,14 +433,16 @@ Result<CheckReport> check(Vfs& vfs, bool repair, const MakeDefinition& make) {
 }
 
 Result<CheckReport> give_up_and_repair(Vfs& vfs, const std::function<void()>& pause,
-                                       const MakeDefinition& make) {
+                                       const MakeDefinition& make, Ambiguous ambiguous) {
   auto names = vfs.list();
   if (!names) return names.take_error();
   std::ranges::sort(names.value());
   std::vector<Finding> findings;
   for (const std::string& name : names.value()) {
-    const bool has_data =
-        name.ends_with(".seg") || name.ends_with(".idx") || name == DefinitionCopies::kName;
+    const bool has_data = name.ends_with(".seg") || name.ends_with(".idx") ||
+                          name == DefinitionCopies::kName || name == Lineage::kName ||
+                          name.ends_with(FolderAudit::kAsideSuffix) ||
+                          name.starts_with(LossRecord::kPrefix);
     if (!has_data || name.starts_with(kPlacePrefix)) continue;
     const auto ranges = give_up_bad_blocks(vfs, name, pause);
     if (!ranges) return ranges.error();
@@ -393,11 +453,25 @@ Result<CheckReport> give_up_and_repair(Vfs& vfs, const std::function<void()>& pa
                           true});
   }
   if (!findings.empty()) PIPIT_TRY(recover_once(vfs, findings));
-  auto report = check(vfs, true, make);
+  auto report = check(vfs, true, make, ambiguous);
   if (report)
     report.value().findings.insert(report.value().findings.begin(), findings.begin(),
                                    findings.end());
   return report;
+}
+
+Result<void> compact(Vfs& vfs) {
+  SystemClock clock;
+  NoListener listener;
+  auto store = FileStore::open(vfs, clock, listener, {});
+  if (!store) return store.take_error();
+  PIPIT_TRY(store.value()->compact());
+  PIPIT_TRY(store.value()->close());
+  const auto has_leftovers = differs_from_checkpoint(vfs);
+  if (!has_leftovers) return has_leftovers.error();
+  if (has_leftovers.value())
+    return Error{Errc::io, 0, "compact", "a released segment could not be deleted"};
+  return vfs.sync_names();
 }
 
 }  // namespace pipit::js::store

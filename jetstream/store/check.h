@@ -1,7 +1,8 @@
 // check: looks at every byte of a store's directory that nobody uses, and says what is wrong.
 // Repair writes again what there is twice (a copy of the checkpoint, a definition, the index of a segment), marks
 // messages that cannot be read as lost, and puts segments without a readable message aside. A stream without a
-// definition gets one (lost_definitions.h). It never guesses, and no good record goes.
+// definition gets one (lost_definitions.h). Messages of missing segments return from those that a start has set aside
+// (salvage.h). It never guesses unless asked to, and no good record goes.
 #pragma once
 #include <functional>
 #include <string>
@@ -25,18 +26,30 @@ struct Finding {
 
 struct CheckReport {
   uint64_t streams = 0, segments = 0, messages = 0, bytes = 0;  // read and found good
+  std::vector<std::string> configs;  // StreamSettings::config of each stream
   std::vector<Finding> findings;
 
   bool sound() const;  // nothing is wrong (any more)
 };
 
+// A range as the findings write it: "7", or "7 to 9".
+std::string span_of(SequenceRange range);
+
+// What a repair does with recovered messages that may include deleted ones.
+enum class Ambiguous : uint8_t { report, restore };
+
 // Errc::io: there is no checkpoint to go by, and nothing was changed; Errc::not_built: it is of a
 // later version. `vfs`: the directory of a store. Without `make`, a stream whose definition is nowhere stays without one.
-Result<CheckReport> check(Vfs& vfs, bool repair, const MakeDefinition& make = {});
+Result<CheckReport> check(Vfs& vfs, bool repair, const MakeDefinition& make = {},
+                          Ambiguous ambiguous = Ambiguous::report);
 
 // A repair that first gives up the blocks that the disk keeps failing to read (bad_blocks.h), which check() answers with the
 // disk's error. The report names them, and the messages that are lost with them. `pause` waits between the attempts.
 Result<CheckReport> give_up_and_repair(Vfs& vfs, const std::function<void()>& pause,
-                                       const MakeDefinition& make = {});
+                                       const MakeDefinition& make = {},
+                                       Ambiguous ambiguous = Ambiguous::report);
+
+// Removes all deleted payloads from the files, except from those that were set aside. It may be killed at any point.
+Result<void> compact(Vfs& vfs);
 
 }  // namespace pipit::js::store

@@ -75,21 +75,6 @@ class Reader {
   bool good_ = true;
 };
 
-Result<std::optional<std::string>> read_whole(Vfs& vfs, const char* name) {
-  auto file = vfs.open(name, Vfs::Mode::existing);
-  if (!file) {
-    if (file.error().sys_errno == ENOENT) return std::optional<std::string>();
-    return file.take_error();
-  }
-  auto size = file.value()->size();
-  if (!size) return size.take_error();
-  std::string bytes(to_size(size.value()), '\0');
-  auto n = read_all(*file.value(), std::as_writable_bytes(std::span(bytes)), 0);
-  if (!n) return n.take_error();
-  bytes.resize(n.value());
-  return std::optional(std::move(bytes));
-}
-
 }  // namespace
 
 std::string encode_settings(const StreamSettings& settings) {
@@ -300,7 +285,7 @@ Result<LoadedCheckpoint> load_checkpoint(Vfs& vfs) {
   LoadedCheckpoint loaded;
   std::optional<Error> unreadable;
   for (const char* copy : kCopies) {
-    auto bytes = read_whole(vfs, copy);
+    auto bytes = read_whole_file(vfs, copy);
     if (!bytes && bytes.error().sys_errno != EIO) return bytes.take_error();
     if (bytes && !bytes.value()) continue;
     ++loaded.copies;
@@ -328,6 +313,30 @@ Result<LoadedCheckpoint> load_checkpoint(Vfs& vfs) {
     return Error{Errc::io, 0, "checkpoint",
                  "both copies of the checkpoint are damaged; nothing was changed"};
   return loaded;
+}
+
+Result<void> load_state(Vfs& vfs, State& state) {
+  const auto loaded = load_checkpoint(vfs);
+  if (!loaded) return loaded.error();
+  if (!loaded.value().checkpoint)
+    return Error{Errc::io, 0, "checkpoint", "there is no store in this directory"};
+  state.generation = loaded.value().checkpoint->generation;
+  return state.decode(loaded.value().checkpoint->body);
+}
+
+Result<std::optional<std::string>> read_whole_file(Vfs& vfs, std::string_view name) {
+  auto file = vfs.open(name, Vfs::Mode::existing);
+  if (!file) {
+    if (file.error().sys_errno == ENOENT) return std::optional<std::string>();
+    return file.take_error();
+  }
+  auto size = file.value()->size();
+  if (!size) return size.take_error();
+  std::string bytes(to_size(size.value()), '\0');
+  auto n = read_all(*file.value(), std::as_writable_bytes(std::span(bytes)), 0);
+  if (!n) return n.take_error();
+  bytes.resize(n.value());
+  return std::optional(std::move(bytes));
 }
 
 }  // namespace pipit::js::store

@@ -10,6 +10,8 @@
 
 namespace pipit::js::store {
 
+class State;
+
 struct Checkpoint {
   uint64_t generation = 0;
   std::string body;
@@ -31,5 +33,11 @@ struct LoadedCheckpoint {
 };
 // Fails if a copy was written by a later version, or if there are copies and none is good.
 Result<LoadedCheckpoint> load_checkpoint(Vfs& vfs);
+
+// Decodes the checkpoint into an empty `state`. It also fails if there is none.
+Result<void> load_state(Vfs& vfs, State& state);
+
+// Returns nothing if the file does not exist. Other small files use the checkpoint's header as their frame.
+Result<std::optional<std::string>> read_whole_file(Vfs& vfs, std::string_view name);
 
 }  // namespace pipit::js::store

@@ -5,6 +5,7 @@
 
 #include "jetstream/store/checkpoint.h"
 #include "jetstream/store/file_store.h"
+#include "jetstream/store/lineage.h"
 
 namespace pipit::js::store {
 namespace {
@@ -77,7 +78,7 @@ uint64_t FileStore::capacity_for(size_t size) {
 void FileStore::plan_segment(Batch& batch, size_t size) {
   auto segment = std::make_shared<Segment>();
   segment->id = state_.next_segment;
-  segment->format = {vfs_.random(), clock_.wall_ns()};
+  segment->format = {Lineage::next_key(state_, vfs_), clock_.wall_ns()};
   // Doubling after each full segment keeps checkpoints rare also where messages are deleted as fast as they come.
   batch.grows = grow_segments(must_roll_ ? 0 : 2 * state_.active().capacity, size);
   segment->capacity = aligned(std::max(capacity_for(size), next_capacity()));
@@ -130,7 +131,7 @@ int64_t FileStore::dead_at() const {
       if (int64_t& until = segment->ids_until_ns; until != 0)
         until = std::min(later(until, std::max<int64_t>(step, 0)), later(now, longest));
   }
-  return health_.is_full() ? kNeverExpires : now;
+  return now;
 }
 
 // The caller writes such a batch itself. That saves two thread switches: 31 instead of 57 us of CPU for a single publish.
@@ -269,6 +270,7 @@ std::optional<WriteFailure> FileStore::begin_segment(Batch& batch) {
     if (auto synced = log_.sync(); !synced) return WriteFailure{synced.take_error(), true, false};
   definitions_.release();
   const auto prepare = [&]() -> Result<void> {
+    PIPIT_TRY(audit_.commit());
     PIPIT_TRY(files_.erase(unfinished_));
     unfinished_.clear();
     return keep_poisoned_index(*batch.segment);
@@ -280,9 +282,9 @@ std::optional<WriteFailure> FileStore::begin_segment(Batch& batch) {
   if (!batch.makes_room) reserve_.restore();
   // The room for a copy of the larger segment has to be there before its messages are.
   if (batch.grows && !batch.on_reserve) reserve_.replenish(false);
-  auto created = log_.create_file(*batch.segment);
+  auto created = log_.create_file(*batch.segment, compaction_.allows_reuse());
   while (!created && takes_reserve(batch, created.error()))
-    created = log_.create_file(*batch.segment);
+    created = log_.create_file(*batch.segment, compaction_.allows_reuse());
   if (!created) {
     (void)vfs_.remove(SegmentFiles::data_name(batch.segment->id));
     return WriteFailure{created.take_error(), false, false};

@@ -3,6 +3,7 @@
 //   the copy of a segment that tidy() is writing      is revoked, and tidy() drops it
 //   the sources of a copy, until the next checkpoint  are searched, and the record is overwritten
 //   released segments with damage                     are searched in the same way
+//   segments that the start has set aside             are searched, too, but never removed
 //   `spare` and `room`                                are wiped
 //   the unused end of a segment in a reused file      is cut off, or wiped in the active segment
 //
@@ -62,14 +63,17 @@ Result<void> erase_in_damaged_file(Vfs& vfs, const std::string& name,
   return vfs.sync_names();
 }
 
-Result<void> cut_to_its_records(Vfs& vfs, const Segment& segment) {
-  auto file = vfs.open(SegmentFiles::data_name(segment.id), Vfs::Mode::existing);
-  if (!file) return file.error().sys_errno == ENOENT ? Result<void>() : file.take_error();
-  const auto size = file.value()->size();
-  if (!size) return size.error();
-  if (size.value() <= segment.end) return {};
-  PIPIT_TRY(file.value()->truncate(segment.end));
-  return file.value()->sync();
+Result<void> erase_in_file_set_aside(Vfs& vfs, const std::string& name,
+                                     const ErasedMessages& messages) {
+  const auto header = header_of_file(vfs, name);
+  if (!header) return header.error().sys_errno == ENOENT ? Result<void>() : header.error();
+  if (!header.value()) return {};
+  const auto file = vfs.open(name, Vfs::Mode::existing);
+  if (!file) return file.error();
+  const auto end =
+      erase_in_file(file.value(), header.value()->format, header.value()->capacity, messages);
+  if (!end) return end.error();
+  return wipe_file(*file.value(), end.value());
 }
 
 }  // namespace
@@ -119,7 +123,7 @@ Result<void> FileStore::erase_copies(const Segment& active, uint64_t active_end)
   }
   if (copy) PIPIT_TRY(copy->revoke(copy_makes_room));
   PIPIT_TRY(reserve_.wipe());
-  for (const auto& segment : uncut) PIPIT_TRY(cut_to_its_records(vfs_, *segment));
+  for (const auto& segment : uncut) PIPIT_TRY(SegmentFiles::cut_to_records(vfs_, *segment));
   if (active.id > wiped_through_) {
     auto file = files_.data(active);
     if (!file) return file.take_error();
@@ -132,6 +136,12 @@ Result<void> FileStore::erase_copies(const Segment& active, uint64_t active_end)
     if (!file) return file.take_error();
     if (auto end = erase_in_file(file.value(), segment->format, segment->end, moved); !end)
       return end.take_error();
+  }
+  if (!report_.set_aside.empty()) {
+    ErasedMessages all;
+    for (const Erase& each : unswept_) all.emplace(each.stream, each.seq);
+    for (const std::string& name : report_.set_aside)
+      PIPIT_TRY(erase_in_file_set_aside(vfs_, name, all));
   }
   if (moved.empty() || !may_have_damaged_files_) return {};
   auto names = vfs_.list();

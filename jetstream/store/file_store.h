@@ -30,7 +30,8 @@
 //
 // The deletion of a rollup is not applied if the rollup's message is missing and nothing says that both had been
 // synced, since a power cut may destroy the message alone. The messages of a missing segment are reported as lost.
-// Segments that the checkpoint does not list are removed. cut_batch() in segment_scan.h recognises the work of a kill.
+// Segments that the checkpoint does not list are removed or set aside (folder_audit.h).
+// cut_batch() in segment_scan.h recognises the work of a kill.
 //
 // Why one log. CPU time for one batch, on ext4 on a virtual disk, with g++ 12:
 //   batch           growing file   allocated file   file written before   journal and 100 streams
@@ -49,10 +50,12 @@
 #include <unordered_set>
 
 #include "jetstream/store/commit_counts.h"
+#include "jetstream/store/compaction.h"
 #include "jetstream/store/definition_copies.h"
 #include "jetstream/store/disk_reserve.h"
 #include "jetstream/store/fair_mutex.h"
 #include "jetstream/store/file_snapshot.h"
+#include "jetstream/store/folder_audit.h"
 #include "jetstream/store/log_writer.h"
 #include "jetstream/store/message_cache.h"
 #include "jetstream/store/segment_files.h"
@@ -105,6 +108,12 @@ struct FileStoreOptions {
   // [any thread, perhaps under the store's lock] Called when the disk answers a read of stored data with an error. The messages
   // do not count as lost, because the error may pass.
   std::function<void(const Error&)> on_unreadable = {};
+  // Deleted payloads leave the files within this time (compaction.h). 0: only when a rewrite frees enough space.
+  int64_t compact_interval_ns = 0;
+  // [the thread of tidy()] Called when a full disk has cost ids that were still in their duplicate window (id_space.h).
+  std::function<void()> on_ids_forgotten = {};
+  // [the thread of tidy()] Called when a step of the compaction leaves deleted payloads in a segment that it cannot rewrite.
+  std::function<void()> on_compaction_overdue = {};
 };
 
 // What open() found.
@@ -116,6 +125,7 @@ struct RecoveryReport {
   uint64_t missing_segments = 0;
   uint32_t damaged_checkpoints = 0;
   uint32_t repaired_definitions = 0;
+  std::vector<std::string> set_aside;  // files that wait for a repair, also those of earlier starts
   bool damaged_tail = false;  // sequences jump: some may have been given out already
   bool cut_batch = false;     // the process died while it wrote; nothing of that was acknowledged
 };
@@ -203,6 +213,8 @@ class FileStore final : public Store {
   bool turn();
   // [one thread at a time] A piece of the work behind, at most one segment of it. False: none.
   bool tidy();
+  // Removes all deleted payloads from the files now. No other thread calls meanwhile.
+  Result<void> compact();
   // [any thread] True if the folder has nearly as much as the disk limit allows: tidy() should not pause.
   bool is_near_disk_limit() const { return is_near_disk_limit_; }
   // [any thread] Shrinks the caches under memory pressure, and updates the gauges of caches and writes. To be called
@@ -374,7 +386,7 @@ class FileStore final : public Store {
   Batch& batch_for(size_t size, bool message, bool more_comes = false);
   bool is_quick(const Batch& batch) const;
   bool take_turn();
-  // With the lock: what is kept for ids only is given up from then on, at once on a full disk.
+  // With the lock: what is kept for ids only is given up from then on.
   int64_t dead_at() const;
   static uint64_t capacity_for(size_t size);  // of the smallest segment that holds such a record
   void plan_segment(Batch& batch, size_t size);
@@ -403,19 +415,20 @@ class FileStore final : public Store {
   Result<void> recover();
   Result<void> start_afresh();
   Result<void> replay(Segment& segment, std::set<StreamId>& changed);
-  void settle_files(const std::vector<std::string>& names);
-  void jump_sequences(const Segment& segment, uint64_t damage_begin);
+
+  // compaction.cc: advances the current step. False: there is none, or it waits for other work.
+  Result<bool> compact_some();
 
   // scrub.cc
   void keep_scrub();
   void load_scrub();
 
   // tidy.cc
-  bool rewrite_some();
+  Result<bool> rewrite_some();
   std::optional<SegmentCopy> choose_rewrite();
-  template <class IsUsable>
-  std::vector<std::shared_ptr<Segment>> choose_for_space(uint64_t room,
-                                                         const IsUsable& is_usable) const;
+  template <class IsUsable, class IdBytes>
+  std::vector<std::shared_ptr<Segment>> choose_for_space(uint64_t room, const IsUsable& is_usable,
+                                                         const IdBytes& id_bytes) const;
   Result<void> copy(SegmentCopy& rewrite);
   bool adopt(SegmentCopy& rewrite);
   void drop_copy(const SegmentCopy& rewrite);
@@ -484,6 +497,7 @@ class FileStore final : public Store {
       {options_.segment_bytes, options_.disk_limit != nullptr, [this] { return planned_bytes(); },
        [this] { return checkpoint_bytes_.load(); }, options_.shares_disk}};
   DefinitionCopies definitions_{vfs_};
+  Compaction compaction_{vfs_, options_.compact_interval_ns};
 
   FairMutex mutex_;
   SegmentFiles files_;
@@ -539,6 +553,7 @@ class FileStore final : public Store {
 
   std::mutex turn_mutex_;  // of the rest; taken before mutex_
   LogWriter log_{vfs_, clock_, options_.sync_interval_ns};
+  FolderAudit audit_{vfs_};
   std::vector<Erase> unfinished_;  // bodies still to be overwritten
   std::vector<Erase> unswept_;     // messages that other files may still have
   uint64_t wiped_through_ = 0;     // segments up to this id have nothing after their records

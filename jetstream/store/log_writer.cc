@@ -21,10 +21,12 @@ constexpr uint64_t kLayForBytes = 64U << 10;
 
 }  // namespace
 
-Result<std::shared_ptr<File>> LogWriter::create_file(const Segment& segment) {
+Result<std::shared_ptr<File>> LogWriter::create_file(const Segment& segment, bool may_reuse) {
   const std::string name = SegmentFiles::data_name(segment.id);
+  if (!may_reuse) (void)vfs_.remove("spare");  // the new file may need its space
   // A segment that was given up has its blocks written already, which halves the cost of a sync.
-  const bool is_reused = vfs_.rename("spare", name).ok();
+  const bool is_reused = may_reuse && vfs_.rename("spare", name).ok();
+  if (is_reused) last_reused_id_ = segment.id;
   laid_end_ = 0;
   auto opened = vfs_.open(name, is_reused ? Vfs::Mode::existing : Vfs::Mode::create);
   if (!opened) return opened;

@@ -27,8 +27,10 @@ class LogWriter {
   LogWriter(Vfs& vfs, Clock& clock, int64_t sync_interval_ns)
       : vfs_(vfs), clock_(clock), sync_interval_ns_(sync_interval_ns) {}
 
-  // Allocates the segment's file, in `spare` if there is one, and syncs its header and its name.
-  Result<std::shared_ptr<File>> create_file(const Segment& segment);
+  // Allocates the segment's file, in `spare` if there is one and `may_reuse` is true, and syncs its header and its name.
+  Result<std::shared_ptr<File>> create_file(const Segment& segment, bool may_reuse = true);
+  // The id of the latest segment that was created in `spare`; 0: none.
+  uint64_t last_reused_id() const { return last_reused_id_; }
   // For the first segment of a store, which begins without a batch.
   void use(std::shared_ptr<File> file) { file_ = std::move(file); }
 
@@ -65,6 +67,7 @@ class LogWriter {
   std::shared_ptr<File> file_, mark_file_;
   bool has_unsynced_ = false;
   int64_t sync_at_ns_ = 0;
+  uint64_t last_reused_id_ = 0;
   uint64_t laid_end_ = 0;       // of what the file has written blocks for
   SyncMark last_written_;       // the last batch, as it is marked when it is synced
   uint32_t synced_number_ = 0;  // of the last batch of the segment that was synced

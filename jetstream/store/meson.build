@@ -12,7 +12,9 @@ subdir('platform')
 store_cold = files('check.cc', 'checkpoint.cc', 'definition_copies.cc', 'definitions.cc', 'disk_activity.cc', 'disk_limit.cc',
   'disk_reserve.cc', 'erasure.cc', 'faults.cc', 'lost_definitions.cc', 'file_snapshot.cc', 'memory_snapshot.cc',
   'part_memory.cc', 'prefetch.cc', 'recovery.cc', 'scrub.cc', 'segment_copy.cc', 'stream_list.cc', 'tidy.cc',
-  'external_sort.cc', 'index_builder.cc', 'index_sort.cc', 'bad_blocks.cc', 'write_health.cc')
+  'external_sort.cc', 'index_builder.cc', 'index_sort.cc', 'bad_blocks.cc', 'write_health.cc',
+  'compaction.cc', 'folder_audit.cc', 'id_space.cc', 'lineage.cc', 'loss_record.cc', 'salvage.cc', 'salvage_search.cc',
+  'segment_insert.cc')
 store_lib = static_library('pipit_store', store_sources, kwargs: folder_library,
   cpp_args: ['-Wconversion'], override_options: one_part + no_exceptions + busy,
   dependencies: [xxhash, lz4, threads])

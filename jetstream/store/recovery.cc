@@ -6,6 +6,7 @@
 #include "jetstream/store/checkpoint.h"
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/index_builder.h"
+#include "jetstream/store/lineage.h"
 #include "jetstream/store/segment_scan.h"
 #include "jetstream/store/stream_list.h"
 
@@ -71,6 +72,21 @@ Result<void> take_index(State& state, IndexBuilder& builder) {
   return {};
 }
 
+void jump_sequences(State& state, const Segment& segment, uint64_t damage_begin) {
+  // No more records than fit behind the damage can have been lost, and none above the mark.
+  const uint64_t most =
+      State::reserve_for(segment.capacity - std::min(segment.capacity, damage_begin));
+  for (const auto& [id, stream] : state.streams) {
+    if (stream->settings.copy) continue;
+    if (!stream->lost.empty())
+      stream->last_seq = std::max(stream->last_seq, stream->lost.back().last);
+    const uint64_t mark = std::min(stream->reserved_seq, stream->last_seq + most);
+    // A stream that began behind the checkpoint has no mark yet.
+    stream->last_seq =
+        std::max(stream->last_seq, stream->reserved_seq == 0 ? stream->last_seq + most : mark);
+  }
+}
+
 // A full or read-only disk leaves the store readable, and the store tries again later.
 bool only_refuses_writes(const Error& error) {
   return error.sys_errno == ENOSPC || error.sys_errno == EROFS;
@@ -116,12 +132,15 @@ Result<void> FileStore::recover() {
         !saved && !only_refuses_writes(saved.error()))
       return saved;
 
+  std::set<std::string> there(names.value().begin(), names.value().end());
+  PIPIT_TRY(audit_.begin(state_, there));
+  (void)Lineage::update_file(vfs_, state_);  // the next start tries again
   // What is listed and not there is lost; all else goes on.
-  const std::set<std::string> there(names.value().begin(), names.value().end());
   for (auto& entry : state_.streams) {
     auto& stream = entry.second;
     std::erase_if(stream->parts, [&](const auto& part) {
       if (there.contains(SegmentFiles::data_name(part->segment->id))) return false;
+      if (part->live == 0) return true;
       stream->messages -= part->live;
       stream->bytes -= part->live_bytes;
       part->segment->live -= part->live;
@@ -157,9 +176,12 @@ Result<void> FileStore::recover() {
     PIPIT_TRY(replay(*active, changed));
   } else {
     report_.damaged_tail = true;
-    jump_sequences(*active, kSegmentHeader);
+    jump_sequences(state_, *active, kSegmentHeader);
   }
-  settle_files(names.value());
+  report_.set_aside = audit_.finish(state_, there);
+  if (auto kept = audit_.commit(); !kept && !only_refuses_writes(kept.error())) return kept;
+  (void)grow_segments(0, 0);
+  reserve_.replenish(true);
   definitions_.keep_only([this](StreamId id) { return state_.streams.contains(id); });
   number_ = 0;
   written_to_ = active;
@@ -239,7 +261,8 @@ Result<void> FileStore::start_afresh() {
   written_to_ = segment;
   state_.generation = 1;
   PIPIT_TRY(save_checkpoint(vfs_, {1, state_.encode(0)}));
-  settle_files({});
+  (void)grow_segments(0, 0);
+  reserve_.replenish(true);
   return {};
 }
 
@@ -330,6 +353,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
         if (!place) return place.take_error();
       }
     }
+    if (good) audit_.note(record);
     PIPIT_TRY(state_.apply(record, scan.offset(), good, nullptr));
   }
   PIPIT_TRY(view.status());  // what could not be read must not count as missing
@@ -351,7 +375,7 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
   }
   if (damage_begin != ~uint64_t{0}) {
     segment.damaged = true;
-    jump_sequences(segment, damage_begin);
+    jump_sequences(state_, segment, damage_begin);
   }
   for (const auto& [id, stream] : state_.streams)
     for (const SequenceRange range : stream->lost) {
@@ -361,38 +385,6 @@ Result<void> FileStore::replay(Segment& segment, std::set<StreamId>& changed) {
     }
   unfinished_ = unswept_ = std::move(erases);  // the next segment begins only after that
   return {};
-}
-
-void FileStore::jump_sequences(const Segment& segment, uint64_t damage_begin) {
-  // No more records than fit behind the damage can have been lost, and none above the mark.
-  const uint64_t most =
-      State::reserve_for(segment.capacity - std::min(segment.capacity, damage_begin));
-  for (const auto& [id, stream] : state_.streams) {
-    if (stream->settings.copy) continue;
-    if (!stream->lost.empty())
-      stream->last_seq = std::max(stream->last_seq, stream->lost.back().last);
-    const uint64_t mark = std::min(stream->reserved_seq, stream->last_seq + most);
-    // A stream that began behind the checkpoint has no mark yet.
-    stream->last_seq =
-        std::max(stream->last_seq, stream->reserved_seq == 0 ? stream->last_seq + most : mark);
-  }
-}
-
-void FileStore::settle_files(const std::vector<std::string>& names) {
-  std::set<std::string> known;
-  for (const auto& segment : state_.segments) {
-    known.insert(SegmentFiles::data_name(segment->id));
-    known.insert(SegmentFiles::index_name(segment->id));
-  }
-  // A good checkpoint names everything that counts: the rest was given up, or never begun.
-  for (const std::string& name : names)
-    if ((name.ends_with(".seg") || name.ends_with(".idx") ||
-         name.ends_with(IndexBuilder::kScratchSuffix) || name.starts_with(kPlacePrefix) ||
-         name == DefinitionCopies::kFreshName) &&
-        !known.contains(name))
-      (void)vfs_.remove(name);
-  (void)grow_segments(0, 0);
-  reserve_.replenish(true);
 }
 
 }  // namespace pipit::js::store

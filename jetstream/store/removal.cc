@@ -114,11 +114,14 @@ Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filte
     receipt.ticket = receipt.through = next_ticket_ - 1;
     taken_back = taken_back_;
     through = std::min(last, stream.value()->last_seq);
-    if (stream.value()->messages == 0 || through == 0) return receipt;
     if (all && through == stream.value()->last_seq) matching = stream.value()->messages;
+    const bool empties = matching && keep == 0;
+    if (empties) health_.note_purge();
+    // The purge also covers lost messages, which a repair would otherwise restore.
+    const bool has_lost = empties && !stream.value()->lost.empty();
+    if ((stream.value()->messages == 0 && !has_lost) || through == 0) return receipt;
     const bool has_many = stream.value()->messages > kPurgedAtOnce;
-    if ((matching && keep == 0) ||
-        (all && reached != 0 && has_many && is_near_live_end(*stream.value(), through)))
+    if (empties || (all && reached != 0 && has_many && is_near_live_end(*stream.value(), through)))
       return put_removals(*stream.value(), {{0, through}}, false, reached);
     // The search for a pattern has no bound but the stream's length.
     if (patience == Patience::now && filter.matches && has_many) return too_slow();

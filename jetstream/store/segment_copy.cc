@@ -7,6 +7,7 @@
 #include "jetstream/store/file_window.h"
 #include "jetstream/store/record.h"
 #include "jetstream/store/segment_scan.h"
+#include "jetstream/store/segment_writer.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js::store {
@@ -28,51 +29,8 @@ size_t bytes_worth_reading(std::span<const IndexEntry> entries) {
 
 }  // namespace
 
-// Writes the records of a new segment, one small batch at a time. Without a file it only measures them.
-class SegmentCopy::BatchWriter {
- public:
-  BatchWriter(File* file, const SegmentFormat& format) : file_(file), format_(format) {}
-
-  Result<void> add(Record record) {
-    if (bytes_.size() + record.most_size() > FileWindow::kBytes) PIPIT_TRY(end_batch());
-    if (batch_.count++ == 0) {
-      bytes_.reserve(kBatchHeader + record.most_size());
-      bytes_.resize(kBatchHeader);
-      ++batch_.number;
-    }
-    batch_.stream = record.stream;
-    batch_.last_seq = record.seq;
-    record.batch = batch_.number;
-    // What was in between is not in this segment; that it is not lost is known already.
-    record.evicts = 0;
-    record.group_first = record.group_last = 0;
-    write_record(bytes_, record, format_, end());
-    return {};
-  }
-
-  Result<void> end_batch() {
-    if (batch_.count == 0) return {};
-    batch_.length = static_cast<uint32_t>(bytes_.size());
-    write_batch_header(bytes_.data(), batch_, format_, offset_);
-    if (file_ != nullptr) PIPIT_TRY(write_all(*file_, bytes_of(bytes_), offset_));
-    offset_ = end();
-    bytes_.clear();
-    batch_.count = 0;
-    return {};
-  }
-
-  uint64_t end() const { return offset_ + bytes_.size(); }
-
- private:
-  File* const file_;
-  const SegmentFormat format_;
-  BatchHeader batch_;
-  std::string bytes_;                 // of that batch
-  uint64_t offset_ = kSegmentHeader;  // where it begins
-};
-
 Result<void> SegmentCopy::write_records(File* file) {
-  BatchWriter writer(file, segment->format);
+  SegmentWriter writer(file, segment->format);
   damaged.clear();
   for (auto& [id, target] : targets) {
     target.copied = 0;
@@ -80,15 +38,10 @@ Result<void> SegmentCopy::write_records(File* file) {
     target.with_ids = {};
     for (const SourcePart& from : target.sources) PIPIT_TRY(copy_part(id, from, writer));
   }
-  PIPIT_TRY(writer.end_batch());
-  segment->end = segment->capacity = writer.end();
-  if (file == nullptr) return {};
-  std::string header;
-  write_segment_header(header, {segment->id, segment->format, segment->capacity});
-  return write_all(*file, bytes_of(header), 0);
+  return writer.finish(*segment);
 }
 
-Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, BatchWriter& writer) {
+Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, SegmentWriter& writer) {
   Target& target = targets[id];
   const std::shared_ptr<Segment>& source = from.part->segment;
   const auto cannot_read = [&](const Error& error) {
@@ -125,7 +78,8 @@ Result<void> SegmentCopy::copy_part(StreamId id, const SourcePart& from, BatchWr
         continue;
       }
       PIPIT_TRY(writer.add(parsed->record));
-      ++target.copied;
+      if (target.copied++ == 0) target.range.first = entry.seq;
+      target.range.last = entry.seq;
       target.counted += entry.bytes;
       if (parsed->record.id) target.with_ids.insert({entry.seq, entry.seq});
     }
@@ -185,6 +139,11 @@ Result<void> SegmentCopy::make_parts() {
     part.ids = index->ids();
     part.first_seq = target.sources.front().part->first_seq;
     part.last_seq = target.sources.back().part->last_seq;
+    // A tight range tells a repair that the messages outside it were deleted. Ids and pending deletions need the wide one.
+    if (target.copied > 0 && damaged.empty()) {
+      part.first_seq = target.range.first;
+      if (part.ids == 0) part.last_seq = target.range.last;
+    }
     for (const SourcePart& source : target.sources)
       part.newest_ns = std::max(part.newest_ns, source.part->newest_ns);
     part.forget_cursors();

@@ -20,6 +20,8 @@
 
 namespace pipit::js::store {
 
+class SegmentWriter;
+
 class SegmentCopy {
  public:
   struct Source {
@@ -36,6 +38,7 @@ class SegmentCopy {
     std::vector<SourcePart> sources;
     int64_t ids_after_ns = 0;    // younger ids go along, also those of what is deleted
     uint32_t copied = 0;         // messages
+    SequenceRange range;         // from the first to the last of them
     SequenceSet with_ids;        // those of them that have an id
     uint64_t counted = 0;        // what they count for
     std::shared_ptr<Part> part;  // make_parts() sets it
@@ -64,12 +67,12 @@ class SegmentCopy {
   std::map<StreamId, Target> targets;
   std::shared_ptr<Segment> segment;
   bool makes_room = false;                             // on a disk that is full, or nearly
+  bool lacks_room_for_ids = false;                     // the records did fit, but not the index
   std::vector<std::pair<StreamId, uint64_t>> damaged;  // messages that could not be copied
   std::shared_ptr<Segment> unreadable;  // the source that write_records() could not read
 
  private:
-  class BatchWriter;
-  Result<void> copy_part(StreamId id, const SourcePart& from, BatchWriter& writer);
+  Result<void> copy_part(StreamId id, const SourcePart& from, SegmentWriter& writer);
   Result<void> pass_index(const std::shared_ptr<File>& file, IndexSink& sink);
 
   SegmentFiles& files_;

@@ -261,6 +261,16 @@ Result<void> SegmentFiles::erase(File& file, const SegmentFormat& format,
   return file.sync();
 }
 
+Result<void> SegmentFiles::cut_to_records(Vfs& vfs, const Segment& segment) {
+  auto file = vfs.open(SegmentFiles::data_name(segment.id), Vfs::Mode::existing);
+  if (!file) return file.error().sys_errno == ENOENT ? Result<void>() : file.take_error();
+  const auto size = file.value()->size();
+  if (!size) return size.error();
+  if (size.value() <= segment.end) return {};
+  PIPIT_TRY(file.value()->truncate(segment.end));
+  return file.value()->sync();
+}
+
 void SegmentFiles::add_to_index(LiveParts& parts, const ParsedRecord& parsed, uint64_t offset) {
   std::shared_ptr<LiveIndex>& index = parts[parsed.record.stream];
   if (!index) index = std::make_shared<LiveIndex>();

@@ -3,8 +3,11 @@
 // without the lock; what happened meanwhile is looked at again before the result is taken.
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 #include "jetstream/store/file_store.h"
+#include "jetstream/store/id_space.h"
+#include "jetstream/store/lineage.h"
 #include "jetstream/store/revocable_file.h"
 #include "jetstream/store/segment_copy.h"
 
@@ -16,6 +19,15 @@ namespace {
 constexpr size_t kTogetherMost = 64;
 constexpr int64_t kRestAfterFailedCopyNs = 10'000'000'000;
 
+// The copy has found no room on a full disk. Returns true if ids were in the way, which the next attempt leaves out.
+bool forget_ids_of_sources(const SegmentCopy& rewrite, int64_t now_ns) {
+  bool has_forgotten = false;
+  for (const SegmentCopy::Source& source : rewrite.sources)
+    if (rewrite.lacks_room_for_ids || has_only_ids(*source.segment, now_ns))
+      has_forgotten |= std::exchange(source.segment->ids_until_ns, 0) > now_ns;
+  return has_forgotten;
+}
+
 }  // namespace
 
 bool FileStore::tidy() {
@@ -25,7 +37,8 @@ bool FileStore::tidy() {
   }
   definitions_.tidy();
   const bool has_worked = roll_for_space() || write_an_index() || find_missing() ||
-                          rewrite_some() || make_filters() || try_again();
+                          compact_some().value_or(false) || rewrite_some().value_or(false) ||
+                          make_filters() || try_again();
   if (!has_worked) reserve_.replenish(false);
   const std::lock_guard lock(mutex_);
   weigh_folder();
@@ -63,17 +76,21 @@ bool FileStore::write_an_index() {
 
 // What a segment without a message takes, as each such roll leaves one, is no reason for another.
 bool FileStore::roll_for_space() {
-  constexpr uint64_t kWorthRolling = 128u << 10;
   const bool tight = reserve_.is_tight();
-  const uint64_t enough = tight ? kWorthRolling : (is_near_disk_limit_ ? 1 : 4) * segment_bytes();
+  const uint64_t enough =
+      tight ? kWorthReleasingBytes : (is_near_disk_limit_ ? 1 : 4) * segment_bytes();
   const std::lock_guard lock(mutex_);
   if (health_.is_displaced()) return false;
   uint64_t dead = 0;
   const int64_t now = dead_at();
-  for (const auto& segment : state_.segments)
-    if (segment->may_go(now) && segment != state_.segments.back())
-      dead +=
-          (tight || is_near_disk_limit_) && is_roomy(*segment) ? segment->end : segment->capacity;
+  if (health_.is_full() || health_.is_on_reserve()) release_unneeded_ids(state_, clock_, now);
+  for (const auto& segment : state_.segments) {
+    if (!segment->may_go(now) || segment == state_.segments.back()) continue;
+    dead += (tight || is_near_disk_limit_) && is_roomy(*segment) ? segment->end : segment->capacity;
+    // The index is all that a rewrite has left of a segment with only ids.
+    if (health_.is_failing() && segment->sorted && segment->counted == 0)
+      dead += size_of_file(vfs_, SegmentFiles::index_name(segment->id));
+  }
   const auto begins = [](const Batch& batch) { return batch.begins; };
   if (dead == 0 || std::any_of(pending_.begin(), pending_.end(), begins)) return false;
   // Publishers who try again and again would keep a full disk blocked, and this is what ends it.
@@ -84,25 +101,40 @@ bool FileStore::roll_for_space() {
   return true;
 }
 
-bool FileStore::rewrite_some() {
+Result<bool> FileStore::rewrite_some() {
+  bool was_purged = false;  // and all that the purge has deleted can be chosen below
   {
     // Another copy would only add to the folder while its sources wait for a checkpoint.
     const std::lock_guard lock(mutex_);
     if (is_near_disk_limit_ && dead_bytes_ >= segment_bytes() && !health_.is_failing())
       return false;
+    was_purged = health_.is_full_after_purge() && pending_.empty() && unindexed_.empty();
   }
   auto rewrite = choose_rewrite();
   const Result<void> copied = rewrite ? copy(*rewrite) : Result<void>();
   const bool is_copied = rewrite && copied;
   if (!copied && copied.error().sys_errno == EIO) note_unreadable(copied.error());
+  bool has_forgotten = false;
   {
     const std::lock_guard lock(mutex_);
     cannot_rewrite_ = !is_copied;
     // A bad block must not keep the other segments from their turn.
     if (!copied && copied.error().sys_errno == EIO && rewrite->unreadable)
       rewrite->unreadable->copy_at_ns = clock_.monotonic_ns() + kRestAfterFailedCopyNs;
+    if (!copied) compaction_.postpone(*rewrite->sources.front().segment);
+    const int64_t now = dead_at();
+    if (!is_copied && health_.is_full() && health_.is_failing() &&
+        !has_space_to_release(state_, now)) {
+      if (!copied && copied.error().sys_errno == ENOSPC && rewrite->makes_room)
+        has_forgotten = forget_ids_of_sources(*rewrite, now);
+      else if (was_purged && health_.is_full_after_purge())
+        has_forgotten = forget_deleted_ids(state_, now);
+    }
   }
   if (rewrite && !(is_copied && adopt(*rewrite))) drop_copy(*rewrite);
+  if (has_forgotten && options_.on_ids_forgotten) options_.on_ids_forgotten();
+  if (has_forgotten) return true;
+  if (!copied) return copied.error();
   if (!is_copied) return false;
   // Until a checkpoint says so, a start begins with the old ones again.
   (void)roll_for_space();
@@ -132,9 +164,10 @@ void FileStore::drop_copy(const SegmentCopy& rewrite) {
 
 // The run of segments whose copy frees most space. Small segments are copied together, since one alone may free less than
 // its files take.
-template <class IsUsable>
+template <class IsUsable, class IdBytes>
 std::vector<std::shared_ptr<Segment>> FileStore::choose_for_space(uint64_t room,
-                                                                  const IsUsable& is_usable) const {
+                                                                  const IsUsable& is_usable,
+                                                                  const IdBytes& id_bytes) const {
   constexpr uint64_t kLeastGain = 64u << 10;
   const auto& all = state_.segments;
   const int64_t now = dead_at();
@@ -142,11 +175,14 @@ std::vector<std::shared_ptr<Segment>> FileStore::choose_for_space(uint64_t room,
   uint64_t best_gain = kLeastGain;
   for (size_t first = 0; first < all.size(); ++first) {
     std::vector<std::shared_ptr<Segment>> run;
-    uint64_t size = 0, copied = 0, records = 0, indexed = 0;
+    uint64_t size = 0, copied = 0, records = 0, indexed = 0, ids = 0;
     for (size_t i = first; i < all.size() && all[i] != written_to_; ++i) {
       const Segment& segment = *all[i];
       if (!run.empty() && segment.is_dead(now) && pending_.empty()) continue;
       const uint64_t left = segment.kept_bytes();
+      ids += id_bytes(segment);
+      // An index with the ids of deleted messages needs room, too. One that is already alone gains nothing.
+      if ((!run.empty() && copied + left + ids > room) || segment.counted == 0) break;
       if (!is_usable(all[i]) || run.size() == kTogetherMost || copied + left > room ||
           (!run.empty() && (records + segment.live > options_.segment_records ||
                             indexed + segment.index_bytes > options_.index_bytes ||
@@ -167,8 +203,12 @@ std::vector<std::shared_ptr<Segment>> FileStore::choose_for_space(uint64_t room,
 }
 
 std::optional<SegmentCopy> FileStore::choose_rewrite() {
-  const bool tight = reserve_.is_tight();
-  const auto free = vfs_.free_bytes();
+  std::unique_lock lock(mutex_);
+  const bool is_full = health_.is_full() && health_.is_failing();
+  lock.unlock();
+  const bool is_over_quota = is_full && !reserve_.is_tight();
+  const bool tight = is_full || reserve_.is_tight();
+  const auto free = is_over_quota ? Result(uint64_t{0}) : vfs_.free_bytes();
   const uint64_t kept_room = tight ? reserve_.room_bytes() : 0;
   // Only what makes room may take what is kept for it. No segment becomes so large that it would not fit there.
   const uint64_t most = tight && free ? std::min(free.value() / 2, kept_room) : ~uint64_t{0};
@@ -176,12 +216,13 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   const uint64_t room =
       tight && free ? std::max({kept_room, reserve_.spared_bytes(), free.value() / 2}) / 16 * 15
                     : ~uint64_t{0};
-  const std::lock_guard lock(mutex_);
+  lock.lock();
   // A stream whose deletion is taken back wants its parts where they were, with their ids.
   if (!state_.dropping.empty()) return {};
   struct Contents {
     uint64_t entries = 0, ids = 0;
     uint32_t of_one_stream = 0;  // the most messages
+    uint64_t bytes_of_one_stream = 0;  // the most bytes
     uint64_t older_bytes = 0;    // of the messages in all earlier segments
   };
   std::map<const Segment*, Contents> contents;
@@ -189,6 +230,7 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
     for (const auto& part : stream->parts) {
       Contents& sum = contents[part->segment.get()];
       sum.of_one_stream = std::max(sum.of_one_stream, part->live);
+      sum.bytes_of_one_stream = std::max(sum.bytes_of_one_stream, part->live_bytes);
       sum.entries += part->count;
       sum.ids += part->ids;
     }
@@ -215,11 +257,12 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   };
   const auto wanting = [&](const Segment& segment) {
     // Faster reads are not worth a sort on the disk for a segment that was written under a higher limit.
-    // Nor is a sort worth it for a few messages among those of one stream, such as the notes of its sources.
-    const bool interleaved = !segment.sorted &&
-                             segment.live - contents[&segment].of_one_stream > segment.live / 64 &&
-                             segment.live_bytes / std::max(1u, segment.live) < (32u << 10) &&
-                             index_bytes(segment) <= 2 * options_.index_bytes;
+    // Nor is a sort worth it for a few messages or bytes among those of one stream, such as the notes of its sources.
+    const bool interleaved =
+        !segment.sorted && segment.live - contents[&segment].of_one_stream > segment.live / 64 &&
+        segment.live_bytes - contents[&segment].bytes_of_one_stream > segment.live_bytes / 8 &&
+        segment.live_bytes / std::max(1u, segment.live) < (32u << 10) &&
+        index_bytes(segment) <= 2 * options_.index_bytes;
     return segment.poisoned || segment.live_bytes < segment.counted / 2 || interleaved;
   };
   const auto is_usable = [&, monotonic_ns =
@@ -230,7 +273,20 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   // Where space is short, whatever gives most of it comes first.
   const auto& all = state_.segments;
   std::vector<std::shared_ptr<Segment>> run;
-  if (tight) run = choose_for_space(room, is_usable);
+  if (tight)
+    run = choose_for_space(room, is_usable, [&](const Segment& segment) {
+      return segment.ids_until_ns > now ? contents[&segment].ids * sizeof(IdRow) : 0;
+    });
+  // Each of the smallest segments frees little, but without its ids it would be released.
+  for (size_t i = 0; is_full && run.empty() && all[i] != written_to_; ++i)
+    if (has_only_ids(*all[i], now) && all[i]->end > 4 * kPage && is_usable(all[i])) run = {all[i]};
+  if (run.empty() && !waits_for_space_ && !waits_for_merge_) {
+    const auto due = compaction_.next_segment(state_, now, [&](const Segment& segment) {
+      return segment.kept_bytes() <= room && segment.copy_at_ns <= clock_.monotonic_ns();
+    });
+    if (due && std::ranges::find(all, due) < std::ranges::find(all, written_to_) && is_usable(due))
+      run = {due};
+  }
   const bool chosen = !run.empty();
   const size_t worst = is_near_disk_limit_ ? most_wasteful_segment(is_usable) : all.size();
   const auto is_worth_a_copy = [&](const std::shared_ptr<Segment>& segment) {
@@ -277,10 +333,12 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
       if (std::find(run.begin(), run.end(), each.segment) != run.end()) return {};
 
   SegmentCopy rewrite(files_, options_.verify);
-  rewrite.makes_room = chosen;
+  rewrite.makes_room = chosen && tight;
   for (const auto& segment : run) {
     rewrite.sources.push_back({segment, segment->erased});
   }
+  const bool keeps_ids =
+      std::ranges::any_of(run, [](const auto& each) { return each->ids_until_ns != 0; });
   int64_t base_ns = 0;
   for (const auto& [id, stream] : state_.streams) {
     for (const auto& part : stream->parts) {
@@ -298,12 +356,16 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
       rewrite.targets[id].sources.push_back({part, std::move(gone)});
       base_ns = std::max(base_ns, part->newest_ns);
       const int64_t window = stream->settings.duplicate_window_ns;
-      rewrite.targets[id].ids_after_ns = now - window - clock_.set_forward_ns(window);
+      rewrite.targets[id].ids_after_ns =
+          keeps_ids ? now - window - clock_.set_forward_ns(window) : kNeverExpires;
     }
   }
+  // The base time selects the step of the compaction, and the next turn is a whole interval away.
+  if (compaction_.is_due(*run.front()) && run.front()->format.version > 1)
+    base_ns = run.front()->format.base_ns;
   rewrite.segment = std::make_shared<Segment>();
   rewrite.segment->id = state_.next_segment++;
-  rewrite.segment->format = {vfs_.random(), base_ns};
+  rewrite.segment->format = {Lineage::next_key(state_, vfs_), base_ns};
   rewrite.segment->sorted = true;
   return rewrite;
 }
@@ -335,7 +397,19 @@ Result<void> FileStore::copy(SegmentCopy& rewrite) {
   MemoryTally tally(options_.memory->gauge(MemoryKind::store_indexes));
   tally.set(std::min<uint64_t>(options_.build_bytes, segment.end), 0);
   PIPIT_TRY(rewrite.make_index(vfs_, file, options_.build_bytes));
-  return rewrite.save_index();
+  auto saved = rewrite.save_index();
+  const auto lacks_room = [&] {
+    return !saved && saved.error().sys_errno == ENOSPC && rewrite.makes_room;
+  };
+  // Only the index has the ids of deleted messages. It may use the space for copies, which the sources then give back.
+  if (lacks_room() &&
+      segment.index_bytes / 2 <= std::max(reserve_.room_bytes(), reserve_.spared_bytes())) {
+    const std::lock_guard lock(turn_mutex_);
+    while (lacks_room() && reserve_.use()) saved = rewrite.save_index();
+    reserve_.restore();
+  }
+  rewrite.lacks_room_for_ids = lacks_room();
+  return saved;
 }
 
 // False: the copy cannot take the place of its sources.
@@ -356,19 +430,20 @@ bool FileStore::adopt(SegmentCopy& rewrite) {
   copying_ = {};
   bool ids = false;
   for (auto& [id, target] : rewrite.targets) {
+    rewrite.segment->counted += target.counted;
     Stream* const stream = state_.find(id);
     if (!stream) continue;  // deleted meanwhile
     if (!rewrite.damaged.empty()) stream->subjects.reset(), ++stream->removals;
     stream->first.reset();
     Part& part = *target.part;
-    rewrite.segment->counted += target.counted;
     rewrite.segment->live += part.live;
     rewrite.segment->live_bytes += part.live_bytes;
     if (part.ids > 0) ids = true;
     const auto first =
-        stream->parts.begin() + static_cast<ptrdiff_t>(stream->part_at(part.first_seq));
+        stream->parts.begin() +
+        static_cast<ptrdiff_t>(stream->part_at(target.sources.front().part->first_seq));
     auto at = stream->parts.insert(first, target.part) + 1;
-    while (at != stream->parts.end() && (*at)->last_seq <= part.last_seq) {
+    while (at != stream->parts.end() && (*at)->last_seq <= target.sources.back().part->last_seq) {
       (*at)->segment->live -= (*at)->live;
       (*at)->segment->live_bytes -= (*at)->live_bytes;
       stream->messages -= (*at)->live;

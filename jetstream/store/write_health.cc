@@ -25,6 +25,7 @@ void WriteHealth::committed(const Commit& commit) {
   if (is_displaced_) return;
   blocked_until_ns_ = 0;
   if (!commit.makes_room || (commit.begins_segment && !commit.on_reserve)) is_failing_ = false;
+  if (!is_failing_) was_purged_ = false;
   if (!commit.makes_room && commit.bytes >= no_room_.bytes) no_room_ = {};
 }
 

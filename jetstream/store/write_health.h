@@ -35,6 +35,9 @@ class WriteHealth {
   // After failed(), whose error stays the cause until put_back().
   void displace() { is_displaced_ = true; }
   void put_back();
+  // A client has purged a whole stream. While writes fail, that is taken as an attempt to free the disk.
+  void note_purge() { was_purged_ = is_failing_; }
+  bool is_full_after_purge() const { return was_purged_ && is_full_ && is_failing_; }
   // A probe has found room for missing_bytes().
   void found_room() { no_room_ = {}; }
 
@@ -79,6 +82,7 @@ class WriteHealth {
   int64_t blocked_until_ns_ = 0;  // 0: a batch was committed since the latest failure
   Tight tight_;
   NoRoom no_room_;
+  bool was_purged_ = false;
   bool is_failing_ = false, is_full_ = false, is_displaced_ = false, is_on_reserve_ = false;
 };
 

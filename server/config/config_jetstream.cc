@@ -47,6 +47,7 @@ class JetStreamReader : private ConfigReader {
   void block(const ConfigValue& v);
   void limits(const ConfigValue& v);
   void sync(const ConfigValue& v);
+  void compact_interval(const ConfigValue& v);
   void check_words(const ConfigValue& stream);
   void write_json(proto::JsonWriter& json, std::string_view key, const ConfigValue& v);
   int64_t nanoseconds(const ConfigValue& v);
@@ -85,6 +86,14 @@ void JetStreamReader::sync(const ConfigValue& v) {
   o_.sync_always = false;
   quoted_duration(o_.sync_interval_ns)(v);
   if (o_.sync_interval_ns <= 0) error(v.at, "sync_interval must be positive");
+}
+
+// A duration; `off` and 0 turn the compaction off.
+void JetStreamReader::compact_interval(const ConfigValue& v) {
+  if ((v.type == Type::boolean && !v.boolean) || (v.type == Type::integer && v.integer == 0) ||
+      (v.type == Type::string && proto::lowered(v.text) == "off"))
+    return set(o_.compact_interval_ns, int64_t{0}, v.at);
+  quoted_duration(o_.compact_interval_ns)(v);
 }
 
 // As everywhere, or in quotes: "64M" is of 1024, and has no B.
@@ -234,6 +243,7 @@ void JetStreamReader::block(const ConfigValue& v) {
       {"domain", text(o_.domain)},
       {"sync_interval", sync_policy},
       {"sync", sync_policy},
+      {"compact_interval", [this](const ConfigValue& value) { compact_interval(value); }},
       {"limits", [this](const ConfigValue& value) { limits(value); }},
       {"streams", [this](const ConfigValue& value) { stream_list(value, o_.streams); }},
       {"buckets", [this](const ConfigValue& value) { stream_list(value, o_.buckets); }},
@@ -294,6 +304,8 @@ void validate_jetstream(const Options& options, ConfigFaults& faults) {
   validate_claims(options, js.max_memory_store, "max_memory_store", &AccountJetStream::max_memory,
                   faults);
   if (js.sync_interval_ns <= 0) faults.errors.push_back("sync_interval must be positive");
+  if (js.compact_interval_ns != 0 && js.compact_interval_ns < kNsPerSecond)
+    faults.errors.emplace_back("compact_interval must be at least 1s, or off");
 }
 
 }  // namespace pipit

@@ -69,7 +69,7 @@ void write_server(JsonWriter& w, const Broker& broker, const Overview::Picture& 
   if (now.store.enabled) {
     w.field("store_dir", now.store.folder).field("disk_size", now.store.disk_size);
     w.field("disk_free", now.store.disk_free).field("max_storage", now.store.max_storage);
-    w.field("storage", now.store.storage);
+    w.field("storage", now.store.storage).field("store_dir_size", now.store.folder_size);
   }
   w.end_object();
 }

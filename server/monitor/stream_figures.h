@@ -119,6 +119,7 @@ struct StoreFigures {
   int64_t at_ns = 0;     // of the look
   int64_t took_ns = 0;   // CPU time of the look
   std::string folder;
+  uint64_t folder_size = 0;  // bytes of all files of the store
   uint64_t disk_size = 0, disk_free = 0;
   uint64_t storage = 0, memory = 0;  // bytes of all streams
   int64_t max_storage = 0;           // most that `storage` may become; 0 or less: no limit

@@ -1,5 +1,6 @@
 #include "server/process/check_store.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
@@ -36,13 +37,18 @@ int check_store(const std::string& program, const std::vector<std::string>& args
   namespace store = js::store;
   constexpr int kUnchecked = 2;
   std::string folder, account = "$G";
-  bool repair = false, gives_up = false;
+  bool repair = false, gives_up = false, compacts = false;
+  store::Ambiguous ambiguous = store::Ambiguous::report;
   for (size_t i = 0; i < args.size(); ++i) {
     const std::string& arg = args[i];
     if (arg == "--repair")
       repair = true;
     else if (arg == "--give-up-unreadable")
       gives_up = true;
+    else if (arg == "--restore-ambiguous")
+      ambiguous = store::Ambiguous::restore;
+    else if (arg == "--compact")
+      compacts = true;
     else if (arg == "--account" && i + 1 < args.size() && !args[i + 1].empty())
       account = args[++i];
     else if (folder.empty())
@@ -50,8 +56,11 @@ int check_store(const std::string& program, const std::vector<std::string>& args
     else
       folder = "-";
   }
-  if (folder.empty() || folder.front() == '-' || (gives_up && !repair)) {
-    std::fprintf(stderr, "usage: %s check DIR [--repair [--account NAME] [--give-up-unreadable]]\n",
+  if (folder.empty() || folder.front() == '-' ||
+      ((gives_up || ambiguous == store::Ambiguous::restore) && !repair)) {
+    std::fprintf(stderr,
+                 "usage: %s check DIR [--repair [--account NAME] [--give-up-unreadable] "
+                 "[--restore-ambiguous]] [--compact]\n",
                  program.c_str());
     return kUnchecked;
   }
@@ -69,8 +78,8 @@ int check_store(const std::string& program, const std::vector<std::string>& args
   };
   const auto pause = [] { std::this_thread::sleep_for(std::chrono::seconds(1)); };
   auto report = !vfs       ? Result<store::CheckReport>(vfs.take_error())
-                : gives_up ? store::give_up_and_repair(*vfs.value(), pause, make)
-                           : store::check(*vfs.value(), repair, make);
+                : gives_up ? store::give_up_and_repair(*vfs.value(), pause, make, ambiguous)
+                           : store::check(*vfs.value(), repair, make, ambiguous);
   if (!report) {
     std::fprintf(stderr, "%s: %s\n", program.c_str(), report.error().text.c_str());
     if (report.error().sys_errno == EIO && !gives_up)
@@ -82,13 +91,29 @@ int check_store(const std::string& program, const std::vector<std::string>& args
   for (const store::Finding& finding : report.value().findings)
     std::printf("%s: %s%s\n", finding.file.c_str(), finding.text.c_str(),
                 finding.repaired ? " (repaired)" : "");
+  // The configuration of a client's stream is a JSON object; internal streams have other text.
+  const auto streams = std::ranges::count_if(
+      report.value().configs, [](const std::string& config) { return config.starts_with('{'); });
   std::printf("%llu streams, %llu segments, %llu messages, %llu bytes: %s\n",
-              static_cast<unsigned long long>(report.value().streams),
+              static_cast<unsigned long long>(streams),
               static_cast<unsigned long long>(report.value().segments),
               static_cast<unsigned long long>(report.value().messages),
               static_cast<unsigned long long>(report.value().bytes),
               report.value().sound() ? "sound" : "damaged");
-  return report.value().sound() ? 0 : 1;
+  if (!report.value().sound()) {
+    if (compacts) std::printf("not compacted: repair the store first\n");
+    return 1;
+  }
+  if (!compacts) return 0;
+  if (const auto compacted = store::compact(*vfs.value()); !compacted) {
+    std::fprintf(stderr, "%s: not compacted: %s\n", program.c_str(),
+                 compacted.error().text.c_str());
+    return kUnchecked;
+  }
+  std::printf(
+      "compacted: deleted payloads remain only in files named *.aside or *.damaged, if there are "
+      "any\n");
+  return 0;
 }
 
 }  // namespace pipit

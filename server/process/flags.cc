@@ -425,6 +425,8 @@ Other:
                                   exit code 0: sound or repaired, 1: damaged, 2: not checked
         --account NAME            with --repair: the account of streams that have lost their definition
         --give-up-unreadable      with --repair: count blocks that the disk keeps failing to read as lost
+        --restore-ambiguous       with --repair: also restore ranges that may include deleted messages
+        --compact                 remove the payloads of deleted messages from the files
     import DIR [-c FILE] [-sd DIR]  copy the streams of a nats-server that has stopped from its store
                                   directory DIR; exit code 0: all are there, 1: some not, 2: none
         --nats_config FILE        its configuration, for the key of an encrypted store

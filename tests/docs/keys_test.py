@@ -40,7 +40,8 @@ STRUCTS = {"Top level": ("Options", "ProcessOptions"), "tls": ("TlsOptions",), "
 HEADERS = "".join((ROOT / name).read_text()
                   for name in ["server/config/config.h", *project_files(ROOT, "server/include/pipit/", ".h")])
 FIELDS = " ".join((ROOT / "server/config/option_fields.h").read_text().split())
-UNITS = {"": 1, "MB": 1 << 20, "ms": 10 ** 6, "s": 10 ** 9, "m": 60 * 10 ** 9, "kNsPerSecond": 10 ** 9, "kNsPerMs": 10 ** 6}
+UNITS = {"": 1, "MB": 1 << 20, "ms": 10 ** 6, "s": 10 ** 9, "m": 60 * 10 ** 9, "h": 3600 * 10 ** 9,
+         "kNsPerSecond": 10 ** 9, "kNsPerMs": 10 ** 6}
 
 
 @dataclass

@@ -28,7 +28,8 @@ ROOT = Path(__file__).resolve().parents[2]
 PAGES = pages(ROOT)
 KEYS_OF_NATS_SERVER = set((ROOT / "tests/docs/nats_server_keys.txt").read_text().split())
 # Flags that the manual names and --help does not: of other programs, and refused ones.
-OTHER_FLAGS = {"--repair", "--give-up-unreadable", "--max-bytes", "--max-age", "--routes", "--list", "--gc-sections"}
+OTHER_FLAGS = {"--repair", "--give-up-unreadable", "--max-bytes", "--max-age", "--routes", "--list", "--gc-sections",
+               "--restore-ambiguous", "--compact"}
 
 
 def links_lead_somewhere():

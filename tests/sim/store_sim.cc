@@ -44,6 +44,7 @@ class Simulation final : public StoreListener {
     is_mixed_ = seed % 4 == 1 && vfs_.capacity == ~uint64_t{0} && lie == SimVfs::Lie::none;
     if (seed % 4 == 1) options_.part_bytes = 0;  // segments are merged whenever they can be
     if (seed % 5 == 0) options_.filter_bytes = below(2000);
+    if (seed % 5 < 2) options_.compact_interval_ns = 1'000'000'000;
     has_steps_ = seed % 11 < 3;  // a step ends the checks of expiry and of deleted ids
   }
 

@@ -11,6 +11,9 @@ test('torture, schedules over a kill', python,
   args: [files('schedules_kill_test.py'), pipit], env: torture_env, suite: 'torture', protocol: 'tap',
   timeout: 120)
 
+test('torture, repair and compaction', python, args: [files('store_tools_test.py'), pipit],
+  env: torture_env, suite: 'torture', protocol: 'tap', timeout: 180)
+
 test('torture, a full disk', python, args: [files('full_disk_test.py'), pipit],
   env: torture_env, suite: 'torture', protocol: 'tap', timeout: 120)
 

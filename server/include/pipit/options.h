@@ -161,6 +161,9 @@ struct JetStreamOptions {
   // `js_ack_fc_v2` in `feature_flags`: the subjects for acknowledgements and flow control contain the
   // domain and a hash of the account. Set it where linked servers have streams with equal names.
   bool ack_fc_v2 = false;
+  // Deleted payloads leave the store's files within this time; at least a second. 0: they stay until
+  // the store needs their space.
+  int64_t compact_interval_ns = 168 * 3600 * kNsPerSecond;
   bool operator==(const JetStreamOptions&) const = default;
 };
 

@@ -77,6 +77,7 @@ js::Settings jetstream_settings(const Broker& broker) {
   s.folder = jetstream_folder_of(o);
   s.sync_always = o.sync_always;
   s.sync_interval_ns = o.sync_interval_ns;
+  s.compact_interval_ns = o.compact_interval_ns;
   s.strict = o.strict;
   s.max->memory = o.max_memory_store >= 0 ? o.max_memory_store : default_memory(s.memory->limit);
   s.pages = {&net::map_pages, &net::unmap_pages};

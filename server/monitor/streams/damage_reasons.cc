@@ -63,6 +63,15 @@ std::string fault_of_copy(const js::FollowReport& report, int64_t age_ns, int64_
 void JetStreamReports::add_fault_reasons(int64_t now_ns, std::vector<HealthReason>& reasons) const {
   const int64_t minute_ns = broker_.health_minute_ns;
   const std::chrono::nanoseconds steady = std::chrono::steady_clock::now().time_since_epoch();
+  if (const std::string files = jetstream_.storage().files_set_aside(); !files.empty()) {
+    HealthReason reason{
+        HealthReason::Kind::damaged, "Segments of the store were set aside", {}, {}};
+    reason.what = reason.text;
+    reason.text += " for pipit check --repair: " + files;
+    reason.more = "These files may have missing messages: " + files + ".";
+    reason.todo = "Stop the server, and run " + jetstream_.storage().repair_command() + ".";
+    reasons.push_back(std::move(reason));
+  }
   for (const auto& damage : jetstream_.storage().damage(steady.count(), 24 * 60 * minute_ns)) {
     HealthReason reason = reason_of_damage(damage);
     // The state of the stream may show the same loss.

@@ -402,6 +402,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   all.enabled = true;
   all.at_ns = now_ns;
   all.folder = jetstream.settings().folder;
+  all.folder_size = jetstream.storage().folder_bytes();
   all.max_storage = jetstream.settings().max->file.load();
   all.max_memory = jetstream.settings().max->memory.load();
   if (const auto disk = net::disk_size(all.folder)) {

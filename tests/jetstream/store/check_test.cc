@@ -133,6 +133,26 @@ TEST_CASE_FIXTURE(Fixture, "a message without record and index is told, and repa
   CHECK(store->state(1).value().messages == 16);
 }
 
+TEST_CASE_FIXTURE(Fixture,
+                  "a killed store with erased messages is sound, and its new streams count") {
+  auto store = open();
+  StreamId id = 0;
+  REQUIRE(store->create_stream("deleted", {}, 1, id).ok());
+  REQUIRE(store->delete_stream(id).ok());
+  REQUIRE(store->create_stream("young", {}, 1, id).ok());
+  for (const size_t size : {10U, 1000U, 10U})
+    REQUIRE(store->append(id, {"s", {}, std::string(size, 'x')}).ok());
+  REQUIRE(store->remove(id, {1, 2}, true).ok());
+  REQUIRE(store->remove(1, {9, 9}, true).ok());
+  while (store->turn()) {
+  }
+  vfs.kill();
+  const CheckReport report = check(vfs, false).value();
+  CHECK(report.sound());
+  CHECK(report.streams == 2);
+  CHECK(report.messages == 17);
+}
+
 TEST_CASE_FIXTURE(Fixture, "without a good checkpoint nothing is touched") {
   vfs.bytes("checkpoint.a")[50] ^= 1;
   vfs.bytes("checkpoint.b")[50] ^= 1;

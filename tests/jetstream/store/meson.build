@@ -7,7 +7,7 @@ if not only_threads
     'limits_test.cc', 'memory_store_test.cc', 'message_cache_test.cc', 'part_memory_test.cc', 'prefix_test.cc',
     windows ? 'windows_vfs_test.cc' : 'posix_vfs_test.cc',
     'record_test.cc', 'recovery_test.cc', 'scrub_test.cc', 'sequence_set_test.cc', 'snapshot_test.cc',
-    'store_contract_test.cc', 'wear_test.cc', 'failures_test.cc')
+    'store_contract_test.cc', 'wear_test.cc', 'failures_test.cc', 'salvage_test.cc', 'compaction_test.cc')
 endif
 store_test = executable('store_test', store_test_files,
   include_directories: build_root, dependencies: [store, sim_disk, test_support, test_main],
@@ -17,3 +17,7 @@ store_test = executable('store_test', store_test_files,
 test('store', store_test, args: only_threads ? ['--test-case-exclude=*at most*'] : [],
   suite: ['fast', 'unit', 'threads'], timeout: 120,
   env: {'PIPIT_FORMAT_DOCUMENT': meson.project_source_root() / 'docs/STORE_FORMAT.md'})
+if not only_threads
+  test('store, many live copies and each failure of a repair', store_test, args: ['--source-file=*salvage_test.cc'],
+    env: {'COPY_SEEDS': '1000'}, suite: ['sim', 'deep'], timeout: 900)
+endif

@@ -60,6 +60,10 @@ struct StoreFixture {
     while (store->turn()) {
     }
   }
+  void tidy_all() {
+    do settle();
+    while (store->tidy());
+  }
   void make(const StreamSettings& settings, const char* name = "S") {
     REQUIRE(store->create_stream(name, settings, 1, id).ok());
   }

@@ -1,0 +1,69 @@
+// SegmentWriter: writes existing messages into a new sealed segment, one small batch at a time. Without a file it only measures
+// them. The file outlives the writer. One thread.
+#pragma once
+#include <cstdint>
+#include <string>
+
+#include "jetstream/store/file_window.h"
+#include "jetstream/store/record.h"
+#include "jetstream/store/state.h"
+#include "jetstream/store/vfs.h"
+#include "pipit/result.h"
+
+namespace pipit::js::store {
+
+class SegmentWriter {
+ public:
+  SegmentWriter(File* file, const SegmentFormat& format) : file_(file), format_(format) {}
+
+  // Returns the offset of the record.
+  Result<uint64_t> add(Record record) {
+    if (bytes_.size() + record.most_size() > FileWindow::kBytes) PIPIT_TRY(end_batch());
+    if (batch_.count++ == 0) {
+      bytes_.reserve(kBatchHeader + record.most_size());
+      bytes_.resize(kBatchHeader);
+      ++batch_.number;
+    }
+    batch_.stream = record.stream;
+    batch_.last_seq = record.seq;
+    record.batch = batch_.number;
+    // What was in between is not in this segment; that it is not lost is known already.
+    record.evicts = 0;
+    record.group_first = record.group_last = 0;
+    const uint64_t offset = end();
+    write_record(bytes_, record, format_, offset);
+    return offset;
+  }
+
+  // Writes the last batch and the header, without an fsync, and sets the end of the segment.
+  Result<void> finish(Segment& segment) {
+    PIPIT_TRY(end_batch());
+    segment.end = segment.capacity = end();
+    if (file_ == nullptr) return {};
+    std::string header;
+    write_segment_header(header, {segment.id, segment.format, segment.capacity});
+    return write_all(*file_, bytes_of(header), 0);
+  }
+
+  uint64_t end() const { return offset_ + bytes_.size(); }
+
+ private:
+  Result<void> end_batch() {
+    if (batch_.count == 0) return {};
+    batch_.length = static_cast<uint32_t>(bytes_.size());
+    write_batch_header(bytes_.data(), batch_, format_, offset_);
+    if (file_ != nullptr) PIPIT_TRY(write_all(*file_, bytes_of(bytes_), offset_));
+    offset_ = end();
+    bytes_.clear();
+    batch_.count = 0;
+    return {};
+  }
+
+  File* const file_;
+  const SegmentFormat format_;
+  BatchHeader batch_;
+  std::string bytes_;                 // of that batch
+  uint64_t offset_ = kSegmentHeader;  // where it begins
+};
+
+}  // namespace pipit::js::store

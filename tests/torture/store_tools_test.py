@@ -1,0 +1,138 @@
+#!/usr/bin/env python3
+"""Proves with the binary that the log and health lead to a repair that restores a segment, that deleted payloads leave the
+files, and that check, backups and monitoring give right answers.
+
+    store_tools_test.py PIPIT [CASE]
+"""
+import re
+import signal
+import subprocess
+
+from tests.jetstream.api.backup_test import restore_backup, take_backup
+from tests.leaf.joined import PIPIT, cases
+from tests.support.jetstream_client import api, await_stream
+from tests.support.nats_client import NatsClient
+from tests.support.server_process import PATIENCE_S, ServerProcess, check, equal, tap, wait_until
+
+
+def start(keys=""):
+    return ServerProcess(PIPIT, f'listen: "127.0.0.1:-1"\nhttp: "127.0.0.1:-1"\njetstream {{ store_dir: js, {keys} }}\n')
+
+
+def launch(server):
+    server.launch()
+    return NatsClient(server.ready().port())
+
+
+def files(server):
+    while True:
+        try:
+            return {path: path.read_bytes() for path in (server.folder / "js/jetstream/pipit").iterdir()}
+        except FileNotFoundError:  # the server has renamed one
+            continue
+
+
+def secrets(server):
+    return {name for data in files(server).values() for name in re.findall(rb"secret of (\w+) ", data)}
+
+
+def run_check(server, *flags, code=0):
+    done = subprocess.run([server.process.args[0], "check", server.folder / "js", *flags], capture_output=True, text=True,
+                          timeout=PATIENCE_S, check=False)
+    check(done.returncode == code, done)
+    return done.stdout
+
+
+def fill(client, name, **config):
+    api(client, f"STREAM.CREATE.{name}", {"name": name, **config})
+    for number in range(1, 6):
+        client.request(name, f"secret of {name} {number}")
+
+
+def set_aside(server):
+    return [each["more"] + each["todo"] for each in server.json("/overviewz")["reasons"] if "set aside" in each["what"]]
+
+
+def test_a_segment_that_is_put_back_is_named_and_restored():
+    with start() as server:
+        with NatsClient(server.ready().port()) as client:
+            fill(client, "S")
+        server.stop()
+        (segment, data), = ((path, data) for path, data in files(server).items() if b"secret" in data)
+        segment.unlink()
+        with launch(server) as client:
+            await_stream(client, "S", messages=0)
+        server.stop()
+        segment.write_bytes(data)
+        with launch(server):
+            advice = rf"{segment.name}\.aside.*pipit check \S+ --repair"
+            server.wait_log(advice)
+            wait_until(lambda: any(re.search(advice, text) for text in set_aside(server)))
+        server.stop()
+        run_check(server, "--compact", code=1)
+        run_check(server, "--restore-ambiguous", code=2)
+        check("S: restored 5 messages, sequences 1 to 5" in run_check(server, "--repair"))
+        with launch(server) as client:
+            await_stream(client, "S", messages=5)
+            equal(set_aside(server), [])
+
+
+def delete_in_each_way(client):
+    api(client, "STREAM.CREATE.kept", name="kept")
+    client.request("kept", "secret of kept " + "." * 100_000)
+    fill(client, "deleted")
+    api(client, "STREAM.DELETE.deleted")
+    fill(client, "purged")
+    api(client, "STREAM.PURGE.purged")
+    fill(client, "replaced", max_msgs_per_subject=1)
+    client.request("replaced", "new")
+    fill(client, "expired", max_age=100_000_000)
+    fill(client, "acknowledged", retention="workqueue")
+    api(client, "CONSUMER.CREATE.acknowledged.w", stream_name="acknowledged", config={"durable_name": "w", "ack_policy": "explicit"})
+    for _ in range(5):
+        client.publish("$JS.API.CONSUMER.MSG.NEXT.acknowledged.w", "1", reply=client.new_inbox())
+        client.request(client.next().reply)
+    for name in "expired", "acknowledged":
+        await_stream(client, name, messages=0)
+
+
+def test_deleted_payloads_leave_a_running_store():
+    with start('compact_interval: "1s"') as server, NatsClient(server.ready().port()) as client:
+        delete_in_each_way(client)
+        wait_until(lambda: secrets(server) == {b"kept"})
+
+
+def test_deleted_payloads_leave_a_stopped_store():
+    with start("compact_interval: off") as server, NatsClient(server.ready().port()) as client:
+        delete_in_each_way(client)
+        server.stop()
+        equal(len(secrets(server)), 6)
+        run_check(server, "--compact")
+        equal(secrets(server), {b"kept"})
+
+
+def test_a_young_store_has_its_size_and_streams():
+    with start() as server, NatsClient(server.ready().port()) as client:
+        fill(client, "S")
+        api(client, "STREAM.MSG.DELETE.S", seq=2)
+        wait_until(lambda: server.json("/overviewz")["server"].get("store_dir_size") == sum(map(len, files(server).values())))
+        server.stop(signal.SIGKILL)
+        check(run_check(server).startswith("1 streams"))
+
+
+def test_a_backup_finishes_without_damaged_messages():
+    with start() as server:
+        with NatsClient(server.ready().port()) as client:
+            fill(client, "S")
+        server.stop()
+        for path, data in files(server).items():
+            path.write_bytes(re.sub(rb"secret(?= of S [134])", b"broken", data))
+        with launch(server) as client:
+            backup = take_backup(client, "S")
+            server.wait_log("lacks 3 messages")
+            api(client, "STREAM.DELETE.S")
+            equal(restore_backup(client, backup.config, backup.data)["state"]["messages"], 2)
+
+
+if __name__ == "__main__":
+    tap(cases(globals()), at_once=3)
