@@ -20,6 +20,7 @@
 #include "server/broker/client_details.h"
 #include "server/broker/client_limits.h"
 #include "server/broker/clock_watch.h"
+#include "server/broker/closed_connections.h"
 #include "server/broker/extensions.h"
 #include "server/broker/incidents.h"
 #include "server/broker/log.h"
@@ -120,6 +121,7 @@ struct Broker {
   // The minute in which the rules of health count, such as "has not read for five minutes". Tests shorten it.
   const int64_t health_minute_ns;
   Incidents incidents{health_minute_ns};
+  ClosedConnections closed_connections;
 
   std::atomic<uint64_t> next_cid{1};
   std::atomic<uint64_t> total_connections{0};

@@ -328,15 +328,9 @@ void Reactor::remember_closed(const Endpoint& endpoint) {
   const size_t max = settings().options.max_closed_clients;
   if (max == 0) return;
   // The list of a connection with very many subscriptions would outweigh everything else here.
-  closed_.push_back(endpoint.snapshot(endpoint.subscriptions().size() <= 256));
-  closed_bytes_ += closed_.back().bytes();
-  const uint64_t reactors = std::max(broker_.options.reactors, 1U);
-  const uint64_t max_bytes =
-      sizes::kClosedConnections.within(broker_.memory.limit(), kClosedBytes, reactors);
-  while (closed_.size() > max || closed_bytes_ > max_bytes) {
-    closed_bytes_ -= closed_.front().bytes();
-    closed_.pop_front();
-  }
+  broker_.closed_connections.add(
+      index_, endpoint.snapshot(endpoint.subscriptions().size() <= 256), max,
+      sizes::kClosedConnections.within(broker_.memory.limit(), kClosedBytes));
 }
 
 void Reactor::close_departed(Endpoint& client, proto::CloseReason reason) {

@@ -320,8 +320,6 @@ class Reactor {
   };
   std::vector<Departed> departed_;         // the oldest first
   size_t closing_work_ = 0;                // of this turn; dropping one subscription counts 1
-  std::deque<ConnectionSnapshot> closed_;  // the latest: max_closed_clients, and a limit of bytes
-  size_t closed_bytes_ = 0;
   size_t open_ = 0, own_ = 0;
   MemberTimer<Reactor> lame_duck_timer_;
   int64_t lame_duck_step_ns_ = 0;

@@ -63,7 +63,7 @@ ReactorSnapshot Reactor::snapshot_of_counters(const SnapshotRequest& request) co
   s.cache_hits = cache.hits;
   s.cache_entries = cache.entries;
   s.longest_turn_us = longest_turn_us();
-  if (request.closed) s.closed.assign(closed_.begin(), closed_.end());
+  if (request.closed) broker_.closed_connections.copy(index_, s.closed);
   return s;
 }
 
