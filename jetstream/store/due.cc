@@ -62,10 +62,7 @@ Result<std::vector<Due>> State::due(Stream& stream, int64_t now_ns, size_t limit
   const auto add = [&](Index& index, const IndexEntry& entry) -> Result<void> {
     Due& one = due.emplace_back();
     one.seq = entry.seq;
-    if (entry.subject == kNone) return {};
-    auto row = index.row(entry.subject);
-    if (!row) return row.take_error();
-    auto text = index.text(row.value());
+    auto text = index.subject_of(entry);
     if (!text) return text.take_error();
     one.subject = std::move(text).value();
     return {};
@@ -74,7 +71,8 @@ Result<std::vector<Due>> State::due(Stream& stream, int64_t now_ns, size_t limit
   for (size_t i = 0; i < stream.parts.size() && due.size() < limit; ++i) {
     Part& part = *stream.parts[i];
     if (age > 0) PIPIT_TRY(settle_age(stream, part, patience));
-    PIPIT_TRY(settle_expiry(stream, part, patience));
+    // The cursor is never too late, so a part whose time has not come needs no read.
+    if (part.expiry_ns <= now_ns) PIPIT_TRY(settle_expiry(stream, part, patience));
     const bool aged = age > 0 && part.age_ns != kNeverExpires && part.age_ns <= now_ns - age;
     const bool expired = part.expiry_ns <= now_ns;
     if (!aged && !expired) continue;

@@ -66,6 +66,7 @@ class FileSnapshot::Survey {
     } while (part_->first_seq > range_.last ||
              (!filter_.literal.empty() && part_->lacks(hash_subject(filter_.literal))));
     here_ = {std::max(range_.first, part_->first_seq), std::min(range_.last, part_->last_seq)};
+    first_kept_ = part_->next_kept(here_.first, view_);
     auto index = snapshot_.index(*part_);
     if (!index) return index.take_error();
     index_ = std::move(index).value();
@@ -121,7 +122,7 @@ class FileSnapshot::Survey {
       index = copy;
       lock_.unlock();
     }
-    PartScan scan(*part_, *index, filter_, here_, view_);
+    PartScan scan(*part_, *index, filter_, {first_kept_, here_.last}, view_);
     for (;;) {
       auto more = scan.next();
       if (!more) return more.take_error();
@@ -141,13 +142,12 @@ class FileSnapshot::Survey {
       if (!end) return end.take_error();
       return uint64_t{std::max(end.value(), number.value()) - number.value()};
     }
-    for (uint64_t count = 0;; ++count) {
-      IndexEntry entry;
-      number = part_->next_live(*index_, number.value(), entry, View::committed);
-      if (!number) return number.take_error();
-      if (number.value() >= index_->size() || entry.seq > here_.last) return count;
-      number = number.value() + 1;
-      breathe();
+    uint32_t next = number.value();
+    for (uint64_t count = 0;; breathe()) {
+      auto run = part_->next_run(*index_, next, View::committed);
+      if (!run) return run.take_error();
+      if (!run.value() || run.value()->first > here_.last) return count;
+      count += std::min(run.value()->last, here_.last) - run.value()->first + 1;
     }
   }
 
@@ -207,7 +207,7 @@ class FileSnapshot::Survey {
     while (entry_at_ != kNone) {
       auto entry = index_->entry(entry_at_);
       if (!entry) return entry.take_error();
-      if (entry.value().seq < here_.first) break;
+      if (entry.value().seq < first_kept_) break;
       entry_at_ = entry.value().prev;
       // What came later may be taken back, and its entry with it, so the lock is kept until then.
       if (entry.value().seq > here_.last) continue;
@@ -270,6 +270,7 @@ class FileSnapshot::Survey {
   const SequenceRange range_;
   const View view_;
   SequenceRange here_;
+  uint64_t first_kept_ = 0;  // all messages of `here_` before this sequence are deleted
   std::vector<Held>::const_iterator next_;
   std::unique_lock<FairMutex> lock_;
   const Part* part_ = nullptr;

@@ -4,6 +4,7 @@
 
 #include "jetstream/store/packing.h"
 #include "jetstream/store/refusals.h"
+#include "jetstream/store/subject_limit.h"
 #include "protocol/to_size.h"
 #include "server/buffers/budget/limit_sizes.h"
 
@@ -12,6 +13,22 @@ namespace {
 
 // The notes of a consumer come together with its deletions, so a few messages may get into the reserve with these, once.
 constexpr size_t kMessagesOnReserveBytes = 16U << 10;
+
+Record record_of(const Stream& stream, uint64_t seq, const NewMessage& message, uint64_t evicts,
+                 Clock& clock) {
+  Record record;
+  record.stream = stream.id;
+  record.prev_seq = stream.last_seq;
+  record.seq = seq;
+  record.evicts = evicts;
+  record.ts_ns = message.ts_ns != 0 ? message.ts_ns : clock.wall_ns();
+  record.expires_ns = message.expires_ns;
+  record.subject = message.subject;
+  record.headers = message.headers;
+  record.payload = message.payload;
+  if (!message.id.empty()) record.set_id(message.id);
+  return record;
+}
 
 }  // namespace
 
@@ -28,6 +45,7 @@ FileStore::FileStore(Vfs& vfs, Clock& clock, StoreListener& listener,
       state_([this](const Part& part, StreamId stream, Patience patience) {
         return files_.index(part.segment, part.count, stream, patience);
       }) {
+  state_.tails.set_size(options_.cache_bytes / 2);
   files_.on_incomplete = [this] {
     if (on_sealed) on_sealed();
   };
@@ -221,6 +239,12 @@ Result<StreamState> FileStore::state_of(StreamId id, Patience patience) {
   return state;
 }
 
+Result<uint64_t> FileStore::subject_count(StreamId id) {
+  std::unique_lock lock(mutex_);
+  PIPIT_TRY(stream_of(id));
+  return subject_counter_.answer(lock, id);
+}
+
 Result<void> FileStore::count_bytes(StreamId id, std::atomic<uint64_t>* of_owner) {
   const std::lock_guard lock(mutex_);
   auto stream = stream_of(id);
@@ -259,17 +283,15 @@ Result<FileStore::Verdict> FileStore::judge(Stream& stream, const NewMessage& me
   uint64_t evicts = 0, freed_messages = 0, freed_bytes = 0;
   bool again = false;
   if (limits.max_msgs_per_subject > 0) {
-    auto oldest = state_.nth_newest(stream, message.subject, ~uint64_t{0},
-                                    static_cast<uint64_t>(limits.max_msgs_per_subject),
-                                    View::under_way, patience);
+    auto oldest = SubjectLimit(state_, stream, message.subject, patience).find_evicted();
     if (!oldest) return oldest.take_error();
     if (oldest.value()) {
       if (limits.discard_new && limits.discard_new_per_subject && !message.rollup)
         return refused_for_subject();
-      evicts = oldest.value()->index.seq;
+      evicts = oldest.value()->seq;
       again = true;
       freed_messages = 1;
-      freed_bytes = oldest.value()->index.bytes;
+      freed_bytes = oldest.value()->bytes;
     }
   }
   if (limits.discard_new) {
@@ -284,22 +306,6 @@ Result<FileStore::Verdict> FileStore::judge(Stream& stream, const NewMessage& me
     if (oldest.value()) evicts = oldest.value()->seq;
   }
   return Verdict{evicts, again};
-}
-
-Record FileStore::record_of(const Stream& stream, uint64_t seq, const NewMessage& message,
-                            const Verdict& verdict) {
-  Record record;
-  record.stream = stream.id;
-  record.prev_seq = stream.last_seq;
-  record.seq = seq;
-  record.evicts = verdict.evicts;
-  record.ts_ns = message.ts_ns != 0 ? message.ts_ns : clock_.wall_ns();
-  record.expires_ns = message.expires_ns;
-  record.subject = message.subject;
-  record.headers = message.headers;
-  record.payload = message.payload;
-  if (!message.id.empty()) record.set_id(message.id);
-  return record;
 }
 
 Result<Receipt> FileStore::append(StreamId id, const NewMessage& message) {
@@ -366,7 +372,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
       const bool absent = messages[i].absent;
       auto verdict = absent ? Result<Verdict>(Verdict()) : judge(stream, messages[i], patience);
       if (!verdict) return verdict.take_error();
-      Record record = record_of(stream, first + i, messages[i], verdict.value());
+      Record record = record_of(stream, first + i, messages[i], verdict.value().evicts, clock_);
       if (absent) record.kind = RecordKind::skip;
       if (!packed.empty() && !packed[i].empty()) {
         record.packed = packed[i];
@@ -392,13 +398,10 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
     if (patience == Patience::wait || (code != Errc::timeout && code != Errc::io))
       return over.take_error();
     if (messages.front().patience == Patience::now) return too_slow();
-    const int64_t most = std::max<int64_t>(stream.settings.max_msgs_per_subject, 1);
     lock.unlock();
     std::vector<IndexEntry> oldest;
     (void)search(id, {}, {0, ~uint64_t{0}}, messages.size() + 1, oldest).ok();
-    for (const NewMessage& message : messages)
-      (void)newest(id, message.subject, ~uint64_t{0}, View::under_way, static_cast<uint64_t>(most))
-          .ok();
+    for (const NewMessage& message : messages) prefetch(id, message.subject, 0);
     return append_group(id, messages, place, Patience::wait);
   }
   if (std::any_of(messages.begin(), messages.end(), [this](const NewMessage& each) {

@@ -61,6 +61,7 @@
 #include "jetstream/store/segment_files.h"
 #include "jetstream/store/state.h"
 #include "jetstream/store/store.h"
+#include "jetstream/store/subject_counter.h"
 #include "jetstream/store/subject_merge.h"
 #include "jetstream/store/token_index.h"
 #include "jetstream/store/vfs.h"
@@ -84,13 +85,14 @@ struct FileStoreOptions {
   size_t build_bytes = 20u << 20;
   size_t unindexed_segments =
       2;  // with more sealed ones whose index is in memory, the writer waits for an index
-  size_t cache_bytes = 16u << 20;  // of indexes
+  size_t cache_bytes = 16u << 20;  // of indexes; SubjectTails takes up to half as much besides
   size_t message_cache_bytes = 4u << 20;
   size_t part_bytes = 16u << 20;      // while all parts take more, segments are merged
   size_t filter_bytes = 144u << 20;   // for the Bloom filters of ids and subjects
   size_t behind_bytes = 16u << 20;    // under way; then is_behind(), until half of it is written
   size_t pending_bytes = 256u << 20;  // under way; then Errc::slow_consumer, at_limit sooner
   size_t batch_bytes = 4u << 20;
+  uint64_t quick_count_work = 1u << 17;  // rows and entries that subject_count() reads at most
   bool sync_always = true;  // else every sync_interval_ns
   int64_t sync_interval_ns = 120'000'000'000;
   int64_t retry_ns = 250'000'000;  // how long publishes are refused after a failure
@@ -244,6 +246,7 @@ class FileStore final : public Store {
   // before the first call.
   std::function<void()> on_sealed;
 
+  SubjectCounter& subject_counter() { return subject_counter_; }
   const CommitCounts& counts() const { return log_.counts(); }  // [any thread]
   // [any thread] Why messages cannot be stored now: the last write failed, or the disk still has no room for a message
   // that it refused lately. Smaller messages may be accepted meanwhile.
@@ -315,8 +318,6 @@ class FileStore final : public Store {
   };
   Result<Verdict> judge(Stream& stream, const NewMessage& message, Patience patience);
   void return_to(const Mark& mark, Batch& batch, Stream& stream);
-  Record record_of(const Stream& stream, uint64_t seq, const NewMessage& message,
-                   const Verdict& verdict);
   struct Place {
     uint64_t expected_last, seq;
   };
@@ -505,6 +506,7 @@ class FileStore final : public Store {
   // True while reads that must not wait fail, as they always do on some file systems. Reads that wait then fill messages_.
   std::atomic<bool> quick_reads_fail_{false};
   State state_;
+  SubjectCounter subject_counter_{mutex_, state_, files_, options_.quick_count_work};
   std::unordered_set<std::string> names_;  // of its streams; empty: to be gathered again
   std::deque<Batch> pending_;
   struct Spare {

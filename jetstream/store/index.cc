@@ -32,6 +32,7 @@ uint64_t hash_subject(std::string_view subject) {
 Result<size_t> LiveIndex::entries(uint32_t number, std::span<IndexEntry> into) {
   if (number >= size()) return size_t{0};
   const size_t count = std::min<size_t>(into.size(), size() - number);
+  ReadMeter::count_items(count);
   std::copy_n(entries_.data() + number, count, into.begin());
   return count;
 }
@@ -39,8 +40,23 @@ Result<size_t> LiveIndex::entries(uint32_t number, std::span<IndexEntry> into) {
 Result<size_t> LiveIndex::rows(uint32_t subject, std::span<SubjectRow> into) {
   if (subject >= rows_.size()) return size_t{0};
   const size_t count = std::min(into.size(), rows_.size() - subject);
+  ReadMeter::count_items(count);
   std::copy_n(rows_.data() + subject, count, into.begin());
   return count;
+}
+
+Result<size_t> LiveIndex::newest_of_rows(uint32_t subject, std::span<NewestOfRow> into) {
+  size_t count = 0;
+  for (; count < into.size() && subject < rows_.size(); ++count, ++subject)
+    into[count] = {rows_[subject], entries_[rows_[subject].last].seq};
+  return count;
+}
+
+Result<std::string> Index::subject_of(const IndexEntry& entry) {
+  if (entry.subject == kNone) return std::string();
+  auto found = row(entry.subject);
+  if (!found) return found.take_error();
+  return text(found.value());
 }
 
 Result<uint32_t> Index::lower_bound(uint64_t seq) {
@@ -175,6 +191,7 @@ bool LiveIndex::copy_more(uint32_t count, LiveIndex& copy) const {
     row.last = i;
     ++row.count;
   }
+  ReadMeter::count_items(copy.size() - first);
   return copy.size() < last;
 }
 

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "jetstream/store/large_blocks.h"
+#include "jetstream/store/read_meter.h"
 #include "jetstream/store/record.h"
 #include "jetstream/store/store.h"
 
@@ -61,6 +62,11 @@ struct SubjectRow {
 };
 static_assert(sizeof(SubjectRow) == 24);
 
+struct NewestOfRow {
+  SubjectRow row;
+  uint64_t seq = 0;  // of its newest entry; 0: an index of version 2 does not store it in the row
+};
+
 // A message's id. It may outlive the message, and then has no entry.
 struct IdRow {
   MessageId id;
@@ -95,6 +101,10 @@ class Index {
   virtual Result<SubjectRow> row(uint32_t subject) = 0;
   // Some rows from `subject` on, at most what fits; 0: there are none.
   virtual Result<size_t> rows(uint32_t subject, std::span<SubjectRow> into) = 0;
+  // The same, with the sequences of their newest entries.
+  virtual Result<size_t> newest_of_rows(uint32_t subject, std::span<NewestOfRow> into) = 0;
+  // No row before this one has `hash` or a higher one. Only an index file has its rows sorted by hash.
+  virtual Result<uint32_t> first_row_from([[maybe_unused]] uint64_t hash) { return 0U; }
   virtual Result<std::string> text(const SubjectRow& row) = 0;
   // The subjects of `all` rows. It sets their `text_at` to their place in the result, so text() cannot take them any more.
   virtual Result<std::string> all_texts(std::span<SubjectRow> all) = 0;
@@ -117,6 +127,8 @@ class Index {
   // The first one at `from` or behind it.
   virtual Result<std::optional<ExpiryRow>> expiry_from(ExpiryRow from) = 0;
 
+  // Empty if the message's body is damaged.
+  Result<std::string> subject_of(const IndexEntry& entry);
   // The first entry with at least that sequence; size() if there is none.
   Result<uint32_t> lower_bound(uint64_t seq);
   // The first one with at least that time, if times rise.
@@ -127,9 +139,16 @@ class LiveIndex final : public Index {
  public:
   uint32_t size() const override { return static_cast<uint32_t>(entries_.size()); }
   uint32_t subjects() const override { return static_cast<uint32_t>(rows_.size()); }
-  Result<IndexEntry> entry(uint32_t number) override { return entries_[number]; }
+  Result<IndexEntry> entry(uint32_t number) override {
+    ReadMeter::count_items(1);
+    return entries_[number];
+  }
   Result<size_t> entries(uint32_t number, std::span<IndexEntry> into) override;
-  Result<SubjectRow> row(uint32_t subject) override { return rows_[subject]; }
+  Result<SubjectRow> row(uint32_t subject) override {
+    ReadMeter::count_items(1);
+    return rows_[subject];
+  }
+  Result<size_t> newest_of_rows(uint32_t subject, std::span<NewestOfRow> into) override;
   Result<size_t> rows(uint32_t subject, std::span<SubjectRow> into) override;
   Result<std::string> text(const SubjectRow& row) override { return std::string(view(row)); }
   Result<std::string> all_texts(std::span<SubjectRow>) override { return texts(); }

@@ -159,6 +159,14 @@ class IndexFile::DiskIndex final : public Index {
     }));
     return count;
   }
+  Result<size_t> newest_of_rows(uint32_t subject, std::span<NewestOfRow> into) override {
+    if (subject >= subjects()) return size_t{0};
+    const size_t count = std::min<size_t>(into.size(), subjects() - subject);
+    PIPIT_TRY(visit<StoredRow>(kRows, subject, count, [&](size_t i, const StoredRow& stored) {
+      into[i] = {with_prefix(stored), stored.seq};
+    }));
+    return count;
+  }
   Result<IdRow> id(uint32_t number) override { return item<IdRow>(kIds, number); }
 
   Result<uint64_t> find_id(MessageId id, int64_t since_ns) override {
@@ -282,7 +290,8 @@ class IndexFile::DiskIndex final : public Index {
   // The first row whose hash is not below `hash`; subjects() if there is none. The fences name its block. Without them,
   // a row is about where its hash says, since hashes spread evenly; subjects that were chosen for their hashes are found
   // by bisection.
-  Result<uint32_t> first_row_from(uint64_t hash) {
+  Result<uint32_t> first_row_from(uint64_t hash) override {
+    ReadMeter::count_items(1);
     uint32_t low = 0, high = subjects();
     const double rows_per_hash = high / 0x1p64;
     double guess = static_cast<double>(hash) * rows_per_hash;
@@ -367,6 +376,7 @@ class IndexFile::DiskIndex final : public Index {
   // Calls `each` for `count` items from `first` on, with their place among these.
   template <class T, class Each>
   Result<void> visit(IndexTable table, uint32_t first, size_t count, const Each& each) {
+    ReadMeter::count_items(count);
     Items bytes;
     for (size_t done = 0; done < count;) {
       const size_t some = std::min(count - done, kIndexPayload / TableLayout::kMostBytes);
@@ -379,6 +389,7 @@ class IndexFile::DiskIndex final : public Index {
   template <class T>
   Result<T> item(IndexTable table, uint32_t number) {
     if (number >= part().count(table)) return damaged();
+    ReadMeter::count_items(1);
     Items bytes;
     PIPIT_TRY(read_items(table, number, 1, bytes));
     return decode<T>(table, bytes, 0, number);

@@ -49,12 +49,13 @@ Result<uint32_t> first_of_row(const Part& part, Index& index, uint32_t number, u
 Result<uint64_t> gather(const Part& part, Index& index, const State::Search& search,
                         std::span<const SubjectRow> rows, std::vector<IndexEntry>& found) {
   const auto before = static_cast<ptrdiff_t>(found.size());
+  DeletedFront front(part, search.view);
   for (const SubjectRow& row : rows) {
     for (uint32_t at = row.last; at != kNone;) {
       auto entry = index.entry(at);
       if (!entry) return entry.take_error();
       const uint64_t seq = entry.value().seq;
-      if (seq < search.from) break;
+      if (seq < search.from || front.covers(seq)) break;
       if (seq <= search.through && !part.is_gone(seq, search.view)) found.push_back(entry.value());
       at = entry.value().prev;
     }
@@ -195,9 +196,7 @@ class PatternSearch {
 };
 
 Result<void> visit_entry(Index& index, const IndexEntry& entry, const SubjectFilter::Visit& visit) {
-  auto row = index.row(entry.subject);
-  if (!row) return row.take_error();
-  auto text = index.text(row.value());
+  auto text = index.subject_of(entry);
   if (!text) return text.take_error();
   visit(entry.seq, text.value());
   return {};
@@ -285,12 +284,13 @@ Result<std::optional<IndexEntry>> State::newest_in(const Part& part, Index& inde
     n -= row.value().count;  // as is known without looking at each
     return std::optional<IndexEntry>();
   }
+  DeletedFront front(part, view);
   for (uint32_t entry = row.value().last; entry != kNone;) {
     auto there = index.entry(entry);
     if (!there) return there.take_error();
     if (there.value().seq <= through && !part.is_gone(there.value().seq, view) && --n == 0)
       return std::optional(there.value());
-    entry = there.value().prev;
+    entry = front.covers(there.value().seq) ? kNone : there.value().prev;
   }
   return std::optional<IndexEntry>();
 }

@@ -44,12 +44,14 @@ void FileStore::watch_memory() {
                                    : options_.cache_bytes);
   const size_t blocks = files_.bytes();
   const std::lock_guard lock(mutex_);
+  state_.tails.set_size(options_.cache_bytes / (is_short ? 4 : 2));
   messages_.set_paused(is_short);
   if (is_short) spares_.clear();
   drop_filters_without_room();
   const uint64_t room = std::min<uint64_t>(filters_.most, room_for_filters());
   const size_t tokens = tokens_.fit_into(to_size(room - std::min<uint64_t>(room, filters_.bytes)));
-  caches_tally_.set(blocks + messages_.bytes() + filters_.bytes + tokens, kGaugeStep);
+  caches_tally_.set(blocks + messages_.bytes() + filters_.bytes + tokens + state_.tails.bytes(),
+                    kGaugeStep);
   report_writes();
 }
 

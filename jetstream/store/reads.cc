@@ -10,7 +10,6 @@ namespace {
 
 constexpr uint32_t kLookUnderLock = 4096;  // messages
 constexpr uint32_t kLookAlong = 128;       // before the subjects of a sealed segment are asked
-constexpr size_t kListedAtOnce = 4096;
 
 // The rows of the subjects that a filter names, in the segment that is written. If they are many, the lock is given back
 // now and then while they are looked up.
@@ -475,20 +474,30 @@ Result<uint64_t> FileStore::committed(StreamId id) {
 }
 
 Result<uint64_t> FileStore::first_since(StreamId id, int64_t ts_ns) {
-  auto end = last_seq(id);
-  if (!end) return end;
-  uint64_t first = 0;
-  PIPIT_TRY(look_through(id, 0, Way::forwards, [&](const Part& part, Index& index) -> Result<bool> {
-    if (part.live == 0 || part.newest_ns < ts_ns) return true;
-    auto number = index.lower_bound_of_time(ts_ns);
-    if (!number) return number.take_error();
-    IndexEntry entry;
-    auto next = part.next_live(index, number.value(), entry);
-    if (!next) return next.take_error();
-    if (next.value() < index.size()) first = entry.seq;
-    return first == 0;
-  }));
-  return first != 0 ? first : end.value() + 1;
+  uint64_t first = 0, from = 0, end = 0;
+  {
+    const std::lock_guard lock(mutex_);
+    auto stream = stream_of(id);
+    if (!stream) return stream.take_error();
+    end = stream.value()->last_seq;
+    // The search need not open the indexes of older parts.
+    for (const auto& part : stream.value()->parts) {
+      from = part->first_seq;
+      if (part->newest_ns >= ts_ns) break;
+    }
+  }
+  PIPIT_TRY(
+      look_through(id, from, Way::forwards, [&](const Part& part, Index& index) -> Result<bool> {
+        if (part.live == 0 || part.newest_ns < ts_ns) return true;
+        auto number = index.lower_bound_of_time(ts_ns);
+        if (!number) return number.take_error();
+        IndexEntry entry;
+        auto next = part.next_live(index, number.value(), entry);
+        if (!next) return next.take_error();
+        if (next.value() < index.size()) first = entry.seq;
+        return first == 0;
+      }));
+  return first != 0 ? first : end + 1;
 }
 
 // Reactors ask what is due. Where the disk has to be read for it, that is done first by asking a
@@ -531,18 +540,22 @@ Result<std::vector<SequenceRange>> FileStore::deleted(StreamId id, size_t limit)
   if (!end) return end.take_error();
   std::vector<SequenceRange> gaps;
   uint64_t before = 0;  // the message before; 0: there was none yet
-  for (uint64_t from = 0; gaps.size() < limit;) {
-    std::vector<IndexEntry> found;
-    auto resume = search(id, {}, {from, end.value()}, kListedAtOnce, found);
-    if (!resume) return resume.take_error();
-    for (const IndexEntry& entry : found) {
-      if (before != 0 && entry.seq > before + 1 && gaps.size() < limit)
-        gaps.push_back({before + 1, entry.seq - 1});
-      before = entry.seq;
+  const auto look = [&](const Part& part, Index& index) -> Result<bool> {
+    auto start = index.lower_bound(before + 1);
+    if (!start) return start.take_error();
+    for (uint32_t number = start.value(), runs = 1; gaps.size() < limit; ++runs) {
+      if (part.live_index && runs % kLookUnderLock == 0) mutex_.give_way();
+      auto run = part.next_run(index, number, View::under_way);
+      if (!run) return run.take_error();
+      if (!run.value()) return true;
+      if (run.value()->first > end.value()) break;
+      if (before != 0 && run.value()->first > before + 1)
+        gaps.push_back({before + 1, run.value()->first - 1});
+      before = run.value()->last;
     }
-    from = resume.value();
-    if (found.size() < kListedAtOnce) break;
-  }
+    return false;
+  };
+  PIPIT_TRY(look_through(id, 0, Way::forwards, look));
   if (before != 0 && before < end.value() && gaps.size() < limit)
     gaps.push_back({before + 1, end.value()});
   return gaps;

@@ -25,6 +25,13 @@ class SeenSubjects {
     ++count_;
     return true;
   }
+  // The same for a subject that is known only by its hash_subject(). Do not mix this with insert().
+  void insert_hash(uint64_t hash) { insert({reinterpret_cast<const char*>(&hash), sizeof hash}); }
+  bool has_hash(uint64_t hash) {
+    return count_ > 0 &&
+           slot_of(std::max<uint64_t>(XXH3_64bits_withSeed(&hash, sizeof hash, seed_), 1)) != 0;
+  }
+  size_t size() const { return count_; }
 
  private:
   // The one that has it, or the empty one where it belongs.

@@ -215,6 +215,7 @@ BlockRef SegmentFiles::read_run(File& file, const SegmentFormat& format,
 // The message whose record begins there: views into `bytes`, or into `unpacked`.
 Result<MessageView> SegmentFiles::message_in(Bytes bytes, const SegmentFormat& format,
                                              const IndexEntry& entry, std::string& unpacked) const {
+  ReadMeter::count(ReadMeter::Kind::record, 1);
   auto parsed = read_record(bytes, format, entry.offset, verify_);
   if (!parsed || !parsed->body_good || (verify_ && parsed->record.seq != entry.seq))
     return damaged("a message is damaged");

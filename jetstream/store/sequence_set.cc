@@ -104,6 +104,8 @@ void SequenceSet::erase(uint64_t seq) {
   if (!contains(seq)) return;
   if (!words_.empty()) {
     words_[word_of(seq - base_)] &= ~(uint64_t{1} << ((seq - base_) % 64));
+    while (!words_.empty() && words_.back() == 0) words_.pop_back();
+    if (words_.empty()) drop_empty_words();
     return;
   }
   const auto at = runs_.begin() + (run_at(seq) - runs_.begin());

@@ -20,15 +20,18 @@ void Part::take(SequenceRange range, bool under_way) {
   gone.insert(range);
 }
 
+uint64_t Part::next_kept(uint64_t seq, View view) const {
+  const uint64_t kept = gone.next_absent(seq);
+  return view == View::committed && kept != seq ? std::min(kept, leaving.next_present(seq)) : kept;
+}
+
 Result<uint32_t> Part::next_live(Index& index, uint32_t number, IndexEntry& entry,
                                  View view) const {
   while (number < index.size()) {
     auto there = index.entry(number);
     if (!there) return there.take_error();
     entry = there.value();
-    uint64_t seq = gone.next_absent(entry.seq);
-    if (view == View::committed && seq != entry.seq)
-      seq = std::min(seq, leaving.next_present(entry.seq));
+    const uint64_t seq = next_kept(entry.seq, view);
     if (seq == entry.seq) return number;
     if (seq > last_seq) return index.size();
     auto next = index.lower_bound(seq);
@@ -36,6 +39,31 @@ Result<uint32_t> Part::next_live(Index& index, uint32_t number, IndexEntry& entr
     number = std::max(number + 1, next.value());
   }
   return index.size();
+}
+
+Result<std::optional<SequenceRange>> Part::next_run(Index& index, uint32_t& number,
+                                                    View view) const {
+  IndexEntry first;
+  auto start = next_live(index, number, first, view);
+  if (!start) return start.take_error();
+  number = start.value();
+  if (number >= index.size() || first.seq > last_seq) return std::optional<SequenceRange>();
+  // The length lies in [low, high]. A rewritten part also has gaps that `gone` does not know, so the entries decide.
+  uint64_t high = std::min({uint64_t{index.size() - number}, last_seq - first.seq + 1,
+                            gone.next_present(first.seq + 1) - first.seq});
+  const bool has_gaps = index.size() < count || last_seq - first_seq >= count;
+  uint64_t low = has_gaps ? 1 : high;
+  while (low < high) {
+    const uint64_t length = std::min(2 * low, (low + high + 1) / 2);
+    auto last = index.entry(number + static_cast<uint32_t>(length - 1));
+    if (!last) return last.take_error();
+    if (last.value().seq - first.seq == length - 1)
+      low = length;
+    else
+      high = length - 1;
+  }
+  number += static_cast<uint32_t>(low);
+  return std::optional(SequenceRange{first.seq, first.seq + low - 1});
 }
 
 bool Stream::is_lost(uint64_t seq) const {
@@ -58,71 +86,8 @@ Result<std::shared_ptr<Index>> State::index(const Part& part, StreamId stream, P
   return index_of_(part, stream, patience);
 }
 
-std::optional<bool> State::has_subject(Stream& stream, std::string_view subject, uint64_t through) {
-  // A publisher waits for this.
-  constexpr int kLookedMost = 8;  // messages of a part
-  constexpr int kIndexesMost = 64;
-  const uint64_t hash = hash_subject(subject);
-  int indexes = 0;
-  for (auto part = stream.parts.rbegin(); part != stream.parts.rend(); ++part) {
-    if ((*part)->live == 0 || (*part)->first_seq > through || stream.lacks(**part, hash)) continue;
-    if (stream.subject_looks == 0 || ++indexes > kIndexesMost) return {};
-    --stream.subject_looks;
-    auto index = this->index(**part, stream.id, Patience::now);
-    if (!index) return {};
-    auto number = index.value()->find(subject);
-    if (!number) return {};
-    if (number.value() == kNone) continue;
-    auto row = index.value()->row(number.value());
-    if (!row) return {};
-    int looked = 0;
-    for (uint32_t at = row.value().last; at != kNone; ++looked) {
-      auto entry = index.value()->entry(at);
-      if (!entry || looked == kLookedMost) return {};
-      if (entry.value().seq <= through && !(*part)->gone.contains(entry.value().seq)) return true;
-      at = entry.value().prev;
-    }
-  }
-  return false;
-}
-
-// That of the newest entry, which nothing else counts yet.
-void State::count_subject(Stream& stream, const Part& part, std::string_view subject) {
-  if (!stream.subjects) return;
-  const auto& entries = part.live_index->entries();
-  uint32_t entry = entries.back().prev;
-  for (int looked = 0; looked < 8 && entry != kNone; ++looked) {
-    if (!part.gone.contains(entries[entry].seq)) return;
-    entry = entries[entry].prev;
-  }
-  if (entry == kNone && stream.messages == part.live) {
-    ++*stream.subjects;
-    return;
-  }
-  std::optional<bool> there;
-  if (entry == kNone) there = has_subject(stream, subject, entries.back().seq - 1);
-  if (!there)
-    stream.subjects.reset();
-  else if (!*there)
-    ++*stream.subjects;
-}
-
-// That of a message that has just gone.
-void State::uncount_subject(Stream& stream, const Part& part, const IndexEntry& removed) {
-  if (!stream.subjects) return;
-  std::optional<bool> there;
-  if (auto index = this->index(part, stream.id, Patience::now); index && removed.subject != kNone)
-    if (auto row = index.value()->row(removed.subject))
-      if (auto text = index.value()->text(row.value()))
-        there = has_subject(stream, text.value(), ~uint64_t{0});
-  if (!there)
-    stream.subjects.reset();
-  else if (!*there)
-    --*stream.subjects;
-}
-
 void State::append(Stream& stream, const Record& record, uint64_t offset, bool body_good,
-                   Undo* undo) {
+                   Undo* undo, bool again) {
   if (undo)
     undo->push_back({UndoStep::Kind::append, stream.id, stream.last_seq, stream.last_ts_ns});
   if (stream.parts.empty() || stream.parts.back()->segment != segments.back()) {
@@ -136,10 +101,12 @@ void State::append(Stream& stream, const Record& record, uint64_t offset, bool b
   Part& part = *stream.parts.back();
   const uint64_t bytes = body_good ? record.counted() : 0;
   if (!part.live_index) {
-    stream.subjects.reset();
+    forget_subjects(stream);
   } else if (body_good) {  // no `?:` in the call: it would copy the record
     part.segment->index_bytes += part.live_index->add(record, offset, bytes);
-    count_subject(stream, part, record.subject);
+    if (stream.subjects.is_tracked() && !again) count_subject(stream, part, record.subject);
+    if (stream.settings.max_msgs_per_subject > 0)
+      if (SubjectTail* const tail = tails.find(stream.id, record.subject)) tail->append(record.seq);
   } else {
     part.live_index->add(bare(record), offset, bytes);
   }
@@ -173,7 +140,6 @@ void State::append(Stream& stream, const Record& record, uint64_t offset, bool b
 }
 
 void State::count_removed(Stream& stream, Part& part, uint64_t messages, uint64_t bytes) {
-  stream.subjects.reset();
   part.live -= static_cast<uint32_t>(messages);
   part.live_bytes -= bytes;
   part.segment->live -= static_cast<uint32_t>(messages);
@@ -182,7 +148,41 @@ void State::count_removed(Stream& stream, Part& part, uint64_t messages, uint64_
   stream.bytes -= bytes;
 }
 
-Result<uint64_t> State::remove(Stream& stream, SequenceRange range, Undo* undo, Patience patience) {
+Result<uint64_t> State::remove_front(Stream& stream, const std::shared_ptr<Part>& part,
+                                     uint64_t last, uint64_t removed, Undo* undo,
+                                     Patience patience) {
+  uint64_t messages = part->live, bytes = part->live_bytes;
+  if (last < part->last_seq) {
+    auto index = this->index(*part, stream.id, patience);
+    if (!index) return index.take_error();
+    for (uint32_t number = index.value()->size(); number-- > 0;) {
+      auto stays = index.value()->entry(number);
+      if (!stays) return stays.take_error();
+      if (stays.value().seq <= last) break;
+      if (part->gone.contains(stays.value().seq)) continue;
+      --messages;
+      bytes -= stays.value().bytes;
+    }
+  }
+  if (removed + messages <= 2 * kShortTail)
+    update_tails(stream, *part, {0, last}, &SubjectTail::remove);
+  else
+    tails.forget(stream.id);
+  if (undo)
+    undo->push_back(
+        {.kind = UndoStep::Kind::remove_part,
+         .stream = stream.id,
+         .seq = last,
+         .messages = messages,
+         .bytes = bytes,
+         .whole = std::make_unique<UndoStep::WholePart>(UndoStep::WholePart{part, part->gone})});
+  part->take({part->first_seq, last}, undo != nullptr);
+  count_removed(stream, *part, messages, bytes);
+  return messages;
+}
+
+Result<uint64_t> State::remove(Stream& stream, SequenceRange range, Undo* undo, Patience patience,
+                               std::string_view replaced_subject) {
   uint64_t removed = 0;
   if (!undo) ++stream.removals;  // else let_go() counts it
   if (stream.first && range.first <= stream.first->seq && stream.first->seq <= range.last)
@@ -193,26 +193,12 @@ Result<uint64_t> State::remove(Stream& stream, SequenceRange range, Undo* undo, 
     if (part->live == 0) continue;
     const uint64_t last = std::min(range.last, part->last_seq);
     const bool leaves_few =
-        part->live_index && part->live > 2 * kShortTail && part->last_seq - last <= kShortTail;
+        !active_index && part->live > 2 * kShortTail && part->last_seq - last <= part->live / 2;
     if (range.first <= part->first_seq && (last == part->last_seq || leaves_few)) {
-      uint64_t messages = part->live, bytes = part->live_bytes;
-      if (leaves_few)
-        for (auto stays = part->live_index->entries().rbegin(); stays->seq > last; ++stays)
-          if (!part->gone.contains(stays->seq)) {
-            --messages;
-            bytes -= stays->bytes;
-          }
-      if (undo)
-        undo->push_back({.kind = UndoStep::Kind::remove_part,
-                         .stream = stream.id,
-                         .seq = last,
-                         .messages = messages,
-                         .bytes = bytes,
-                         .whole = std::make_unique<UndoStep::WholePart>(
-                             UndoStep::WholePart{part, part->gone})});
-      removed += messages;
-      part->take({part->first_seq, last}, undo != nullptr);
-      count_removed(stream, *part, messages, bytes);
+      auto messages = remove_front(stream, part, last, removed, undo, patience);
+      if (!messages) return messages;
+      if (replaced_subject.empty()) stream.subjects.lose_track();
+      removed += messages.value();
       continue;
     }
     auto index = this->index(*part, stream.id, patience);
@@ -225,6 +211,11 @@ Result<uint64_t> State::remove(Stream& stream, SequenceRange range, Undo* undo, 
       auto next = part->next_live(*index.value(), number, entry);
       if (!next) return next.take_error();
       if (next.value() >= index.value()->size() || entry.seq > last) break;
+      auto read = replaced_subject.empty()
+                      ? subject_to_uncount(stream, *part, *index.value(), entry)
+                      : Result<std::string>(std::string());
+      if (!read) return read.take_error();
+      const std::string_view subject = replaced_subject.empty() ? read.value() : replaced_subject;
       if (undo)
         undo->push_back({.kind = UndoStep::Kind::remove,
                          .stream = stream.id,
@@ -233,10 +224,11 @@ Result<uint64_t> State::remove(Stream& stream, SequenceRange range, Undo* undo, 
                          .bytes = entry.bytes});
       part->take({next.value() == number && before != 0 ? before + 1 : entry.seq, entry.seq},
                  undo != nullptr);
-      const auto subjects = stream.subjects;
       count_removed(stream, *part, 1, entry.bytes);
-      stream.subjects = subjects;
-      uncount_subject(stream, *part, entry);
+      if (!subject.empty()) {
+        if (SubjectTail* const tail = tails.find(stream.id, subject)) tail->remove(entry.seq);
+        if (replaced_subject.empty()) uncount_subject(stream, subject);
+      }
       ++removed;
       number = next.value();
       before = entry.seq;
@@ -258,6 +250,7 @@ Result<std::vector<SequenceRange>> State::recount(Stream& stream, Part& part, In
     bytes += entry.bytes;
   }
   part.count = index.size();
+  forget_subjects(stream);
   count_removed(stream, part, part.live - messages, part.live_bytes - bytes);
   ++stream.removals;
   stream.first.reset();
@@ -311,6 +304,7 @@ Result<void> State::apply(const Record& record, uint64_t offset, bool body_good,
     const auto found = streams.find(record.stream);
     if (found == streams.end()) return {};
     const std::shared_ptr<Stream> stream = found->second;
+    forget_subjects(*stream);
     auto removed = remove(*stream, {0, ~uint64_t{0}}, undo);
     if (!removed) return removed.take_error();
     if (undo) {
@@ -336,11 +330,10 @@ Result<void> State::apply(const Record& record, uint64_t offset, bool body_good,
   }
   switch (record.kind) {
     case RecordKind::message: {
-      const auto subjects = stream.subjects;
-      append(stream, record, offset, body_good, undo);
-      if (again) stream.subjects.reset();  // nothing needs to be looked up
+      append(stream, record, offset, body_good, undo, again);
       if (record.evicts != 0) {
-        auto removed = remove(stream, {record.evicts, record.evicts}, undo, patience);
+        auto removed = remove(stream, {record.evicts, record.evicts}, undo, patience,
+                              again ? record.subject : std::string_view());
         if (!removed) return removed.take_error();
         // Else it was the only message of its part, and the whole part has gone.
         if (again && undo && removed.value() > 0 && undo->back().kind == UndoStep::Kind::remove) {
@@ -348,7 +341,6 @@ Result<void> State::apply(const Record& record, uint64_t offset, bool body_good,
           stream.replacements.add({record.evicts, record.seq});
         }
       }
-      if (again) stream.subjects = subjects;  // what went has the same one
       return {};
     }
     case RecordKind::remove: {
@@ -386,6 +378,7 @@ Result<void> State::apply(const Record& record, uint64_t offset, bool body_good,
       if (body_good) {
         stream.name = record.subject;
         decode_settings(record.payload, stream.settings);
+        if (stream.settings.max_msgs_per_subject <= 0) tails.forget(stream.id);
         // Ids that there are may now be wanted for longer, but for those that are about to go.
         for (const auto& part : stream.parts)
           if (part->ids > 0 && !part->segment->is_dead(record.ts_ns))
@@ -416,7 +409,7 @@ void State::roll(std::shared_ptr<Segment> segment, Undo* undo) {
 
 void State::restore(Stream& stream, Part& part, const UndoStep& step) {
   stream.first.reset();
-  stream.subjects.reset();
+  stream.subjects.lose_track();
   part.forget_cursors();
   part.live += static_cast<uint32_t>(step.messages);
   part.live_bytes += step.bytes;
@@ -464,10 +457,11 @@ void State::take_back(Undo& undo) {
         stream.last_seq = step.seq;
         stream.last_ts_ns = step.ts_ns;
         stream.first.reset();
-        stream.subjects.reset();
+        stream.subjects.lose_track();
         stream.replacements.take_back(stream.last_seq);
         Part& part = *stream.parts.back();
         const IndexEntry entry = part.live_index->entries().back();
+        update_tails(stream, part, {entry.seq, entry.seq}, &SubjectTail::remove);
         part.live_index->pop();
         part.ids = part.live_index->ids();
         part.forget_cursors();
@@ -490,12 +484,14 @@ void State::take_back(Undo& undo) {
         part.gone.erase(step.seq);
         part.leaving.erase(step.seq);
         restore(stream, part, step);
+        update_tails(stream, part, {step.seq, step.seq}, &SubjectTail::restore);
         break;
       }
       case UndoStep::Kind::remove_part:
         step.whole->part->gone = std::move(step.whole->gone);
         step.whole->part->leaving.erase_through(step.seq);
         restore(stream, *step.whole->part, step);
+        tails.forget(stream.id);
         break;
       case UndoStep::Kind::found:
         stream.lost = std::move(step.before->lost);
@@ -504,9 +500,11 @@ void State::take_back(Undo& undo) {
         stream.untrimmed = true;
         break;
       case UndoStep::Kind::create:
+        tails.forget(step.stream);
         streams.erase(step.stream);
         break;
       case UndoStep::Kind::update:
+        tails.forget(stream.id);
         stream.name = step.before->name;
         stream.settings = step.before->settings;
         stream.last_seq = step.seq;

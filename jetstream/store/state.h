@@ -19,6 +19,8 @@
 #include "jetstream/store/replacements.h"
 #include "jetstream/store/sequence_set.h"
 #include "jetstream/store/store.h"
+#include "jetstream/store/subject_count.h"
+#include "jetstream/store/subject_tails.h"
 #include "jetstream/store/vfs.h"
 
 namespace pipit::js::store {
@@ -100,6 +102,28 @@ struct Part {
   // The first entry from `number` on that is not gone, and what it says; index.size() if none.
   Result<uint32_t> next_live(Index& index, uint32_t number, IndexEntry& entry,
                              View view = View::under_way) const;
+  // The first sequence from `seq` on that is not gone. It may have no entry.
+  uint64_t next_kept(uint64_t seq, View view) const;
+  // The first messages from the entry `number` on whose sequences follow each other; nothing: no message is left. It moves
+  // `number` past them, and reads few entries however long the run is.
+  Result<std::optional<SequenceRange>> next_run(Index& index, uint32_t& number, View view) const;
+};
+
+// Ends a walk from newer to older entries of a part where only deleted messages are left.
+class DeletedFront {
+ public:
+  DeletedFront(const Part& part, View view) : part_(part), view_(view) {}
+  // True if all messages up to `seq` are gone. The first calls return false, because a short walk is cheaper than the answer.
+  bool covers(uint64_t seq) {
+    if (++calls_ == kShortWalk) end_ = part_.next_kept(part_.first_seq, view_);
+    return seq < end_;
+  }
+
+ private:
+  static constexpr uint64_t kShortWalk = 4;
+  const Part& part_;
+  const View view_;
+  uint64_t calls_ = 0, end_ = 0;
 };
 
 struct Stream {
@@ -122,10 +146,7 @@ struct Stream {
   std::vector<std::shared_ptr<Part>> parts;  // by sequence
   // What was found out and is still so.
   std::optional<IndexEntry> first;
-  std::optional<uint64_t> subjects;
-  // So many more looks into parts may be taken to keep that number, before it is given up until
-  // somebody asks for it again.
-  uint32_t subject_looks = 0;
+  SubjectCount subjects;
   // By the name of a filter: its newest message up to `through`, unless that was deleted since.
   struct LastMatch {
     uint64_t newest = 0, through = 0;
@@ -205,6 +226,7 @@ class State {
   // Set during recovery, which makes the index of the active segment first. Then apply() adds to no index, and an index
   // has entries beyond the last sequence of its part.
   std::function<std::shared_ptr<Index>(StreamId)> active_index;
+  SubjectTails tails;
 
   Stream* find(StreamId id) {
     const auto found = streams.find(id);
@@ -281,10 +303,14 @@ class State {
   Result<int64_t> next_due(Stream& stream, Patience patience);
 
   // Deletes what is there of a range; counts what it deletes. It takes one step for each whole part. It also takes one for
-  // the front of a large part whose index is in memory, if at most kShortTail sequences of that part follow the range.
+  // the front of a large part, if much less of that part follows the range; kShortTail sequences always count as much less.
+  // `replaced_subject`: if not empty, the range is one message of this subject, which also has a newer one.
   static constexpr uint64_t kShortTail = 1024;
   Result<uint64_t> remove(Stream& stream, SequenceRange range, Undo* undo,
-                          Patience patience = Patience::wait);
+                          Patience patience = Patience::wait,
+                          std::string_view replaced_subject = {});
+  // Drops the running counts of the stream's subjects. Call it after a change of its messages that bypasses the State.
+  void forget_subjects(Stream& stream);
   // Of a sealed part that had more messages than are in its index, as some records were damaged:
   // counts what there is, and says which were lost. `damaged`: where they may have been.
   Result<std::vector<SequenceRange>> recount(Stream& stream, Part& part, Index& index,
@@ -303,16 +329,29 @@ class State {
   Result<void> decode(std::string_view bytes);
 
  private:
-  void append(Stream& stream, const Record& record, uint64_t offset, bool body_good, Undo* undo);
+  void append(Stream& stream, const Record& record, uint64_t offset, bool body_good, Undo* undo,
+              bool again);
+  // Deletes the messages of a part up to `last` in one step. `removed`: how many the same call has deleted so far.
+  Result<uint64_t> remove_front(Stream& stream, const std::shared_ptr<Part>& part, uint64_t last,
+                                uint64_t removed, Undo* undo, Patience patience);
   // The entry that `look` finds in the newest part in which it finds one.
   template <class Look>
   Result<std::optional<Place>> newest_of_parts(const Stream& stream, std::string_view subject,
                                                uint64_t through, View view, Patience patience,
                                                const Look& look);
+  // running_counts.cc
+  bool has_tails(const Stream& stream) const;
+  // Calls `update` for each message in the range whose subject has a tail.
+  void update_tails(const Stream& stream, const Part& part, SequenceRange range,
+                    void (SubjectTail::*update)(uint64_t));
   void count_subject(Stream& stream, const Part& part, std::string_view subject);
-  void uncount_subject(Stream& stream, const Part& part, const IndexEntry& removed);
+  // The subject of a message that is about to be deleted. Empty: no running count needs it.
+  Result<std::string> subject_to_uncount(Stream& stream, const Part& part, Index& index,
+                                         const IndexEntry& entry);
+  void uncount_subject(Stream& stream, std::string_view subject);
   // Up to `through`. Nothing: it would take long to find out.
   std::optional<bool> has_subject(Stream& stream, std::string_view subject, uint64_t through);
+
   void count_removed(Stream& stream, Part& part, uint64_t messages, uint64_t bytes);
   void restore(Stream& stream, Part& part, const UndoStep& step);
   Result<void> settle_age(const Stream& stream, Part& part, Patience patience);

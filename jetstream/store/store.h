@@ -239,8 +239,8 @@ class Store {
   // Makes a stored message the copy of its subject. An empty payload drops that copy.
   virtual void set_copy([[maybe_unused]] StreamId id,
                         [[maybe_unused]] const StoredMessage& message) {}
-  // How many subjects have a message. Cheap if only some hundred subjects came or went since it was last
-  // asked; else it looks at every subject.
+  // How many subjects have a message. It does a bounded amount of work. If that is not enough for a large stream on a disk, it
+  // returns the last finished count, or as many as it has found; the store then counts in the background.
   virtual Result<uint64_t> subject_count(StreamId id) = 0;
 
   virtual Result<Receipt> append(StreamId id, const NewMessage& message) = 0;

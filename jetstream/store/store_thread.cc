@@ -5,6 +5,20 @@
 #include "jetstream/store/start_thread.h"
 
 namespace pipit::js::store {
+namespace {
+
+// Counts a slice of subjects, and returns when the next one may begin. The pause keeps counting below 2 % of a core.
+std::chrono::steady_clock::time_point count_subjects(SubjectCounter& counter) {
+  using namespace std::chrono;
+  constexpr int kPauseFactor = 50;
+  constexpr auto kLongestPause = seconds(10);  // a slice that took longer has mostly waited
+  const auto began = steady_clock::now();
+  if (!counter.refresh()) return began + seconds(1);
+  const auto ended = steady_clock::now();
+  return ended + std::min<steady_clock::duration>((ended - began) * kPauseFactor, kLongestPause);
+}
+
+}  // namespace
 
 StoreThread::StoreThread(FileStore& store, uint64_t tidy_bytes_per_second, int64_t scrub_period_ns)
     : store_(store) {
@@ -86,7 +100,9 @@ void StoreThread::run_behind(uint64_t tidy_bytes_per_second, int64_t scrub_perio
                            static_cast<double>(std::max<uint64_t>(tidy_bytes_per_second, 1));
     return std::max<nanoseconds>(kLeastPause, nanoseconds(static_cast<int64_t>(seconds * 1e9)));
   };
+  ReadMeter::is_background = true;
   auto work_at = steady_clock::now();
+  auto count_at = work_at;
   auto scrub_at = work_at + nanoseconds(store_.scrub_due_ns(scrub_period_ns));
   const auto goes_on = [this] {
     const std::lock_guard lock(mutex_);
@@ -116,8 +132,9 @@ void StoreThread::run_behind(uint64_t tidy_bytes_per_second, int64_t scrub_perio
     // putting the small segments of its lives together. A stop need not wait for them.
     while (undisturbed() && store_.make_filters()) {
     }
+    if (steady_clock::now() >= count_at) count_at = count_subjects(store_.subject_counter());
     lock.lock();
-    wake_behind_.wait_until(lock, work_at, [this] { return sealed_ || stop_; });
+    wake_behind_.wait_until(lock, std::min(work_at, count_at), [this] { return sealed_ || stop_; });
   }
 }
 

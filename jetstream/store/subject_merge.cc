@@ -3,13 +3,10 @@
 #include <algorithm>
 #include <map>
 
-#include "jetstream/store/file_store.h"
-
 namespace pipit::js::store {
 namespace {
 
-constexpr size_t kRowsAtOnce = 170;      // of an index file's block
-constexpr uint32_t kLooksToKeep = 4096;  // a few microseconds each
+constexpr size_t kRowsAtOnce = 170;  // of an index file's block
 
 }  // namespace
 
@@ -79,11 +76,10 @@ Result<void> SubjectMerge::advance(size_t number) {
   return {};
 }
 
-Result<uint64_t> SubjectMerge::live(const Source& source, const SubjectRow& row,
-                                    uint64_t enough) const {
+Result<uint64_t> SubjectMerge::live(const Source& source, const SubjectRow& row) const {
   if (is_whole(source)) return uint64_t{row.count};
   uint64_t count = 0;
-  for (uint32_t at = row.last; at != kNone && count < enough;) {
+  for (uint32_t at = row.last; at != kNone;) {
     auto entry = source.index->entry(at);
     if (!entry) return entry.take_error();
     const uint64_t seq = entry.value().seq;
@@ -91,28 +87,6 @@ Result<uint64_t> SubjectMerge::live(const Source& source, const SubjectRow& row,
     at = entry.value().prev;
   }
   return count;
-}
-
-Result<uint64_t> SubjectMerge::count() {
-  PIPIT_ASSERT(filter_.literal.empty() && !filter_.matches);
-  PIPIT_TRY(start());
-  uint64_t subjects = 0;
-  while (!heads_.empty()) {
-    const uint64_t hash = heads_.top().first;
-    bool there = false;
-    while (!heads_.empty() && heads_.top().first == hash) {
-      const size_t source = heads_.top().second;
-      heads_.pop();
-      if (!there) {
-        auto some = live(sources_[source], sources_[source].rows[sources_[source].at], 1);
-        if (!some) return some;
-        there = some.value() > 0;
-      }
-      PIPIT_TRY(advance(source));
-    }
-    subjects += there;
-  }
-  return subjects;
 }
 
 Result<void> SubjectMerge::visit(const std::function<void(std::string_view, uint64_t)>& visit) {
@@ -128,7 +102,7 @@ Result<void> SubjectMerge::visit(const std::function<void(std::string_view, uint
       auto text = source.index->text(source.rows[source.at]);
       if (!text) return text.take_error();
       if (takes(text.value())) {
-        auto count = live(source, source.rows[source.at], ~uint64_t{0});
+        auto count = live(source, source.rows[source.at]);
         if (!count) return count.take_error();
         counts[text.value()] += count.value();
       }
@@ -194,42 +168,6 @@ Result<void> SubjectMerge::excess(uint64_t most,
     }
   }
   return {};
-}
-
-Result<uint64_t> FileStore::subject_count(StreamId id) {
-  uint64_t messages = 0, last_seq = 0, bytes = 0, taken_back = 0;
-  const SubjectFilter all;
-  SubjectMerge merge(&mutex_, files_, id, all, ~uint64_t{0});
-  {
-    const std::lock_guard lock(mutex_);
-    auto found = stream_of(id);
-    if (!found) return found.take_error();
-    const Stream& stream = *found.value();
-    const StreamSettings& limits = stream.settings;
-    // Where a second one is refused, damage may have brought a deleted one back beside it.
-    if (limits.max_msgs_per_subject == 1 && !limits.discard_new_per_subject && !stream.untrimmed)
-      return stream.messages;
-    if (stream.subjects) {
-      found.value()->subject_looks = kLooksToKeep;
-      return *stream.subjects;
-    }
-    messages = stream.messages, last_seq = stream.last_seq, bytes = stream.bytes;
-    taken_back = taken_back_;
-    for (const auto& part : stream.parts) merge.add(*part);
-  }
-  auto count = merge.count();
-  if (!count) return count;
-  const std::lock_guard lock(mutex_);
-  auto found = stream_of(id);
-  if (!found) return found.take_error();
-  Stream& stream = *found.value();
-  // Nothing came or went meanwhile.
-  if (taken_back_ == taken_back && stream.messages == messages && stream.last_seq == last_seq &&
-      stream.bytes == bytes) {
-    stream.subjects = count.value();
-    stream.subject_looks = kLooksToKeep;
-  }
-  return count;
 }
 
 }  // namespace pipit::js::store

@@ -33,8 +33,6 @@ class SubjectMerge {
 
   // Every subject that the filter takes and that has messages, with their number.
   Result<void> visit(const std::function<void(std::string_view, uint64_t)>& visit);
-  // How many there are; knows them by their hashes alone. Requires: the filter takes all.
-  Result<uint64_t> count();
   // Every message that has `most` newer ones of its subject or more; ends with an error of `visit`.
   // Requires: the filter takes all.
   Result<void> excess(uint64_t most, const std::function<Result<void>(uint64_t seq)>& visit);
@@ -56,8 +54,8 @@ class SubjectMerge {
   Result<void> start();
   // Goes on to the next row of a source, if there is one.
   Result<void> advance(size_t source);
-  // Messages of a row of `source`; `enough`: it need not count further.
-  Result<uint64_t> live(const Source& source, const SubjectRow& row, uint64_t enough) const;
+  // Messages of a row of `source`.
+  Result<uint64_t> live(const Source& source, const SubjectRow& row) const;
   // Every row of it is whole: what its count says is there.
   bool is_whole(const Source& source) const {
     return source.part.gone.empty() && source.part.last_seq <= through_ &&

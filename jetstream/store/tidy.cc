@@ -433,7 +433,7 @@ bool FileStore::adopt(SegmentCopy& rewrite) {
     rewrite.segment->counted += target.counted;
     Stream* const stream = state_.find(id);
     if (!stream) continue;  // deleted meanwhile
-    if (!rewrite.damaged.empty()) stream->subjects.reset(), ++stream->removals;
+    if (!rewrite.damaged.empty()) state_.forget_subjects(*stream), ++stream->removals;
     stream->first.reset();
     Part& part = *target.part;
     rewrite.segment->live += part.live;
