@@ -229,6 +229,17 @@ Interest::Need Consumer::need(uint64_t seq, std::string_view subject) const {
   return seq >= proven_from_ ? Interest::Need::done : Interest::Need::none;
 }
 
+uint64_t Consumer::first_needed() const {
+  // Such a consumer moves its floor past the messages that it skips, and Interest has not examined those.
+  if (config().deliver_policy == DeliverPolicy::last_per_subject) return 1;
+  uint64_t first = state_.ack_floor().stream + 1;
+  if (!state_.pending().empty()) first = std::min(first, state_.pending().begin()->first);
+  if (const uint64_t counted = state_.next_counted(1); counted != 0)
+    first = std::min(first, counted);
+  if (jobs_ && jobs_->held() > 0) first = std::min(first, jobs_->keys()->first_held());
+  return first;
+}
+
 void Consumer::note_exceeded(const DeliveryState::Exceeded& exceeded) {
   note({ConsumerEvent::Kind::exceeded, exceeded.stream_seq, 0, exceeded.deliveries, {}, 0});
   if (world_.stores_advisories(*this))
@@ -340,9 +351,6 @@ uint64_t Consumer::stream_end() const {
   const auto state = world_.stream().store->state_now(world_.stream().id);
   return state ? state.value().last_seq : 0;
 }
-
-// True if the stream is known to have no new message for this consumer up to the sequence `through`.
-bool Consumer::has_none(uint64_t through) const { return feed_.looked_through() >= through; }
 
 bool Consumer::is_due_before_feed() const {
   return state_.to_deliver_again() > 0 || (jobs_ && jobs_->has_due());

@@ -191,6 +191,8 @@ class Consumer final : private PullQueue::Wire {
   std::string encoded_state() const;
   // What a message of its stream is to it.
   Interest::Need need(uint64_t seq, std::string_view subject) const;
+  // It keeps no message below this sequence in the stream.
+  uint64_t first_needed() const;
 
   // [start] As ConsumerLog::Remembered has them.
   void is_kept_at(uint64_t whole, uint64_t proven_from) {
@@ -297,7 +299,6 @@ class Consumer final : private PullQueue::Wire {
   void refuse(std::string_view reply, std::string_view status);
   size_t wanted();
   uint64_t stream_end() const;
-  bool has_none(uint64_t through) const;
   std::optional<uint64_t> looked_through(Stop stop, Instant now) const;
   Stop deliver();
   bool waits_for_line();

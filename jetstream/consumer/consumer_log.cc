@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "jetstream/config/consumer_config_json.h"
+#include "jetstream/consumer/recent_messages.h"
 #include "jetstream/store/varint.h"
 
 namespace pipit::js {
@@ -16,6 +17,55 @@ constexpr char kWhole = 'S', kChanges = 'N', kForgotten = 'X';
 constexpr char kUnnumbered = 'D';
 // These begin a state and changes that have the records of Jobs before those of the DeliveryState.
 constexpr char kJobsVersion = 5, kJobsChanges = 'j';
+// Notes about all consumers. No consumer can have these names, so earlier releases ignore the notes.
+constexpr std::string_view kSummarySubject = ".summary", kCleanedSubject = ".cleaned";
+constexpr char kSummary = 'A', kCleaned = 'C';
+
+// Reads the notes of a stream in their order, many with one system call.
+class NoteReader {
+ public:
+  NoteReader(store::Store& store, store::StreamId id, uint64_t from)
+      : store_(store), id_(id), seq_(from) {}
+
+  // Null after the last note, and after a failure, which it reports in `damage`. The note is valid until the next call.
+  const store::MessageView* next(ConsumerLog::Damage& damage) {
+    if (!block_ || ++at_ == block_->messages.size()) {
+      block_ = store_.read_ahead(id_, seq_, SIZE_MAX, store::Patience::wait);
+      at_ = 0;
+    }
+    const store::MessageView* const note = block_ ? &block_->messages[at_] : read_one(damage);
+    if (note != nullptr) seq_ = note->seq + 1;
+    return note;
+  }
+
+ private:
+  const store::MessageView* read_one(ConsumerLog::Damage& damage) {
+    // The store drops a damaged record when it reads it, and makes a damaged index again.
+    constexpr int kDamageMost = 1000;
+    for (int faults = 0;;) {
+      auto message = store_.next(id_, {}, seq_);
+      if (message.is_absent()) return nullptr;
+      if (message.is_found()) {
+        single_ = keep(std::move(message).value());
+        return single_.get();
+      }
+      if (message.error().code != Errc::io || message.error().sys_errno != 0) {
+        damage.unread = message.error();
+        return nullptr;
+      }
+      if (message.is_damaged() || ++faults < kDamageMost) continue;
+      damage.fault = message.error().text;
+      return nullptr;
+    }
+  }
+
+  store::Store& store_;
+  const store::StreamId id_;
+  uint64_t seq_;
+  store::BlockRef block_;
+  size_t at_ = 0;
+  MessageRef single_;
+};
 
 void put_jobs(std::string& text, char mark, std::string_view jobs) {
   if (jobs.empty()) return;
@@ -125,6 +175,57 @@ bool ConsumerLog::may_have(std::string_view name) {
   return !last || last.value() != 0;
 }
 
+std::optional<uint64_t> ConsumerLog::begin_summary(size_t consumers) {
+  // To write and read a whole state costs about as much as to read this many changes.
+  constexpr uint64_t kNotesPerState = 32;
+  const auto state = store_.state_now(id_);
+  if (!state || state.value().messages <= kNotesPerState * (consumers + 1)) return {};
+  return state.value().last_seq + 1;
+}
+
+// The earlier notes stay until the next start, because a power cut may keep a deletion and lose a state before it.
+void ConsumerLog::end_summary(uint64_t first, uint64_t states) {
+  std::string text(1, kSummary);
+  put_varint(text, states);
+  store::NewMessage message{.beyond_limits = true};
+  message.subject = kSummarySubject;
+  message.payload = text;
+  message.synced = true;  // an account may get JetStream back without a restart
+  // The store refuses it if a failed write has taken states back, or if another note lies between them.
+  (void)store_.append_at(id_, first + states - 1, first + states, message);
+}
+
+void ConsumerLog::mark_cleaned() {
+  store::NewMessage message{.needs_earlier = true, .beyond_limits = true};
+  message.subject = kCleanedSubject;
+  message.payload = std::string_view(&kCleaned, 1);
+  (void)store_.append(id_, message);
+}
+
+bool ConsumerLog::take_cleaned_mark() {
+  const auto state = store_.state_now(id_);
+  const auto last = store_.read(id_, state ? state.value().last_seq : 0);
+  if (!last.is_found() || last.value().subject != kCleanedSubject) return false;
+  return store_.remove(id_, {last.value().seq, last.value().seq}, false).ok();
+}
+
+uint64_t ConsumerLog::apply_summary() {
+  const auto end = store_.last(id_, kSummarySubject);
+  if (!end.is_found() || !end.value().payload.starts_with(kSummary)) return 0;
+  VarintReader count(std::string_view(end.value().payload).substr(1));
+  const uint64_t last = end.value().seq, states = count.number();
+  if (!count.ok() || states >= last) return 0;
+  const uint64_t first = last - states;
+  NoteReader notes(store_, id_, first);
+  Damage ignored;
+  for (uint64_t seq = first; seq < last; ++seq) {
+    const store::MessageView* const note = notes.next(ignored);
+    if (note == nullptr || note->seq != seq || !note->payload.starts_with(kWhole)) return 0;
+  }
+  (void)store_.remove(id_, {0, first - 1}, false);
+  return first;
+}
+
 std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage) {
   struct Found {
     Remembered all;
@@ -132,13 +233,17 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage) {
   };
   std::map<std::string, Found, std::less<>> found;
   Damage seen;
-  const auto take_whole = [&](const store::StoredMessage& message) {
+  const auto take_whole = [&](const auto& message) {
+    const std::string name(message.subject);
     auto all = read_all(std::string_view(message.payload).substr(1));
-    if (all && all->config.name == message.subject)
-      found.insert_or_assign(message.subject, Found{std::move(*all), message.seq});
-    else
-      seen.fault = "the state of " + message.subject + " has an unknown form";
+    if (!all || all->config.name != name) {
+      seen.fault = "the state of " + name + " has an unknown form";
+      return;
+    }
+    all->written_ns = message.ts_ns;
+    found.insert_or_assign(name, Found{std::move(*all), message.seq});
   };
+  NoteReader notes(store_, id_, apply_summary());
   std::map<std::string, uint64_t, std::less<>> copied;  // sequences
   const auto copies = store_.copies(id_);
   if (!copies) {
@@ -150,46 +255,34 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage) {
     if (copy.is_needed) take_whole(copy.message);
     seen.used_copies = seen.used_copies || copy.is_needed;
   }
-  // The store drops a damaged record when it reads it, and makes a damaged index again.
-  constexpr int kDamageMost = 1000;
-  int faults = 0;
-  for (uint64_t seq = 0;;) {
-    const auto message = store_.next(id_, {}, seq);
-    if (message.is_absent()) break;
-    if (!message.is_found()) {
-      const bool is_damage = message.error().code == Errc::io && message.error().sys_errno == 0;
-      if (!is_damage) {
-        if (damage != nullptr) damage->unread = message.error();
-        return {};
-      }
-      if (message.is_damaged() || ++faults < kDamageMost) continue;
-      seen.fault = message.error().text;
-      break;
-    }
-    faults = 0;
-    seq = message.value().seq + 1;
-    const std::string_view text = message.value().payload;
-    const std::string& name = message.value().subject;
-    const auto one = found.find(name);
-    if (one != found.end() && one->second.whole >= seq) continue;  // its copy is newer
+  while (const store::MessageView* const note = notes.next(seen)) {
+    const std::string_view text = note->payload;
+    const auto one = found.find(note->subject);
+    if (one != found.end() && one->second.whole > note->seq) continue;  // its copy is newer
     if (text.starts_with(kWhole)) {
-      take_whole(message.value());
-    } else if (text.starts_with(kForgotten)) {
-      found.erase(name);
-    } else if (one == found.end()) {
+      take_whole(*note);
       continue;
-    } else if (text.starts_with(kUnnumbered)) {
-      (void)one->second.all.state.apply(text.substr(1));
+    }
+    if (one == found.end()) continue;
+    if (text.starts_with(kForgotten)) {
+      found.erase(one);
+      continue;
+    }
+    Remembered& all = one->second.all;
+    if (text.starts_with(kUnnumbered)) {
+      (void)all.state.apply(text.substr(1));
     } else if (text.starts_with(kChanges)) {
       VarintReader reader(text.substr(1));
       if (reader.number() != one->second.whole || reader.number() != one->second.next) continue;
       ++one->second.next;
-      Remembered& all = one->second.all;
       (void)all.state.apply(
           take_jobs(text.substr(text.size() - reader.left()), kJobsChanges, all.jobs));
     }
-    if (const auto kept = found.find(name); kept != found.end())
-      kept->second.all.written_ns = std::max(kept->second.all.written_ns, message.value().ts_ns);
+    all.written_ns = std::max(all.written_ns, note->ts_ns);
+  }
+  if (seen.unread) {
+    if (damage != nullptr) damage->unread = std::move(seen.unread);
+    return {};
   }
   std::vector<Remembered> all;
   for (auto& [name, one] : found) {

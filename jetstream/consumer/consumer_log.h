@@ -51,6 +51,15 @@ class ConsumerLog {
   // False if forget() has removed all notes of this consumer, and none has come since.
   bool may_have(std::string_view name);
 
+  // A summary lets the next start skip all earlier notes. It consists of one keep() for every consumer, between these two calls.
+  // begin_summary() returns its first sequence; nothing: so many consumers have too few notes for a summary to pay.
+  std::optional<uint64_t> begin_summary(size_t consumers);
+  void end_summary(uint64_t first, uint64_t states);
+  // [stop] Notes that Interest has deleted all that may leave the stream, so that the next start need not examine the rest.
+  void mark_cleaned();
+  // [start] True if that mark is the latest note. It deletes the mark.
+  bool take_cleaned_mark();
+
   struct Remembered {
     ConsumerConfig config;
     int64_t created_ns = 0;
@@ -71,6 +80,9 @@ class ConsumerLog {
   std::vector<Remembered> recover(Damage* damage = nullptr);
 
  private:
+  // Deletes the notes before the latest summary, if that is intact. Returns the sequence from which notes count.
+  uint64_t apply_summary();
+
   store::Store& store_;
   const store::StreamId id_;
   const bool synced_;

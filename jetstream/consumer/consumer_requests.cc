@@ -101,17 +101,19 @@ bool Consumer::accept(const Arrived& arrived, bool may_search) {
   const bool full = is_full();
   const bool counts = request.no_wait && (full || !waiting_.empty());
   const bool again = is_due_before_feed();
-  if (counts && !has_none(arrived.stream_end)) {
+  // True if the stream is known to have had no new message for this consumer when the request arrived.
+  const auto has_none = [&] { return feed_.looked_through() >= arrived.stream_end; };
+  if (counts && !has_none()) {
     using Step = MessageFeed::Step;
     const Step step =
         searching_ ? Step::search : feed_.step(world_.stream(), filter(), 1, world_.recent());
-    const bool is_known = step == Step::ready || has_none(arrived.stream_end);
+    const bool is_known = step == Step::ready || has_none();
     if (!is_known && !again && full && may_search) {
       if (step == Step::search && !searching_) search(feed_.search(1));
       return false;
     }
   }
-  if (counts && !again && has_none(arrived.stream_end) && request.expires_ns == 0) {
+  if (counts && !again && has_none() && request.expires_ns == 0) {
     waiting_.is_active(now);
     return refuse("404 No Messages");
   }

@@ -41,6 +41,30 @@ void Interest::add(Range range) {
   }
 }
 
+void Interest::examine_matching(store::SequenceRange range, Filter filter) {
+  // When many consumers leave together, one pass over all messages serves all of them.
+  constexpr size_t kFiltersMost = 64;
+  if (filter->takes_all()) return examine(range);
+  const std::vector<std::string> patterns = filter->patterns();
+  for (Matching& each : matching_) {
+    if (filter->is_narrowed() || each.filter->is_narrowed() || each.filter->patterns() != patterns)
+      continue;
+    each.range = {std::min(each.range.first, range.first), std::max(each.range.last, range.last),
+                  false};
+    return;
+  }
+  matching_.push_back({{range.first, range.last, false}, std::move(filter)});
+  if (matching_.size() > kFiltersMost)
+    for (const Matching& each : std::exchange(matching_, {})) add(each.range);
+}
+
+Interest::FarRead Interest::take_matching() {
+  if (matching_.empty() || std::exchange(reads_matching_, true)) return {};
+  FarRead wanted{{matching_.front().range}, budget(0), std::move(matching_.front().filter)};
+  matching_.erase(matching_.begin());
+  return wanted;
+}
+
 // When a read-only disk takes writes again, all messages are examined again.
 void Interest::remove(const StreamSetup& stream, Range range) {
   const auto removed = stream.store->remove(stream.id, {range.first, range.last}, false);
@@ -95,10 +119,20 @@ bool Interest::run(const StreamSetup& stream, RecentMessages& recent) {
   if (stream.config.retention == Retention::limits) {
     ranges_.clear();
     sweep_.reset();
+    matching_.clear();
   }
-  if (ranges_.empty() && !sweep_) return false;
+  if (ranges_.empty() && !sweep_ && matching_.empty()) return false;
   const auto state = stream.store->state_now(stream.id);
   if (!state) return false;
+  // A short range is not worth a search on another thread.
+  const auto is_short = [](const Matching& each) {
+    return each.range.first + kLookedAtLeast > each.range.last;
+  };
+  for (Matching& each : matching_) {
+    clip(each.range, state.value());
+    if (is_short(each)) add(each.range);
+  }
+  std::erase_if(matching_, is_short);
   uint64_t waiting = 0;
   for (Range& range : ranges_) {
     clip(range, state.value());
@@ -122,6 +156,9 @@ bool Interest::run(const StreamSetup& stream, RecentMessages& recent) {
 
 Interest::FarMessages Interest::read(const StreamSetup& stream, const FarRead& wanted) {
   FarMessages found;
+  found.filter = wanted.filter;
+  const store::SubjectFilter filter =
+      wanted.filter ? wanted.filter->for_store() : store::SubjectFilter();
   size_t bytes = 0;
   const auto is_full = [&] {
     return found.messages.size() + found.failed.size() >= wanted.most || bytes >= kFarBytesMost;
@@ -132,7 +169,7 @@ Interest::FarMessages Interest::read(const StreamSetup& stream, const FarRead& w
       continue;
     }
     const size_t most = std::min(to_size(range.last - range.first), wanted.most - 1) + 1;
-    const auto listed = stream.store->list(stream.id, {}, range.first, most);
+    const auto listed = stream.store->list(stream.id, filter, range.first, most);
     if (!listed) {
       found.failed.push_back(range);
       continue;
@@ -156,13 +193,25 @@ Interest::FarMessages Interest::read(const StreamSetup& stream, const FarRead& w
 }
 
 bool Interest::finish(const StreamSetup& stream, const FarMessages& found) {
+  if (found.filter) reads_matching_ = false;
   if (stream.config.retention == Retention::limits) return false;
-  for (const FarMessages::Message& message : found.messages)
-    if (may_go(stream, message.seq, message.subject, message.is_acknowledged))
-      remove(stream, {message.seq, message.seq, message.is_acknowledged});
-  for (const Range& range : found.rest) add(range);
+  std::vector<Range> gone;
+  for (const FarMessages::Message& message : found.messages) {
+    if (!may_go(stream, message.seq, message.subject, message.is_acknowledged)) continue;
+    if (gone.empty() || gone.back().last + 1 != message.seq ||
+        gone.back().is_acknowledged != message.is_acknowledged)
+      gone.push_back({message.seq, message.seq, message.is_acknowledged});
+    gone.back().last = message.seq;
+  }
+  for (const Range& range : gone) remove(stream, range);
+  for (const Range& range : found.rest) {
+    if (found.filter)
+      matching_.push_back({range, found.filter});
+    else
+      add(range);
+  }
   failed_.insert(failed_.end(), found.failed.begin(), found.failed.end());
-  return !found.rest.empty();
+  return !found.rest.empty() || (found.filter && !matching_.empty());
 }
 
 }  // namespace pipit::js

@@ -16,6 +16,7 @@
 #pragma once
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -23,6 +24,7 @@
 #include <vector>
 
 #include "jetstream/consumer/recent_messages.h"
+#include "jetstream/setup/consumer_setup.h"
 #include "jetstream/setup/stream_setup.h"
 
 namespace pipit::js {
@@ -45,6 +47,9 @@ class Interest {
 
   // The answer of a reader may have changed for these sequences.
   void examine(store::SequenceRange range) { add({range.first, range.last, false}); }
+  // The same for the messages in the range that `filter` takes. The store's indexes find them, so the others cost nothing.
+  using Filter = std::shared_ptr<const ConsumerFilter>;
+  void examine_matching(store::SequenceRange range, Filter filter);
   // The same for a message that a client has just acknowledged or terminated, which is proof.
   void acknowledged(uint64_t seq) { add({seq, seq, true}); }
 
@@ -54,6 +59,11 @@ class Interest {
   bool awaits_commit() const { return uncommitted_.has_value(); }
   // True: the store has failed to read or to delete messages, and run() has to be called again after a while.
   bool has_failed() const { return !failed_.empty(); }
+  // True: no message waits to be examined, except in reads that the caller has taken.
+  bool is_idle() const {
+    return ranges_.empty() && !sweep_ && !uncommitted_ && far_.empty() && failed_.empty() &&
+           matching_.empty();
+  }
 
   struct Range {
     uint64_t first = 0, last = 0;
@@ -64,6 +74,7 @@ class Interest {
   struct FarRead {
     std::vector<Range> ranges;
     size_t most = 0;  // messages
+    Filter filter = nullptr;  // null: all messages of the ranges
   };
   struct FarMessages {
     struct Message {
@@ -74,8 +85,11 @@ class Interest {
     std::vector<Message> messages;
     std::vector<Range> rest;
     std::vector<Range> failed;  // tried again by the next run()
+    Filter filter;              // of the FarRead
   };
   FarRead take_far() { return {std::exchange(far_, {}), budget(0)}; }
+  // The same for the next piece of examine_matching(). Call it after run(). It has no ranges until the last piece is finished.
+  FarRead take_matching();
   static FarMessages read(const StreamSetup& stream, const FarRead& wanted);
   // True: run() has more to examine.
   bool finish(const StreamSetup& stream, const FarMessages& found);
@@ -96,6 +110,12 @@ class Interest {
   std::optional<Range> sweep_;
   std::optional<Range> uncommitted_;
   std::vector<Range> far_, failed_;
+  struct Matching {
+    Range range;
+    Filter filter;
+  };
+  std::vector<Matching> matching_;
+  bool reads_matching_ = false;
 };
 
 }  // namespace pipit::js

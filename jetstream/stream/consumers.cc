@@ -124,6 +124,13 @@ void Consumers::stream_changed() {
   shard_.deliver_soon(stream_);
 }
 
+void Consumers::release(const Consumer& consumer, uint64_t last, Interest::Filter filter) {
+  shard_.deliver_soon(stream_);
+  if (stream().config.retention != Retention::interest) return;
+  if (!filter) filter = {consumer.setup_ref(), &consumer.setup().filter()};
+  interest_.examine_matching({consumer.first_needed(), last}, std::move(filter));
+}
+
 // The filters of a work queue do not overlap, so one consumer is asked about a message.
 void Consumers::count_consumers() {
   interest_.set_consumers(stream().config.retention == Retention::workqueue ? 1 : all_.size());
@@ -177,17 +184,21 @@ bool Consumers::clean_up() {
   if (far_reads_ == kFarReadsAtOnce) return false;
   const bool more = interest_.run(stream(), recent_);
   if (interest_.has_failed()) retry_later();
-  Interest::FarRead rest = interest_.take_far();
-  if (rest.ranges.empty()) return more;
+  begin_far_read(interest_.take_far());
+  if (far_reads_ < kFarReadsAtOnce) begin_far_read(interest_.take_matching());
+  return more;
+}
+
+void Consumers::begin_far_read(Interest::FarRead wanted) {
+  if (wanted.ranges.empty()) return;
   ++far_reads_;
   shard_.reader().read(shard_.home(),
-                       [&shard = shard_, stream = stream_.setup_ref(), wanted = std::move(rest)] {
+                       [&shard = shard_, stream = stream_.setup_ref(), wanted = std::move(wanted)] {
                          return [&shard, stream, found = Interest::read(*stream, wanted)] {
                            if (Stream* const there = shard.find_same(*stream))
                              there->consumers().finish_far_read(found);
                          };
                        });
-  return more;
 }
 
 void Consumers::finish_far_read(const Interest::FarMessages& found) {
@@ -205,6 +216,7 @@ void Consumers::retry_later() {
 
 void Consumers::server_stops() {
   for (const auto& [name, consumer] : all_) consumer->server_stops();
+  prepare_next_start();
 }
 
 void Consumers::clock_was_set() {
@@ -288,8 +300,8 @@ Result<store::Ticket> Consumers::reset(std::string_view name, uint64_t seq,
   Consumer* const one = find(name);
   if (one == nullptr) return Error{Errc::invalid_argument, 0, "consumer", "it has gone"};
   rouse(*one);
+  release(*one, seq);
   one->reset(seq, start);
-  stream_changed();
   return save(*one, Consumer::Save::awaited);
 }
 
@@ -302,11 +314,11 @@ Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
   if (until != one->setup().rules().pause_until)
     advise(pause_advisory({settings(), stream().name(), one->name()}, date_ns(), until));
   log_ignored_key(*consumer);
+  if (consumer->filter().patterns() != one->setup().filter().patterns()) release(*one);
   remove_filters(*one);
   replace_setup(*one, std::move(consumer));
   add_filters(*one);
   find_receiver(*one);
-  stream_changed();
   return save(*one, Consumer::Save::awaited);
 }
 
@@ -336,11 +348,15 @@ void Consumers::narrow(std::string_view name,
   for (const std::string& pattern : difference.removed) filters_.remove(pattern, one);
   const bool takes_less = begins || !difference.removed.empty();
   if (!takes_less && difference.added.empty()) return;
+  if (takes_less) {
+    ConsumerConfig dropped;  // at the beginning, any subject may be dropped
+    if (!begins) dropped.filter_subjects = difference.removed;
+    release(*one, UINT64_MAX, std::make_shared<const ConsumerFilter>(dropped));
+  }
   // A new setup, because a filter remembers its latest count and its list for the store.
   const ConsumerSetup& old = one->setup();
   replace_setup(*one, std::make_shared<const ConsumerSetup>(
                           old.config(), old.created_ns(), old.notes(), old.rules_ref(), patterns));
-  if (takes_less) stream_changed();
 }
 
 std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name, bool is_forgotten) {
@@ -359,7 +375,10 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name, bo
   remove_filters(*gone);
   subscriptions_.remove(shard_.host(), gone->name());
   if (all_.empty()) subscriptions_.close(shard_.host());
-  stream_changed();
+  if (all_.empty())
+    stream_changed();
+  else
+    release(*gone);
   Result<store::Ticket> forgotten = store::Ticket{0};
   if (ConsumerLog notes(*stream().store, gone->setup().notes());
       gone->setup().notes() != 0 && (!is_forgotten || notes.may_have(gone->name()))) {

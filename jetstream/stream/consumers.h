@@ -49,7 +49,7 @@ class Consumers final : public Receiver, public Consumer::World {
   // All of them go: with the stream, or with the server.
   void close();
 
-  // Whoever waits for messages is told.
+  // Whoever waits for messages is told. If the consumers have many notes, it stores their whole states for the next start.
   void server_stops();
 
   // For the worker of the API. The ticket to wait for.
@@ -105,7 +105,7 @@ class Consumers final : public Receiver, public Consumer::World {
   // Has Interest examine these messages.
   void done(store::SequenceRange range) override;
   void consumed(uint64_t seq) override;
-  // The stream is another one now.
+  // Has Interest examine all messages of an interest stream, as after a change of its retention.
   void stream_changed();
 
   // After a clock step: stores the deadlines again, and moves the end of each pause to its date.
@@ -163,13 +163,19 @@ class Consumers final : public Receiver, public Consumer::World {
   void rouse(Consumer& consumer);
   void advise(const Advisory& advisory);
   Interest::Need need(uint64_t seq, std::string_view subject) const;
+  // Has Interest examine the messages up to `last` that the consumer keeps in the stream. Call it before the consumer changes.
+  void release(const Consumer& consumer, uint64_t last = UINT64_MAX,
+               Interest::Filter filter = nullptr);
   bool clean_up();
+  void begin_far_read(Interest::FarRead wanted);
   void finish_far_read(const Interest::FarMessages& found);
   Consumer* find(std::string_view name) const;
   // consumers_recovery.cc
   struct Recovered;
   void take_recovered(Recovered& recovered);
   void recover_again();
+  void summarize_notes(store::StreamId id);
+  void prepare_next_start();
   void retry_later();
   void insert(Shared consumer);
   Result<store::Ticket> save(Consumer& consumer, Consumer::Save what);
@@ -207,6 +213,8 @@ class Consumers final : public Receiver, public Consumer::World {
   Interest interest_;
   ConsumerSubscriptions subscriptions_{*this};
   bool lost_ = false;
+  bool may_summarize_ =
+      true;  // false after a summary, or if the notes have a consumer that could not be read
   bool is_unread_ = false;  // the stored consumers are not known yet
   Instant retry_at_;        // when to repeat what the disk has failed
   uint8_t far_reads_ = 0;   // of clean_up(), on another thread

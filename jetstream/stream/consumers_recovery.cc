@@ -16,12 +16,16 @@ struct Consumers::Recovered {
   explicit Recovered(const StreamSetup& stream)
       : notes(stream.internal == nullptr ? 0
                                          : stream.internal->find(stream.id, ConsumerLog::kKind)) {
-    if (notes != 0) all = ConsumerLog(*stream.store, notes).recover(&damage);
+    if (notes == 0) return;
+    ConsumerLog log(*stream.store, notes);
+    all = log.recover(&damage);
+    is_cleaned = stream.config.retention != Retention::limits && log.take_cleaned_mark();
   }
 
   store::StreamId notes;
   std::vector<ConsumerLog::Remembered> all;
   ConsumerLog::Damage damage;
+  bool is_cleaned = false;
 };
 
 void Consumers::open() {
@@ -45,6 +49,34 @@ void Consumers::recover_again() {
   });
 }
 
+void Consumers::prepare_next_start() {
+  constexpr uint64_t kShortBacklog = 512;  // a start examines so many messages in one turn
+  if (is_unread_ || lost_ || stream().internal == nullptr) return;
+  const store::StreamId id = stream().internal->find(stream().id, ConsumerLog::kKind);
+  if (id == 0) return;
+  if (may_summarize_) summarize_notes(id);
+  if (keeps_all() || !interest_.is_idle() || far_reads_ > 0) return;
+  // A consumer in memory ends with the process, and releases its messages.
+  const auto is_stored = [](const auto& each) { return each.second->setup().notes() != 0; };
+  const auto state = stream().store->state_now(stream().id);
+  if (state && state.value().messages > kShortBacklog && std::ranges::all_of(all_, is_stored))
+    ConsumerLog(*stream().store, id).mark_cleaned();
+}
+
+void Consumers::summarize_notes(store::StreamId id) {
+  ConsumerLog notes(*stream().store, id);
+  const std::optional<uint64_t> first = notes.begin_summary(all_.size());
+  if (!first) return;
+  may_summarize_ = false;
+  uint64_t states = 0;
+  for (const auto& [name, consumer] : all_) {
+    if (consumer->setup().notes() == 0) continue;
+    if (!save(*consumer, Consumer::Save::all)) return;
+    ++states;
+  }
+  notes.end_summary(*first, states);
+}
+
 void Consumers::take_recovered(Recovered& recovered) {
   const StreamSetup& stream = stream_.setup();
   ConsumerLog::Damage& damage = recovered.damage;
@@ -54,11 +86,13 @@ void Consumers::take_recovered(Recovered& recovered) {
     return retry_later();
   }
   if (damage.used_copies) look_again();
+  may_summarize_ = damage.fault.empty();
   if (!damage.fault.empty())
     settings().damage->add({DamageLog::Kind::consumer, recovered.notes, settings().account,
                             stream.name(), 0, std::move(damage.fault)});
   const auto state = stream.store->state(stream.id);
   uint64_t farthest = 0;
+  uint64_t needed_from = UINT64_MAX;  // one consumer waits for all messages from here on
   for (ConsumerLog::Remembered& each : recovered.all) {
     // Damage may have taken the end of the stream.
     if (state && each.state.delivered().consumer > 0) each.state.roll_back(state.value().last_seq);
@@ -72,13 +106,14 @@ void Consumers::take_recovered(Recovered& recovered) {
         std::move(each.state), MessageFeed(next));
     one->is_kept_at(each.whole, each.proven_from);
     one->restore_jobs(each.jobs, ahead_ns);
+    if (one->setup().filter().takes_all()) needed_from = std::min(needed_from, next);
     wake(*one);
     insert(std::move(one));
     farthest = std::max(farthest, next - 1);
   }
   want_gaps();
   // A crash may have come between an acknowledgement and what follows from it.
-  done({1, farthest});
+  if (!recovered.is_cleaned) done({1, std::min(farthest, needed_from - 1)});
   stream.consumers->set_fault({});
 }
 

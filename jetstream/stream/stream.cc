@@ -73,13 +73,14 @@ void Stream::answer_for_origin() {
 }
 
 void Stream::update(SetupRef setup) {
+  const bool changes_retention = setup->config.retention != setup_->config.retention;
   setup_ = std::move(setup);
   if (!setup_->config.allow_atomic) batches_.clear();
   if (!setup_->config.allow_batched) fast_.close_except_outboxes();
   subscriptions_.follow(shard_.host(), *setup_, *this);
   direct_.follow(setup_);
   answer_for_origin();
-  consumers_.stream_changed();
+  if (changes_retention) consumers_.stream_changed();
   expect_removals();  // limits may be lower now
   plan();
 }

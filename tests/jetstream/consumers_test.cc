@@ -542,6 +542,78 @@ TEST_CASE("large messages that nobody needs go from a cold disk, too") {
   CHECK(process.files->state(process.setup->id).value().messages == 0);
 }
 
+TEST_CASE(
+    "a power cut during a stop, or during the next start, leaves the consumers as they were") {
+  sim::SimVfs aged{1};
+  sim::SimClock system;
+  {
+    Process process(aged, system);
+    for (const char* name : {"c", "idle"}) process.add_consumer({}, name);
+    for (int i = 0; i < 60; ++i) {
+      process.publish("a", "x");
+      process.pull(1);
+      const std::string ack = process.turns().at(0).reply;
+      if (i != 40) process.consumers().receive({ack, "done", {}, {}});
+      process.turns();
+    }
+  }
+  bool is_cut = true;
+  for (uint64_t call = 1; is_cut; ++call) {
+    CAPTURE(call);
+    sim::SimVfs vfs(aged, call);
+    is_cut = false;
+    for (int life = 0; life < 3; ++life) {
+      auto process = std::make_unique<Process>(vfs, system);
+      REQUIRE(process->consumers().report("idle"));
+      const auto report = process->consumers().report("c");
+      REQUIRE(report);
+      CHECK(report->delivered.stream == 60);
+      CHECK(report->ack_floor.stream == 40);
+      const store::StreamId notes = process->setup->consumers->find("c")->notes();
+      if (life > 0 && !is_cut) CHECK(process->files->state(notes).value().messages < 10);
+      vfs.strike(vfs.calls() + call, sim::SimVfs::Fault::off);
+      process->shard.server_stops();
+      process->turns();
+      is_cut = is_cut || vfs.is_off();
+      process.reset();
+      vfs.power_cut();
+    }
+  }
+}
+
+TEST_CASE("the messages of deleted consumers leave a long interest stream, and no others") {
+  sim::SimVfs vfs{1};
+  sim::SimClock system;
+  auto process = std::make_unique<Process>(vfs, system, Retention::interest);
+  const auto messages = [&] {
+    for (int i = 0; i < 20; ++i) process->turns();
+    return process->files->state(process->setup->id).value().messages;
+  };
+  const auto restart = [&] {
+    process->shard.server_stops();
+    REQUIRE(process->files->close().ok());
+    process.reset();
+    process = std::make_unique<Process>(vfs, system, Retention::interest);
+  };
+  process->add_consumer("end", "c");
+  process->add_consumer("*.0", "stays");
+  process->add_consumer("b.*", "wide");
+  for (int i = 0; i < 100; ++i) process->add_consumer("a." + std::to_string(i), std::to_string(i));
+  for (int i = 0; i < 2000; ++i)
+    process->publish((i % 2 == 0 ? "a." : "b.") + std::to_string(i / 2 % 100), "x");
+  process->publish("end", "x");
+  process->pull(1);
+  process->pull(5, "wide");
+  REQUIRE(messages() == 2001);
+  restart();
+  REQUIRE(process->consumers().remove("wide"));
+  SUBCASE("at once") {}
+  SUBCASE("after a stop that has interrupted it") { restart(); }
+  CHECK(messages() == 1011);
+  for (int i = 0; i < 100; ++i) REQUIRE(process->consumers().remove(std::to_string(i)));
+  CHECK(messages() == 21);
+}
+
 }  // namespace
 
 }  // namespace consumers_test
