@@ -28,6 +28,7 @@ import tempfile
 import time
 from pathlib import Path
 
+from bench.aging import AGING
 from bench.figures import CPU, Figures, Run, digits
 from bench.goals import goals_table
 from bench.report import STORAGE_SCENARIOS, UNPINNED_SCENARIOS, write_pages, write_storage, write_unpinned
@@ -107,6 +108,8 @@ class Bench:
                 return disk_bytes(started, scenario.name, count)
             if scenario.plan == SOURCES:
                 return {"count": count} | many_sources(started, count)
+            if aged := AGING.get(scenario.plan or scenario.name):
+                return {"count": count} | aged(started, count)
             ports = started.ports
             common = ["--pid", str(started.process.pid), "--seconds", str(self.arguments.seconds * scenario.longer)]
             if scenario.pages:
@@ -221,7 +224,8 @@ def main() -> int:
         scenarios = chosen(arguments, figures)
     except ValueError as error:
         parser.error(str(error))
-    generator = () if arguments.storage else (FLOOR,)
+    is_aging = all((scenario.plan or scenario.name) in AGING for scenario in scenarios)
+    generator = () if arguments.storage or is_aging else (FLOOR,)
     for server in sorted({server for scenario in scenarios for server in (*scenario.servers, *generator)}):
         if not shutil.which(binaries[server]):
             parser.error(f"{binaries[server]} is not there")

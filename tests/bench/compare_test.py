@@ -111,6 +111,12 @@ def unpinned_figures_are_written_alone() -> None:
         equal(re.findall(row, tree.pages()[2]), [tuple(tree.cells("CPU time of a message of 128 bytes"))])
 
 
+def old_stores_are_measured():
+    with Tree() as tree:
+        said = tree.compare("--only", "js-old", "--load", "/nowhere")
+        equal(len(re.findall(r"(?m)^\| `js-old-.*(reached|missed)", said)), 5)
+
+
 def bad_arguments_are_named():
     with Tree() as tree:
         tree.figures.write_text("[]")
@@ -127,4 +133,5 @@ if __name__ == "__main__":
          ("a failed scenario leaves the others, and is measured again", a_failure_loses_nothing),
          ("the tables of storage are written alone", storage_tables_are_written_alone),
          ("the figures on all cores are written alone", unpinned_figures_are_written_alone),
+         ("old stores are measured without a load generator", old_stores_are_measured),
          ("bad arguments are named", bad_arguments_are_named)])

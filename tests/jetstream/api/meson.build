@@ -73,3 +73,11 @@ if not sanitized and cxx.get_id() == 'gcc' and not meson.is_cross_build()
   test('JetStream with ten times the streams', python, args: [files('many_streams_test.py'), pipit],
     env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 120)
 endif
+if not sanitized
+  metered_broker = executable('pipit_metered', 'metered_broker.cc', long_limits,
+    include_directories: build_root, dependencies: server, override_options: light)
+  test('JetStream aging', python, args: [files('aging_test.py'), metered_broker], env: api_test_env,
+    suite: 'jetstream', protocol: 'tap', timeout: 300)
+  test('JetStream aging, full size', python, args: [files('aging_test.py'), metered_broker, '20000'],
+    env: api_test_env, suite: ['jetstream', 'deep'], protocol: 'tap', timeout: 900)
+endif
