@@ -16,8 +16,12 @@ ServedSubject ServedSubject::read(std::string_view subject) {
     rest.remove_prefix(std::min(first.size() + 1, rest.size()));
     return first;
   };
-  const auto number = [&token](uint64_t& value) {
-    const std::string_view digits = token();
+  bool has_mark = false;
+  const auto number = [&token, &has_mark](uint64_t& value, bool may_have_mark = false) {
+    constexpr std::string_view kMark = "+mark";
+    std::string_view digits = token();
+    has_mark = may_have_mark && digits.ends_with(kMark);
+    if (has_mark) digits.remove_suffix(kMark.size());
     const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value);
     return error == std::errc() && end == digits.data() + digits.size();
   };
@@ -25,10 +29,10 @@ ServedSubject ServedSubject::read(std::string_view subject) {
   bool complete = true;
   if (const std::string_view verb = token(); verb == "LAST") {
     served.kind = Kind::last;
-    complete = number(served.count);
+    complete = number(served.count, true);
   } else if (verb == "AFTER") {
     served.kind = Kind::after;
-    complete = number(served.sequence);
+    complete = number(served.sequence, true);
   } else if (verb == "EVENTS") {
     served.kind = Kind::events;
     served.stream = token();
@@ -43,6 +47,7 @@ ServedSubject ServedSubject::read(std::string_view subject) {
     served.kind = Kind::presence;
     served.is_count = verb == "COUNT";
   }
+  served.wants_mark = has_mark;
   if (served && complete && proto::is_valid_subject(rest)) served.inner = rest;
   return served;
 }

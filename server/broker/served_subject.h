@@ -6,6 +6,9 @@
 //   SUB $PIPIT.PRESENCE.<inner>                          who is subscribed; `$PIPIT.COUNT.<inner>`: how many
 //   PUB $PIPIT.BEFORE.<sequence>.<count>.<inner>         a request for older stored messages
 //
+// With `+mark` after the number of LAST or AFTER, the subscription also gets one marker when it has caught up. The suffix adds no
+// token, so deny rules match as they do without it.
+//
 // The right to subscribe to the inner subject allows all of them. Such subscriptions are not in the account's trie, so no
 // published message reaches them, and leaf links do not learn of them.
 #pragma once
@@ -23,6 +26,7 @@ struct ServedSubject {
 
   Kind kind = Kind::none;
   bool is_count = false;        // of Kind::presence
+  bool wants_mark = false;      // of Kind::last and Kind::after
   std::string_view inner = {};  // empty: the subject lacks a part, or a number is not one
   std::string_view stream = {};
   uint64_t stream_id = 0, sequence = 0, count = 0;

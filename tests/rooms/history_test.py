@@ -326,6 +326,56 @@ def a_maximum_ends_it():
         equal({each["subscriptions"] for each in server.json("/connz")["connections"]}, {1})
 
 
+def take_mark(client):
+    message = client.next()
+    check(message.headers.startswith(b"NATS/1.0 204 Caught Up\r\n") and not message.data, message)
+    return int(dict(headers_of(message))["Nats-Last-Sequence"])
+
+
+def the_caught_up_marker():
+    with started(OPEN + USERS) as server, log_in(server, "boss") as boss:
+        early = follow(server, "AFTER.0+mark.chat.a", "ann")
+        create(boss)
+        equal(take_mark(early), 0)
+        store(boss, "chat.a", 1, 2)
+        store(boss, "chat.staff", 3)
+        check(older(boss, "9.1.chat.a")["marks"])
+        readers = []
+        for subject, stored in {"AFTER.0+mark.chat.*": [1, 2], "LAST.1+mark.chat.a": [2], "AFTER.2+mark.chat.a": []}.items():
+            readers.append(follow(server, subject, "ann"))
+            equal(([each.seq for each in take(readers[-1], len(stored))], take_mark(readers[-1])), (stored, 2))
+        boss.request("chat.a", "forged", b"NATS/1.0 204 Caught Up\r\n\r\n")
+        for reader in readers:
+            check(reader.next().headers.startswith(b"NATS/1.0\r\nNats-Sequence: 4\r\n"))
+        for subject, user in ("AFTER.0+mark.chat.a", "ben"), ("AFTER.0+mark.chat.a", "cat"), ("AFTER.+mark.chat.a", "boss"):
+            error_of(lambda subject=subject, user=user: follow(server, subject, user))
+        boss.send(b"SUB $PIPIT.AFTER.4+mark.chat.a 77\r\nUNSUB 77 1\r\n")  # the marker ends this subscription
+        equal(take_mark(boss), 4)
+        store(boss, "chat.a", 5)
+        boss.flush()
+        check(not boss.kept)
+
+
+def a_slow_reader_gets_the_marker_when_it_lacks_nothing():
+    """The reader stalls in 12 MB of history while the stream grows. Only a replaced message moves the marker to the new end."""
+    count, text = 120, "x" * 100_000
+    for replaces in (False, True):
+        with started(OPEN) as server, log_in(server) as boss, socket.socket() as line:
+            create(boss, storage="memory", max_msgs_per_subject=1)
+            for number in range(count):
+                store(boss, f"chat.{number}", text)
+            line.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+            line.settimeout(PATIENCE_S)
+            line.connect(("127.0.0.1", server.port()))
+            reader = log_in(server, line=line)
+            reader.subscribe("$PIPIT.AFTER.0+mark.chat.*")
+            take(reader, 2)
+            for name in ("new", "newer", count - 1 if replaces else "newest"):
+                store(boss, f"chat.{name}", text)
+            last = take(reader, count if replaces else count - 2)[-1].seq
+            equal([last, take_mark(reader)], [count + 3 * replaces] * 2)
+
+
 def scrolling_back():
     """Rooms of very different density, so that the search backwards has to grow its steps and to bisect."""
     with started(OPEN) as server, log_in(server) as boss:
@@ -490,7 +540,7 @@ if __name__ == "__main__":
     run([a_long_search_takes_turns,
          stored_messages_then_new_ones, a_publisher_cannot_forge, permissions, accounts, reloads, removed_messages,
          a_stream_comes_and_goes, a_stream_is_restored, a_restart, copies, a_maximum_ends_it, scrolling_back,
-         readers_join_while_messages_come,
+         readers_join_while_messages_come, the_caught_up_marker, a_slow_reader_gets_the_marker_when_it_lacks_nothing,
          other_rooms_are_no_gap, a_gap_between_messages, many_readers_of_one_client,
          the_limit_of_tokens_is_for_the_inner_subject,
          a_slow_reader_has_no_write_deadline, a_slow_reader_loses_nothing, formats_of_events, faults_of_the_configuration])

@@ -64,6 +64,7 @@ class History final : public HistoryService {
     reader->position = asked.sequence;
     reader->placed_ns = reactor_.after(0);
     reader->wants_start = asked.kind == ServedSubject::Kind::new_events;
+    reader->wants_mark = asked.wants_mark;
     // All messages of a stream that is created later are new.
     if (reader->wants_start || asked.kind == ServedSubject::Kind::last)
       reader->has_start = choice.stream == nullptr && !waits_for_copy;

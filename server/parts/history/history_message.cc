@@ -48,6 +48,14 @@ std::string position_headers(uint64_t seq, Gap gap, uint64_t stream_id) {
   return block.append(proto::kHeaderEnd);
 }
 
+std::string caught_up_headers(uint64_t seq, uint64_t previous, Gap gap, uint64_t stream_id) {
+  std::string block = "NATS/1.0 204 Caught Up\r\n";
+  append_header_line(block, kSequenceHeader, std::to_string(seq));
+  append_header_line(block, kPreviousHeader, std::to_string(previous));
+  append_gap_and_stream(block, gap, stream_id);
+  return block.append(proto::kHeaderEnd);
+}
+
 std::string publishers_headers(std::string_view block) {
   std::string out(kVersionLine);
   append_publishers_lines(out, block);

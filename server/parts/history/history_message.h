@@ -15,6 +15,8 @@ enum class Gap : uint8_t { none, removed, reset };
 
 // The block for a message that only names a position to an event stream.
 std::string position_headers(uint64_t seq, Gap gap, uint64_t stream_id);
+// The block of the caught-up marker. Stored messages never have a status line, so a publisher cannot forge it.
+std::string caught_up_headers(uint64_t seq, uint64_t previous, Gap gap, uint64_t stream_id);
 // The block without the lines that a page could mistake for the server's.
 std::string publishers_headers(std::string_view block);
 

@@ -55,6 +55,14 @@ const HeldMessage& advance(HistoryReader& reader, HistoryMessage& message) {
                       std::exchange(reader.gap, Gap::none));
 }
 
+// Permissions that filter messages also filter the caught-up marker, so it needs a subject that they allow.
+std::string subject_of_mark(const HistoryFeed& feed) {
+  if (feed.rights != nullptr && !feed.rights->may_receive(feed.subject, {}))
+    for (const std::string& allowed : feed.rights->readable())
+      if (feed.rights->may_receive(allowed, {})) return allowed;
+  return feed.subject;
+}
+
 }  // namespace
 
 HistoryReader::~HistoryReader() {
@@ -91,6 +99,7 @@ void HistorySource::add(HistoryReader& reader, std::string_view subject, bool fo
     feed.last_match = position();
     feed.place = feeds_.emplace(proto::literal_prefix(feed.subject), &feed);
   }
+  reader.catch_up = {};
   queue(reader);
 }
 
@@ -341,11 +350,25 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
     meter.count(first_seq, std::prev(next)->seq(), static_cast<size_t>(next - first_sent), bytes);
   if (reader.step != Step::reading) return;
   reader.position = std::max(reader.position, batch.through);
+  if (reader.wants_mark) mark_if_caught_up(reader, batch);
+  if (reader.step != Step::reading) return;  // sending the marker has ended the subscription
   if (!batch.is_at_end || reader.position < feed->last_match) return queue(reader);
   reader.step = Step::live;
   reader.was_live = true;
   reader.place = static_cast<uint32_t>(feed->live.size());
   feed->live.push_back(&reader);
+}
+
+void HistorySource::mark_if_caught_up(HistoryReader& reader, const js::HistoryBatch& batch) {
+  if (!batch.is_at_end) {
+    const auto state = stream()->store->state_now(stream()->id);
+    if (!state || !reader.catch_up.is_complete(reader.position, state.value())) return;
+  }
+  reader.wants_mark = false;
+  const std::string block = caught_up_headers(reader.position, reader.previous, reader.gap,
+                                              identity_of_stream(account_, *stream()));
+  const std::string subject = subject_of_mark(*reader.feed);
+  reader.client->served().send_to(reader.ref, {.subject = subject, .headers = block});
 }
 
 }  // namespace pipit::history

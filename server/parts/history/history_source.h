@@ -17,6 +17,7 @@
 
 #include "server/accounts/permission_set.h"
 #include "server/broker/endpoint.h"
+#include "server/parts/history/catch_up.h"
 #include "server/parts/history/history_message.h"
 #include "server/parts/history/stream_tail.h"
 
@@ -45,12 +46,14 @@ struct HistoryReader : std::enable_shared_from_this<HistoryReader>, net::Timer {
   Gap gap = Gap::none;    // likewise
   bool knows_previous = false;
   bool wants_start = false;  // an event stream that has to learn its position
+  bool wants_mark = false;   // it has asked for the caught-up marker, which is not sent yet
 
   // Of the HistorySource.
   Step step = Step::detached;
   bool was_live = false;  // so what it reads from the store is new, and no history
   uint32_t count = 0;     // as in js::HistoryQuery
   uint32_t place = 0;     // live: its index in the feed; reading: the number of the read
+  CatchUp catch_up;
   WaitingReaders::iterator turn;
   std::shared_ptr<HistoryFeed> feed;  // null while it is detached
 };
@@ -102,6 +105,8 @@ class HistorySource final : public StreamTail {
   void on_read(const Read& read, Result<js::HistoryBatch>& batch);
   void send_batch(HistoryReader& reader, const js::HistoryBatch& batch,
                   std::vector<HistoryMessage>& messages);
+  // Sends the caught-up marker if the reader, which has just received all of `batch`, lacks nothing.
+  void mark_if_caught_up(HistoryReader& reader, const js::HistoryBatch& batch);
 
   const std::function<void()> changed_, destroyed_;
   std::multimap<std::string_view, HistoryFeed*> feeds_;  // by the literal prefix of the subject
