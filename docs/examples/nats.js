@@ -53,7 +53,8 @@ class Nats {
 
   // ?server=ws://host:port, else where a web server brought the page from, else this machine.
   static address() {
-    const home = location.protocol === "http:" ? `ws://${location.host}` : "ws://127.0.0.1:8080";
+    const folder = location.pathname.replace(/[^/]*$/, "").replace(/^\/$/, "");  // a proxy may serve the page under a prefix
+    const home = /^https?:$/.test(location.protocol) ? location.origin.replace("http", "ws") + folder : "ws://127.0.0.1:8080";
     return new URLSearchParams(location.search).get("server") ?? home;
   }
 

@@ -67,7 +67,7 @@ def files_have_their_types():
             check("Access-Control-Allow-Origin" not in headers)
         for path in ("/docs?v=2", "//docs?v=2"):
             status, headers, _ = web.ask("GET", path)
-            equal((status, headers["Location"]), (301, "/docs/?v=2"))
+            equal((status, headers["Location"]), (301, "./docs/?v=2"))  # relative, so a proxy's path prefix stays
         equal([web.status("GET", "/nothing"), web.status("POST", "/app.js", "x"), web.status("GET", "/%zz")], [404, 405, 400])
         equal(web.status("POST", "/pub/a", "x"), 204)
 

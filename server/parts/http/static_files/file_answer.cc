@@ -100,7 +100,6 @@ std::optional<ByteRange> range_in(std::string_view header, uint64_t size) {
   return ByteRange{std::min(*first, size), last && *last < size ? *last + 1 : size};
 }
 
-// A browser would read a Location that begins with two slashes as another site.
 std::string with_single_slashes(std::string_view path) {
   std::string single;
   for (const char c : path)
@@ -153,7 +152,7 @@ std::string FileAnswer::begin() {
   const std::optional<std::string> name = web::decode_path(path_);
   if (!name) return refusal(400, "the path has a '%' without two hexadecimal digits");
   const std::vector<std::string> hidden = std::move(hidden_);
-  // With a backslash at its beginning, a browser would read the Location below as another site.
+  // Browsers and Windows read a backslash as a slash.
   if (!name->starts_with('/') ||
       name->find_first_of(std::string_view("\0\\", 2)) != std::string::npos ||
       name->find("/.", (*name + '/').starts_with("/.well-known/") ? 1 : 0) != std::string::npos ||
@@ -161,9 +160,11 @@ std::string FileAnswer::begin() {
     return refusal(404, "there is no such file");
   name_ = name->ends_with('/') ? *name + "index.html" : *name;
   const net::PublicFile file(folder_, name_, hidden);
+  // The Location is relative, so it keeps a path prefix that a proxy has removed.
   if (file.kind() == Found::folder && name_ == *name)
     return refusal(301, "the address of a folder ends with '/'",
-                   "Location: " + path_ + (query_.empty() ? "/" : "/?") + query_ + "\r\n");
+                   "Location: ./" + path_.substr(path_.rfind('/') + 1) +
+                       (query_.empty() ? "/" : "/?") + query_ + "\r\n");
   if (file.kind() == Found::unreadable) return refusal(500, "the server cannot read this file");
   if (file.kind() != Found::file) return refusal(404, "there is no such file");
   if (accepts_gzip_) {
