@@ -6,21 +6,28 @@
 /** @import { Feed, FollowOptions, Message, Options, Person, RequestOptions, SendOptions, State, Subscription, Waiting } from "./types.js" */
 import { InvalidArgumentError, NoRespondersError, PermissionViolationError, tokenAuthenticator } from "@nats-io/nats-core";
 import { Account, grantOf, inboxOf } from "./core/account.js";
-import { checkCount, checkNatural, checkSubject, payloadOf } from "./core/arguments.js";
+import { checkCount, checkNatural, checkSubject, payloadOf, resolveServers } from "./core/arguments.js";
 import { Connection } from "./core/connection.js";
 import { EditQueue } from "./core/edit_queue.js";
 import { textOf } from "./core/errors.js";
 import { History } from "./core/history.js";
 import { kInternals } from "./core/internals.js";
+import { onNetworkChange } from "./core/liveness.js";
 import { messageOf } from "./core/messages.js";
+import { markOpaque } from "./core/opaque.js";
 import { Outbox, waitingOf } from "./core/outbox.js";
 import { Store } from "./core/store.js";
 import { kLongestTimerMs, kRequestMs } from "./core/timing.js";
 
 export { SendError } from "./core/outbox.js";
 
+const kNoServers = "The option `servers` needs an absolute URL, because this code does not run in a page from a web server.";
+
 export class Pipit {
+  static { markOpaque(this, "Pipit"); }
+
   #options;
+  #servers;  // undefined during server-side rendering, where the SDK does not connect
   #outbox;
   #edits;
   /** @type {Account | undefined} */ #account;
@@ -40,6 +47,8 @@ export class Pipit {
   /** @param {Options} options */
   constructor(options = {}) {
     this.#options = options;
+    this.#servers = resolveServers(options.nats?.servers ?? options.servers ?? undefined);
+    if (!this.#servers && globalThis.location) this.#report(new TypeError(kNoServers));  // such as a file: page
     const store = new Store(options, this.#report);
     const page = { changed: () => this.#waitingChanged(), report: this.#report };
     this.#outbox = new Outbox(store, options.duplicateWindowMs ?? 120_000, page);
@@ -50,15 +59,17 @@ export class Pipit {
     Object.defineProperty(this, kInternals, { value: internals });
     const listening = { signal: this.#closing.signal };
     // The timers of a hidden tab or a sleeping device are late, so these events ask at once whether the line is alive.
-    for (const type of ["online", "offline", "visibilitychange"]) globalThis.addEventListener?.(type, () => this.#connection?.probe(), listening);
+    for (const type of ["offline", "visibilitychange"]) globalThis.addEventListener?.(type, () => this.#connection?.probe(), listening);
+    onNetworkChange(() => this.#connection?.networkChanged(), listening);
     if (options.login === undefined) {
       this.#setOwner(options.nats?.user ?? "");
       return;
     }
-    const account = this.#account = new Account(options.login, store, () => this.#setOwner(account.user?.id));
-    globalThis.addEventListener?.("storage", (event) => { if (store.isChangedBy(event, "login")) account.load(); }, listening);
+    const logins = options.loginStorage === undefined ? store : new Store({ ...options, storage: options.loginStorage }, this.#report);
+    const account = this.#account = new Account(options.login, logins, () => this.#setOwner(account.user?.id));
+    globalThis.addEventListener?.("storage", (event) => { if (logins.isChangedBy(event, "login")) account.load(); }, listening);
     // A page that the browser kept for its Back button has missed those events.
-    globalThis.addEventListener?.("pageshow", ({ persisted }) => { if (persisted && options.storage !== null) account.load(); }, listening);
+    globalThis.addEventListener?.("pageshow", ({ persisted }) => { if (persisted && logins.exists) account.load(); }, listening);
     account.load();
   }
 
@@ -87,12 +98,15 @@ export class Pipit {
   }
 
   signOut() {
-    if (!this.#closing.signal.aborted) this.#account?.signOut();
+    if (!this.#account) return;
+    this.#edits.signOut();
+    this.#account.signOut();
   }
 
   /** @returns {Promise<NatsConnection>} */
   async connected() {
     this.#closing.signal.throwIfAborted();
+    this.#checkServers();
     return (this.#session && this.nats) ?? new Promise((resolve, reject) => { this.#awaiting.push({ resolve, reject }); });
   }
 
@@ -110,6 +124,7 @@ export class Pipit {
   /** @param {string} subject @param {string | Uint8Array} data @param {SendOptions} [options] */
   async send(subject, data, options) {
     checkSubject(subject, false);
+    this.#checkServers();
     return this.#outbox.add(subject, payloadOf(data), options?.ordered === false, this.#serverTime());
   }
 
@@ -160,6 +175,7 @@ export class Pipit {
     for (const reader of this.#readers) reader.stop();
     this.#readers.clear();
     for (const { reject } of this.#awaiting.splice(0)) reject(error);
+    this.#edits.close();
     this.#account?.close();
     this.#account = undefined;
     this.#setOwner(undefined);
@@ -184,6 +200,7 @@ export class Pipit {
   /** Resolves with a session of the present login. Its errors have the codes of request(). @param {number} timeoutMs */
   async #online(timeoutMs) {
     this.#closing.signal.throwIfAborted();
+    this.#checkServers();
     const owner = this.#owner;
     if (owner === undefined) throw Object.assign(new Error("Nobody is signed in."), { code: 401 });
     if (!this.#session) await this.#until(() => this.#session !== undefined || this.#owner !== owner, timeoutMs);
@@ -199,6 +216,10 @@ export class Pipit {
     });
   }
 
+  #checkServers() {
+    if (!this.#servers) throw Object.assign(new TypeError(kNoServers), { code: 503 });
+  }
+
   #serverTime() { return Date.now() + (this.#account?.login?.clockMs ?? 0); }
 
   /** Each identity gets a connection of its own, so nothing of one login can be sent under another. @param {string | undefined} owner */
@@ -211,10 +232,10 @@ export class Pipit {
       this.#outbox.setOwner(owner);
       this.#edits.setOwner(owner);
     }
-    if (isOther && owner !== undefined) {
+    if (isOther && owner !== undefined && this.#servers) {
       const token = () => this.#owner === owner ? this.#sentToken = account?.login?.token ?? "" : "";
       const credentials = account?.user && { inboxPrefix: inboxOf(account.user.claims.sub), authenticator: tokenAuthenticator(token) };
-      this.#connection = new Connection({ servers: this.#options.servers ?? location.origin, ...credentials, ...this.#options.nats }, {
+      this.#connection = new Connection({ ...credentials, ...this.#options.nats, servers: [...this.#servers] }, {
         changed: () => this.#update(), serverTime: () => this.#serverTime(), call: this.#call, report: this.#report,
         subjects: () => [...this.#readers, ...this.waiting.filter(({ error }) => error)].flatMap(({ subject }) => subject ?? []),
         // A token that has been replaced ends in all tabs at once, and a session may be good for only one renewal.
@@ -232,7 +253,7 @@ export class Pipit {
       if (grantOf(token) !== grantOf(this.#sentToken)) this.#connection.reconnect("The token has other claims.");
       else if (this.#connection.renew(token)) this.#sentToken = token;
     }
-    /** @type {State} */ const state = { name: "signed out", ...this.#connection?.state, user: this.#account?.user };
+    /** @type {State} */ const state = { name: this.#owner === undefined ? "signed out" : "connecting", ...this.#connection?.state, user: this.#account?.user };
     const text = JSON.stringify(state);
     if (text !== this.#stateText) {
       [this.#state, this.#stateText] = [state, text];

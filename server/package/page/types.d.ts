@@ -15,6 +15,8 @@ export interface Options {
   login?: string | ((proof: any) => Promise<Login | null>);
   /**
    * WebSocket URLs, such as those of several fronts. They are tried in random order. Default: the page's origin.
+   * A URL that starts with "/", "./" or "../" is relative to the page. Without a page, as in server-side rendering, the default and
+   * relative URLs open no connection, and `connected`, `send` and `request` reject.
    * The page leaves a front that has lost its hub for one that has it. To notice the loss, it must follow or send to a subject
    * whose history it may read.
    */
@@ -22,9 +24,15 @@ export interface Options {
   /**
    * Keeps the login and the waiting messages over a reload. With the default, `sessionStorage`, each tab has a login of its
    * own. With `localStorage` all tabs share one, and it outlasts them. Null keeps nothing.
-   * One tab renews a shared login for all. That needs Web Locks, which only https:// and localhost have; elsewhere two may ask.
+   * One tab renews a shared login for all, and so do duplicated tabs.
+   * That needs Web Locks, which only https:// and localhost have; elsewhere two may ask.
    */
   storage?: Pick<Storage, "getItem" | "setItem" | "removeItem" | "key" | "length"> | null;
+  /**
+   * Keeps the login apart from `storage`. With `storage: localStorage` and `loginStorage: sessionStorage`, unsent messages and edits
+   * outlast their tab, and each tab has its own login. Default: `storage`.
+   */
+  loginStorage?: Options["storage"];
   /**
    * Begins the keys in the storage. Two applications of one origin need different ones. Default: "pipit".
    * Without `login` and `nats.user` the module cannot tell users apart. It then stores nothing unless this is given, and it
@@ -64,13 +72,17 @@ export interface State {
   /**
    * "connecting" follows a login or a change of token or front. "offline" follows a lost connection or a failed attempt, and a silent
    * cut after 25 s, or later if the browser slows the timers of a hidden tab. A large upload gets a second for each 2 KB.
+   * When the browser reports a network change, a dead connection is replaced after about 5 s.
    * In these states and in "banned" the module keeps trying to connect.
    */
   name: "connecting" | "online" | "offline" | "banned" | "signed out";
   user?: User;
   /** While banned. The reason is the moderator's text, or empty. */
   ban?: { until: Date; reason: string };
-  /** While offline: why the server refused, if it said so. A login that is too long for the server also goes to `onError`. */
+  /**
+   * While offline: why the server refused, if it said so, or the address if the server has never been reached. Two causes also go to
+   * `onError`: a login that is too long, and a same-origin address that answers HTTP requests but accepts no WebSocket.
+   */
   error?: string;
 }
 
@@ -102,8 +114,16 @@ export interface FollowOptions {
   skipAfter?: number;
   /** Gets each message once, in the order of the stream. */
   onMessage: (message: StoredMessage) => unknown;
-  /** The stored messages have been passed to `onMessage`, if there are any. */
+  /**
+   * The stored messages have been passed to `onMessage`, if there are any. If the stream has replaced a message during the load, its
+   * replacement has been passed, too; that needs a server newer than 0.3.0.
+   */
   onLoaded?: () => unknown;
+  /**
+   * The feed has been reading newer messages for 5 s and is still not loaded, because the stream removes and adds messages faster
+   * than the page downloads them. Show what has arrived. `onLoaded` follows if the feed catches up.
+   */
+  onBehind?: () => unknown;
   /**
    * Remove all messages: the login has ended or changed, the stream was recreated or restored, or the feed skips ahead.
    * The feed starts again.
@@ -197,7 +217,7 @@ export class Pipit {
    * Calls with the same proof and no `await` between them, as in React's StrictMode, share one request.
    */
   signIn(proof?: unknown): Promise<User>;
-  /** Forgets the login. Its waiting messages are kept until the same user signs in again. */
+  /** Forgets the login. Its waiting messages and edits are kept until the same user signs in again. Later edits stay in memory. */
   signOut(): void;
   /** Resolves with `nats` once the state is "online". Rejects after `close`. */
   connected(): Promise<NatsConnection>;

@@ -8,7 +8,16 @@ const $ = (id) => document.getElementById(id);
 const make = (tag, properties) => Object.assign(document.createElement(tag), properties);
 const nameOf = (id) => id.replace("login#", "").replace(/^./u, (first) => first.toUpperCase());
 
-const pipit = new Pipit({ login: kLoginService, onState: showLogin });
+// Unsent edits outlast the tab, and each tab has its own login.
+function storages() {
+  try {
+    return { storage: localStorage, loginStorage: sessionStorage };
+  } catch {
+    return { storage: null };  // the browser blocks storage
+  }
+}
+
+const pipit = new Pipit({ login: kLoginService, ...storages(), onState: showLogin });
 let editor, opened, fault = "";
 
 function avatar(tag, name) {
@@ -64,5 +73,5 @@ $("sign-out").onclick = () => {
   editor.provider.destroy();  // its unsent edits then wait for this user's next login
   pipit.signOut();
 };
-// Edits that wait would end with the tab.
+// Others see unsent edits only after this user's next visit, and the storage has a size limit.
 addEventListener("beforeunload", (event) => { if (editor && !editor.readOnly && !editor.provider.saved) event.preventDefault(); });

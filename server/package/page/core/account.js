@@ -1,8 +1,11 @@
 // Account: gets, renews and stores the token.
 /** @import { Login, Options, User } from "../types.js" */
 /** @import { Store } from "./store.js" */
+import { familyOf, LoginChannel } from "./login_channel.js";
 import { decode, fromBase64 } from "./messages.js";
 import { backoffMs, kLongestTimerMs, kMaxRetryMs, kRequestMs, sleep } from "./timing.js";
+
+/** @typedef {Login & { renewAt: number, clockMs: number, family?: string, renewals?: number }} StoredLogin */
 
 /** True for identical values, and for plain objects with identical fields. @param {any} a @param {any} b */
 const isSameProof = (a, b) => a === b || ([a, b].every((proof) => proof?.constructor === Object) &&
@@ -28,10 +31,11 @@ export function inboxOf(sub) {
 
 export class Account {
   /** @type {User | undefined} */ user;
-  /** @type {Login & { renewAt: number, clockMs: number } | undefined} */ login;
+  /** @type {StoredLogin | undefined} */ login;
   #service;
   #store;
   #changed;
+  /** @type {LoginChannel | undefined} */ #channel;
   /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;
   /** @type {number | undefined} */ #renewing;  // `renewAt` of the login whose renewal is under way; it names a login in all tabs
   /** @type {{ proof: unknown, answer: Promise<Account["login"]> } | undefined} */ #signingIn;  // until the calling code has ended
@@ -43,11 +47,13 @@ export class Account {
     this.#service = service;
     this.#store = store;
     this.#changed = changed;
+    if (store.exists && !store.isShared && "BroadcastChannel" in globalThis) this.#channel = new LoginChannel((login) => this.#keep(login));
   }
 
   load() {
     try {
       this.#use(this.#store.get("login") ?? undefined);
+      if (this.login) this.#channel?.ask();
     } catch {
       this.signOut();  // the value is damaged
     }
@@ -73,19 +79,21 @@ export class Account {
     this.#keep(undefined);
   }
 
-  /** A session may be good for only one renewal, so one tab asks, and the others find its answer in the storage. */
+  /** A session may be good for only one renewal, so one tab asks, and the others get its answer from the storage or the channel. */
   async renew() {
     const old = this.login;
     if (!old || this.#renewing === old.renewAt) return;
     this.#renewing = old.renewAt;
     clearTimeout(this.#timer);
     const isCurrent = () => this.login?.renewAt === old.renewAt;
+    await this.#channel?.settle();
     const release = await this.#store.lock(`renewal ${old.renewAt}`);
     const login = isCurrent() && !this.#isReplaced(old) ? await this.#ask({ session: old.session }).catch(() => old) : old;
-    const renewed = login && { ...login, session: login.session ?? old.session };
-    // The next holder of the lock must find the answer in its copy of the storage.
-    if (release) setTimeout(release, login !== old && this.#store.isShared ? kRequestMs : 0);
-    else if (!login && this.#store.isShared) await sleep(kMaxRetryMs);  // another tab may be about to store its answer
+    const renewed = login === old ? old : login && { ...login, session: login.session ?? old.session, family: familyOf(old), renewals: (old.renewals ?? 0) + 1 };
+    if (renewed && renewed !== old) this.#channel?.announce(renewed);
+    // The answer must reach the next holder of the lock before the lock does.
+    if (release) setTimeout(release, login !== old && (this.#store.isShared || renewed) ? kRequestMs : 0);
+    else if (!login && (this.#store.isShared || this.#channel?.hasPeers)) await sleep(kMaxRetryMs);  // another tab may be about to get its answer
     if (this.#isClosed && renewed && this.#store.get("login")?.renewAt === old.renewAt) this.#store.set("login", renewed);
     if (this.#renewing === old.renewAt) this.#renewing = undefined;
     if (!isCurrent()) return;
@@ -99,6 +107,7 @@ export class Account {
     this.#isClosed = true;
     ++this.#signIns;
     this.login = undefined;
+    this.#channel?.setLogin(undefined);
     clearTimeout(this.#timer);
   }
 
@@ -139,6 +148,7 @@ export class Account {
   #use(login) {
     this.user = login && userOf(login.token);
     this.login = login;
+    this.#channel?.setLogin(login);
     clearTimeout(this.#timer);
     // Tabs without locks rarely renew at the same time.
     if (login) this.#timer = setTimeout(() => this.renew(), Math.min(login.renewAt - Date.now(), kLongestTimerMs) * (1 - Math.random() / 10));

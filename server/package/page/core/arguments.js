@@ -23,3 +23,14 @@ export function payloadOf(data) {
   if (data instanceof Uint8Array) return new Uint8Array(data);
   throw new TypeError("A message is a string or a Uint8Array.");
 }
+
+/**
+ * Resolves the option `servers` against the page's URL. Returns undefined if that URL is needed and missing, as in server-side rendering.
+ * @param {string | string[]} servers
+ */
+export function resolveServers(servers = "/") {
+  const urls = [servers].flat(), isRelative = (/** @type {string} */ url) => /^\.{0,2}\//.test(url);
+  const base = globalThis.location?.href?.startsWith("http") ? location.href : globalThis.location?.origin;  // a worker may have a blob: URL
+  if (!base?.includes("://") && urls.some(isRelative)) return undefined;
+  return urls.map((url) => isRelative(url) ? new URL(url, base).href : url);
+}

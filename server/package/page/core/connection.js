@@ -3,27 +3,41 @@
 /** @import { Options, State } from "../types.js" */
 /** @import { Call } from "./session.js" */
 import { InvalidArgumentError, wsconnect } from "@nats-io/nats-core";
+import { AddressCheck } from "./address_check.js";
 import { textOf } from "./errors.js";
 import { HubCheck } from "./hub_check.js";
+import { Liveness } from "./liveness.js";
 import { decode } from "./messages.js";
 import { Session } from "./session.js";
-import { backoffMs, kPingAfterMs, kRequestMs, kSlowestBytesPerMs, sleep } from "./timing.js";
+import { backoffMs, kMaxRetryMs, kRequestMs, sleep } from "./timing.js";
 
-const kPongWithinMs = 15_000, kBannedRetryMs = 10_000;
-const kPingAfterBytes = 16_384;  // of an upload
+const kBannedRetryMs = 10_000;
 const kLineTooLong = "maximum control line exceeded";
+
+/** Makes the client give up a connection attempt. It would wait for its timeout if the socket were only closed. @param {WebSocket} socket */
+const failAttempt = (socket) => { socket.onerror?.(new Event("error")); };
+
+/** A stand-in for an attempt that is skipped. The client never retries if its socket factory throws. */
+function failingSocket() {
+  const socket = /** @type {WebSocket} */ ({ close() {} });
+  setTimeout(failAttempt, 0, socket);
+  return socket;
+}
 
 export class Connection {
   /** @type {NatsConnection | undefined} */ nats;
   /** @type {Session | undefined} */ session;
   /** @type {Omit<State, "user">} */ state = { name: "connecting" };
-  /** Sends a ping now, and gives up the socket if nothing arrives. */ probe = () => {};
   #owner;
   #isClosed = false;
   #failures = 0;
   /** @type {string | undefined} */ #refusal;  // why the server has ended this attempt or session
   /** @type {State["ban"]} */ #ban;
   /** @type {WebSocket | undefined} */ #socket;
+  /** @type {Liveness | undefined} */ #liveness;  // of #socket
+  /** @type {Map<string, AddressCheck>} */ #addresses = new Map();
+  #hasReachedServer = false;
+  #hasReportedAddress = false;
   /** @type {string | undefined} */ #nextServer;  // host and port for the next attempt
 
   /**
@@ -36,7 +50,8 @@ export class Connection {
     this.#run({
       timeout: kRequestMs, maxPingOut: Infinity, ...options,
       reconnect: true, maxReconnectAttempts: -1, ignoreAuthErrorAbort: true, waitOnFirstConnect: false,
-      reconnectDelayHandler: () => this.#delayMs(), wsFactory: async (url) => this.#open(url),
+      reconnectDelayHandler: () => this.#delayMs(),
+      wsFactory: async (url, { timeout }) => ({ socket: await this.#attempt(url, timeout || kRequestMs), encrypted: url.startsWith("wss:") }),
       reconnectToServer: (servers, info) => {
         const chosen = servers.find(({ listen }) => listen === this.#nextServer);
         this.#nextServer = undefined;
@@ -49,6 +64,16 @@ export class Connection {
     this.#isClosed = true;
     this.session?.end();
     this.nats?.close();
+  }
+
+  /** Sends a ping now, and gives up the socket if nothing arrives. */
+  probe() { this.#liveness?.probe(); }
+
+  /** The socket may belong to a network that no longer exists. */
+  networkChanged() {
+    this.#failures = Math.min(this.#failures, 1);
+    if (this.#socket && this.#socket.readyState === WebSocket.CONNECTING) failAttempt(this.#socket);
+    else this.#liveness?.networkChanged();
   }
 
   /** @param {string} why */
@@ -113,7 +138,7 @@ export class Connection {
   /** The client reports one reconnect for each attempt that it took. @param {NatsConnection} nats @param {WsConnectionOptions} options */
   #connected(nats, options) {
     if (this.session || this.#isClosed) return;
-    this.session = new Session(nats);
+    this.session = new Session(nats, (bytes) => this.#liveness?.willSend(bytes));
     new HubCheck(this.session, nats, options).betterFront(this.#owner.subjects).then((server) => {
       if (server === undefined) return;
       this.#nextServer = server;
@@ -152,16 +177,38 @@ export class Connection {
     if (this.#ban && !error?.includes(": banned") && this.#ban.until.getTime() < this.#owner.serverTime()) this.#ban = undefined;
     // The end of a token may take two refusals to overcome: that of the session, and that of an attempt before the renewal.
     const isRenewing = ++this.#failures <= 2 && error !== undefined && this.state.name !== "offline";
-    this.state = this.#ban ? { name: "banned", ban: this.#ban } : isRenewing ? { name: "connecting" } : { name: "offline", error };
+    this.state = this.#ban ? { name: "banned", ban: this.#ban } : isRenewing ? { name: "connecting" } : { name: "offline", error: error ?? this.#diagnose() };
     this.#owner.changed();
   }
 
+  /** Returns the error of a page that has never reached its server. Reports it once if an outage cannot be the cause. */
+  #diagnose() {
+    if (this.#hasReachedServer || this.#addresses.size === 0) return undefined;
+    const error = `Cannot connect to ${[...this.#addresses.keys()].map((url) => url.split("?")[0]).join(" or ")}`;
+    if (!this.#hasReportedAddress && [...this.#addresses.values()].every((address) => address.refusesWebSockets)) {
+      this.#hasReportedAddress = true;
+      this.#owner.report(new Error(`${error}, although it answers HTTP requests. Check the option \`servers\`, the proxy's rules and the server's log.`));
+    }
+    return error;
+  }
+
   /**
-   * Opens a socket that notices a silent cut. The client's own pings would take a slow download for one. Also, the client waits
-   * for the end of a socket that it closes, which a browser reports only after a handshake or a long time.
-   *
-   * A page cannot see how far an upload has come. So pings follow the data, and each gets the time that the slowest line needs
-   * for the bytes before it.
+   * Resolves with the socket for one attempt. A probe gets half of the timeout, because the client hangs if it times out without a socket.
+   * @param {string} url @param {number} timeoutMs
+   */
+  async #attempt(url, timeoutMs) {
+    const address = this.#addresses.get(url) ?? new AddressCheck(url, Math.min(Math.ceil(timeoutMs / 2), kMaxRetryMs));
+    this.#addresses.set(url, address);
+    const isAdmitted = await address.admits(!this.#hasReachedServer && !this.#hasReportedAddress);
+    if (!isAdmitted || this.#isClosed) return failingSocket();
+    const socket = this.#open(url);
+    address.observe(socket);
+    return socket;
+  }
+
+  /**
+   * Opens a socket that closes itself after a silent outage. It reports its end at once, because the client waits for that event,
+   * and a browser sends it only after a handshake or a long time.
    * @param {string} url
    */
   #open(url) {
@@ -173,28 +220,11 @@ export class Connection {
       this.#lost();
       throw error;
     }
-    /** @type {ReturnType<typeof setTimeout> | undefined} */ let timer;
-    let isProbing = false, isOver = false, bytesSincePing = 0;
-    /** @type {number[]} */ const bytesBeforePings = [];  // those without an answer
-    const ping = () => {
-      bytesBeforePings.push(bytesSincePing);
-      bytesSincePing = 0;
-      this.nats?.flush().then(() => bytesBeforePings.shift(), () => {});
-    };
-    const wait = (/** @type {() => void} */ then, /** @type {number} */ ms) => {
-      clearTimeout(timer);
-      if (!isOver) timer = setTimeout(then, ms);
-    };
-    const probe = () => {
-      if (isProbing || !this.session) return;
-      isProbing = true;
-      ping();
-      wait(() => socket.close(), Math.max(kPongWithinMs, bytesBeforePings[0] / kSlowestBytesPerMs));
-    };
-    const over = () => { isOver = true; clearTimeout(timer); };
+    const liveness = this.#liveness = new Liveness({ isOnline: () => Boolean(this.session), ping: () => this.nats?.flush(), close: () => socket.close() });
+    const over = () => liveness.stop();
     socket.addEventListener("message", ({ data }) => {
-      isProbing = false;
-      wait(probe, kPingAfterMs);
+      liveness.received();
+      this.#hasReachedServer ||= decode(new Uint8Array(data)).startsWith("INFO");
       if (!this.session && decode(new Uint8Array(data)).startsWith(`-ERR '${kLineTooLong}'`)) this.#loginTooLong();
     });
     socket.addEventListener("close", over);
@@ -202,15 +232,13 @@ export class Connection {
     const send = socket.send.bind(socket), close = socket.close.bind(socket);
     socket.send = (/** @type {ArrayBuffer} */ bytes) => {
       send(bytes);
-      bytesSincePing += bytes.byteLength;
-      if (bytesSincePing > kPingAfterBytes && this.session && !isOver) ping();
+      liveness.sent(bytes.byteLength);
     };
     socket.close = () => {
       over();
       close();
       queueMicrotask(() => socket.onclose?.(/** @type {CloseEvent} */ ({ wasClean: true })));
     };
-    this.probe = probe;
-    return { socket, encrypted: url.startsWith("wss:") };
+    return socket;
   }
 }

@@ -33,6 +33,13 @@ const kForbiddenRetryMs = 60_000;  // new rights usually come with a new connect
  * @property {(seqs: number[]) => void} [resolve] Missing if it comes from the storage.
  */
 
+/**
+ * @typedef {object} Provider
+ * @property {string} subject
+ * @property {(error: unknown) => void} refused Receives refusals in place of `onError`.
+ * @property {() => void} keepEdits Moves its unsent edits to the storage.
+ */
+
 const nameOf = (/** @type {Update} */ { id }) => `edits ${id}`;
 const sizeOf = (/** @type {Update} */ { frames }) => frames.reduce((sum, { length }) => sum + length, 0);
 
@@ -40,7 +47,9 @@ export class EditQueue {
   /** @type {Map<string, Update>} */ #updates = new Map();  // of all logins, in order, by their ids
   /** @type {string | undefined} */ #owner;
   /** @type {{ session: Session, subjects: Set<string> } | undefined} */ #sending;
-  /** @type {Set<{ subject: string, listener(error: unknown): void }>} */ #listeners = new Set();
+  /** @type {Set<Provider>} */ #providers = new Set();
+  /** @type {Set<string | undefined>} */ #signedOut = new Set();  // the users who have signed out deliberately
+  #isClosed = false;
   #store;
   #page;
   #tab = randomId();  // with the time, it makes an id
@@ -53,7 +62,24 @@ export class EditQueue {
   }
 
   get owner() { return this.#owner; }
-  get #own() { return [...this.#updates.values()].filter(({ owner }) => owner === this.#owner); }
+  get #own() { return this.#updatesOf(this.#owner); }
+
+  /** @param {string | undefined} author */
+  #updatesOf(author) { return [...this.#updates.values()].filter(({ owner }) => owner === author); }
+
+  /** Whether updates of a document wait for this author's login or for the stream. @param {string | undefined} author @param {string} subject */
+  has(author, subject) { return this.#updatesOf(author).some((update) => update.subject === subject); }
+
+  /** Whether this author's edits may enter the storage. They may after a login has expired. @param {string} author */
+  accepts(author) { return !this.#isClosed && !this.#signedOut.has(author); }
+
+  /** Stores the user's edits, and accepts no more until the next login, because the page may now clear its storage. */
+  signOut() {
+    for (const provider of this.#providers) provider.keepEdits();
+    this.#signedOut.add(this.#owner);
+  }
+
+  close() { this.#isClosed = true; }
 
   /** @returns {Waiting[]} */
   get waiting() {
@@ -64,6 +90,7 @@ export class EditQueue {
   /** @param {string | undefined} owner Undefined: nobody is signed in. */
   setOwner(owner) {
     this.#owner = owner;
+    this.#signedOut.delete(owner);
     this.#sending = undefined;
     this.#load();
   }
@@ -76,14 +103,14 @@ export class EditQueue {
   }
 
   /**
-   * Resolves with the sequences of the frames when all are stored, and never rejects. Requires that somebody is signed in.
-   * @param {string} subject @param {Uint8Array[]} frames @returns {Promise<number[]>}
+   * Resolves with the sequences of the frames when all are stored, and never rejects. They are sent only while `owner` is signed in.
+   * @param {string} subject @param {Uint8Array[]} frames @param {string} owner @returns {Promise<number[]>}
    */
-  add(subject, frames) {
-    const time = this.#lastTime = Math.max(Date.now(), this.#lastTime + 1), id = `${this.#tab} ${time}`, owner = /** @type {string} */ (this.#owner);
+  add(subject, frames, owner = /** @type {string} */ (this.#owner)) {
+    const time = this.#lastTime = Math.max(Date.now(), this.#lastTime + 1), id = `${this.#tab} ${time}`;
     return new Promise((resolve) => {
       this.#updates.set(id, { id, owner, subject, time, frames, seqs: [], sentAt: 0, resolve });
-      this.#keep();
+      this.#keep(owner);
       this.#page.changed();
       this.#send(subject);
     });
@@ -92,7 +119,7 @@ export class EditQueue {
   /** Gives up all updates of a document, unless a provider still builds on them. @param {string} id Of a message in `waiting`. */
   discard(id) {
     const subject = this.waiting.find((message) => message.id === id)?.subject;
-    if (subject === undefined || [...this.#listeners].some((listener) => listener.subject === subject)) return;
+    if (subject === undefined || [...this.#providers].some((provider) => provider.subject === subject)) return;
     this.#load();  // later ones of other tabs
     for (const update of this.#own.filter((each) => each.subject === subject)) this.#remove(update);
     this.#keep();
@@ -104,13 +131,13 @@ export class EditQueue {
   }
 
   /**
-   * For a provider, whose listener gets the refusals in place of `onError`. Returns the function that ends this.
-   * @param {string} subject @param {(error: unknown) => void} listener
+   * Registers a provider, and returns the function that removes it. Separately bundled providers of 0.3.0 call this, too.
+   * @param {string} subject @param {Provider["refused"]} refused @param {Provider["keepEdits"]} keepEdits
    */
-  onRefusal(subject, listener) {
-    const entry = { subject, listener };
-    this.#listeners.add(entry);
-    return () => { this.#listeners.delete(entry); };
+  onRefusal(subject, refused, keepEdits = () => {}) {
+    const provider = { subject, refused, keepEdits };
+    this.#providers.add(provider);
+    return () => { this.#providers.delete(provider); };
   }
 
   #load() {
@@ -123,9 +150,9 @@ export class EditQueue {
   }
 
   /** Extends the beginning of each document's queue in the storage. It asks the storage, because the page may have cleared it. */
-  #keep() {
+  #keep(author = this.#owner) {
     if (!this.#store.exists) return;
-    const own = this.#own, missing = own.filter((update) => !this.#store.has(nameOf(update))), broken = new Set();
+    const own = this.#updatesOf(author), missing = own.filter((update) => !this.#store.has(nameOf(update))), broken = new Set();
     let room = own.reduce((rest, update) => missing.includes(update) ? rest : rest - sizeOf(update), kMaxKeptBytes);
     for (const update of missing.filter(({ resolve }) => resolve)) {
       const { id, owner, subject, time, frames } = update, fits = !broken.has(subject) && !update.isTooLarge && sizeOf(update) <= room;
@@ -186,8 +213,8 @@ export class EditQueue {
     update.error = textOf(error);
     this.#page.changed();
     if (error instanceof TimeoutError) return;  // nothing has refused it
-    const listeners = [...this.#listeners].filter(({ subject }) => subject === update.subject);
-    for (const { listener } of listeners) listener(error);
-    if (listeners.length === 0) this.#page.report(new Error(`An edit for ${update.subject} cannot be saved: ${update.error}`, { cause: error }));
+    const providers = [...this.#providers].filter(({ subject }) => subject === update.subject);
+    for (const { refused } of providers) refused(error);
+    if (providers.length === 0) this.#page.report(new Error(`An edit for ${update.subject} cannot be saved: ${update.error}`, { cause: error }));
   }
 }

@@ -1,4 +1,7 @@
 // History: a feed, and its position in the stream.
+//
+// During a load, the stream may replace a message that the feed has not reached by a newer one. So reaching the sequence that was the
+// last at the start proves nothing, and the feed waits for the server's caught-up marker. Servers up to 0.3.0 send no marker.
 /** @import { Msg } from "@nats-io/nats-core" */
 /** @import { FollowOptions, StoredMessage } from "../types.js" */
 /** @import { Call, Reader, Session } from "./session.js" */
@@ -9,6 +12,7 @@ import { kEnd, kMaxCount, messageOf } from "./messages.js";
 import { backoffMs } from "./timing.js";
 
 const kMinQuietMs = 1000, kMaxQuietMs = 16_000;
+const kCaughtUpStatus = 204, kBehindAfterMs = 5000;
 
 /** @implements {Reader} */
 export class History {
@@ -21,7 +25,9 @@ export class History {
   /** @type {(() => void) | undefined} */ #unsubscribe;
   #turn = 0;  // changes when answers that are under way no longer count
   #after;  // the sequence after which it begins; undefined: it begins with the last messages
-  #end = 0;  // it is loaded at this sequence; Infinity: the server has not told it yet
+  #end = 0;  // the last stored sequence when the load began; Infinity: the server has not told it yet
+  /** @type {boolean | undefined} */ #serverMarks;  // undefined: no request has succeeded in this session
+  /** @type {number | undefined} */ #behindAt;  // when `onBehind` is due
   #isLoaded = false;
 
   /**
@@ -42,6 +48,7 @@ export class History {
    */
   async resume(session) {
     this.#session = session;
+    this.#serverMarks = undefined;
     const turn = ++this.#turn, isCurrent = () => turn === this.#turn && session.isOpen;
     for (let failures = 0; isCurrent(); await session.sleep(backoffMs(failures++))) {
       try {
@@ -126,8 +133,9 @@ export class History {
     if (!this.#position) this.more = after === undefined ? batch.more : after > 0 && newest !== undefined;
     const position = this.#position ??= { stream: batch.stream, oldest: 0, newest: after ?? 0, time: newest?.time.getTime() ?? 0 };
     this.#end = newest?.seq ?? 0;
+    this.#serverMarks = batch.marks;
     if (after === undefined) for (const message of batch.messages) if (position === this.#position) this.#deliver(position, message);
-    this.#reportLoaded();
+    if (position === this.#position && position.newest >= this.#end) this.#reportLoaded();
   }
 
   /**
@@ -151,15 +159,24 @@ export class History {
   }
 
   #reportLoaded() {
-    if (this.#isLoaded || !this.#position || this.#position.newest < this.#end) return;
+    if (this.#isLoaded) return;
     this.#isLoaded = true;
     this.#page.call(this.#options.onLoaded);
+  }
+
+  /** Called for each message from #end on, until the feed is loaded. */
+  #passedEnd() {
+    if (this.#serverMarks === false) return this.#reportLoaded();
+    this.#behindAt ??= performance.now() + kBehindAfterMs;
+    if (performance.now() < this.#behindAt) return;
+    this.#behindAt = Infinity;
+    this.#page.call(this.#options.onBehind);
   }
 
   #forget() {
     ++this.#turn;
     this.#unsubscribe?.();
-    this.#position = this.#unsubscribe = undefined;
+    this.#position = this.#unsubscribe = this.#behindAt = undefined;
     this.more = this.#isLoaded = false;
     this.#end = 0;
   }
@@ -172,11 +189,22 @@ export class History {
 
   /** @param {Session} session */
   #subscribe(session) {
+    const wantsMark = () => !this.#isLoaded && this.#serverMarks !== false;
     const subject = () => {
       const after = this.#position?.newest ?? this.#after;
-      return `$PIPIT.${after === undefined ? `LAST.${this.#options.last}` : `AFTER.${after}`}.${this.subject}`;
+      return `$PIPIT.${after === undefined ? `LAST.${this.#options.last}` : `AFTER.${after}`}${wantsMark() ? "+mark" : ""}.${this.subject}`;
     };
-    const { onError } = this.#options, refused = onError ? (/** @type {Error} */ error) => this.#page.call(onError, error) : this.#page.report;
+    const refused = (/** @type {Error} */ error) => {
+      // An older server finds the number malformed, and gives a user with restricted permissions no reason.
+      if (wantsMark() && !this.#serverMarks && /("|: a number or the subject is missing)'?$/.test(error.message)) {
+        this.#serverMarks = false;
+        this.#subscribe(session);
+      } else if (this.#options.onError) {
+        this.#page.call(this.#options.onError, error);
+      } else {
+        this.#page.report(error);
+      }
+    };
     this.#unsubscribe?.();
     this.#unsubscribe = session.subscribe(subject, (message) => this.#receive(session, message), refused);
   }
@@ -186,19 +214,21 @@ export class History {
     // The client's get() copies and searches all names each time.
     const fields = new Map(raw.headers), header = (/** @type {string} */ name) => fields.get(name)?.[0] ?? "";
     const seq = Number(header("Nats-Sequence")), previous = Number(header("Nats-Last-Sequence")), stream = header("Pipit-Stream");
+    const isMark = raw.headers?.code === kCaughtUpStatus;
     const hasStart = this.#position !== undefined || this.#after !== undefined;
     const position = this.#position ??= { stream, oldest: 0, newest: this.#after ?? 0, time: 0 };
     if (hasStart) {
       if (stream !== position.stream || header("Pipit-Gap") === "reset") return this.#restart();
-      if (seq <= position.newest) return;
+      if (seq <= position.newest && !isMark) return;
       if (previous > position.newest) return this.#subscribe(session);  // the server has dropped messages for a slow page
     }
+    if (isMark) return this.#reportLoaded();
     session.storedAt = performance.now();
     if (!position.oldest) this.more = previous > 0;
     // While the stream still has the previous message of the feed, no later one has expired.
     const gap = header("Pipit-Gap") === "removed" && previous < position.newest;
     this.#deliver(position, Object.assign(messageOf(raw), { seq, time: new Date(header("Nats-Time-Stamp")), gap }));
-    this.#reportLoaded();
+    if (!this.#isLoaded && position === this.#position && seq >= this.#end) this.#passedEnd();
   }
 
   /** @param {{ oldest: number, newest: number, time: number }} position @param {StoredMessage} message */

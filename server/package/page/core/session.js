@@ -10,19 +10,23 @@ const kHistoryRequests = 8;  // at a time; the server refuses more than 16
 /**
  * @typedef {<A extends unknown[]>(handler: ((...values: A) => unknown) | undefined, ...values: A) => void} Call Calls the page.
  * @typedef {{ resume(session: Session): void, suspend?(): void, reset?(): void, stop(): void, subject?: string }} Reader
- * @typedef {{ stream: string, messages: StoredMessage[], more: boolean, partial: boolean }} Batch
+ * @typedef {{ stream: string, messages: StoredMessage[], more: boolean, partial: boolean, marks: boolean }} Batch
  */
 
 export class Session {
   isOpen = true;
   storedAt = performance.now();  // when a stored message last arrived
   #nats;
+  #willSend;
   /** @type {Set<() => void>} */ #onEnd = new Set();
   /** @type {Set<() => void>} */ #onAdvance = new Set();
   /** @type {Promise<unknown>[]} */ #historyTurns = Array(kHistoryRequests).fill(Promise.resolve());
 
-  /** @param {NatsConnection} nats */
-  constructor(nats) { this.#nats = nats; }
+  /** @param {NatsConnection} nats @param {(size: number) => void} willSend Called before each request. */
+  constructor(nats, willSend) {
+    this.#nats = nats;
+    this.#willSend = willSend;
+  }
 
   end() {
     this.isOpen = false;
@@ -97,6 +101,7 @@ export class Session {
     if (!this.isOpen) throw offline();
     const list = fields && headers();
     for (const [name, value] of Object.entries(fields ?? {})) list?.set(name, value);
+    this.#willSend(data.length);
     // Unlike request(), this can be cancelled.
     const replies = /** @type {QueuedIterator<Msg>} */ (
       await this.#nats.requestMany(subject, data, { headers: list, strategy: "count", maxMessages: 1, maxWait: kLongestTimerMs }));
@@ -141,7 +146,7 @@ export class Session {
   async before(subject, seq, count) {
     const asked = Promise.resolve(this.#historyTurns.shift()).then(() => this.request(`$PIPIT.BEFORE.${seq}.${count}.${subject}`));
     this.#historyTurns.push(asked.catch(() => {}));
-    const { stream, messages, more, partial = false } = await asked;
-    return { stream, messages: messages.map(storedMessageOf), more, partial };
+    const { stream, messages, more, partial = false, marks = false } = await asked;
+    return { stream, messages: messages.map(storedMessageOf), more, partial, marks };
   }
 }

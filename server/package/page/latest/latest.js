@@ -1,12 +1,15 @@
 // The latest value of each subject. types.d.ts says what it promises.
 /** @import { Feed, Pipit, StoredMessage } from "../types.js" */
 import { internalsOf } from "../core/internals.js";
+import { markOpaque } from "../core/opaque.js";
 
 const isDeletion = (/** @type {StoredMessage} */ { headers }) => headers.has("Nats-Marker-Reason") || /^(DEL|PURGE)$/.test(headers.get("KV-Operation"));
 
 /** @typedef {{ listener(subjects: string[]): unknown, isLate: boolean }} Watcher A late one still waits for its first call. */
 
 export class Latest {
+  static { markOpaque(this, "Latest"); }
+
   #pipit;
   #subject;
   /** @type {Feed | undefined} */ #feed;
@@ -14,7 +17,7 @@ export class Latest {
   /** @type {Map<string, StoredMessage>} */ #values = new Map();
   /** @type {ReadonlyMap<string, StoredMessage> | undefined} */ #copy;  // made only if the page asks
   /** @type {Set<string> | undefined} */ #changed;  // while a notification is due
-  #isLoaded = false;
+  /** @type {"loading" | "behind" | "loaded"} */ #stage = "loading";  // behind: the values are visible, and may be incomplete
 
   /** @param {Pipit} pipit @param {string} subject */
   constructor(pipit, subject) {
@@ -23,10 +26,10 @@ export class Latest {
   }
 
   get values() { return this.#copy ??= new Map(this.#values); }
-  get isLoaded() { return this.#isLoaded; }
+  get isLoaded() { return this.#stage === "loaded"; }
 
   watch = (/** @type {(subjects: string[]) => unknown} */ listener) => {
-    const watcher = { listener, isLate: this.#isLoaded };
+    const watcher = { listener, isLate: this.#stage !== "loading" };
     this.#feed ??= this.#follow();
     this.#watchers.add(watcher);
     if (watcher.isLate) this.#begin(watcher).catch(internalsOf(this.#pipit).report);
@@ -34,7 +37,7 @@ export class Latest {
       if (!this.#watchers.delete(watcher) || this.#watchers.size > 0) return;
       this.#feed?.stop();
       this.#feed = undefined;
-      this.#replace(new Map(), false);  // nothing would remove them when the login changes
+      this.#replace(new Map(), "loading");  // nothing would remove them when the login changes
     };
   };
 
@@ -53,22 +56,23 @@ export class Latest {
       onMessage: (message) => {
         if (isDeletion(message)) next.delete(message.subject);
         else next.set(message.subject, message);
-        return this.#isLoaded && this.#notify([message.subject]);
+        return this.#stage !== "loading" && this.#notify([message.subject]);
       },
-      onLoaded: () => this.#replace(next, true),
+      onLoaded: () => this.#replace(next, "loaded"),
+      onBehind: () => this.#replace(next, "behind"),
       onReset: () => {
         next = new Map();
-        return this.#replace(new Map(), false);
+        return this.#replace(new Map(), "loading");
       },
     });
   }
 
-  /** @param {Map<string, StoredMessage>} values @param {boolean} isLoaded */
-  #replace(values, isLoaded) {
-    if (!isLoaded && !this.#isLoaded) return undefined;
+  /** @param {Map<string, StoredMessage>} values @param {"loading" | "behind" | "loaded"} stage */
+  #replace(values, stage) {
+    if (stage === "loading" && this.#stage === "loading") return undefined;
     const subjects = [...this.#values.keys(), ...values.keys()];
     this.#values = values;
-    this.#isLoaded = isLoaded;
+    this.#stage = stage;
     return this.#notify(subjects);
   }
 

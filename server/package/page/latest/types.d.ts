@@ -14,7 +14,10 @@ export class Latest {
    * A subject disappears with a bucket's marker of a deleted or expired key. Other removals show only when it loads again.
    */
   readonly values: ReadonlyMap<string, StoredMessage>;
-  /** False until the stored values have arrived, and again from a change of login or stream until the new ones have. */
+  /**
+   * True when `values` has every subject that existed throughout the load. A change of login or stream starts a new load.
+   * `values` is empty until then, unless updates arrive faster than the page can download them: see `onBehind` of a feed.
+   */
   readonly isLoaded: boolean;
   /**
    * Calls each listener first with all subjects, and then with those that have changed, once for the messages that

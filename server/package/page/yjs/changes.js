@@ -4,8 +4,8 @@
 // which part of it the stream lacks. Until then the page's own edits are held back, because they may build on that part. The
 // load finds them, too.
 /** @import { Doc, Transaction } from "yjs" */
-import { encodeStateAsUpdate } from "yjs";
 import { areEqual } from "./frames.js";
+import { encodeCleanState } from "./state.js";
 
 /** @param {Transaction} transaction */
 const hasContent = ({ deleteSet, beforeState, afterState }) =>
@@ -36,7 +36,7 @@ export class Changes {
   compared() { this.isUncompared = this.#hasHeldEdits = false; }
 
   /** The whole document if edits are held back, because they are safe only together with it. */
-  get held() { return this.#hasHeldEdits ? encodeStateAsUpdate(this.#doc) : undefined; }
+  get held() { return this.#hasHeldEdits ? encodeCleanState(this.#doc) : undefined; }
 
   /** Stores the held edits, because no load will follow. */
   release() {

@@ -1,15 +1,16 @@
-// Drafts: keeps a whole document in the page's storage while its edits are held back (changes.js). A draft is never sent: it may be
-// an old copy with text that compact() has removed since. The next provider of the document applies it, and its load compares it.
+// Drafts: keeps a whole document in the page's storage while its edits are held back (changes.js), or its provider is disconnected.
+// A draft is never sent: it may be an old copy with text that compact() has removed since. The author's next provider of the document
+// applies the draft, and its load compares it.
 /** @import { Pipit } from "../types.js" */
 import { kMaxKeptBytes } from "../core/edit_queue.js";
 import { internalsOf } from "../core/internals.js";
 import { fromBase64, randomId, toBase64 } from "../core/messages.js";
 
-/** Requires that the provider's user is signed in, except for clear(). */
 export class Drafts {
   #internals;
   #subject;
-  /** @type {string[] | undefined} */ #ids;  // of the drafts that the document contains
+  /** @type {string[]} */ #ids = [];  // of the drafts that the document contains
+  #hasTaken = false;
 
   /** @param {Pipit} pipit @param {string} subject */
   constructor(pipit, subject) {
@@ -17,26 +18,26 @@ export class Drafts {
     this.#subject = subject;
   }
 
-  /** The first call returns the states that earlier pages have left. */
-  take() {
-    if (this.#ids) return [];
-    const { store, edits } = this.#internals;
-    const drafts = store.list("draft ").filter(({ owner, subject }) => owner === edits.owner && subject === this.#subject);
+  /** The first call returns the states that earlier pages have left. @param {string | undefined} author */
+  take(author) {
+    if (this.#hasTaken) return [];
+    this.#hasTaken = true;
+    const drafts = this.#internals.store.list("draft ").filter(({ owner, subject }) => owner === author && subject === this.#subject);
     this.#ids = drafts.map(({ id }) => id);
     return drafts.map(({ base64 }) => fromBase64(base64));
   }
 
-  /** Replaces the earlier drafts, unless the state does not fit. @param {Uint8Array} state */
-  keep(state) {
-    const { store, edits } = this.#internals, id = randomId();
+  /** Replaces the earlier drafts, unless the state does not fit. @param {Uint8Array} state @param {string | undefined} author */
+  keep(state, author) {
+    const { store } = this.#internals, id = randomId();
     if (!store.exists || state.length > kMaxKeptBytes) return;
-    if (!store.set(`draft ${id}`, { id, owner: edits.owner, subject: this.#subject, base64: toBase64(state) })) return;
+    if (!store.set(`draft ${id}`, { id, owner: author, subject: this.#subject, base64: toBase64(state) })) return;
     this.clear();
-    this.#ids?.push(id);
+    this.#ids.push(id);
   }
 
   /** Call it when the stream has all of the document. */
   clear() {
-    for (const id of this.#ids?.splice(0) ?? []) this.#internals.store.set(`draft ${id}`, undefined);
+    for (const id of this.#ids.splice(0)) this.#internals.store.set(`draft ${id}`, undefined);
   }
 }

@@ -13,6 +13,7 @@
 import { Awareness } from "y-protocols/awareness";
 import { applyUpdate, encodeStateAsUpdateV2 } from "yjs";
 import { internalsOf } from "../core/internals.js";
+import { markOpaque } from "../core/opaque.js";
 import { Changes } from "./changes.js";
 import { Cursors } from "./cursors.js";
 import { Drafts } from "./drafts.js";
@@ -20,6 +21,7 @@ import { checkDocument } from "./frames.js";
 import { Reader } from "./reader.js";
 import { Schedule } from "./schedule.js";
 import { writeSnapshot } from "./snapshots.js";
+import { encodeCleanState } from "./state.js";
 import { Writer } from "./writer.js";
 
 export { compact } from "./compact.js";
@@ -27,6 +29,8 @@ export { compact } from "./compact.js";
 const reportUnhandled = (/** @type {unknown} */ error) => { (globalThis.reportError ?? console.error)(error); };
 
 export class PipitProvider {
+  static { markOpaque(this, "PipitProvider"); }
+
   doc;
   awareness;
   roomname;
@@ -41,7 +45,8 @@ export class PipitProvider {
   #isReadOnly;
   #hasUnsendable = false;  // the document of a reader has changes that the stream lacks
   #isWritingSnapshot = false;
-  /** @type {string | undefined} */ #user;
+  /** @type {string | undefined} */ #author;  // the first user who is signed in
+  #wasSignedIn = false;
   /** @type {AbortController | undefined} */ #connection;
   /** @type {{ status: "connecting" | "connected" | "disconnected", synced: boolean, saved: boolean }} */
   #reported = { status: "disconnected", synced: false, saved: true };
@@ -63,7 +68,7 @@ export class PipitProvider {
     const changed = () => this.#updateSoon(), report = this.#report, store = (/** @type {Uint8Array} */ update) => this.#store(update);
     const refused = (/** @type {unknown} */ error) => report("cannot be saved", error);
     this.#writer = new Writer(pipit, subject, {
-      maySend: () => this.#maySend(), changed, report: refused,
+      author: () => this.#author, mayQueue: () => this.#mayQueue(), changed, report: refused,
       stored: (seqs, frames) => {
         this.#reader.stored(seqs, frames);
         this.#schedule.stored(seqs);
@@ -80,7 +85,7 @@ export class PipitProvider {
     });
 
     const destroy = () => this.destroy(), unwatch = pipit.watch(() => this.#update()), { signal } = this.#destroying;
-    const stopRefusals = internalsOf(pipit).edits.onRefusal(`${subject}.edits`, refused);
+    const stopRefusals = internalsOf(pipit).edits.onRefusal(`${subject}.edits`, refused, () => this.#keepEdits());
     doc.on("destroy", destroy);
     signal.addEventListener("abort", () => {
       this.#changes.close();
@@ -127,6 +132,7 @@ export class PipitProvider {
   destroy() {
     if (this.#destroying.signal.aborted) return;
     this.#sendEdits();
+    this.#keepEdits();
     this.#destroying.abort(new Error("This provider is destroyed."));
     this.#update();
     this.#listeners = [];
@@ -140,24 +146,31 @@ export class PipitProvider {
     this.#writer.add(update);
   }
 
-  #maySend() { return this.shouldConnect && !this.#isReadOnly && this.#isUserSignedIn(); }
+  /** Edits enter the storage under their author's name, whether or not the author is still signed in. */
+  #mayKeep() {
+    this.#isUserSignedIn();
+    return !this.#isReadOnly && this.#author !== undefined && internalsOf(this.#pipit).edits.accepts(this.#author);
+  }
+
+  #mayQueue() { return this.shouldConnect && this.#mayKeep(); }
 
   /** The page may end, so the edits move to its storage. */
   #keepEdits() {
     this.#writer.flush();
-    const state = this.#maySend() && this.#changes.held;
-    if (state) this.#drafts.keep(state);
+    if (!this.#mayKeep() || !internalsOf(this.#pipit).store.exists) return;
+    const state = !this.shouldConnect && this.#writer.hasUnqueued ? encodeCleanState(this.doc) : this.#changes.held;
+    if (state) this.#drafts.keep(state, this.#author);
   }
 
   /** The provider stops reading, so the module gets all edits. */
   #sendEdits() {
-    if (this.#maySend()) this.#changes.release();
+    if (this.#mayQueue()) this.#changes.release();
     this.#writer.flush();
   }
 
   #applyDrafts() {
     try {
-      for (const state of this.#drafts.take()) applyUpdate(this.doc, state, this.#drafts);
+      for (const state of this.#drafts.take(this.#author)) applyUpdate(this.doc, state, this.#drafts);
     } catch (error) {
       this.#report("has an unreadable draft", error);
     }
@@ -165,8 +178,8 @@ export class PipitProvider {
 
   /** The first user becomes the provider's own, so that no edit of one login is sent under another. */
   #isUserSignedIn() {
-    const { name, user } = this.#pipit.state, id = user?.id ?? "";
-    return name !== "signed out" && id === (this.#user ??= id);
+    const { owner } = internalsOf(this.#pipit).edits;
+    return owner !== undefined && owner === (this.#author ??= owner);
   }
 
   #updateSoon() {
@@ -180,8 +193,11 @@ export class PipitProvider {
 
   /** Follows the state of the module, and reports what has changed. */
   #update() {
-    const name = this.#isUserSignedIn() && this.shouldConnect && !this.#destroying.signal.aborted ? this.#pipit.state.name : "offline";
-    if (this.#maySend() && !this.#destroying.signal.aborted) this.#applyDrafts();
+    const isSignedIn = this.#isUserSignedIn(), isActive = isSignedIn && this.shouldConnect && !this.#destroying.signal.aborted;
+    const name = isActive ? this.#pipit.state.name : "offline";
+    if (this.#wasSignedIn && !isSignedIn && !this.#destroying.signal.aborted) this.#keepEdits();
+    this.#wasSignedIn = isSignedIn;
+    if (isActive && !this.#isReadOnly) this.#applyDrafts();
     this.#writer.resume();
     if (name === "online" && !this.#connection) {
       this.#connection = new AbortController();
@@ -211,7 +227,7 @@ export class PipitProvider {
     if (!claim) return;
     this.#isWritingSnapshot = true;
     try {
-      const state = encodeStateAsUpdateV2(this.doc);
+      const state = encodeCleanState(this.doc, encodeStateAsUpdateV2);
       // The state includes this page's newest edits. Unless they are stored, the editors who have the document open would lack them.
       if (this.#schedule.look(state.length) && await this.#writer.flush()) {
         await writeSnapshot(this.#pipit, this.roomname, claim, state, signal);

@@ -30,7 +30,8 @@ export interface ProviderEvents {
 
 /**
  * Keeps a document equal to its stored edits, and stores its changes, including those from before and from other providers.
- * It belongs to the first user who is signed in. While another one is, it is disconnected, and keeps its unsent edits.
+ * It belongs to the first user who is signed in. While that user is not signed in, it is disconnected. Its unsent edits
+ * enter the storage under that user's name, and are sent at that user's next login.
  * Each subdocument needs a provider of its own.
  */
 export class PipitProvider {
@@ -58,7 +59,7 @@ export class PipitProvider {
   off<Name extends keyof ProviderEvents>(name: Name, listener: ProviderEvents[Name]): void;
 
   connect(): void;
-  /** Stops reading. Later edits wait in memory until `connect`. The `Pipit` stays connected. */
+  /** Stops reading. Later edits wait for `connect`, or in the storage for this user's next provider of the document. The `Pipit` stays connected. */
   disconnect(): void;
   /** Passes the unsent edits to the `Pipit`, so call it before `close`. Destroying the document calls it, too. */
   destroy(): void;

@@ -15,7 +15,8 @@ export class Writer {
 
   /**
    * @param {Pipit} pipit @param {string} subject
-   * @param {{ maySend(): boolean, stored(seqs: number[], frames: Uint8Array[]): void, changed(): void, report(error: unknown): void }} owner
+   * @param {{ author(): string | undefined, mayQueue(): boolean, stored(seqs: number[], frames: Uint8Array[]): void, changed(): void,
+   *           report(error: unknown): void }} owner
    */
   constructor(pipit, subject, owner) {
     this.#pipit = pipit;
@@ -28,8 +29,12 @@ export class Writer {
 
   /** The module may also have edits from before a reload. */
   get isSaved() {
-    return this.#merging.length + this.#queued.length === 0 && !this.#pipit.waiting.some(({ subject }) => subject === this.#subject);
+    return this.#merging.length + this.#queued.length === 0 && !internalsOf(this.#pipit).edits.has(this.#owner.author(), this.#subject) &&
+      !this.#pipit.waiting.some(({ subject }) => subject === this.#subject);
   }
+
+  /** Whether some edits exist only in this object. */
+  get hasUnqueued() { return this.#merging.length > 0; }
 
   /** Whether the unsaved edits would fit into one message. */
   get keepsUp() { return this.unsaved.reduce((sum, { length }) => sum + length, 0) <= kPartBytes; }
@@ -47,7 +52,7 @@ export class Writer {
     this.#owner.changed();
   }
 
-  /** Call it when `maySend` may have become true. */
+  /** Call it when `mayQueue` may have become true. */
   resume() {
     if (this.#queued.length === 0) this.#passNext();
   }
@@ -62,7 +67,7 @@ export class Writer {
 
   /** Passes on the edits that fit into one message, or one large edit. Returns whether it did. */
   #passNext() {
-    if (this.#merging.length === 0 || this.#isStuck || !this.#owner.maySend()) return false;
+    if (this.#merging.length === 0 || this.#isStuck || !this.#owner.mayQueue()) return false;
     let count = 1, bytes = this.#merging[0].update.length;
     while (count < this.#merging.length && (bytes += this.#merging[count].update.length) <= kPartBytes) ++count;
     try {
@@ -78,7 +83,7 @@ export class Writer {
   /** @param {Uint8Array} update */
   #pass(update) {
     const frames = framesOf(update);
-    const stored = internalsOf(this.#pipit).edits.add(this.#subject, frames).then((seqs) => {
+    const stored = internalsOf(this.#pipit).edits.add(this.#subject, frames, this.#owner.author()).then((seqs) => {
       this.#queued.shift();
       this.#owner.stored(seqs, frames);
       this.resume();
