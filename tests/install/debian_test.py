@@ -198,7 +198,7 @@ def the_newest_client_is_installed_and_bundled():
             shutil.copytree(ROOT / part, Path(root, part))
         folder = Path(root, "docs/examples/chat")
         for line in lines(BROWSERS, "The client in your page"):
-            run("bash", "-ec", line, cwd=folder, stdin=subprocess.DEVNULL)
+            run("bash", "-ec", line.replace("/path/to/pipit", root), cwd=folder, stdin=subprocess.DEVNULL)
         run("bash", "-ec", "npm install && npx esbuild pipit-page --bundle", cwd=folder, stdin=subprocess.DEVNULL)
         for name in "settings.js", "pipit.js":
             check(Path(folder, "public", name).stat().st_size > 100_000, name)

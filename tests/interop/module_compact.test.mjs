@@ -248,7 +248,7 @@ describe("compact()", { concurrency: 4 }, () => {
   });
 
   test("the back end of the manual runs with the rights that the manual gives it", async (t) => {
-    const user = /^ {2}(\{ user: documents.*?\} \})$/ms.exec(kManual)[1].replace("$BACKEND_PASSWORD", "hidden");
+    const user = /^ {4}(\{ user: documents.*?\} \})$/ms.exec(kManual)[1].replace("$BACKEND_PASSWORD", "hidden");
     const { world } = await start(t, { ...kDocuments, authorization: kDocuments.authorization.replace("users: [", () => `users: [ ${user},`) });
     const contents = /^\/\/ documents\.mjs.*?(?=^```)/ms.exec(kManual)[0].replace("ws://127.0.0.1:8080", world.hub.websocketUrl);
     const outfile = join(world.hub.storeDirectory, "../documents.mjs"), module = here("../../server/package/page");
