@@ -6,42 +6,19 @@
 // With PICTURES=folder it leaves there what the pages look like, and the gallery's pictures as NAME.webp.
 import { wsconnect } from "@nats-io/nats-core";
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { cpSync, mkdtempSync, readFileSync, readdirSync, readlinkSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readFileSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { WebSocket } from "ws";
 import { Awareness, encodeAwarenessUpdate } from "y-protocols/awareness";
 import { Doc } from "yjs";
 import { Chromium } from "./chromium.mjs";
 import { kTimeLimitMs, within } from "./deadline.mjs";
+import { examples, here, kFirstScript, root, startDemo } from "./demo_copy.mjs";
 
 globalThis.WebSocket ??= WebSocket;
 const pictures = process.env.PICTURES;
-const here = (name) => fileURLToPath(new URL(name, import.meta.url));
-const root = realpathSync(mkdtempSync(join(tmpdir(), "pipit-demo-"))), examples = join(root, "docs/examples");
-for (const part of ["docs/examples", "server/package/page"])
-  cpSync(here(`../../${part}`), join(root, part), { recursive: true, filter: (path) => !/\/(node_modules|streams)$/.test(path) });
-symlinkSync(here("node_modules"), join(examples, "node_modules"));
-// On a busy machine a client may need more than 2 s for its CONNECT, and a back end that is refused ends the demo.
-for (const name of ["chat", "editor", "prices", "coffee"]) {
-  const file = join(examples, name, `${name}.conf`);
-  writeFileSync(file, readFileSync(file, "utf8").replace("authorization {", "authorization { timeout: 60"));
-}
-
-function startDemo(folder, floe) {
-  const child = spawn(process.execPath, [join(examples, "demo.mjs"), process.env.PIPIT_SERVER, floe, join(root, folder)]);
-  child.said = "";
-  child.closed = once(child, "close");
-  child.printed = once(child.stdout, "data");  // it may be ready before the browser is
-  for (const output of [child.stdout, child.stderr]) output.on("data", (chunk) => { child.said += chunk; });
-  return child;
-}
-
 const demo = startDemo("demo", process.env.FLOE);
 const chromium = await Chromium.start();
 after(async () => {
@@ -53,12 +30,7 @@ after(async () => {
 let gallery, links, windows = [];
 
 async function open(address) {
-  // The small client gives the server five seconds for an answer, which an overloaded machine may exceed.
-  windows.push(await chromium.open(address, { first: `globalThis.errors = [];
-    addEventListener("error", ({ message }) => errors.push(message));
-    addEventListener("unhandledrejection", ({ reason }) => errors.push(String(reason)));
-    console.error = (...words) => errors.push(words.join(" "));
-    addEventListener("DOMContentLoaded", () => { if (typeof nats === "object") nats.limitMs = 60_000; })` }));
+  windows.push(await chromium.open(address, { first: kFirstScript }));
   return windows.at(-1);
 }
 
@@ -202,6 +174,28 @@ test("editors see each other's text and cursors, and merge what was written offl
   equal(await chromium.evaluate(find('.cm-content :is(b, i, [style*="fixed"])')), null);
   await click("#sign-out");
   await until(`!${find("#welcome")}.hidden && !${find(".cm-editor")}`);
+});
+
+test("the editor keeps offline edits when its tab closes, and each tab has its own login", async () => {
+  async function enter(name) {
+    const window = await open(links.editor);
+    await chromium.keepFocus();
+    await click(`#guests [name=${name}]`);
+    await says("#state", /Saved/);
+    return window;
+  }
+  const ben = await enter("ben");
+  await enter("ann");
+  await click("#line");
+  await chromium.type("written on the train");
+  await says(".cm-content", /written on the train/);
+  windows.pop();
+  await chromium.closeWindow();
+  chromium.show(ben);
+  await until("localStorage.length > 0");
+  await enter("ann");
+  chromium.show(ben);
+  await says(".cm-content", /written on the train/);
 });
 
 test("a player steers a bird by the keyboard and by touch", async () => {

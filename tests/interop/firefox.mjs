@@ -27,8 +27,10 @@ export class Firefox {
     return firefox;
   }
 
-  async open(url) {
+  // The script `first` runs before those of the page.
+  async open(url, { first } = {}) {
     const { context } = await this.#call("browsingContext.create", { type: "window" });
+    if (first) await this.#call("script.addPreloadScript", { functionDeclaration: `() => { ${first} }`, contexts: [context] });
     await this.go(url, this.#context = context);
     return context;
   }

@@ -58,6 +58,11 @@ export class Line {
     for (const socket of this.#sockets) socket.resume();
   }
 
+  // As after a network change: the open connections pass nothing and report nothing, and new ones work.
+  strand() {
+    for (const socket of this.#sockets) socket.write = socket.end = () => {};
+  }
+
   // Until cut(): what the page sends still arrives, but nothing comes back.
   loseAnswers() {
     this.#losesAnswers = true;

@@ -56,6 +56,9 @@ if node.found()
     test('interop demo', node, args: ['--test-reporter=tap', files('demo.test.mjs')],
       env: interop_env + {'FLOE': examples['floe'].full_path()}, depends: [pipit, examples['floe']],
       suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 400)
+    test('interop firefox', node, args: ['--test-reporter=tap', files('firefox.test.mjs')],
+      env: interop_env + {'FLOE': examples['floe'].full_path()}, depends: [pipit, examples['floe']],
+      suite: ['interop', 'jetstream', 'deep'], protocol: 'tap', timeout: 600)
   endif
   test('interop events', node, args: ['--test-reporter=tap', files('events.test.mjs')], env: interop_env, depends: pipit,
     suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 200)
@@ -67,7 +70,8 @@ if node.found()
     depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
   foreach name, file : {'beyond chat': 'module_apps', 'Yjs': 'module_yjs', 'CodeMirror and React': 'module_frameworks',
                         'saving documents': 'module_saving', 'compacting documents': 'module_compact',
-                        'documents at random': 'module_random'}
+                        'documents at random': 'module_random', 'reconnecting': 'module_reconnect',
+                        'complete loads': 'module_loading', 'Vue and server-side rendering': 'module_rendering'}
     test('module for pages, ' + name, node,
       args: ['--test-reporter=tap', '--no-warnings', '--experimental-websocket', files(file + '.test.mjs')],
       env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)

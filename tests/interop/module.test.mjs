@@ -13,7 +13,7 @@ import { eventually, kTimeLimitMs } from "./deadline.mjs";
 import { Line } from "./line.mjs";
 import { kAuthorization, kRooms, Site } from "./module_site.mjs";
 
-const chromium = await Chromium.start();
+const chromium = await Chromium.start(["--disable-popup-blocking"]);
 after(() => chromium.close());
 
 const numbered = (prefix, from, count) => Array.from({ length: count }, (_, index) => `${prefix}${from + index}`);
@@ -242,6 +242,24 @@ describe("the module for pages", { concurrency: 4 }, () => {
       equal(site.tokens, tokens + 1);
     }
     for (const tab of tabs) equal(await tab.run(() => visitor.states.lastIndexOf("signed out") > 0), false);
+  });
+
+  test("a tab and its duplicate share each renewal of a single-use session, and sign out separately", async (t) => {
+    const { broker, line, site, visit } = await world(t);
+    site.rotates = true;
+    const mia = await visit("mia", { servers: broker.websocketUrl, subject: null }), ann = await visit("ann", { subject: null });
+    await ann.run(() => { globalThis.twin = open(location.href); });
+    await ann.until(() => twin.Visitor);
+    await ann.run((servers) => { visitors.push(visitor, new twin.Visitor({ servers, subject: null })); }, line.url);
+    await ann.until(() => visitors.every(({ state }) => state === "online"));
+    for (let round = 0; round < 2; ++round) {
+      const { tokens } = site;
+      site.claims = { round };
+      await mia.run(() => visitor.pipit.request("$PIPIT.LOGOUT", '{"identity":"login#ann"}').then(() => {}));
+      await ann.until((number) => visitors.every(({ state, pipit }) => state === "online" && pipit.state.user.claims.round === number), round);
+      equal(site.tokens, tokens + 1);
+    }
+    equal(await ann.run(() => { visitors[1].pipit.signOut(); twin.close(); return visitor.pipit.send("chat.lobby", "still here"); }), 1);
   });
 
   test("a renewal is repeated while the login service fails, and its refusal signs out", async (t) => {

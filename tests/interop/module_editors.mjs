@@ -8,8 +8,8 @@ export const editorOf = (sub) => ({ sub, reads: ["plan"], edits: ["plan"] });
 export async function start(t, config = kDocuments) {
   const world = await World.start(t, config);
   // An editor with a line of its own. `emit` sends it an event of the window.
-  async function open(claims, { doc = new Y.Doc(), storage = null, Provider = PipitProvider, subject = "doc.plan", server, ...options } = {}) {
-    const line = await world.lineTo(server), pipit = await world.page(Pipit, claims, { servers: line.url, storage }), window = new EventTarget();
+  async function open(claims, { doc = new Y.Doc(), storage = null, Provider = PipitProvider, subject = "doc.plan", server, login, nats, ...options } = {}) {
+    const line = await world.lineTo(server), pipit = await world.page(Pipit, claims, { servers: line.url, storage, nats, ...login && { login } }), window = new EventTarget();
     globalThis.addEventListener = window.addEventListener.bind(window);
     const provider = new Provider(pipit, subject, doc, options), text = doc.getText(), errors = [], events = [];
     delete globalThis.addEventListener;

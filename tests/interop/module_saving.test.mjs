@@ -5,8 +5,8 @@ import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { randomBytes, randomUUID } from "node:crypto";
 import { describe, test } from "node:test";
 import { eventually } from "./deadline.mjs";
-import { editorOf, Pipit, ReleasedProvider, start, Y } from "./module_editors.mjs";
-import { cut, kDocuments, kWorkspaces, MemoryStorage } from "./module_world.mjs";
+import { compact, editorOf, Pipit, ReleasedProvider, start, Y } from "./module_editors.mjs";
+import { cut, expireToken, kDocuments, kWorkspaces, MemoryStorage, RotatingLogins } from "./module_world.mjs";
 
 const noise = (length) => randomBytes(length).toString("base64").slice(0, length);
 const keptIn = (storage) => [...storage.keys()].filter((key) => /^pipit (edits|draft) /.test(key));
@@ -52,6 +52,61 @@ describe("saving documents", { concurrency: 4 }, () => {
       equal(ann.pipit.errors.length, Number(Storage === SmallStorage));
     });
   }
+
+  for (const kind of ["connected", "disconnected", "not yet synced"]) {
+    test(`edits before and after a login expires are sent at their author's next login only; the provider is ${kind}`, async (t) => {
+      const { world, open, synced } = await start(t), storage = new MemoryStorage(), logins = new RotatingLogins();
+      const ann = await (kind === "not yet synced" ? open : synced)(editorOf("ann"), { storage, login: logins.login, connect: kind !== "not yet synced" });
+      await ann.pipit.connected();
+      await cut(ann.line, ann.pipit);
+      ann.provider[kind === "disconnected" ? "disconnect" : "connect"]();
+      Y.applyUpdate(ann.doc, stateOf("Notes: "));
+      for (const letter of "written on") await ann.type(letter);
+      logins.expire("ann");
+      expireToken(ann.pipit);
+      await eventually(() => ann.pipit.state.name === "signed out");
+      ann.type(" the train");
+      equal(ann.provider.saved, false);
+      reload(ann);
+      const ben = await synced(editorOf("ben"), { storage }), senders = new Set();
+      deepEqual([ben.provider.saved, await world.stored("EDITS")], [true, 0]);
+      reload(ben);
+      const again = await open(editorOf("ann"), { storage }), cy = await synced(editorOf("cy"));
+      await cy.shows("Notes: written on the train");
+      await new Promise((onLoaded) => { cy.pipit.follow("doc.plan.edits", { onMessage: ({ sender }) => senders.add(sender), onLoaded }); });
+      deepEqual([...senders], ["login#ann"]);
+      await eventually(() => again.provider.saved && keptIn(storage).length === 0);
+    });
+  }
+
+  test("signOut() stores the edits before it, and nothing enters the storage afterwards", async (t) => {
+    const { synced } = await start(t), storage = new MemoryStorage(), ann = await synced(editorOf("ann"), { storage });
+    await cut(ann.line, ann.pipit);
+    for (const letter of "before") await ann.type(letter);
+    ann.pipit.signOut();
+    const copy = new MemoryStorage(storage);
+    storage.clear();
+    await ann.type(" after");
+    ann.emit("pagehide");
+    ann.provider.destroy();
+    equal(storage.size, 0);
+    await (await synced(editorOf("ann"), { storage: copy })).shows("before");
+  });
+
+  for (const gc of [true, false]) test(`a snapshot has deleted text only without gc, and undo still works; gc is ${gc}`, async (t) => {
+    const { synced, head, backEnd } = await start(t), ann = await synced(editorOf("ann"), { doc: new Y.Doc({ gc }), snapshotEvery: 8 });
+    const history = new Y.UndoManager(ann.text, { trackedOrigins: new Set(["undoable"]) });
+    await ann.store(["secret"]);
+    ann.doc.transact(() => ann.text.delete(0, 6), "undoable");
+    await eventually(() => ann.provider.saved);
+    await compact(await backEnd(), "doc.plan");
+    await ann.store("x".repeat(12));
+    await eventually(head);
+    const guest = await synced(editorOf("guest"), { doc: new Y.Doc({ gc: false }), readOnly: true });
+    equal(Buffer.from(Y.encodeStateAsUpdate(guest.doc)).includes("secret"), !gc);
+    history.undo();
+    await eventually(() => guest.text.toString().includes("secret"));
+  });
 
   test("the parts of an update leave together, and the next update waits for all of them", async (t) => {
     const { world, synced } = await start(t), storage = new MemoryStorage(), ann = await synced(editorOf("ann"), { storage });

@@ -40,6 +40,29 @@ export class MemoryStorage extends Map {
   removeItem(key) { this.delete(key); }
 }
 
+// A login service whose sessions are valid for one renewal. The proof is the claims.
+export class RotatingLogins {
+  reused = 0;  // how often a spent session was presented
+  #sessions = [undefined];
+
+  login = async ({ session, ...given }) => {
+    const known = session ? this.#sessions[session] : { claims: given };
+    if (known.isSpent) ++this.reused;
+    if (known.isSpent || known.isExpired) return null;
+    known.isSpent = true;
+    return { token: tokenFor(known.claims), session: this.#sessions.push({ claims: known.claims }) - 1 };
+  };
+
+  expire(sub) {
+    for (const known of this.#sessions) if (known?.claims.sub === sub) known.isExpired = true;
+  }
+}
+
+// Makes a page renew its login now, by the error with which the server ends an expired token. The page has been online before.
+export function expireToken({ nats }) {
+  nats.protocol.dispatchStatus({ type: "error", error: new Error("User Authentication Expired") });
+}
+
 export class World {
   hub;  // it has the streams
   fronts = [];  // each has `toHub`, a Line
