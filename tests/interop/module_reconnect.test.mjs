@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { describe, test } from "node:test";
 import { runInNewContext } from "node:vm";
+import { AddressCheck } from "../../server/package/page/core/address_check.js";
 import { Liveness } from "../../server/package/page/core/liveness.js";
 import { eventually, within } from "./deadline.mjs";
 import { kAuthorization, kRooms } from "./module_site.mjs";
@@ -15,9 +16,9 @@ import { expireToken, importPackage, MemoryStorage, RotatingLogins, World } from
 const { Pipit } = await importPackage();
 const start = (t) => World.start(t, { streams: 'streams: [ { name: CHAT, subjects: ["chat.*"] } ]', more: kRooms, authorization: kAuthorization });
 
-// The constructor of a Pipit runs while `globals` exist.
+// The synchronous part of `create` runs while `globals` exist.
 function withGlobals(globals, create) {
-  Object.assign(globalThis, globals);
+  for (const [name, value] of Object.entries(globals)) Object.defineProperty(globalThis, name, { value, configurable: true });
   try {
     return create();
   } finally {
@@ -51,6 +52,27 @@ for (const [name, expectedMs, scene] of [
     equal(closedAt - changedAt, expectedMs);
   });
 }
+
+test("in Firefox, a proxy's 502 holds WebSockets back, except for rare attempts, or if probes are forbidden", async (t) => {
+  let now = 0, status = 502;
+  t.mock.method(Date, "now", () => now);
+  t.mock.method(globalThis, "fetch", async () => ({ status }));
+  const address = new AddressCheck("ws://127.0.0.1/nats", 5000), window = new EventTarget(), attempts = [];
+  const admits = () => withGlobals({ navigator: { userAgent: "Firefox/140.0" }, addEventListener: window.addEventListener.bind(window) }, () => address.admits(false));
+  for (; now < 200_000; now += 5000) {
+    if (!await admits()) continue;
+    attempts.push(now / 1000);
+    const socket = new EventTarget();
+    address.observe(socket);
+    socket.dispatchEvent(new Event("error"));
+  }
+  deepEqual(attempts, [0, 15, 90, 180]);
+  status = 400;  // Pipit's own answer to a probe
+  ok(await admits());
+  status = 502;
+  window.dispatchEvent(Object.assign(new Event("securitypolicyviolation"), { disposition: "enforce", blockedURI: "http://127.0.0.1/nats" }));
+  ok(await admits());
+});
 
 describe("reconnecting", { concurrency: true }, () => {
   async function visit(t, prepare = () => {}) {

@@ -79,6 +79,19 @@ describe("saving documents", { concurrency: 4 }, () => {
     });
   }
 
+  test("a provider that never connects keeps one draft over several reloads", async (t) => {
+    const { open, synced } = await start(t), storage = new MemoryStorage();
+    for (const word of ["one ", "two ", "three"]) {
+      const ann = await open(editorOf("ann"), { storage, connect: false });
+      await ann.pipit.connected();
+      ann.type(word);
+      reload(ann);
+      equal(keptIn(storage).length, 1);
+    }
+    await open(null, { storage });
+    await (await synced(editorOf("ben"))).shows("one two three");
+  });
+
   test("signOut() stores the edits before it, and nothing enters the storage afterwards", async (t) => {
     const { synced } = await start(t), storage = new MemoryStorage(), ann = await synced(editorOf("ann"), { storage });
     await cut(ann.line, ann.pipit);

@@ -193,11 +193,11 @@ export class PipitProvider {
 
   /** Follows the state of the module, and reports what has changed. */
   #update() {
-    const isSignedIn = this.#isUserSignedIn(), isActive = isSignedIn && this.shouldConnect && !this.#destroying.signal.aborted;
-    const name = isActive ? this.#pipit.state.name : "offline";
-    if (this.#wasSignedIn && !isSignedIn && !this.#destroying.signal.aborted) this.#keepEdits();
+    const isSignedIn = this.#isUserSignedIn(), isAlive = !this.#destroying.signal.aborted;
+    const name = isSignedIn && isAlive && this.shouldConnect ? this.#pipit.state.name : "offline";
+    if (this.#wasSignedIn && !isSignedIn && isAlive) this.#keepEdits();
     this.#wasSignedIn = isSignedIn;
-    if (isActive && !this.#isReadOnly) this.#applyDrafts();
+    if (isSignedIn && isAlive && !this.#isReadOnly) this.#applyDrafts();
     this.#writer.resume();
     if (name === "online" && !this.#connection) {
       this.#connection = new AbortController();
