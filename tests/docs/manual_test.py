@@ -63,7 +63,7 @@ def every_page_can_be_found():
 
 def headline_is_that_of_performance():
     """Each figure stands there in the column of the same server. `./dev bench` writes both pages."""
-    (_, *servers), *rows = PAGES["README.md"].tables()[0]
+    (_, *servers), *rows = next(table for table in PAGES["README.md"].tables() if "Pipit" in table[0])
     equal(servers, ["Pipit", "nats-server"])
     check(rows)
     measured = {(server, cell.partition(" (")[0]) for head, *body in PAGES["docs/PERFORMANCE.md"].tables()
@@ -132,8 +132,9 @@ def programs_are_the_examples():
 
 def promises_name_their_tests() -> None:
     """tests/tidy/tiers.py checks that each file of tests is run."""
-    rows = [row for head, *body in PAGES["docs/GUARANTEES.md"].tables() if head[0].startswith("promise") for row in body]
-    check(rows, "GUARANTEES has no promises")
+    rows = [row for head, *body in PAGES["docs/GUARANTEES_APPENDIX.md"].tables()
+            if head[0].startswith("promise") for row in body]
+    check(rows, "the appendix of GUARANTEES has no promises")
     tests = set(project_files(ROOT, "tests/"))
     for promise, proof in rows:
         named = {span.strip("`") for span in CODE_SPAN.findall(proof)}

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Follows README, OPERATING, MIGRATING and LEAF_NODES to the letter, in a copy of this machine (sandbox.py): writes the files
-that they show to the paths in their first lines, runs their commands, and connects through their reverse proxies.
+"""Follows README, OPERATING, MIGRATING, SECURITY and LEAF_NODES to the letter, in a copy of this machine (sandbox.py): writes
+the files that they show to the paths in their first lines, runs their commands, and connects through their reverse proxies.
 
     operating_test.py PIPIT
 """
@@ -152,12 +152,49 @@ def through(proxy, configure, *command):
     return case
 
 
-def page_of_the_readme_talks_to_the_back_end():
-    blocks = {block.path or "readme.conf": block.text for block in PAGES["README.md"].blocks if block.language in ("conf", "js")}
+def first_event(subscribe, publish):
+    """Runs two command lines against a server with monitoring on 8222. Returns the first line that the subscriber prints."""
+    with subprocess.Popen([*shlex.split(subscribe), "--max-time", str(PATIENCE_S)], stdout=subprocess.PIPE, text=True) as reader:
+        try:
+            wait_until(lambda: "subscriptions_list" in run("curl -s 'http://127.0.0.1:8222/connz?subs=1'"))
+            equal(run(publish), "")
+            return reader.stdout.readline().rstrip("\n")
+        finally:
+            reader.kill()
+
+
+def first_message_of_the_readme_arrives():
+    """With the configuration of `./dev run`."""
+    [block] = [block for block in PAGES["README.md"].blocks if block.language == "console"]
+    subscribe, publish, printed = (line.strip("$& ") for line in block.text.splitlines())
+    Path("docs/examples").mkdir(parents=True, exist_ok=True)
+    with running("pipit", "-c", str(EXAMPLES / "quickstart.conf"), ready=8080):
+        wait_until(lambda: listens(8222))
+        equal(first_event(subscribe, publish), printed)
+
+
+def page_of_the_readme_receives_its_message():
+    """Makes the requests of the page's script, with the addresses in the served page."""
+    for block in PAGES["README.md"].blocks:
+        if block.heading == "Behind a web page":
+            Path(block.path).parent.mkdir(exist_ok=True)
+            Path(block.path).write_text(block.text)
+    curl = "curl -sN -H 'Origin: http://127.0.0.1:8080' http://127.0.0.1:8080"
+    with running("pipit", "-c", "web.conf", "-m", "8222", ready=8080):
+        wait_until(lambda: listens(8222))
+        page = run(f"{curl}/")
+        events, target, body = (re.search(rf'{before}"(.*?)"', page)[1] for before in (r"EventSource\(", r"fetch\(", "body: "))
+        event = first_event(curl + events, f"{curl}{target} -d {body}")
+        equal(json.loads(event.removeprefix("data:"))["data"], body)
+
+
+def public_page_talks_to_the_back_end():
+    blocks = {block.path or "public.conf": block.text for block in PAGES["docs/SECURITY.md"].blocks
+              if block.heading == "A public web page"}
     for name, text in blocks.items():
         Path(name).write_text(text)
     run(f"ln -sfn {INTEROP}/node_modules node_modules")
-    with running("pipit", "-c", "readme.conf", "-m", "8222"), running("node", "backend.mjs", ready=8222):
+    with running("pipit", "-c", "public.conf", "-m", "8222"), running("node", "backend.mjs", ready=8222):
         wait_until(lambda: "chat.send" in run("curl -s 'http://127.0.0.1:8222/connz?subs=1'"))
         page = [*shlex.split(AS_A_PAGE), "page.mjs"]
         with subprocess.Popen(page, stdout=subprocess.PIPE, text=True, env=os.environ | {"ORIGIN": "https://example.org"}) as node:
@@ -358,7 +395,7 @@ def certificates_are_renewed():
 def no_command_is_forgotten():
     """A test runs the command lines of each section that has some. A new section needs a test, and its name here."""
     run_here = {"In place of nats-server", "All streams", "One stream, while both servers run", "Backups", "Full disks"}
-    by_debian_test = {"Pipit", "In a program", "Install", "Containers", "Upgrades and the way back", "The client in your page"}
+    by_debian_test = {"Pipit", "In a program", "Install", "Containers", "Upgrades", "The client in your page"}
     by_browser_test = {"The client in your page", "Plain HTTP", "Pipit for web pages"}
     names = ("README.md", "docs/OPERATING.md", "docs/MIGRATING.md", "docs/LEAF_NODES.md", "docs/BROWSERS.md", "docs/HTTP.md")
     with_commands = {block.heading for name in names
@@ -383,7 +420,9 @@ jetstream { store_dir: "/var/lib/pipit" }
 CASES = [
     ("configurations are accepted", configurations_are_accepted),
     ("the commands of the README replace a nats-server", the_readme_replaces_a_nats_server),
-    ("the page of the README talks to its back end", page_of_the_readme_talks_to_the_back_end),
+    ("the first message of the README arrives", first_message_of_the_readme_arrives),
+    ("the page of the README receives its message", page_of_the_readme_receives_its_message),
+    ("the public page of SECURITY talks to its back end", public_page_talks_to_the_back_end),
     ("pages connect through nginx",
      through("nginx", lambda: write("/etc/nginx/conf.d/site.conf", "nginx"), "nginx", "-g", "daemon off;")),
     ("pages connect through HAProxy",

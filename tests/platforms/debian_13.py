@@ -94,10 +94,11 @@ def serving(line: str, ready: str, network: Sequence[str] = ()) -> Iterator[int]
 
 def follow_the_readme() -> None:
     """In its order, and again in the opposite order while `./dev run` is running."""
-    blocks = pages(ROOT)["README.md"].blocks
-    start, demo, test = (line.partition("#")[0] for line in blocks[0].text.splitlines())
-    (TREE_HERE / "hello.cc").write_text(blocks[1].text)
-    hello = " && ".join([*blocks[2].text.splitlines()[:-1], 'test "$(./hello)" = "hello.world: from inside"'])
+    blocks = {(block.heading, block.language): block.text for block in pages(ROOT)["README.md"].blocks}
+    start, demo, test = (line.partition("#")[0] for line in blocks["Pipit", ""].splitlines())
+    (TREE_HERE / "hello.cc").write_text(blocks["In a program", "cpp"])
+    build = (blocks["Install", ""] + blocks["In a program", ""]).splitlines()[:-1]
+    hello = " && ".join([*build, 'test "$(./hello)" = "hello.world: from inside"'])
     with serving(start, "Server is ready", OWN_NETWORK):
         pass
     with serving(demo, "Ctrl-C ends all examples"):
