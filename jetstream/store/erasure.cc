@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "jetstream/store/file_store.h"
+#include "jetstream/store/lineage.h"
 #include "jetstream/store/revocable_file.h"
 #include "jetstream/store/segment_copy.h"
 #include "jetstream/store/segment_scan.h"
@@ -63,11 +64,12 @@ Result<void> erase_in_damaged_file(Vfs& vfs, const std::string& name,
   return vfs.sync_names();
 }
 
-Result<void> erase_in_file_set_aside(Vfs& vfs, const std::string& name,
+Result<void> erase_in_file_set_aside(Vfs& vfs, const Lineage& lineage, const std::string& name,
                                      const ErasedMessages& messages) {
   const auto header = header_of_file(vfs, name);
   if (!header) return header.error().sys_errno == ENOENT ? Result<void>() : header.error();
-  if (!header.value()) return {};
+  // In another store's segment the same numbers name other messages.
+  if (!header.value() || !lineage.has(header.value()->format.key)) return {};
   const auto file = vfs.open(name, Vfs::Mode::existing);
   if (!file) return file.error();
   const auto end =
@@ -138,10 +140,12 @@ Result<void> FileStore::erase_copies(const Segment& active, uint64_t active_end)
       return end.take_error();
   }
   if (!report_.set_aside.empty()) {
+    const auto lineage = Lineage::load(vfs_, active);
+    if (!lineage) return lineage.error();
     ErasedMessages all;
     for (const Erase& each : unswept_) all.emplace(each.stream, each.seq);
     for (const std::string& name : report_.set_aside)
-      PIPIT_TRY(erase_in_file_set_aside(vfs_, name, all));
+      PIPIT_TRY(erase_in_file_set_aside(vfs_, lineage.value(), name, all));
   }
   if (moved.empty() || !may_have_damaged_files_) return {};
   auto names = vfs_.list();

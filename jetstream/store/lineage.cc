@@ -8,9 +8,9 @@
 
 namespace pipit::js::store {
 
-Result<Lineage> Lineage::load(Vfs& vfs, const State& state) {
+Result<Lineage> Lineage::load(Vfs& vfs, const Segment& active) {
   Lineage lineage;
-  lineage.known_.insert(of(state.segments.back()->format.key));
+  lineage.known_.insert(of(active.format.key));
   auto file = FileWindow::open(vfs.open(kName, Vfs::Mode::existing), UINT64_MAX);
   if (!file && file.error().sys_errno == ENOENT) return lineage;
   if (!file) return file.take_error();
@@ -28,7 +28,7 @@ Result<void> Lineage::update_file(Vfs& vfs, const State& state) {
     return are_related(segment->format.key, state.segments.back()->format.key);
   };
   if (std::ranges::all_of(state.segments, is_inherited)) return {};
-  auto lineage = load(vfs, state);
+  auto lineage = load(vfs, *state.segments.back());
   if (!lineage) return lineage.take_error();
   std::string added;
   for (const auto& segment : state.segments) {

@@ -25,7 +25,7 @@ class Lineage {
 
   // [start] Adds the segments of earlier releases to the file. It writes nothing if the file has them all.
   static Result<void> update_file(Vfs& vfs, const State& state);
-  static Result<Lineage> load(Vfs& vfs, const State& state);
+  static Result<Lineage> load(Vfs& vfs, const Segment& active);
   bool has(uint64_t key) const { return known_.contains(of(key)); }
 
  private:

@@ -106,7 +106,7 @@ class Salvage {
  private:
   Result<void> load() {
     PIPIT_TRY(load_state(vfs_, state_));
-    auto lineage = Lineage::load(vfs_, state_);
+    auto lineage = Lineage::load(vfs_, state_.active());
     if (!lineage) return lineage.take_error();
     lineage_ = std::move(lineage).value();
     const auto names = vfs_.list();

@@ -315,6 +315,12 @@ TEST_CASE_FIXTURE(Folder, "a repair takes nothing from a store with the same his
   put_segment(3, foreign);
   CHECK(has(repair(Ambiguous::restore), "nothing proves that it belongs to this store"));
   CHECK(messages() == 20);
+  const std::string first = other.take_segment(1);
+  put_segment(2, first);
+  restart();
+  REQUIRE(store->remove(id, {2, 2}, true).ok());
+  settle();
+  CHECK(files()[SegmentFiles::data_name(2) + ".aside"] == first);
   CHECK(files()[SegmentFiles::data_name(3) + ".aside"] == foreign);
 }
 
