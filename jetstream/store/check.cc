@@ -422,7 +422,13 @@ Result<CheckReport> check(Vfs& vfs, bool repair, const MakeDefinition& make, Amb
   }
   Checker checker(vfs, repair, make);
   auto first = checker.run();
-  if (!first || !repair || !checker.needs_recovery()) return first;
+  if (!first || !repair) return first;
+  // Only recovery settles a loss in the active segment.
+  const auto is_open_loss = [](const Finding& each) {
+    return each.kind == Finding::Kind::loss && !each.repaired;
+  };
+  if (!checker.needs_recovery() && std::ranges::none_of(first.value().findings, is_open_loss))
+    return first;
   PIPIT_TRY(recover_once(vfs, first.value().findings));
   auto second = Checker(vfs, repair, make).run();
   if (!second) return second;

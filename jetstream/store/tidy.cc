@@ -260,7 +260,7 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
     // Nor is a sort worth it for a few messages or bytes among those of one stream, such as the notes of its sources.
     const bool interleaved =
         !segment.sorted && segment.live - contents[&segment].of_one_stream > segment.live / 64 &&
-        segment.live_bytes - contents[&segment].bytes_of_one_stream > segment.live_bytes / 8 &&
+        segment.live_bytes - contents[&segment].bytes_of_one_stream > segment.live_bytes / 10 &&
         segment.live_bytes / std::max(1u, segment.live) < (32u << 10) &&
         index_bytes(segment) <= 2 * options_.index_bytes;
     return segment.poisoned || segment.live_bytes < segment.counted / 2 || interleaved;
@@ -273,10 +273,13 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   // Where space is short, whatever gives most of it comes first.
   const auto& all = state_.segments;
   std::vector<std::shared_ptr<Segment>> run;
-  if (tight)
-    run = choose_for_space(room, is_usable, [&](const Segment& segment) {
-      return segment.ids_until_ns > now ? contents[&segment].ids * sizeof(IdRow) : 0;
-    });
+  const auto id_bytes = [&](const Segment& segment) {
+    return segment.ids_until_ns > now ? contents[&segment].ids * sizeof(IdRow) : 0;
+  };
+  const auto copy_bytes = [&](const Segment& segment) {
+    return segment.kept_bytes() + id_bytes(segment);
+  };
+  if (tight) run = choose_for_space(room, is_usable, id_bytes);
   // Each of the smallest segments frees little, but without its ids it would be released.
   for (size_t i = 0; is_full && run.empty() && all[i] != written_to_; ++i)
     if (has_only_ids(*all[i], now) && all[i]->end > 4 * kPage && is_usable(all[i])) run = {all[i]};
@@ -304,14 +307,14 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
     if (segment->is_dead(now) && pending_.empty()) continue;
     const bool joins =
         usable && run.size() < kTogetherMost && (is_worth_a_copy(segment) || small(*segment)) &&
-        total + segment->live_bytes <= usual_bytes && copied + segment->kept_bytes() <= most &&
+        total + segment->live_bytes <= usual_bytes && copied + copy_bytes(*segment) <= most &&
         records + segment->live <= options_.segment_records &&
         indexed + index_bytes(*segment) <= options_.index_bytes &&
         to_read + segment->end <= 2 * options_.segment_bytes;
     if (joins) {
       run.push_back(segment);
       total += segment->live_bytes;
-      copied += segment->kept_bytes();
+      copied += copy_bytes(*segment);
       to_read += segment->end;
       records += segment->live;
       indexed += index_bytes(*segment);
@@ -320,7 +323,7 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
     if (run.size() > 1 || (run.size() == 1 && is_worth_a_copy(run.front()))) break;
     run.clear();
     total = to_read = records = copied = indexed = 0;
-    if (usable && is_worth_a_copy(segment) && segment->kept_bytes() <= most) {
+    if (usable && is_worth_a_copy(segment) && copy_bytes(*segment) <= most) {
       run.push_back(segment);
       break;
     }

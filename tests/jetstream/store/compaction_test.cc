@@ -161,6 +161,7 @@ struct Full : StoreFixture {
   uint64_t fill(size_t size) {
     const uint64_t before = stored;
     for (int failures = 0; failures < 8;) {
+      REQUIRE(stored - before < 50'000);
       clock.monotonic += 1'000'000'000;
       for (uint64_t seq = stored + 1; seq <= stored + 20; ++seq)
         (void)store
@@ -181,7 +182,10 @@ struct Full : StoreFixture {
 
 TEST_CASE_FIXTURE(Full, "a deletion frees a full disk, and no id is forgotten") {
   SUBCASE("a small disk") { vfs.capacity = 5U << 20; }
-  SUBCASE("a quota") { vfs.quota = 5U << 20; }
+  SUBCASE("a quota") {
+    vfs.capacity = 1U << 30;
+    vfs.quota = 5U << 20;
+  }
   start();
   const uint64_t first = fill(2000);
   for (int round = 0; round < 2; ++round) {
