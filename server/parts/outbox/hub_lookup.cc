@@ -17,6 +17,8 @@ namespace {
 constexpr const char* kLookup = "outbox";
 // Many large answers at once would make the hub close a slow link.
 constexpr size_t kAskedAtOnce = 256, kAnswerBytesAtOnce = 2u << 20;
+// A whole fleet may search at the same time, and nats-server drops all queued API requests when it has 10,000.
+constexpr size_t kScannedAtOnce = 32;
 // The limits of one lookup for all subjects that other publishers share.
 constexpr size_t kMostScanRequests = 20'000, kMostScanBytes = 16u << 20;
 // For so long a hub may fail to answer, as while it elects leaders. Then it is not asked for a while.
@@ -215,7 +217,8 @@ void HubLookup::on_streams(const Result<MessageView>& answer) {
 
 // The newest step runs first, so only few searches are incomplete at a time.
 void HubLookup::run_steps() {
-  while (!steps_.empty() && requests_.size() < kAskedAtOnce &&
+  while (!steps_.empty() &&
+         requests_.size() < (scan_requests_ > 0 ? kScannedAtOnce : kAskedAtOnce) &&
          requests_.size() <= kAnswerBytesAtOnce / (largest_answer_ + 1)) {
     const Step step = std::move(steps_.back());
     steps_.pop_back();

@@ -498,10 +498,11 @@ void Outbox::look_at_stream() {
     const auto stream = read_stream_info(answer.value().payload, kOutbox);
     if (!stream.ok()) return open_later("its stream is gone");
     count_deleted(stream.value());
-    // A reload can change max_file_store, and leave the outbox as it is.
+    // A reload can change max_file_store, and leave the outbox as it is. A larger backlog drains before max_bytes applies.
     const bool has_max_bytes = stream.value().config.max_bytes > 0;
     const bool wants_max_bytes =
-        options_.max_bytes > 0 && !exceeds_file_store(broker_, status_.account, options_);
+        options_.max_bytes > 0 && !exceeds_file_store(broker_, status_.account, options_) &&
+        (has_max_bytes || std::cmp_less_equal(stream.value().bytes, options_.max_bytes));
     if (!unchanged_.empty() ||
         (has_max_bytes != wants_max_bytes && !is_read_only_ && home_.now_ns() >= resize_after_ns_))
       change_stream([this](const Result<StreamInfo>& changed) {

@@ -65,6 +65,7 @@ void Outbox::on_batch_answer(const MessageView& message) {
     return cut_batch(count);
   }
   OutboxBatches::Sent* const sent = batches_.find(*position);
+  if (sent != nullptr && message.status() == "503") return cut_batch(*position - 1);
   if (sent == nullptr || (receipt.stream.empty() && kind != Kind::error)) return;
   if (!receipt.error && receipt.seq == 0) return;
   const OutboxWindow::Answer answer{.seq = sent->seq,

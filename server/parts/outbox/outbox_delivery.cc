@@ -179,7 +179,7 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
   const uint64_t hub_seq = streams_.last_seq(message.subject);
   if (entry.may_repeat)
     count_repeated(entry);
-  else
+  else if (entry.hub_from == 0)
     entry.hub_from = hub_seq + 1;
   marks_.sent(message, hub_seq, window_.is_ordered());
   window_.sent(entry, home_.now_ns(), is_silent);
