@@ -376,6 +376,8 @@ Fault check_changes(const StreamConfig& old, const StreamConfig& config) {
 
 Fault check_room_for_update(const CheckContext& context, const StreamConfig& old,
                             const StreamConfig& config) {
+  // An outbox gives up a reservation that exceeds a lowered limit.
+  if (config.max_bytes <= 0 && old.metadata.contains(kOutboxKey)) return std::nullopt;
   const int64_t old_bytes = std::max<int64_t>(old.max_bytes, 0);
   const int64_t more = std::max<int64_t>(std::max<int64_t>(config.max_bytes, 0) - old_bytes, 0);
   Reserved reserved = reserved_by_others(context.streams, config);

@@ -167,10 +167,10 @@ void Stream::take(const HostMessage& message, store::Patience patience) {
   publish.offers_batches = message.by_link && is_batch_query(message.reply);
   if (!message.headers.empty()) {
     const std::string given = imported_fast_reply(message.reply, message.headers);
-    // A direct batch is for a stream in another account, and the import may pass on only some of its messages.
-    if (message.by_link && is_outbox_batch(given, kDirectOutboxBatch))
+    if (message.by_link && is_outbox_batch(given, kListedOutboxBatch))
       publish.reply = {};
-    else if (is_fast_reply(given))
+    else if (is_fast_reply(given) &&
+             !(message.by_link && is_outbox_batch(given, kDirectOutboxBatch)))
       return take_fast(publish, message.reply, given);
     else if (is_batch_query(given))
       publish.offers_batches = message.by_link;
@@ -198,7 +198,7 @@ Schedules::Sent Stream::append(Publish& publish) {
   if (verdict.kind == Verdict::Kind::duplicate) {
     // The first one may still be under way; what was appended last is not safe before it.
     publish.extra = PubAckWriter::kDuplicate;
-    if (publish.offers_batches) publish.extra += kBatchOffer;
+    if (publish.offers_batches) publish.extra += batch_offer_for(publish.reply);
     wait(publish, {verdict.seq, last_ticket_, last_ticket_}, {});
     return Schedules::Sent::refused;
   }
@@ -224,7 +224,7 @@ Schedules::Sent Stream::append(Publish& publish) {
         appended.error().code == Errc::exhausted && !store::is_no_room_in_memory(appended.error());
     return is_final ? Schedules::Sent::refused : Schedules::Sent::later;
   }
-  if (publish.offers_batches) publish.extra += kBatchOffer;
+  if (publish.offers_batches) publish.extra += batch_offer_for(publish.reply);
   if (publish.rolls_up_later) [[unlikely]]
     begin_rollup(publish, appended.value(), place);
   else

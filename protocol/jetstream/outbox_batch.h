@@ -12,11 +12,22 @@
 namespace pipit::js {
 
 inline constexpr std::string_view kBatchQuery = "$OB";
-inline constexpr std::string_view kBatchOffer = R"(,"pipit_batches":true)";
-// Prefixes of the batch id. The second one states that the target stream is in the link's own account.
-inline constexpr std::string_view kOutboxBatch = "$OB-", kDirectOutboxBatch = "$OB-D";
+inline constexpr std::string_view kBatchOffer = R"(,"pipit_batches":"direct")";
+inline constexpr std::string_view kImportedBatchOffer = R"(,"pipit_batches":"imported")";
+// Begins the id of every marked batch.
+inline constexpr std::string_view kOutboxBatch = "$OB-";
+// The batch is for a stream in the link's own account. A service import may pass on only some of its messages, so a stream
+// behind one stores them as plain publishes.
+inline constexpr std::string_view kDirectOutboxBatch = "$OB-D";
+// The same, and the outbox knows that its stream stores every subject of the batch. So imported streams do not answer.
+inline constexpr std::string_view kListedOutboxBatch = "$OB-DL";
 
 inline bool is_batch_query(std::string_view reply) { return reply.ends_with(kBatchQuery); }
+
+// `reply`: as the stream has received it. A service import has replaced the outbox's own.
+inline std::string_view batch_offer_for(std::string_view reply) {
+  return is_batch_query(reply) ? kBatchOffer : kImportedBatchOffer;
+}
 
 inline bool is_outbox_batch(std::string_view reply, std::string_view prefix = kOutboxBatch) {
   return is_fast_reply(reply) && reply.find(prefix) != std::string_view::npos;

@@ -22,6 +22,7 @@ COUNT = 1500
 ALL = list(range(COUNT))
 SUBJECTS = ("telemetry.a", "telemetry.b", "telemetry.c")
 NO_DOMAIN = JETSTREAM_HUB.replace("domain: hub, ", "")
+UNLISTED = 'publish: ["telemetry.>"]'  # permissions without the JetStream API
 READABLE = OUTBOX + ", compression: off"
 OTHER = {"user": "other", "pass": "other"}
 
@@ -56,17 +57,17 @@ def check_each_subject(found):
     equal(sorted(found, key=lambda n: n % len(SUBJECTS)), sorted(ALL, key=lambda n: n % len(SUBJECTS)))
 
 
-def importing_hub(kind, subject, hub=JETSTREAM_HUB):
+def importing_hub(kind, subject):
     """The account OTHER gets the edge's messages on `subject`."""
     exporter, importer = ("APP", "OTHER") if kind == "stream" else ("OTHER", "APP")
-    hub = hub.replace("OTHER {", "OTHER { jetstream: enabled,")
+    hub = JETSTREAM_HUB.replace("OTHER {", "OTHER { jetstream: enabled,")
     hub = hub.replace(exporter + " {", f'{exporter} {{ exports: [ {{ {kind}: "{subject}" }} ],')
     return hub.replace(importer + " {", f'{importer} {{ imports: [ {{ {kind}: {{ account: {exporter}, subject: "{subject}" }} }} ],')
 
 
 def test_other_publishers_cause_no_resending():
-    unlisted = [{"binary": PIPIT, "hub": NO_DOMAIN}, {"binary": PIPIT, "rights": 'publish: ["telemetry.>"]'}]
-    for hub in batching_hubs() + unlisted:
+    restricted = [{"binary": PIPIT, "hub": NO_DOMAIN}, {"binary": PIPIT, "rights": UNLISTED}]
+    for hub in batching_hubs() + restricted:
         with edge(READABLE, rate=400_000, **hub) as (near, far, here, there, line):
             other = NatsClient(far.port())
             wire = send_backlog(near, here, line, ["telemetry.a"], lambda other=other: other.publish("telemetry.x", b"-1"))
@@ -79,7 +80,7 @@ def test_other_publishers_cause_no_resending():
 def test_where_no_batch_is_sent():
     for outbox, hub, ways in (
         (READABLE, {}, ["chain"]),
-        (READABLE, {"hub": NO_DOMAIN, "allow_batched": True}, []),
+        (READABLE, {"rights": UNLISTED, "allow_batched": True}, []),
         (READABLE, {"binary": PIPIT, "rights": 'subscribe: ["_INBOX.*.*"]'}, ["chain"]),
         (READABLE.replace("subjects:", "ordered: false, subjects:"), {"binary": PIPIT}, []),
     ):
@@ -133,7 +134,7 @@ def test_refused_messages_within_a_batch():
 
 
 def test_two_streams():
-    for hub in [*batching_hubs(), {"binary": PIPIT, "hub": NO_DOMAIN}]:
+    for hub in [*batching_hubs(), {"binary": PIPIT, "rights": UNLISTED}]:
         with edge(READABLE, subjects=["telemetry.a"], **hub) as (near, _, here, there, line):
             add_stream(there, "b", subjects=["telemetry.b"], allow_batched="allow_batched" in hub)
             wire = send_backlog(near, here, line, SUBJECTS[:2])
@@ -144,8 +145,8 @@ def test_two_streams():
 
 
 def test_a_second_stream_imports_some_subjects():
-    for kind, hub in (("stream", JETSTREAM_HUB), ("stream", NO_DOMAIN), ("service", JETSTREAM_HUB), ("service", NO_DOMAIN)):
-        with edge(READABLE, binary=PIPIT, hub=importing_hub(kind, "telemetry.b", hub)) as (near, far, here, there, line):
+    for kind, rights in (("stream", None), ("stream", UNLISTED), ("service", None), ("service", UNLISTED)):
+        with edge(READABLE, rights, binary=PIPIT, hub=importing_hub(kind, "telemetry.b")) as (near, far, here, there, line):
             other = NatsClient(far.port(), **OTHER)
             add_stream(other, "alarms", subjects=["telemetry.b"])
             wire = send_backlog(near, here, line)

@@ -212,8 +212,9 @@ def publish_as_others(there, count, size=1):
 def test_a_subject_that_others_share():
     """The edge has lost all that it knew, so it searches backwards from the newest message."""
     rights = 'publish: ["telemetry.>", "$JS.hub.API.STREAM.LIST", "$JS.hub.API.STREAM.MSG.GET.*"]'
-    for binary in (None, PIPIT):
-        with forgetful_edge(binary=binary, rights=rights) as (near, far, here, there, line):
+    no_domain = JETSTREAM_HUB.replace("domain: hub, ", "")
+    for hub in ({"rights": rights}, {"rights": rights, "binary": PIPIT}, {"hub": no_domain}, {"hub": no_domain, "binary": PIPIT}):
+        with forgetful_edge(**hub) as (near, far, here, there, line):
             cut(near, line)
             done = backlog(here, 0, 50)
             keep_disk(near)
@@ -250,9 +251,9 @@ def test_a_shared_subject_beyond_the_limit_of_the_search():
 
 
 def test_a_hub_that_cannot_tell():
-    """The edge may not read its stream, or it has no domain. Nothing is lost."""
-    no_domain = JETSTREAM_HUB.replace("domain: hub, ", "")
-    for odd in ({"rights": 'publish: ["telemetry.>"]'}, {"hub": no_domain}, {"hub": no_domain, "binary": PIPIT}):
+    """The edge may not list the streams, or may not read them. Nothing is lost."""
+    unlisted, unread = 'publish: ["telemetry.>"]', 'publish: ["telemetry.>", "$JS.hub.API.STREAM.LIST"]'
+    for odd in ({"rights": unlisted}, {"rights": unlisted, "binary": PIPIT}, {"rights": unread}):
         with forgetful_edge(**odd) as (near, far, here, there, line):
             cut(near, line)
             store(here, 0, 5)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "protocol/jetstream/outbox_batch.h"
 #include "protocol/subject.h"
 
 namespace pipit {
@@ -18,12 +19,25 @@ HubStreams::Pipelining HubStreams::pipelining(const std::string& subject, int64_
   const Observed& observed = observed_[number];
   const Stream* const stream = is_list_current_ ? listed(subject) : nullptr;
   const bool batches =
-      stream != nullptr ? takes_batches(*stream) : hears_batches_ && observed.offers_batches;
+      stream != nullptr ? takes_batches(*stream) : hears_batches_ && !observed.offered_mark.empty();
   if (batches && now_ns >= observed.suspended_until_ns) return Pipelining::batch;
   // Streams that get the messages by `republish` or an import would refuse a chain. A Pipit hub promises to serve these.
   const bool chains = stream != nullptr && stream->is_standalone && !observed.shares_subjects &&
                       (!batches || (!accepts_marked_ && stream->republished.empty()));
   return chains ? Pipelining::chain : Pipelining::none;
+}
+
+void HubStreams::note_batch_offer(uint32_t number, std::string_view ack) {
+  std::string_view& mark = observed_[number].offered_mark;
+  if (ack.find(js::kBatchOffer) != ack.npos)
+    mark = js::kDirectOutboxBatch;
+  else if (mark.empty() && ack.find(js::kImportedBatchOffer) != ack.npos)
+    mark = js::kOutboxBatch;
+}
+
+std::string_view HubStreams::batch_mark(const std::string& subject) const {
+  return listed(subject) != nullptr ? js::kListedOutboxBatch
+                                    : observed_[number_of(subject)].offered_mark;
 }
 
 void HubStreams::set(std::vector<Stream> list) {

@@ -35,8 +35,10 @@ class HubStreams {
   void begin_link(bool accepts_marked = false);
   // Batches need a subscription for their longer reply subjects, which the hub's permissions may forbid.
   void set_hears_batches(bool hears) { hears_batches_ = hears; }
-  // The stream with this number has answered with js::kBatchOffer.
-  void note_batch_offer(uint32_t number) { observed_[number].offers_batches = true; }
+  // Looks for an offer of batches in an acknowledgement of the stream with this number.
+  void note_batch_offer(uint32_t number, std::string_view ack);
+  // How the id of a batch begins, for a subject whose pipelining() is `batch`.
+  std::string_view batch_mark(const std::string& subject) const;
   void suspend_batches(uint32_t number, int64_t until_ns) {
     observed_[number].suspended_until_ns = until_ns;
   }
@@ -71,12 +73,12 @@ class HubStreams {
   // What the answers on the current link have shown about a stream.
   struct Observed {
     bool shares_subjects = false;  // a second stream, which may be in a cluster, answers too
-    bool offers_batches = false;
+    std::string_view offered_mark = {};  // empty: the stream has not offered batches
     int64_t suspended_until_ns = 0;  // the stream has refused a batch
   };
 
   bool takes_batches(const Stream& stream) const {
-    return hears_batches_ && (accepts_marked_ || stream.allows_batches);
+    return hears_batches_ && ((accepts_marked_ && stream.is_standalone) || stream.allows_batches);
   }
 
   bool accepts_marked_ = false, hears_batches_ = false;

@@ -2,7 +2,6 @@
 
 #include <charconv>
 
-#include "protocol/jetstream/outbox_batch.h"
 #include "protocol/to_size.h"
 
 namespace pipit {
@@ -13,7 +12,7 @@ constexpr int64_t kBatchUsableNs = 5'000'000'000;
 
 }  // namespace
 
-void OutboxBatches::select(uint32_t stream, bool is_direct, int64_t now_ns) {
+void OutboxBatches::select(uint32_t stream, std::string_view mark, int64_t now_ns) {
   // The hub's count is unknown if a message was not confirmed.
   if (has_failed_ || !unconfirmed_.empty()) selected_ = {};
   has_failed_ = false;
@@ -21,8 +20,7 @@ void OutboxBatches::select(uint32_t stream, bool is_direct, int64_t now_ns) {
   others_[std::exchange(stream_, stream)] = std::move(selected_);
   selected_ = std::exchange(others_[stream], {});
   if (now_ns < selected_.usable_until_ns) return;
-  selected_ = {.prefix = std::string(is_direct ? js::kDirectOutboxBatch : js::kOutboxBatch) +
-                         name_ + std::to_string(++last_number_) + ".1.fail."};
+  selected_ = {.prefix = std::string(mark) + name_ + std::to_string(++last_number_) + ".1.fail."};
 }
 
 std::string OutboxBatches::add(uint64_t seq, uint32_t attempt, bool commits, int64_t now_ns) {

@@ -33,8 +33,8 @@ class OutboxBatches {
   explicit OutboxBatches(std::string name) : name_(std::move(name)) {}
 
   // Call this when no message is in flight. Selects the batch for add(): the stream's open one, unless the hub may have let that
-  // expire, or else a new one. `is_direct`: the stream is in the link's own account.
-  void select(uint32_t stream, bool is_direct, int64_t now_ns);
+  // expire, or else a new one. `mark` begins its id: see protocol/jetstream/outbox_batch.h.
+  void select(uint32_t stream, std::string_view mark, int64_t now_ns);
   // Adds a message, and returns its reply subject without the inbox. `commits`: the message ends the batch.
   std::string add(uint64_t seq, uint32_t attempt, bool commits, int64_t now_ns);
   // Adds nothing more to the selected batch; its answers still count. Returns false if it has failed before.

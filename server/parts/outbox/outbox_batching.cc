@@ -43,7 +43,7 @@ std::string Outbox::add_to_batch(const Entry& entry) {
     // After a failure, a single message finds out whether the hub stores messages again.
     if (std::exchange(has_batch_failed_, false) || !answers_come_) return {};
     const std::string& subject = entry.message.subject;
-    batches_.select(streams_.number_of(subject), streams_.listed(subject) != nullptr, now);
+    batches_.select(streams_.number_of(subject), streams_.batch_mark(subject), now);
     if (commits && !batches_.has_begun()) return {};
   }
   if (commits) window_.hold();
@@ -77,9 +77,9 @@ void Outbox::on_batch_answer(const MessageView& message) {
     sent->is_refused = true;
     return on_batch_refusal(answer, to_error(*receipt.error, "outbox"));
   }
-  // A server beyond the hub has stored the message without knowing batches.
+  // A stream behind an import, or on an older server beyond the hub, has stored the message as a plain publish.
   fail_batch();
-  streams_.suspend_batches(batches_.stream(), home_.now_ns() + kBatchRetryNs);
+  streams_.suspend_batches(answer.stream, home_.now_ns() + kBatchRetryNs);
   on_stored(answer);
 }
 
@@ -156,9 +156,7 @@ void Outbox::check_backlog() {
       "subjects needs "
       "allow_batched, also in importing accounts, and room for another open batch";
   if (!lookup_->hub_lists() || !streams_.was_set())
-    text +=
-        ". The hub also needs a JetStream domain, and the remote's user the permission to list its "
-        "streams";
+    text += ". The hub also has to list these streams for the remote's user, by STREAM.LIST";
   if (!batch_answers_)
     text += ". The remote's user also needs the permission to subscribe to _INBOX.>";
   set_warning(Warning::slow_backlog, text + ". Otherwise set `ordered: false`");

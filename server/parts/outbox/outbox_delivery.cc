@@ -251,8 +251,7 @@ void Outbox::on_answer(const MessageView& message) {
     // The last list has failed, or is older than this stream, which may republish.
     if (lookup_->hub_lists() && !streams_.has_number(receipt.stream)) wants_list_ = true;
     answer.stream = streams_.number_by_name(receipt.stream);
-    if (message.payload.find(js::kBatchOffer) != std::string_view::npos)
-      streams_.note_batch_offer(answer.stream);
+    streams_.note_batch_offer(answer.stream, message.payload);
   }
   if (!is_of_stream(receipt)) {
     if (message.status() != "503") return;
