@@ -73,7 +73,8 @@ void AccountStorage::finish(const LoadResult& result) {
   seconds_since_attempt_ = 0;
   const bool is_ready = result.state != Loaded::failed;
   memory_.is_in_use = is_ready && result.state != Loaded::kept;
-  if (result.state == Loaded::kept) memory_.has_all_retained = result.has_all_retained;
+  if (result.state == Loaded::kept || result.state == Loaded::not_moved)
+    memory_.has_all_retained = result.has_all_retained;
   report_health();
   const std::lock_guard lock(mutex_);
   state_ = result.state;

@@ -297,12 +297,13 @@ class Loader : public std::enable_shared_from_this<Loader> {
           memory_.left_store_ns != 0 && found->second->consumer != session.consumer;
       return has_ended ? nullptr : found->second.get();
     };
-    move_to_store(realm_, api_, find_stored,
-                  [self = shared_from_this()](const Result<SessionList>& moved) {
-                    if (!moved) return self->done_({Loaded::not_moved, moved.error().text});
-                    self->merge(moved.value());
-                    self->mend();
-                  });
+    move_to_store(
+        realm_, api_, find_stored, [self = shared_from_this()](const Result<SessionList>& moved) {
+          if (!moved)
+            return self->done_({Loaded::not_moved, moved.error().text, self->unloaded_ == 0});
+          self->merge(moved.value());
+          self->mend();
+        });
   }
 
   // The sessions from memory replace the stored ones of the same clients.

@@ -25,7 +25,7 @@ enum class Loaded : uint8_t {
 struct LoadResult {
   Loaded state = Loaded::failed;
   std::string fault = {};         // with `refused` and `not_moved`
-  bool has_all_retained = false;  // with `kept`: `memory_limit` has left none on disk
+  bool has_all_retained = false;  // `memory_limit` has left none on disk
 };
 // What the account has in memory before a load.
 struct MemoryState {
