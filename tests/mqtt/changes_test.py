@@ -151,6 +151,18 @@ def case_clean_clients_keep_working_during_a_move():
             equal(home.keeper(name).next().topic, name)
 
 
+def case_a_stop_waits_for_a_move():
+    with Home(top=account(OFF)) as home:
+        offline(home, "lamp", "x")
+        publish(home, "x", *numbers(1000))
+        witness = home.keeper("witness")
+        home.config.write_text(home.config.read_text().replace(OFF, ON))
+        home.send(signal.SIGHUP)
+        equal(witness.read(), None)
+        home.restart(signal.SIGTERM)
+        equal(received(home, home.keeper("lamp")), numbers(1000))
+
+
 def case_a_store_that_is_too_small_leaves_everything_in_memory():
     small, texts = "jetstream { max_file: 200K }", [text * 10_000 for text in numbers(30)]
     with Home(top=account(OFF)) as home:
@@ -309,6 +321,7 @@ def case_a_clean_restart_repeats_no_message_of_a_stream():
             offline(home, "door", "door/#", "$share/all/jobs")
             offline(home, "away", "door/open")
             home.api("STREAM.CREATE.JOBS", {"name": "JOBS", "subjects": ["jobs"]})
+            home.api("STREAM.CREATE.DOORS", {"name": "DOORS"})
             for _ in range(3):
                 door = home.keeper("door")
                 equal(received(home, door), [])

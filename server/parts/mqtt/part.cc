@@ -42,11 +42,12 @@ class MqttPart final : public ServerPart {
   // JetStream closes the clients in two rounds through the reactors. After a third, the streams have their last messages.
   void close_clients(const Done& done) override {
     if (service_ == nullptr) return done();
-    after_rounds(3, [this, done] {
-      await_each(
-          [](const Realm& realm, const Done& then) { realm->upkeep().save_last_progress(then); },
-          done);
-    });
+    const auto save = [](const Realm& realm, const Done& then) {
+      // A move to the store that has begun finishes first.
+      if (realm->storage().is_in_memory()) return realm->storage().follow_account(then);
+      realm->upkeep().save_last_progress(then);
+    };
+    after_rounds(3, [this, save, done] { await_each(save, done); });
   }
 
   void await_accounts(const Done& done) override {

@@ -26,6 +26,8 @@ class AccountStorage {
 
   // [the first reactor] Calls `done` there when the storage matches the account's present JetStream, or cannot.
   void follow_account(const std::function<void()>& done);
+  // [the first reactor] True while the state is in memory, including during a move to the store.
+  bool is_in_memory() const { return memory_.is_in_use; }
   // [the first reactor] Once a second: follows the account, and updates its health.
   void tend();
   // [the first reactor] The account was removed.
