@@ -5,6 +5,7 @@ A clean restart repeats nothing.
     changes_test.py PIPIT [CASE]
 """
 
+import contextlib
 import itertools
 import signal
 import sys
@@ -27,6 +28,12 @@ def account(storage):
 def users(subscribe):
     lamp = f"{{ user: lamp, password: lamp, permissions {{ subscribe: {subscribe} }} }}"
     return f"reactors: 2, no_auth_user: hub\nauthorization {{ users: [ {{ user: hub }}\n{lamp} ] }}\n"
+
+
+def switch_on(home, before, count=1):
+    """On a slow disk, the broker confirms a reload before the move is over."""
+    home.reload(before, ON)
+    home.wait_log("HOME have moved to JetStream", count)
 
 
 def failures(home):
@@ -85,7 +92,7 @@ def case_everything_in_memory_moves_to_the_store():
             offline(home, "late", "x", *(f"many/{number}" for number in range(300)))
             publish(home, "state/a", "on", retain=True)
             wait_until(lambda: "HOME are not stored" in str(failures(home)))
-            home.reload(before, ON)
+            switch_on(home, before)
             equal(ahead.expect(DISCONNECT)[0], 0x89)
             wait_until(lambda: not failures(home))
             publish(home, "x", "300")
@@ -109,7 +116,7 @@ def case_unfinished_exchanges_with_qos_2_continue_in_the_store():
         lamp.waiting()
         unreleased = sensor.publish("x", "unreleased", 2, wait=False)
         sensor.expect(PUBREC)
-        home.reload(OFF, ON)
+        switch_on(home, OFF)
         home.restart()
         lamp = home.keeper("lamp")
         equal(lamp.expect(PUBREL), half_id)
@@ -140,7 +147,7 @@ def case_clean_clients_keep_working_during_a_move():
         publishing = pool.submit(keep_publishing)
         try:
             watcher.kept.append(watcher.next())
-            home.reload(OFF, ON)
+            switch_on(home, OFF)
         finally:
             moved.set()
         sent = publishing.result()
@@ -172,7 +179,7 @@ def case_a_store_that_is_too_small_leaves_everything_in_memory():
         home.wait_log("are kept in memory only")
         wait_until(lambda: failures(home))
         publish(home, "x", "later")
-        home.reload(small, ON)
+        switch_on(home, small)
         wait_until(lambda: not failures(home))
         home.restart()
         check(received(home, home.keeper("lamp")) == [*texts, "later"])
@@ -199,13 +206,49 @@ def case_jetstream_is_switched_off_and_on_again():
         online.waiting()
         publish(home, "state/changed", "new", retain=True)
         publish(home, "state/deleted", "", retain=True)
-        home.reload(OFF, ON)
+        switch_on(home, OFF)
         home.restart(signal.SIGTERM)
         for name, expected in (("lamp", ["stored", "in memory"]), ("renewed", ["in memory"]), ("online", [])):
             equal((name, received(home, home.keeper(name))), (name, expected))
         check(not home.keeper("ended").session_present)
         equal(retained(home), ["kept", "new"])
         equal(len(home.queues()), 3)
+
+
+def case_switches_under_load_lose_no_acknowledged_message():
+    with Home(top=account(ON)) as home, ThreadPoolExecutor() as pool:
+        offline(home, "log", "x")
+        acknowledged, ended, counter = {}, threading.Event(), itertools.count(1)
+
+        def keep_publishing(version, qos, clean):
+            name = f"{version} {qos} {clean}"
+            while not ended.is_set():
+                # A move disconnects the persistent ones.
+                with contextlib.suppress(AssertionError, ConnectionError), contextlib.closing(
+                        home.device(name, version) if clean else home.keeper(name, version)) as device:
+                    while not ended.wait(0.02):
+                        number = next(counter)
+                        if device.publish("x", str(number), qos, packet_id=number) == 0:
+                            acknowledged[str(number)] = name
+
+        def await_all_publishers():
+            known = len(acknowledged)
+            wait_until(lambda: len(set(list(acknowledged.values())[known:])) == len(publishers))
+
+        publishers = [pool.submit(keep_publishing, *kind) for kind in ((4, 1, True), (5, 2, True), (4, 2, False), (5, 1, False))]
+        try:
+            for count in (1, 2, 3):
+                await_all_publishers()
+                home.reload(ON, OFF)
+                wait_until(lambda: failures(home))
+                await_all_publishers()
+                switch_on(home, OFF, count)
+        finally:
+            ended.set()
+        for publisher in publishers:
+            publisher.result()
+        home.restart()
+        equal(set(acknowledged) - set(received(home, home.keeper("log"))), set())
 
 
 def case_a_start_without_jetstream_is_merged_with_the_store_later():
@@ -221,7 +264,7 @@ def case_a_start_without_jetstream_is_merged_with_the_store_later():
         clean = home.device("clean")
         publish(home, "x", "in memory")
         publish(home, "state/changed", "new", retain=True)
-        home.reload(OFF, ON)
+        switch_on(home, OFF)
         clean.goodbye()
         home.restart(signal.SIGTERM)
         equal(received(home, home.keeper("away"))[0], "stored")

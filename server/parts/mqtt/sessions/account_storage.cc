@@ -70,6 +70,9 @@ void AccountStorage::finish(const LoadResult& result) {
   if (std::exchange(fault_, result.fault) != result.fault && !fault_.empty())
     broker_.log.line(LogLevel::warning, "MQTT sessions of account " + realm_.account().name +
                                             " are kept in memory only: " + fault_);
+  if (memory_.is_in_use && result.state == Loaded::kept)
+    broker_.log.line(LogLevel::info, "MQTT sessions of account " + realm_.account().name +
+                                         " have moved to JetStream");
   seconds_since_attempt_ = 0;
   const bool is_ready = result.state != Loaded::failed;
   memory_.is_in_use = is_ready && result.state != Loaded::kept;

@@ -81,6 +81,10 @@ void SessionMaintenance::tend() {
 // One stream at a time. A new $MQTT_msgs would drop the messages of sessions that have no queue in it yet, so publishers
 // wait until all sessions are saved.
 void SessionMaintenance::remake_streams() {
+  // While an account loses JetStream, its streams look deleted for a moment.
+  if (realm_.storage().is_in_memory())
+    for (const std::string& what : std::exchange(failures_, {}))
+      broker_.incidents.set_failure(what, {});
   if (is_remaking_ || !realm_.is_loaded()) return;
   const std::string_view stream = missing_stream(broker_, account_);
   awaits_saves_ = awaits_saves_ && realm_.sessions().has_outdated();
