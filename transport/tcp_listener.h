@@ -9,7 +9,7 @@
 #include <span>
 #include <string>
 
-#include "pipit/listener.h"
+#include "pipit/options.h"
 #include "pipit/result.h"
 #include "transport/byte_stream.h"
 #include "transport/loop.h"
