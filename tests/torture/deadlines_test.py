@@ -103,7 +103,7 @@ def mqtt_keep_alive(server):
 
 
 def write_deadline(server):
-    punctual, silent = readers = [Client(narrow_line(server.port()), **LOGIN) for _ in range(2)]
+    punctual, silent = readers = [Client(narrow_line(server.port()), protocol=0, **LOGIN) for _ in range(2)]
     for reader in readers:
         reader.send("SUB files 1")
         reader.flush()
