@@ -1,6 +1,7 @@
 #include "server/config/config_reader.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <utility>
 
 #include "protocol/ascii.h"
@@ -36,6 +37,16 @@ const char* type_name(Type type) {
 
 bool contains(std::span<const std::string_view> list, std::string_view name) {
   return std::find(list.begin(), list.end(), name) != list.end();
+}
+
+// The option that was noted after the first `count`; null: none or several were. Handlers also note local variables, whose
+// addresses are reused, so only fields inside `origins` count.
+const void* only_field_since(const ConfigOrigins& origins, size_t count) {
+  if (origins.noted.size() != count + 1) return nullptr;
+  const void* const field = origins.noted.back().field;
+  const uintptr_t offset =
+      reinterpret_cast<uintptr_t>(field) - reinterpret_cast<uintptr_t>(&origins);
+  return offset < sizeof origins ? field : nullptr;
 }
 
 }  // namespace
@@ -76,22 +87,15 @@ void ConfigReader::note(const void* field, const ConfigPosition& at) {
 
 void ConfigReader::walk(const ConfigValue& map, const Table& table,
                         std::span<const std::string_view> not_built, std::string_view block) {
-  std::vector<std::pair<std::string_view, const ConfigEntry*>> scalars;  // by the key in the table
+  ScalarSettings scalars;
   map.each_distinct([&](const ConfigEntry& entry) {
     auto found = table.find(entry.key);  // most keys are written small
     if (found == table.end()) found = table.find(proto::lowered(entry.key));
     if (found != table.end()) {
-      // Keys that differ only in case also replace a value, but their blocks are merged.
-      if (entry.value.type < Type::array && !entry.used_as_variable) {
-        const auto earlier = std::ranges::find_if(
-            scalars, [&](const auto& each) { return each.first == found->first; });
-        if (earlier == scalars.end())
-          scalars.emplace_back(found->first, &entry);
-        else
-          faults_.notices.push_back(
-              replacement_notice(*std::exchange(earlier->second, &entry), entry));
-      }
+      const size_t noted = origins_.noted.size();
       found->second(entry.value);
+      if (entry.value.type < Type::array && !entry.used_as_variable)
+        scalars.add({&entry, found->first, only_field_since(origins_, noted)}, faults_.notices);
     } else if (contains(not_built, proto::lowered(entry.key))) {
       if (asks_for_nothing(entry.value)) return;
       error(entry.value.at, "\"" + entry.key + "\"" + (block.empty() ? "" : " in ") +

@@ -102,18 +102,26 @@ def expiring_certificates():
 def replaced_settings():
     config = PORTS + """authorization { user: a, password: confidential }
         SIZE: 1MB, max_payload: $SIZE, SIZE: 8MB, max_pending: $SIZE, debug: false, debug: false
-        authorization { user: b, password: b, timeout: 5, Timeout: 6 }"""
+        authorization { user: b, password: b, timeout: 5, Timeout: 6 }
+        max_conn: 10, max_connections: 20, max_subs: 5, max_subscriptions: 5"""
     notice = r'server.conf:4:\d+: "authorization" replaces the earlier "authorization" at \S*server.conf:2:'
     with ServerProcess(PIPIT, config) as server:
         server.ready().wait_log(notice)
         server.send(signal.SIGHUP)
         server.wait_log(notice, 2)
         tested = subprocess.run([PIPIT, "-t", "-c", server.config], capture_output=True, text=True, check=True).stderr
-        equal(re.findall(r'"(\w+)" replaces', tested), ["authorization", "Timeout"])
+        equal(re.findall(r'"(\w+)" replaces', tested), ["authorization", "Timeout", "max_connections"])
         check("is valid" in tested and "confidential" not in tested)
+
+
+def several_providers():
+    blocks = "".join(f'openid {{ issuer: {name}, audience: chat, secret: "{name * 32}" }}\n' for name in "ab")
+    with ServerProcess(PIPIT, PORTS + f"authorization {{ {blocks} }}") as server:
+        check("replaces" not in server.ready().stop()[1])
 
 
 if __name__ == "__main__":
     tap([*((f"a withdrawn key, {source}, {'reload' if by_reload else 'idle'}", partial(a_withdrawn_key, source, by_reload))
            for source in ("keys_url", "keys_file") for by_reload in (False, True)),
-         ("expiring certificates", expiring_certificates), ("replaced settings", replaced_settings)], at_once=6)
+         ("expiring certificates", expiring_certificates), ("replaced settings", replaced_settings),
+         ("a second openid block replaces nothing", several_providers)], at_once=6)
