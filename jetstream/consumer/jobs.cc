@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "jetstream/consumer/later.h"
+#include "jetstream/consumer/linger_wait.h"
 
 namespace pipit::js {
 
@@ -107,8 +108,10 @@ Instant Jobs::run(bool goes_on) {
   if (!dying_.empty() || !terminated_.empty() || backlog() > 0 || !refusal_.empty()) tend_letters();
   const Instant next = sending_ || dying_.empty() || !has_receiver() ? Instant() : retry_at_;
   if (!keys_) return next;
-  return earlier(earlier(next, keys_->first_linger()),
-                 keys_->has_invalid() ? recount_at_ : Instant());
+  Instant lingers_until = keys_->first_linger();
+  if (lingers_until)
+    lingers_until = Instant(world_.peer_time().deadline_ns(linger_wait(rules(), lingers_until)));
+  return earlier(earlier(next, lingers_until), keys_->has_invalid() ? recount_at_ : Instant());
 }
 
 bool Jobs::stores_expectation() const {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "jetstream/consumer/jobs.h"
+#include "jetstream/consumer/linger_wait.h"
 #include "protocol/header_edit.h"
 #include "protocol/jetstream/dead_letter.h"
 
@@ -17,7 +18,10 @@ constexpr size_t kLoadedAtOnce = 256;
 
 void Jobs::prepare(bool may_read) {
   if (!keys_) return;
-  if (keys_->first_linger()) keys_->end_lingering(world_.now());
+  while (const Instant until = keys_->first_linger()) {
+    if (!world_.peer_time().is_over(linger_wait(rules(), until), world_.now().ns())) break;
+    keys_->end_lingering(until);
+  }
   if (recount_at_ && recount_at_ <= world_.now()) recount_at_ = {};
   if (!may_read) return;
   if (!unknown_.empty()) return learn_keys();

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <span>
 
+#include "protocol/peer_time.h"
 #include "transport/platform/error.h"
 
 namespace pipit::web {
@@ -82,8 +83,13 @@ int TimedSocket::wait(net::Ready ready, Clock::time_point until) {
   while (true) {
     const int left = left_ms(until);
     if (left == 0) return ETIMEDOUT;
-    if (const int result = net::wait_for_socket(fd_, ready, cancelled_, left); result != -EAGAIN)
-      return -result;
+    const Clock::time_point began = Clock::now();
+    const int result = net::wait_for_socket(fd_, ready, cancelled_, left);
+    // A wait that ends this late was interrupted by a pause of the process. A peer that has answered keeps its remaining time.
+    if (const Clock::time_point now = Clock::now();
+        result == 0 && now - until >= std::chrono::nanoseconds(PeerTime::kShortestPauseNs))
+      deadline_ += now - began;
+    if (result != -EAGAIN) return -result;
   }
 }
 

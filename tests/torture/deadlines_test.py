@@ -8,7 +8,9 @@ Each row is a generator with three phases: before, during and after the pause.
 """
 
 import json
+import os
 import signal
+import socket
 import ssl
 import subprocess
 import sys
@@ -16,6 +18,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from functools import partial
+from pathlib import Path
 
 from tests.admission.certificates import files
 from tests.server.write_timeout_test import narrow_line
@@ -154,6 +157,19 @@ def ack_wait_in_process(server):
     equal(await_consumer(admin, "INSIDE", "w", num_ack_pending=0)["delivered"]["consumer_seq"], 1)
 
 
+def key_of_a_removed_job(server):
+    client = job_queue(server, "KEYED", 2, metadata={"pipit.parallel_keys": "1"})
+    job = fetch(client, "KEYED")
+    api(client, "STREAM.MSG.DELETE.KEYED", seq=1)
+    client.publish("$JS.API.CONSUMER.MSG.NEXT.KEYED.w", "1", reply=client.new_inbox())
+    api(client, "CONSUMER.INFO.KEYED.w")
+    yield
+    yield
+    client.request(job.reply, "+WPI")
+    equal(api(client, "CONSUMER.INFO.KEYED.w")["delivered"]["consumer_seq"], 1)
+    equal(client.next().data, b"job")  # the worker has stayed silent since
+
+
 def nak_delay_and_max_age_follow_real_time(server):
     client = job_queue(server, "DELAYED", 1, ack_wait=600 * SECOND)
     api(client, "STREAM.CREATE.AGED", name="AGED", max_age=12 * SECOND)
@@ -242,7 +258,7 @@ def login(server):
 
 
 # The shortest deadlines begin last.
-ROWS = [websocket_ping, link_ping, mqtt_keep_alive, write_deadline, ack_wait, ack_wait_in_process,
+ROWS = [websocket_ping, link_ping, mqtt_keep_alive, write_deadline, ack_wait, ack_wait_in_process, key_of_a_removed_job,
         nak_delay_and_max_age_follow_real_time, batches, http_body, monitoring_request, inactive_threshold,
         websocket_handshake, tls_handshake, link_login, login]
 
@@ -280,6 +296,24 @@ def one_pause(way):
         check(not faults, *faults)
 
 
+def a_hub_answers_during_the_pause():
+    def is_idle():
+        return all(") S " in each.read_text() for each in Path(f"/proc/{server.pid}/task").glob("*/stat"))
+
+    with socket.create_server(("127.0.0.1", 0)) as hub:
+        remote = f'url: "nats://127.0.0.1:{hub.getsockname()[1]}", first_info_timeout: "10s"'
+        config = f'listen: "127.0.0.1:-1", leafnodes {{ remotes: [{{ {remote} }}] }}'
+        with ServerProcess(PIPIT, config, stdin=subprocess.PIPE) as server, hub.accept()[0] as line:
+            server.ready()
+            wait_until(is_idle)
+            with paused(server, "binary"):
+                os.waitpid(server.pid, os.WUNTRACED)
+                line.sendall(b'INFO {"server_id":"hub","server_name":"hub","client_id":1,"info_on_connect":true,'
+                             b'"proto":1,"headers":true,"max_payload":1048576}\r\n')
+            read_until(line, b"CONNECT ")
+
+
 if __name__ == "__main__":
     keep_usual_limits()
-    tap([(way, partial(one_pause, way)) for way in ("binary", "threads", "poll", "libuv")], at_once=4)
+    tap([*((way, partial(one_pause, way)) for way in ("binary", "threads", "poll", "libuv")),
+         ("an outgoing link", a_hub_answers_during_the_pause)], at_once=5)

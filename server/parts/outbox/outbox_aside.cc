@@ -49,7 +49,7 @@ bool Outbox::waits_for(const std::string& subject, Obstacle obstacle) {
     stuck_ns_ = now;
     wants_list_ = is_listed;  // the stream may be deleted
   }
-  return now - stuck_ns_ < (is_listed ? kElectionNs : kNewStreamNs);
+  return now < home_.peer_time().deadline_ns({stuck_ns_, is_listed ? kElectionNs : kNewStreamNs});
 }
 
 // `seq`: of one of its messages.

@@ -229,7 +229,7 @@ void Outbox::look_for_late() {
       if (const auto self = weak.lock()) self->ponged_ns_ = self->home_.now_ns();
     });
   }
-  if (now - ponged_ns_ < patience) return;
+  if (!home_.peer_time().is_over({ponged_ns_, patience}, now)) return;
   answers_come_ = false;
   if (looks) return lookup_->time_out();
   if (hub_was_always_silent()) report_unacknowledged(window_.all().front()->message.subject);
