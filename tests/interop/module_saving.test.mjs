@@ -92,9 +92,15 @@ describe("saving documents", { concurrency: 4 }, () => {
     await (await synced(editorOf("ben"))).shows("one two three");
   });
 
-  test("signOut() stores the edits before it, and nothing enters the storage afterwards", async (t) => {
-    const { synced } = await start(t), storage = new MemoryStorage(), ann = await synced(editorOf("ann"), { storage });
+  for (const login of ["valid", "expired"]) test(`signOut() stores the edits before it, and none afterwards; the login is ${login}`, async (t) => {
+    const { synced } = await start(t), storage = new MemoryStorage(), logins = new RotatingLogins();
+    const ann = await synced(editorOf("ann"), { storage, login: logins.login });
     await cut(ann.line, ann.pipit);
+    if (login === "expired") {
+      logins.expire("ann");
+      expireToken(ann.pipit);
+      await eventually(() => ann.pipit.state.name === "signed out");
+    }
     for (const letter of "before") await ann.type(letter);
     ann.pipit.signOut();
     const copy = new MemoryStorage(storage);

@@ -46,6 +46,7 @@ const sizeOf = (/** @type {Update} */ { frames }) => frames.reduce((sum, { lengt
 export class EditQueue {
   /** @type {Map<string, Update>} */ #updates = new Map();  // of all logins, in order, by their ids
   /** @type {string | undefined} */ #owner;
+  /** @type {string | undefined} */ #lastOwner;  // stays when the login expires, because its user can still sign out
   /** @type {{ session: Session, subjects: Set<string> } | undefined} */ #sending;
   /** @type {Set<Provider>} */ #providers = new Set();
   /** @type {Set<string | undefined>} */ #signedOut = new Set();  // the users who have signed out deliberately
@@ -76,7 +77,7 @@ export class EditQueue {
   /** Stores the user's edits, and accepts no more until the next login, because the page may now clear its storage. */
   signOut() {
     for (const provider of this.#providers) provider.keepEdits();
-    this.#signedOut.add(this.#owner);
+    this.#signedOut.add(this.#lastOwner);
   }
 
   close() { this.#isClosed = true; }
@@ -90,6 +91,7 @@ export class EditQueue {
   /** @param {string | undefined} owner Undefined: nobody is signed in. */
   setOwner(owner) {
     this.#owner = owner;
+    this.#lastOwner = owner ?? this.#lastOwner;
     this.#signedOut.delete(owner);
     this.#sending = undefined;
     this.#load();
