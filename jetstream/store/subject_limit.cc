@@ -157,10 +157,11 @@ Result<SubjectTail> SubjectLimit::list(const Part& part, Index& index, std::stri
   const uint64_t left = std::min<uint64_t>(row.count, tail.count);
   std::vector<uint64_t> found;  // the oldest last
   if (left * row.count <= uint64_t{most} * part.count) {
+    DeletedFront front(part, View::under_way);
     for (uint32_t at = row.last; at != kNone && found.size() < left;) {
       auto entry = index.entry(at);
       if (!entry) return entry.take_error();
-      if (entry.value().seq < tail.listed_to) break;
+      if (entry.value().seq < tail.listed_to || front.covers(entry.value().seq)) break;
       if (!part.gone.contains(entry.value().seq)) found.push_back(entry.value().seq);
       at = entry.value().prev;
     }
