@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "jetstream/store/file_store.h"
+#include "jetstream/store/part_count.h"
 #include "jetstream/store/part_scan.h"
 #include "jetstream/store/refusals.h"
 #include "jetstream/store/seen_subjects.h"
@@ -71,6 +72,7 @@ class FileSnapshot::Survey {
     if (!index) return index.take_error();
     index_ = std::move(index).value();
     if (part_->live_index) lock_.lock();
+    count_.emplace(*part_, *index_, here_, [this] { breathe(); });
     row_at_ = 0;
     rows_.clear();
     names_.clear();
@@ -105,12 +107,15 @@ class FileSnapshot::Survey {
   }
   // It may take so many of its subjects that it is cheaper to look at all messages than at single rows.
   // Where it has to be asked, the part that is written is not copied for it.
-  bool takes_many() const {
+  // `counts`: the caller needs all messages of a subject, and not only its newest.
+  bool takes_many(bool counts) const {
     if (!filter_.subjects.empty()) return false;
     if (part_->live_index && filter_.matches && !filter_.prefix_is_all) return false;
-    // A row of a whole part has the count and the newest message of its subject.
+    // A row has the count and the newest message of its subject.
+    const bool rows_suffice = counts ? count_->work_for_row() <= index_->size() / 16
+                                     : part_->last_seq - here_.last <= index_->size() / 16;
     return filter_.literal.empty() &&
-           rows_there_ >= (is_whole() ? index_->size() : index_->subjects()) / 16;
+           rows_there_ >= (rows_suffice ? index_->size() : index_->subjects()) / 16;
   }
   // Every message of the part within the range that the filter takes, the newest first. Gives the lock back.
   template <class Visit>
@@ -132,24 +137,7 @@ class FileSnapshot::Survey {
   }
 
   // Every message of the part within the range.
-  Result<uint64_t> count_part() {
-    if (here_.first == part_->first_seq && here_.last == part_->last_seq && part_->leaving.empty())
-      return uint64_t{part_->live};
-    auto number = index_->lower_bound(here_.first);
-    if (!number) return number.take_error();
-    if (part_->gone.next_present(here_.first) > here_.last) {
-      auto end = index_->lower_bound(here_.last + 1);
-      if (!end) return end.take_error();
-      return uint64_t{std::max(end.value(), number.value()) - number.value()};
-    }
-    uint32_t next = number.value();
-    for (uint64_t count = 0;; breathe()) {
-      auto run = part_->next_run(*index_, next, View::committed);
-      if (!run) return run.take_error();
-      if (!run.value() || run.value()->first > here_.last) return count;
-      count += std::min(run.value()->last, here_.last) - run.value()->first + 1;
-    }
-  }
+  Result<uint64_t> count_part() { return count_->of_all(); }
 
   // The next subject of the part that the filter takes. False: there is none.
   Result<bool> next_row() {
@@ -194,6 +182,10 @@ class FileSnapshot::Survey {
       breathe();
       return uint64_t{row_.count};
     }
+    if (count_->work_for_row() <
+        std::min({uint64_t{row_.count}, snapshot_.subject_most_, here_.last - here_.first}) *
+            rows_there_ / 2)
+      return count_->of_row(row_number_, row_);
     for (uint64_t messages = 0;; ++messages) {
       if (messages == snapshot_.subject_most_) return messages;  // those before were replaced
       auto entry = next_entry();
@@ -258,6 +250,7 @@ class FileSnapshot::Survey {
     auto row = index_->row(number);
     if (!row) return row.take_error();
     row_ = row.value();
+    row_number_ = number;
     entry_at_ = row_.last;
     return true;
   }
@@ -275,6 +268,8 @@ class FileSnapshot::Survey {
   std::unique_lock<FairMutex> lock_;
   const Part* part_ = nullptr;
   std::shared_ptr<Index> index_;
+  std::optional<PartCount> count_;
+  uint32_t row_number_ = 0;
   std::vector<uint32_t> rows_;           // that the filter may take
   std::vector<std::string_view> names_;  // of rows_, if the filter names subjects
   bool has_rows_ = false;                // they were looked up
@@ -348,6 +343,7 @@ Result<std::vector<uint64_t>> FileSnapshot::list_range(const SubjectFilter& filt
 Result<uint64_t> FileSnapshot::count(const SubjectFilter& filter, uint64_t from) {
   Survey survey(*this, filter, {from, through_});
   for (uint64_t messages = 0;;) {
+    if (!filter.literal.empty() && messages >= subject_most_) return messages;
     auto more = survey.next_part();
     if (!more) return more.take_error();
     if (!more.value()) return messages;
@@ -357,7 +353,7 @@ Result<uint64_t> FileSnapshot::count(const SubjectFilter& filter, uint64_t from)
       messages += entries.value();
       continue;
     }
-    if (survey.takes_many()) {
+    if (survey.takes_many(true)) {
       PIPIT_TRY(survey.scan([&messages](PartScan&) -> Result<void> {
         ++messages;
         return {};
@@ -390,7 +386,7 @@ Result<std::vector<uint64_t>> FileSnapshot::last_each(const SubjectFilter& filte
     auto more = survey.next_part();
     if (!more) return more.take_error();
     if (!more.value()) break;
-    if (survey.takes_many()) {
+    if (survey.takes_many(false)) {
       PIPIT_TRY(survey.scan([&add](PartScan& scan) {
         auto added = add(scan.subject(), scan.seq());
         scan.leave_subject();
@@ -402,6 +398,7 @@ Result<std::vector<uint64_t>> FileSnapshot::last_each(const SubjectFilter& filte
       auto row = survey.next_row();
       if (!row) return row.take_error();
       if (!row.value()) break;
+      if (seen.has(survey.text())) continue;
       auto entry = survey.next_entry();
       if (!entry) return entry.take_error();
       if (entry.value()) PIPIT_TRY(add(survey.text(), entry.value()->seq));

@@ -7,7 +7,7 @@ store_sources = files('bloom_filter.cc', 'commit.cc', 'count.cc', 'due.cc', 'fil
   'segment_files.cc', 'segment_scan.cc', 'sequence_set.cc', 'state.cc', 'subject_merge.cc', 'trim.cc', 'vfs.cc',
   'file_window.cc', 'memory_limit.cc', 'memory_room.cc', 'memory_vfs.cc', 'index_writer.cc', 'index_format.cc',
   'log_writer.cc', 'record_format1.cc', 'record_format2.cc', 'token_index.cc', 'running_counts.cc',
-  'subject_counter.cc', 'subject_limit.cc', 'subject_tails.cc')
+  'part_count.cc', 'subject_counter.cc', 'subject_limit.cc', 'subject_tails.cc')
 subdir('platform')
 # These run at the start, in the background or on request.
 store_cold = files('check.cc', 'checkpoint.cc', 'definition_copies.cc', 'definitions.cc', 'disk_activity.cc', 'disk_limit.cc',

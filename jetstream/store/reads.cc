@@ -4,6 +4,7 @@
 
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/refusals.h"
+#include "jetstream/store/subject_limit.h"
 
 namespace pipit::js::store {
 namespace {
@@ -72,6 +73,8 @@ Result<uint64_t> FileStore::search(StreamId id, const SubjectFilter& filter, Seq
     std::unique_lock lock(mutex_);
     auto stream = stream_of(id);
     if (!stream) return stream.take_error();
+    if (from == range.first && !filter.literal.empty())
+      from = std::max(from, SubjectLimit::first_possible(state_, *stream.value(), filter.literal));
     const size_t i = stream.value()->part_at(from);
     if (i == stream.value()->parts.size()) break;
     const std::shared_ptr<Part> part = stream.value()->parts[i];

@@ -6,6 +6,7 @@
 
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/refusals.h"
+#include "jetstream/store/subject_limit.h"
 #include "protocol/to_size.h"
 
 namespace pipit::js::store {
@@ -102,7 +103,7 @@ Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filte
                                          uint64_t keep, uint64_t reached, uint64_t* piece,
                                          Patience patience) {
   uint64_t from = piece == nullptr ? 0 : std::exchange(*piece, reached);
-  uint64_t through = 0, taken_back = 0;
+  uint64_t first = 0, through = 0, taken_back = 0;
   const bool all = filter.literal.empty() && !filter.matches;
   std::optional<uint64_t> matching;  // if it is known without a search
   Receipt receipt;
@@ -123,6 +124,12 @@ Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filte
     const bool has_many = stream.value()->messages > kPurgedAtOnce;
     if (empties || (all && reached != 0 && has_many && is_near_live_end(*stream.value(), through)))
       return put_removals(*stream.value(), {{0, through}}, false, reached);
+    // A full subject has nothing before the message that its limit deletes next.
+    if (!filter.literal.empty() && SubjectLimit::holds(*stream.value()))
+      if (const auto oldest =
+              SubjectLimit(state_, *stream.value(), filter.literal, Patience::now).find_evicted();
+          oldest && oldest.value())
+        first = oldest.value()->seq;
     // The search for a pattern has no bound but the stream's length.
     if (patience == Patience::now && filter.matches && has_many) return too_slow();
   }
@@ -134,8 +141,8 @@ Result<Receipt> FileStore::purge_through(StreamId id, const SubjectFilter& filte
   }
   while (from <= through) {
     std::vector<IndexEntry> found;
-    auto resume =
-        search(id, filter, {from, through}, kPurgedAtOnce, found, View::under_way, patience);
+    auto resume = search(id, filter, {std::max(from, first), through}, kPurgedAtOnce, found,
+                         View::under_way, patience);
     if (!resume) return resume.take_error();
     if (found.empty()) break;
     if (from > 0 && filter.pause != nullptr) (*filter.pause)();

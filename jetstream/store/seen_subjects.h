@@ -25,12 +25,13 @@ class SeenSubjects {
     ++count_;
     return true;
   }
-  // The same for a subject that is known only by its hash_subject(). Do not mix this with insert().
-  void insert_hash(uint64_t hash) { insert({reinterpret_cast<const char*>(&hash), sizeof hash}); }
-  bool has_hash(uint64_t hash) {
-    return count_ > 0 &&
-           slot_of(std::max<uint64_t>(XXH3_64bits_withSeed(&hash, sizeof hash, seed_), 1)) != 0;
+  bool has(std::string_view subject) {
+    const uint64_t hash = XXH3_64bits_withSeed(subject.data(), subject.size(), seed_);
+    return count_ > 0 && slot_of(std::max<uint64_t>(hash, 1)) != 0;
   }
+  // The same for subjects that are known only by their hash_subject(). Do not mix both kinds.
+  void insert_hash(uint64_t hash) { insert({reinterpret_cast<const char*>(&hash), sizeof hash}); }
+  bool has_hash(uint64_t hash) { return has({reinterpret_cast<const char*>(&hash), sizeof hash}); }
   size_t size() const { return count_; }
 
  private:

@@ -3,6 +3,19 @@
 #include <algorithm>
 
 namespace pipit::js::store {
+namespace {
+
+// The first of the sequences without an entry that precede this entry, or else its own. In a rewritten part they are deleted
+// together with the message. Otherwise deleted neighbours would form no run, and each search would visit all of them.
+// `number` is that of the entry, or 0 if no message precedes it.
+uint64_t start_of_gap(const Part& part, Index& index, uint32_t number, uint64_t seq) {
+  if (part.last_seq - part.first_seq < part.count) return seq;
+  if (number == 0) return part.first_seq;
+  const auto previous = index.entry(number - 1);
+  return previous ? previous.value().seq + 1 : seq;
+}
+
+}  // namespace
 
 void Part::forget_cursors() {
   age_seq = 0;
@@ -155,7 +168,9 @@ Result<uint64_t> State::remove_front(Stream& stream, const std::shared_ptr<Part>
   if (last < part->last_seq) {
     auto index = this->index(*part, stream.id, patience);
     if (!index) return index.take_error();
-    for (uint32_t number = index.value()->size(); number-- > 0;) {
+    auto end = index.value()->lower_bound(part->last_seq + 1);  // see `active_index`
+    if (!end) return end.take_error();
+    for (uint32_t number = end.value(); number-- > 0;) {
       auto stays = index.value()->entry(number);
       if (!stays) return stays.take_error();
       if (stays.value().seq <= last) break;
@@ -185,6 +200,8 @@ Result<uint64_t> State::remove(Stream& stream, SequenceRange range, Undo* undo, 
                                std::string_view replaced_subject) {
   uint64_t removed = 0;
   if (!undo) ++stream.removals;  // else let_go() counts it
+  if (range.first == 0 && range.last >= stream.last_seq) forget_subjects(stream);
+  const uint64_t first_seq = stream.first ? stream.first->seq : 0;
   if (stream.first && range.first <= stream.first->seq && stream.first->seq <= range.last)
     stream.first.reset();
   for (size_t i = stream.part_at(range.first); i < stream.parts.size(); ++i) {
@@ -192,8 +209,7 @@ Result<uint64_t> State::remove(Stream& stream, SequenceRange range, Undo* undo, 
     if (part->first_seq > range.last) break;
     if (part->live == 0) continue;
     const uint64_t last = std::min(range.last, part->last_seq);
-    const bool leaves_few =
-        !active_index && part->live > 2 * kShortTail && part->last_seq - last <= part->live / 2;
+    const bool leaves_few = part->live > 2 * kShortTail && part->last_seq - last <= part->live / 2;
     if (range.first <= part->first_seq && (last == part->last_seq || leaves_few)) {
       auto messages = remove_front(stream, part, last, removed, undo, patience);
       if (!messages) return messages;
@@ -222,8 +238,15 @@ Result<uint64_t> State::remove(Stream& stream, SequenceRange range, Undo* undo, 
                          .seq = entry.seq,
                          .messages = 1,
                          .bytes = entry.bytes});
-      part->take({next.value() == number && before != 0 ? before + 1 : entry.seq, entry.seq},
-                 undo != nullptr);
+      uint64_t gone_from = entry.seq;
+      if (next.value() == number && before != 0)
+        gone_from = before + 1;
+      else if (stream.lost.empty() &&
+               index.value()->size() >= part->count)  // else a gap may be damage
+        gone_from = start_of_gap(*part, *index.value(), entry.seq == first_seq ? 0 : next.value(),
+                                 entry.seq);
+      if (undo) part->leaving.insert({entry.seq, entry.seq});
+      part->gone.insert({gone_from, entry.seq});
       count_removed(stream, *part, 1, entry.bytes);
       if (!subject.empty()) {
         if (SubjectTail* const tail = tails.find(stream.id, subject)) tail->remove(entry.seq);
@@ -304,7 +327,6 @@ Result<void> State::apply(const Record& record, uint64_t offset, bool body_good,
     const auto found = streams.find(record.stream);
     if (found == streams.end()) return {};
     const std::shared_ptr<Stream> stream = found->second;
-    forget_subjects(*stream);
     auto removed = remove(*stream, {0, ~uint64_t{0}}, undo);
     if (!removed) return removed.take_error();
     if (undo) {

@@ -8,11 +8,13 @@
 #include <vector>
 
 #include "jetstream/store/seen_subjects.h"
+#include "jetstream/store/subject_limit.h"
 
 namespace pipit::js::store {
 namespace {
 
 constexpr uint64_t kWorkOfPart = 128;  // to open its index costs about as much as this many rows
+constexpr uint64_t kWorkOfMessage = 32;  // to find one among deleted ones may take a bisection
 
 // Counts the subjects with a hash in [first, last] that a stream has at the moment of construction.
 class SubjectSlice {
@@ -54,9 +56,10 @@ class SubjectSlice {
     std::shared_ptr<const bool> hold;
   };
 
-  // Most rows are decided by their newest entry. For the others it reads the remaining messages, so deleted ones cost nothing.
+  // Most rows are decided by their newest entries. For the others it reads the remaining messages, so deleted ones cost nothing.
   void count_in_memory(const Part& part) {
     constexpr uint32_t kReadsUnderLock = 4096;
+    constexpr int kNewestEntries = 32;
     LiveIndex& index = *part.live_index;
     const std::lock_guard lock(mutex_);
     std::vector<bool> is_decided(index.subjects());
@@ -78,10 +81,13 @@ class SubjectSlice {
     const size_t rows = undecided <= size_t{2} * part.live ? undecided : 0;
     for (uint32_t number = 0; number < rows && goes_on() && number < index.subjects(); ++number) {
       const SubjectRow row = index.row(number).value();
-      const bool is_wanted = covers(row.hash);
-      const bool has_newest =
-          is_wanted && row.last < part.count && !part.gone.contains(index.entries()[row.last].seq);
-      if (!is_wanted || has_newest || row.count == 1) decide(number, has_newest);
+      uint32_t at = covers(row.hash) ? row.last : kNone;
+      const auto is_message = [&] {
+        return at < part.count && !part.gone.contains(index.entry(at).value().seq);
+      };
+      for (int left = kNewestEntries; left > 0 && at != kNone && !is_message(); --left)
+        at = index.entries()[at].prev;
+      if (at == kNone || is_message()) decide(number, at != kNone);
     }
     IndexEntry entry;
     for (uint32_t number = 0; goes_on(); ++number) {
@@ -100,6 +106,7 @@ class SubjectSlice {
     auto opened = files_.index(part.segment, part.count, stream_);
     if (!opened) return opened.take_error();
     Index& index = *opened.value();
+    if (part.live < part.count / kWorkOfMessage) return count_remaining(part, index);
     auto start = index.first_row_from(first_);
     if (!start) return start.take_error();
     DeletedFront front(part, View::under_way);
@@ -115,6 +122,22 @@ class SubjectSlice {
         else if ((each.seq == 0 || each.row.count > 1) && !seen_.has_hash(each.row.hash))
           PIPIT_TRY(look_for_message(part, index, each.row, front));
       }
+    }
+    return {};
+  }
+
+  // For a part of which nearly all is deleted.
+  Result<void> count_remaining(const Part& part, Index& index) {
+    IndexEntry entry;
+    for (uint32_t number = 0; ++work_ <= max_work_; ++number, ++fixed_work_) {
+      auto next = part.next_live(index, number, entry);
+      if (!next) return next.take_error();
+      number = next.value();
+      if (number >= index.size()) break;
+      if (entry.subject == kNone) continue;
+      auto row = index.row(entry.subject);
+      if (!row) return row.take_error();
+      if (covers(row.value().hash)) seen_.insert_hash(row.value().hash);
     }
     return {};
   }
@@ -143,9 +166,8 @@ class SubjectSlice {
 };
 
 bool has_one_message_per_subject(const Stream& stream) {
-  // Where the limit refuses a second message, damage may have brought a deleted one back beside the first.
-  return stream.messages <= 1 || (stream.settings.max_msgs_per_subject == 1 &&
-                                  !stream.settings.discard_new_per_subject && !stream.untrimmed);
+  return stream.messages <= 1 ||
+         (stream.settings.max_msgs_per_subject == 1 && SubjectLimit::holds(stream));
 }
 
 // True if another attempt at a quick count would be wasted.

@@ -76,6 +76,26 @@ Result<bool> SubjectLimit::count_more() {
   return !is_counted();
 }
 
+// Where the limit refuses new messages, damage may have brought deleted ones back.
+bool SubjectLimit::holds(const Stream& stream) {
+  return stream.settings.max_msgs_per_subject > 0 && !stream.settings.discard_new_per_subject &&
+         !stream.untrimmed;
+}
+
+uint64_t SubjectLimit::first_possible(State& state, const Stream& stream,
+                                      std::string_view subject) {
+  const SubjectTail* const tail = holds(stream) ? state.tails.find(stream.id, subject) : nullptr;
+  if (tail == nullptr ||
+      (tail->from != 0 && std::cmp_less(tail->count, stream.settings.max_msgs_per_subject)))
+    return 0;
+  const uint64_t first =
+      tail->oldest.empty() ? std::min(tail->listed_to, stream.last_seq) : tail->oldest.back();
+  // Readers still see the messages whose deletion is not committed.
+  for (const auto& part : stream.parts)
+    if (!part->leaving.empty()) return std::min(first, part->leaving.next_present(0));
+  return first;
+}
+
 void SubjectLimit::keep(SubjectTail tail) {
   state_.tails.keep(stream_.id, subject_, std::move(tail));
   tail_ = state_.tails.find(stream_.id, subject_);

@@ -25,6 +25,10 @@ class SubjectLimit {
   // sealed part.
   static Result<SubjectTail> list(const Part& part, Index& index, std::string_view subject,
                                   SubjectTail tail, size_t most);
+  // The subject has no message below this sequence, in either view. It asks only the cache, and takes any stream.
+  static uint64_t first_possible(State& state, const Stream& stream, std::string_view subject);
+  // True if no subject of the stream has more messages than a limit allows.
+  static bool holds(const Stream& stream);
 
  private:
   bool is_counted() const { return tail_->count == limit_ || tail_->from == 0; }

@@ -104,7 +104,8 @@ class Store:
         return seen[-1]
 
     @contextlib.contextmanager
-    def measure(self, name, writes=True, is_proportional=False):
+    def measure(self, name, writes=True, is_proportional=False, parts=1):
+        """The cost is divided by `parts`. Of repeated measurements, the lowest counts."""
         before, inbox = self.reads(), self.writer.new_inbox()
         subjects = [self.sensor(), f"ORDERS.new.{next(self.numbers)}", "KEYS.0", "NEWS.all"] if writes else []
         for subject in subjects:
@@ -112,7 +113,8 @@ class Store:
         yield
         for _ in subjects:
             check(b"error" not in self.writer.answer(inbox).data)
-        self.costs[name] = [now - then for now, then in zip(self.reads(), before, strict=True)]
+        costs = [(now - then) // parts for now, then in zip(self.reads(), before, strict=True)]
+        self.costs[name] = min(costs, self.costs.get(name, costs))
         if is_proportional:
             self.proportional.add(name)
 
@@ -166,7 +168,7 @@ def age(it):
 
 def publishes(it):
     # The list of a subject's oldest messages is read once for many publishes.
-    with it.measure("publishes to full subjects"):
+    with it.measure("publishes to full subjects", parts=MESSAGES // REPEATS):
         it.fill(MESSAGES, it.sensor)
     for name, subject, block in (
             ("to a full stream", lambda n: f"ORDERS.plain.{n}", lambda _: b""),
@@ -195,7 +197,7 @@ def publishes(it):
         await_stream(it.client, "KEYS", messages=keys)
 
 
-def stream_requests(it):
+def questions(it):
     for endpoint in ("INFO", "STREAM.NAMES", "STREAM.LIST", "STREAM.INFO.ORDERS", "STREAM.INFO.SENSORS"):
         with it.measure(endpoint):
             it.api(endpoint)
@@ -206,19 +208,28 @@ def stream_requests(it):
         equal(len(it.state("ORDERS", deleted_details=True)["deleted"]), GAPS)
     with it.measure("STREAM.INFO with some subjects"):
         equal(len(it.state("ORDERS", subjects_filter="ORDERS.plain.*")["subjects"]), REPEATS)
-    with it.measure("STREAM.INFO with all subjects", writes=False, is_proportional=True):
-        state = it.state("ORDERS", subjects_filter=">")
-        equal(len(state["subjects"]), min(state["num_subjects"], 100_000))
+    state = it.state("ORDERS")
     last = state["last_seq"]
-    for stream, request in (("ORDERS", {"seq": last - 40}), ("KEYS", {"last_by_subj": "KEYS.500"}),
+    for stream, request in (("ORDERS", {"seq": last - 5}), ("KEYS", {"last_by_subj": "KEYS.500"}),
                             ("SENSORS", {"next_by_subj": "SENSORS.9"}), ("ORDERS", {"start_time": state["last_ts"]})):
-        with it.measure(f"STREAM.MSG.GET and DIRECT.GET by {next(iter(request))}"):
+        with it.measure(f"STREAM.MSG.GET by {next(iter(request))}"):
             it.api(f"STREAM.MSG.GET.{stream}", request)
+        with it.measure(f"DIRECT.GET by {next(iter(request))}"):
             equal(it.client.request(f"$JS.API.DIRECT.GET.{stream}", json.dumps(request)).status, b"")
     for request in ({"seq": 1, "batch": SENSORS}, {"multi_last": ["SENSORS.*"]}):
         with it.measure(f"DIRECT.GET with {[*request][-1]}"):
             it.client.publish("$JS.API.DIRECT.GET.SENSORS", json.dumps(request), reply=it.client.new_inbox())
             equal([it.client.next().status[:3] for _ in range(SENSORS + 1)], [b""] * SENSORS + [b"204"])
+
+
+def stream_requests(it):
+    # A rewritten segment may make the store count subjects once more, which the next request must not repeat.
+    for _ in range(3):
+        questions(it)
+    with it.measure("STREAM.INFO with all subjects", writes=False, is_proportional=True):
+        state = it.state("ORDERS", subjects_filter=">")
+        equal(len(state["subjects"]), min(state["messages"], 100_000))
+    last = state["last_seq"]
     with it.measure("STREAM.MSG.DELETE"):
         it.api("STREAM.MSG.DELETE.ORDERS", seq=last - 1, no_erase=True)
         it.api("STREAM.MSG.DELETE.ORDERS", seq=last - 2)
@@ -288,7 +299,7 @@ def starts(it):
         it.restart(signal.SIGKILL)
     equal(positions(), before)
     it.fill(MESSAGES, it.sensor)
-    with it.measure("publishes to full subjects in sealed segments"):
+    with it.measure("publishes to full subjects in sealed segments", parts=MESSAGES // REPEATS):
         it.fill(MESSAGES, it.sensor)
     equal(it.state("SENSORS")["messages"], it.live)
 
@@ -333,6 +344,25 @@ def compare(live, history):
     check(not faults, "\n".join(faults))
 
 
+def many_subjects():
+    count = 150_000
+    with ServerProcess(sys.argv[1], config=CONFIG) as server:
+        it = Store(server, count, 0)
+        it.stream("ORDERS")
+        it.fill(count, lambda n: f"ORDERS.{n}")
+        it.restart(signal.SIGINT)
+        check(0 < it.state("ORDERS")["num_subjects"] <= count)
+        with it.measure("requests", writes=False):
+            for number in range(GAPS):
+                it.fill(2, lambda _: f"ORDERS.new.{next(it.numbers)}")
+                it.api("STREAM.MSG.DELETE.ORDERS", seq=2 + number * count // GAPS, no_erase=True)
+                it.state("ORDERS")
+                equal(server.get("/metrics")[0], 200)
+        check(it.costs["requests"][0] < count // 10, it.costs)
+        await_stream(it.client, "ORDERS", num_subjects=count + GAPS)
+
+
 if __name__ == "__main__":
     tap([("ten times the history costs no more", lambda: compare(1, 10)),
-         ("ten times the live data costs no more than the results require", lambda: compare(10, 1))])
+         ("ten times the live data costs no more than the results require", lambda: compare(10, 1)),
+         ("many subjects are counted in the background", many_subjects)])

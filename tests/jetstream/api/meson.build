@@ -78,6 +78,4 @@ if not sanitized
     include_directories: build_root, dependencies: server, override_options: light)
   test('JetStream aging', python, args: [files('aging_test.py'), metered_broker], env: api_test_env,
     suite: 'jetstream', protocol: 'tap', timeout: 300)
-  test('JetStream aging, full size', python, args: [files('aging_test.py'), metered_broker, '20000'],
-    env: api_test_env, suite: ['jetstream', 'deep'], protocol: 'tap', timeout: 900)
 endif

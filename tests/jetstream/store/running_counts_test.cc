@@ -52,6 +52,17 @@ struct Model {
       all.erase(all.lower_bound(range.first), all.upper_bound(range.last));
     std::erase_if(subjects, [](const auto& each) { return each.second.empty(); });
   }
+  // For readers, whatever is not committed yet.
+  void compare_counts(FileStore& store, StreamId id, uint64_t from) const {
+    uint64_t total = 0;
+    for (const auto& [subject, all] : subjects) {
+      const auto count = static_cast<uint64_t>(std::distance(all.lower_bound(from), all.end()));
+      REQUIRE(store.count(id, {subject, {}}, from).value().messages == count);
+      REQUIRE(store.list(id, {subject, {}}, 0, 1).value() == std::vector{*all.begin()});
+      total += count;
+    }
+    REQUIRE(store.count(id, {}, from).value().messages == total);
+  }
   void compare(FileStore& store, StreamId id) const {
     std::set<uint64_t> sorted;
     for (const auto& [subject, each] : subjects) sorted.insert(each.begin(), each.end());
@@ -110,6 +121,7 @@ TEST_CASE_FIXTURE(
         REQUIRE_FALSE(store->append_all(id, refused).ok());
       }
     }
+    before.compare_counts(*store, id, random() % store->state(id).value().last_seq);
     if (round % 7 == 3) vfs.strike(vfs.calls() + 1, SimVfs::Fault::io);
     settle();
     if (!std::exchange(listener.errors, {}).empty()) model = before;
