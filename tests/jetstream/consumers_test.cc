@@ -549,6 +549,7 @@ TEST_CASE(
   {
     Process process(aged, system);
     for (const char* name : {"c", "idle"}) process.add_consumer({}, name);
+    process.turns();
     for (int i = 0; i < 60; ++i) {
       process.publish("a", "x");
       process.pull(1);

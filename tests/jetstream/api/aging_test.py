@@ -362,7 +362,21 @@ def many_subjects():
         await_stream(it.client, "ORDERS", num_subjects=count + GAPS)
 
 
+def closed_connections():
+    with ServerProcess(sys.argv[1], config=CONFIG + "reactors: 4\nmax_closed_clients: 5\n") as server:
+        with contextlib.ExitStack() as clients:
+            for _ in range(20):
+                clients.enter_context(NatsClient(server.ready().port())).flush()
+        wait_until(lambda: server.json("/connz")["total"] == 0)
+        # A higher limit shows all that the server has kept.
+        server.config.write_text(server.config.read_text().replace("clients: 5", "clients: 50"))
+        server.send(signal.SIGHUP)
+        server.wait_log("Reloaded server configuration")
+        equal(server.json("/connz?state=closed")["total"], 5)
+
+
 if __name__ == "__main__":
     tap([("ten times the history costs no more", lambda: compare(1, 10)),
          ("ten times the live data costs no more than the results require", lambda: compare(10, 1)),
-         ("many subjects are counted in the background", many_subjects)])
+         ("many subjects are counted in the background", many_subjects),
+         ("all reactors share the limit of closed connections", closed_connections)])
