@@ -125,6 +125,12 @@ ssize_t sendmsg(int descriptor, const struct msghdr* message, int flags) {
   return result;
 }
 
+/* Small writes use send(), and stall at the same points. */
+ssize_t send(int descriptor, const void* bytes, size_t size, int flags) {
+  struct iovec part = {.iov_base = (void*)bytes, .iov_len = size};
+  return sendmsg(descriptor, &(struct msghdr){.msg_iov = &part, .msg_iovlen = 1}, flags);
+}
+
 /* The one that is the last is done: what the process wrote is there after a kill. */
 static void written(void) {
   if (machine()->writes_until_kill && !--machine()->writes_until_kill) raise(SIGKILL);

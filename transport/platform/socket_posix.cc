@@ -6,10 +6,13 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstddef>
+#include <cstdlib>
 #include <cstring>
 
+#include "transport/platform/nagle.h"
 #include "transport/platform/posix_socket.h"
 #include "transport/platform/socket.h"
 
@@ -22,9 +25,31 @@ void set_option(int socket, int level, int name, int value) {
   setsockopt(socket, level, name, &value, sizeof value);
 }
 
-// For a single part, send() saves the kernel the copies of a msghdr and an iovec.
+// glibc extends the heap of a thread by single pages, with one mprotect() for each. A block that is freed at once
+// extends it for many connections, and its untouched pages take no memory. M_TOP_PAD does not apply to this growth.
+void extend_heap_for_connections() {
+#ifdef __GLIBC__
+  constexpr size_t kConnections = 32, kBytesEach = 3 * 1024;
+  thread_local size_t connections = 0;
+  if (++connections % kConnections != 0) return;
+  void* volatile block = std::malloc(kConnections * kBytesEach);
+  std::free(block);
+#endif
+}
+
+// send() saves the kernel the copies of a msghdr and an iovec. That outweighs joining small parts, such as a WebSocket
+// frame's header and its message.
 ssize_t send_once(int socket, std::span<const iovec> parts) {
   if (parts.size() == 1) return send(socket, parts[0].iov_base, parts[0].iov_len, kNoSigpipe);
+  char joined[1024];
+  size_t size = 0;
+  for (const iovec& part : parts) size += part.iov_len;
+  if (size > 0 && size <= sizeof joined) {
+    char* end = joined;
+    for (const iovec& part : parts)
+      end = std::copy_n(static_cast<const char*>(part.iov_base), part.iov_len, end);
+    return send(socket, joined, size, kNoSigpipe);
+  }
   msghdr message{};
   message.msg_iov = const_cast<iovec*>(parts.data());
   message.msg_iovlen = static_cast<decltype(message.msg_iovlen)>(parts.size());
@@ -114,6 +139,11 @@ void close_socket(int socket) {
 void prepare_stream(int socket) {
   set_option(socket, IPPROTO_TCP, TCP_NODELAY, 1);
   set_no_sigpipe(socket);
+  extend_heap_for_connections();
+}
+
+void coalesce_writes(int socket, bool on) {
+  set_option(socket, IPPROTO_TCP, TCP_NODELAY, on ? 0 : 1);
 }
 
 ptrdiff_t send_parts(int socket, std::span<const iovec> parts) {
