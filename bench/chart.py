@@ -11,7 +11,7 @@ TOP, BOTTOM, PANEL_WIDTH = 64, 296, 330
 GREY = "#747d87"
 # The colour and the dashes, which tell the lines apart without colour.
 STYLES = {PIPIT: ("#2b83e8", "none"), NATS: ("#d9700f", "8 4"), FLOOR: (GREY, "2 4")}
-PANELS = {"p50_us": ("Median delay", 70), "p99_us": ("99th percentile", 490)}  # the title and the left edge
+PANELS = {"p50_us": ("Median latency", 70), "p99_us": ("99th percentile", 490)}  # the title and the left edge
 
 Point = tuple[float, float]  # messages a second, microseconds
 
@@ -72,7 +72,7 @@ def delay_chart(figures: Figures) -> str | None:
         return None
     parts = [(f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{HEIGHT}" '
               f'viewBox="0 0 {WIDTH} {HEIGHT}" font-family="sans-serif" font-size="14" fill="{GREY}" role="img">'),
-             "<title>The delay of a message against the load, over TCP</title>"]
+             "<title>The latency of a message against the load, over TCP</title>"]
     for left, server in zip((220, 350, 520), STYLES, strict=True):
         parts += [line(server, [(left, 15), (left + 32, 15)]), text(left + 40, 20, server, "start")]
     for field, (title, left) in PANELS.items():

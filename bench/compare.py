@@ -5,6 +5,7 @@
     ./dev bench --only PATTERN [--quick]    measure some scenarios and print them; nothing is written
     ./dev bench --storage                   measure bytes on the disk and many sources, and write only their tables
     ./dev bench --unpinned                  measure the servers on all cores, and write only that table and headline row
+    ./dev bench --site                      measure idle WebSockets and latency at light load, and write only those rows
     ./dev bench --from FILE                 write the pages from saved figures
     ./dev bench --from FILE --only PATTERN  before that, measure these scenarios again and save them in FILE
     ./dev bench --from FILE --missing       before that, measure what has failed or was not reached
@@ -31,7 +32,15 @@ from pathlib import Path
 from bench.aging import AGING
 from bench.figures import CPU, Figures, Run, digits
 from bench.goals import goals_table
-from bench.report import STORAGE_SCENARIOS, UNPINNED_SCENARIOS, write_pages, write_storage, write_unpinned
+from bench.report import (
+    SITE_SCENARIOS,
+    STORAGE_SCENARIOS,
+    UNPINNED_SCENARIOS,
+    write_pages,
+    write_site,
+    write_storage,
+    write_unpinned,
+)
 from bench.scenarios import BY_NAME, DISK_SHAPES, FLOOR, MOSQUITTO, NATS, PIPIT, SCENARIOS, SOURCES, Scenario
 from bench.servers import (
     GENERATOR_CORE,
@@ -46,6 +55,9 @@ from bench.storage import disk_bytes, many_sources
 ROOT = Path(__file__).resolve().parent.parent
 LOAD_SECONDS = 100
 QUICK_SHRINK = 20  # --quick divides the sizes of buckets and the like by this
+# By flag: the scenarios that it measures, and the function that writes only their figures.
+PARTS = {"storage": (STORAGE_SCENARIOS, write_storage), "unpinned": (UNPINNED_SCENARIOS, write_unpinned),
+         "site": (SITE_SCENARIOS, write_site)}
 
 
 def result_of(command: list[str], core: int | None = GENERATOR_CORE) -> Run:
@@ -174,6 +186,7 @@ def argument_parser() -> argparse.ArgumentParser:
     part = parser.add_mutually_exclusive_group()
     part.add_argument("--storage", action="store_true", help="only the tables of bytes on the disk and of sources")
     part.add_argument("--unpinned", action="store_true", help="only the figures of servers that may use all cores")
+    part.add_argument("--site", action="store_true", help="only mostly idle WebSockets, and latency at light load")
     parser.add_argument("--from", dest="source", type=Path, metavar="FILE", help="begin with these saved figures")
     parser.add_argument("--missing", action="store_true", help="the scenarios for which FILE lacks figures")
     parser.add_argument("--save", type=Path, metavar="FILE", help="default of a whole run: build/bench/figures.json")
@@ -205,14 +218,14 @@ def main() -> int:
     arguments = parser.parse_args()
     if arguments.quick:
         arguments.reps, arguments.seconds = 1, 0.2
-    if arguments.reps < 1 or not 0.01 <= arguments.seconds <= 20:
-        parser.error("--reps is at least 1, and --seconds between 0.01 and 20")
+    if arguments.reps < 1 or not 0.01 <= arguments.seconds <= 6:
+        parser.error("--reps is at least 1, and --seconds between 0.01 and 6")
     if arguments.missing and not arguments.source:
         parser.error("--missing needs --from")
-    if arguments.storage or arguments.unpinned:
+    if part := next((flag for flag in PARTS if getattr(arguments, flag)), None):
         if arguments.only or arguments.source:
-            parser.error("--storage or --unpinned excludes --only and --from")
-        arguments.only = STORAGE_SCENARIOS if arguments.storage else UNPINNED_SCENARIOS
+            parser.error(f"--{part} excludes --only and --from")
+        arguments.only = PARTS[part][0]
     is_whole = not (arguments.source or arguments.only or arguments.quick)
     arguments.save = arguments.save or arguments.source or (ROOT / "build/bench/figures.json" if is_whole else None)
     binaries = binaries_of(arguments)
@@ -239,10 +252,8 @@ def main() -> int:
         print(f"FAILED {name}, {server}: {figures.error(name, server)}")
     if is_whole or arguments.source:
         write_pages(figures, arguments.root)
-    elif arguments.storage:
-        write_storage(figures, arguments.root)
-    elif arguments.unpinned:
-        write_unpinned(figures, arguments.root)
+    elif part:
+        PARTS[part][1](figures, arguments.root)
     if scenarios and arguments.save:
         print(f"Measured in {time.monotonic() - began:.0f} s; the figures are in {arguments.save}")
     return int(any(server == PIPIT for _, server in failed))

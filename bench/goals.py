@@ -62,6 +62,13 @@ def pages(scenario: str) -> list[Goal]:
 GOALS = [
     *(Goal(each.name, 1, field) for each in SCENARIOS if each.rate or each.percent for field in ("p50_us", "p99_us")),
     *(Goal(name, 1, "per_second", at_least=True) for name in BY_NAME if name.endswith("-max")),
+    *(goal for suffix in ("", "-two") for goal in (
+        Goal(f"site-ws-rooms{suffix}", 0.41),
+        Goal(f"site-wss-rooms{suffix}", 0.45),
+        Goal(f"site-wss-all{suffix}", 0.49),
+        Goal(f"site-ws-rooms{suffix}", 0.25, "connect_us"),
+        Goal(f"site-wss-rooms{suffix}", 0.80, "connect_us"),
+        Goal(f"site-wss-rooms{suffix}", 18 * 1024, "resident_bytes_each", ABSOLUTE))),
     Goal("quiet", 0.01, "server_cpu_percent", ABSOLUTE),
     *(Goal(f"{plan}-large", limit, field, beside)
       for plan, field in (*GROWTH_FIELDS, (SOURCES, "copy_us")) for limit, beside in ((2, TENTH), (1, BEST))),

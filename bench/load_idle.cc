@@ -1,6 +1,4 @@
 // Connections that are shaken hands with, subscribe once and then do nothing: what each costs.
-#include <sys/resource.h>
-
 #include <memory>
 
 #include "bench/load_meter.h"
@@ -11,17 +9,9 @@ namespace {
 
 constexpr uint64_t kSettleNs = 500'000'000;  // for the server to let go of what it hurried with
 
-void raise_descriptor_limit() {
-  rlimit limit{};
-  getrlimit(RLIMIT_NOFILE, &limit);
-  limit.rlim_cur = limit.rlim_max;
-  setrlimit(RLIMIT_NOFILE, &limit);
-}
-
 }  // namespace
 
 bool run_idle(const Plan& plan, const Target& target, Report& report) {
-  raise_descriptor_limit();
   Loop loop;
   std::vector<std::unique_ptr<MessagePeer>> peers;
   peers.reserve(plan.count);

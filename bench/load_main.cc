@@ -9,6 +9,7 @@
 // One JSON object on stdout. Exit code 0, 1 if the run failed ("error" says why), 2 if messages
 // were lost or came out of order, 64 for a wrong command line.
 #include <signal.h>
+#include <sys/resource.h>
 
 #include <cstdio>
 #include <cstdlib>
@@ -84,6 +85,13 @@ Arguments arguments_of(std::span<char*> words) {
   return arguments;
 }
 
+void raise_descriptor_limit() {
+  rlimit limit{};
+  getrlimit(RLIMIT_NOFILE, &limit);
+  limit.rlim_cur = limit.rlim_max;
+  setrlimit(RLIMIT_NOFILE, &limit);
+}
+
 bool run(const Arguments& arguments, Report& report) {
   const Target& target = arguments.target;
   if (arguments.scenario == "startup") {
@@ -98,6 +106,8 @@ bool run(const Arguments& arguments, Report& report) {
   switch (plan->kind) {
     case Kind::kDelay:
       return run_delay(*plan, target, arguments.seconds, arguments.rate, report);
+    case Kind::kSite:
+      return run_site(*plan, target, arguments.seconds, report);
     case Kind::kQuiet:
       return run_quiet(*plan, target, arguments.seconds, report);
     case Kind::kBucket:
@@ -137,6 +147,7 @@ bool run(const Arguments& arguments, Report& report) {
 
 int main(int argc, char** argv) {
   signal(SIGPIPE, SIG_IGN);
+  raise_descriptor_limit();
   const Arguments arguments =
       arguments_of(std::span(argv, static_cast<size_t>(argc)).subspan(argc > 0 ? 1 : 0));
   if (arguments.scenario == "list") {

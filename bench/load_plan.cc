@@ -84,6 +84,14 @@ Plan pages(std::string name, size_t bytes, uint32_t count) {
   return plan;
 }
 
+Plan site(std::string name, uint32_t count, uint32_t room_size, uint32_t per_second) {
+  Plan plan = over_websocket(fan(std::move(name), 128, room_size));
+  plan.kind = Kind::kSite;
+  plan.count = count;
+  plan.per_second = per_second;
+  return plan;
+}
+
 std::vector<Plan> all_plans() {
   std::vector<Plan> plans = {
       delay("delay-tcp", 1, 1),
@@ -111,6 +119,9 @@ std::vector<Plan> all_plans() {
       over_websocket(fan("wss-pubsub-128", 128, 1)),
       pages("wsz-fan100-1k", kKilo, 100),
       over_websocket(fan("wsz-pubsub-b64-128", 128, 1)),
+      site("site-ws-rooms", 5'000, 10, 1'000),
+      site("site-wss-rooms", 2'000, 10, 1'000),
+      site("site-wss-all", 2'000, 2'000, 5),
       stream("js-pub1-128", 128, 1),
       stream("js-pub256-128", 128, 256),
       stream("js-kv-put", 128, 256, 1'000),
@@ -139,7 +150,7 @@ std::vector<Plan> all_plans() {
     if (plan.name.starts_with("mqtt-single-")) plan.single_writes = true;
     if (plan.name == "delay-mqtt") plan.mqtt = true;
     if (plan.name.starts_with("delay-hub")) plan.leaf = true;
-    if (plan.name.starts_with("wss-") || plan.name == "delay-wss") plan.tls = true;
+    if (plan.name.find("wss") != std::string::npos) plan.tls = true;
     if (plan.name.starts_with("wsz-")) plan.deflate = true;
     if (plan.name == "fan100-128") plan.window_bytes = size_t{1} << 20;
     if (plan.name == "wsz-pubsub-b64-128") {

@@ -18,6 +18,7 @@ enum class Kind : uint8_t {
   kConsume,    // consumers of a stream that has very many messages
   kIdle,       // many connections with one subscription each that do nothing
   kQuiet,      // the CPU time of a server whose clients do nothing
+  kSite,       // `count` mostly idle pages, in rooms of `subscribers`
   kBucket,     // puts and gets in a bucket of `count` keys
   kWorkQueue,  // new consumers of a work queue that has `count` of them
   kMqttFlow,   // an MQTT client publishes to others
@@ -51,6 +52,7 @@ struct Plan {
   uint32_t history = 1;                   // messages that it keeps of each
   bool reads = false;                     // of a stream: gets, not publishes
   uint32_t count = 0;                     // subscriptions, connections, or messages to read
+  uint32_t per_second = 1;                // messages that the pages of kSite publish in total
   size_t window_bytes = size_t{4} << 20;  // sent on a subject and not yet received
 };
 

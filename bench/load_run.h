@@ -18,6 +18,7 @@ bool run_stream(const Plan& plan, const Target& target, double seconds, Report& 
 bool run_consumers(const Plan& plan, const Target& target, Report& report);
 bool run_idle(const Plan& plan, const Target& target, Report& report);
 bool run_quiet(const Plan& plan, const Target& target, double seconds, Report& report);
+bool run_site(const Plan& plan, const Target& target, double seconds, Report& report);
 bool run_bucket(const Plan& plan, const Target& target, Report& report);
 bool run_work_queue(const Plan& plan, const Target& target, Report& report);
 bool run_mqtt_retained(const Plan& plan, const Target& target, Report& report);

@@ -46,7 +46,7 @@ if zlib.found() and load_tls.found()
   pipit_load = executable('pipit_load', 'load_api.cc', 'load_consume.cc', 'load_delay.cc', 'load_device.cc',
     'load_floor.cc', 'load_flow.cc', 'load_frame.cc', 'load_growth.cc',
     'load_idle.cc', 'load_interest.cc', 'load_jetstream.cc', 'load_main.cc', 'load_meter.cc', 'load_mqtt.cc', 'load_peer.cc', 'load_plan.cc',
-    'load_publisher.cc', 'load_report.cc', 'load_request.cc', 'load_startup.cc',
+    'load_publisher.cc', 'load_report.cc', 'load_request.cc', 'load_site.cc', 'load_startup.cc',
     'load_subscriber.cc', 'load_tls.cc',
     include_directories: build_root, dependencies: [zlib, load_tls], override_options: ['optimization=3'])
   benches_built += pipit_load
@@ -65,6 +65,6 @@ if get_option('tests')
   endif
   if is_variable('pipit_load') and not sanitized
     test('comparison of servers', python, args: [files('../tests/bench/compare_test.py'), pipit, pipit_load],
-      env: python_env, suite: ['genuine', 'deep'], protocol: 'tap', timeout: 120)
+      env: python_env, suite: ['genuine', 'deep'], protocol: 'tap', timeout: 240)
   endif
 endif

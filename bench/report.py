@@ -18,6 +18,8 @@ BUSY_PERCENT = 90  # a server that uses less of its core waits for the load gene
 STORAGE_SCENARIOS = f"^(js-disk|{SOURCES})-"
 UNPINNED_SCENARIOS = "^unpinned-"
 LIGHT_LOAD = "delay-tcp-1"
+SITE_SCENARIOS = f"^site-|^{LIGHT_LOAD}$"
+PERCENTILES = "p50_us (p99_us)"  # in place of a field: both in one cell
 KB, MB = 1 / 1024, 1 / 1e6
 
 
@@ -29,16 +31,18 @@ class Row(NamedTuple):
     of_nats: str = ""  # the scenario in which nats-server has its defaults, if that is another one
 
 
-UNPINNED_HEADLINE = Row("CPU time of a message at full load on all cores, µs", "unpinned-128")
 # Each server has its own defaults here. So Pipit syncs before it acknowledges, and nats-server does not.
 HEADLINE = [
-    Row("median delay at {rate} messages a second, µs", LIGHT_LOAD, "p50_us"),
+    Row("median latency (99th percentile) at {rate} messages a second, µs", LIGHT_LOAD, PERCENTILES),
+    Row("CPU time of a delivery among 5,000 mostly idle WebSockets, µs", "site-ws-rooms"),
+    Row("CPU time of a delivery among 2,000 mostly idle WebSockets with TLS, µs", "site-wss-rooms"),
     Row("CPU time of a message at full load, µs", "pubsub-128"),
-    UNPINNED_HEADLINE,
+    Row("CPU time of a message at full load on all cores, µs", "unpinned-128"),
     Row("CPU time of an MQTT message with QoS 0 at full load, µs", "mqtt-pubsub-128"),
     Row("storing one message at a time: wait for each, µs", "js-synced1-128", "p50_us", of_nats="js-pub1-128"),
     Row("storing 256 at a time: messages a second", "js-synced256-128", "per_second", of_nats="js-pub256-128"),
     Row("memory of an idle WebSocket without TLS, KB", "ws-idle", "resident_bytes_each", KB),
+    Row("memory of a WebSocket with TLS, KB", "site-wss-rooms", "resident_bytes_each", KB),
     Row("memory without clients, MB", "startup", "idle_resident_bytes", MB),
 ]
 MESSAGES = [
@@ -57,6 +61,14 @@ MESSAGES = [
     Row("MQTT, one at a time", "mqtt-single-128"),
     Row("MQTT, QoS 1", "mqtt-qos1-128"),
     Row("MQTT, QoS 1, 1,000 devices", "mqtt-fleet-128"),
+]
+SITE = [
+    Row("a delivery: 5,000 pages in rooms of 10, µs", "site-ws-rooms"),
+    Row("a delivery: 2,000 pages in rooms of 10, with TLS, µs", "site-wss-rooms"),
+    Row("a delivery: 2,000 pages in one room, with TLS, µs", "site-wss-all"),
+    Row("a new connection, µs", "site-ws-rooms", "connect_us"),
+    Row("a new connection with TLS, µs", "site-wss-rooms", "connect_us"),
+    Row("memory of a connection with TLS, KB", "site-wss-rooms", "resident_bytes_each", KB),
 ]
 UNPINNED = [
     Row("CPU time of a message of 16 bytes, µs", "unpinned-16"),
@@ -103,23 +115,28 @@ def plain_table(figures: Figures, title: str, rows: list[Row]) -> str:
         [row.what, *(figures.cell(row.scenario, server, row.field, row.scale) for server in ALL)] for row in rows])
 
 
+def latency_cell(figures: Figures, scenario: str, server: str) -> str:
+    median, tail = (figures.cell(scenario, server, field) for field in ("p50_us", "p99_us"))
+    return f"{median} ({tail})" if median[:1].isdigit() else median
+
+
 def headline_table(figures: Figures) -> str:
+    def cell(row: Row, scenario: str, server: str) -> str:
+        if row.field == PERCENTILES:
+            return latency_cell(figures, scenario, server)
+        return figures.cell(scenario, server, row.field, row.scale)
+
     return table(["", *BOTH], [
         [row.what.format(rate=figures.cell(row.scenario, PIPIT, "rate")),
-         figures.cell(row.scenario, PIPIT, row.field, row.scale),
-         figures.cell(row.of_nats or row.scenario, NATS, row.field, row.scale)] for row in HEADLINE])
+         cell(row, row.scenario, PIPIT), cell(row, row.of_nats or row.scenario, NATS)] for row in HEADLINE])
 
 
-def delay_table(figures: Figures) -> str:
-    def cell(scenario: str, server: str) -> str:
-        median, tail = (figures.cell(scenario, server, field) for field in ("p50_us", "p99_us"))
-        return f"{median} ({tail})" if median[:1].isdigit() else median
-
+def latency_table(figures: Figures) -> str:
     loads = [(CLIENTS[plan], f"{plan}-steady") for plan in FIXED_RATES] + [("TCP, 1%", LIGHT_LOAD)]
     loads += [(f"{clients}, {percent}%", f"{plan}-{percent}")
               for plan, clients in CLIENTS.items() if f"{plan}-max" in figures.runs for percent in PERCENTS]
-    return without_empty_columns(["delay, µs", "messages a second", *ALL], [
-        [what, figures.cell(scenario, PIPIT, "rate"), *(cell(scenario, server) for server in ALL)]
+    return table(["latency, µs", "messages a second", *ALL], [
+        [what, figures.cell(scenario, PIPIT, "rate"), *(latency_cell(figures, scenario, server) for server in ALL)]
         for what, scenario in loads])
 
 
@@ -149,6 +166,11 @@ def unpinned_blocks(figures: Figures) -> dict[str, str]:
     return {"unpinned": plain_table(figures, "on all cores", UNPINNED)}
 
 
+def site_blocks(figures: Figures) -> dict[str, str]:
+    with_two = [row._replace(scenario=f"{row.scenario}-two") for row in SITE]
+    return {"site": plain_table(figures, "one core", SITE) + "\n\n" + plain_table(figures, "two reactors", with_two)}
+
+
 def write_blocks(page: Path, blocks: dict[str, str]) -> None:
     """The other blocks of the page stay as they are."""
     def replaced(block: re.Match[str]) -> str:
@@ -161,22 +183,47 @@ def write_storage(figures: Figures, root: Path) -> None:
     write_blocks(root / "docs/PERFORMANCE.md", storage_blocks(figures))
 
 
+def write_rows(page: Path, name: str, new_table: str) -> None:
+    """Updates the rows of a block for which `new_table` has figures. It inserts a new row after its predecessor."""
+    def title(line: str) -> str:
+        return re.sub(r" at \S* messages a second", "", line.split("|")[1])  # The rate differs between runs.
+
+    [old] = (block[0] for block in BLOCK.finditer(page.read_text(encoding="utf-8")) if block[2] == name)
+    lines = [line for line in old.splitlines() if line.startswith("|")]
+    place = 1  # A table's head has two lines.
+    for line in new_table.splitlines()[2:]:
+        titles = [title(each) for each in lines]
+        has_figures = any(cell.strip() for cell in line.split("|")[2:])
+        if title(line) in titles:
+            place = titles.index(title(line))
+            if has_figures:
+                lines[place] = line
+        elif has_figures:
+            place += 1
+            lines.insert(place, line)
+    write_blocks(page, {name: "\n".join(lines)})
+
+
 def write_unpinned(figures: Figures, root: Path) -> None:
-    """The other rows of the headline stay as they are."""
     write_blocks(root / "docs/PERFORMANCE.md", unpinned_blocks(figures))
-    readme = root / "README.md"
-    [old] = (block[0] for block in BLOCK.finditer(readme.read_text(encoding="utf-8")) if block[2] == "headline")
-    lines = [line for line in old.splitlines() if line.startswith("|") and UNPINNED_HEADLINE.what not in line]
-    place = 2 + HEADLINE.index(UNPINNED_HEADLINE)  # A table's head has two lines.
-    lines.insert(place, headline_table(figures).splitlines()[place])
-    write_blocks(readme, {"headline": "\n".join(lines)})
+    write_rows(root / "README.md", "headline", headline_table(figures))
+
+
+def write_site(figures: Figures, root: Path) -> None:
+    """Skips the run at full load, which only sets the rate of the light load."""
+    shown = Figures(figures.conditions,
+                    {name: runs for name, runs in figures.runs.items() if re.search(SITE_SCENARIOS, name)})
+    write_blocks(root / "docs/PERFORMANCE.md", site_blocks(shown))
+    write_rows(root / "docs/PERFORMANCE.md", "delay", latency_table(shown))
+    write_rows(root / "README.md", "headline", headline_table(shown))
+    write_rows(root / "bench/GOALS.md", "goals", goals_table(shown))
 
 
 def write_pages(figures: Figures, root: Path) -> None:
     blocks = {
         "conditions": figures.conditions,
         "headline": headline_table(figures),
-        "delay": delay_table(figures),
+        "delay": latency_table(figures),
         "throughput": throughput_table(figures),
         "messages": plain_table(figures, "CPU time, µs", MESSAGES),
         "synced": plain_table(figures, "sync before each acknowledgement, as Pipit does by default", SYNCED),
@@ -185,6 +232,7 @@ def write_pages(figures: Figures, root: Path) -> None:
                                         [growth_row(figures, *each) for each in GROWTH_FIELDS]),
         "rest": plain_table(figures, "", REST),
         "goals": goals_table(figures),
+        **site_blocks(figures),
         **storage_blocks(figures),
         **unpinned_blocks(figures),
     }

@@ -1,4 +1,4 @@
-"""What compare.py measures, and on which servers. All of it has to fit into twelve minutes on two cores."""
+"""What compare.py measures, and on which servers. All of it has to fit into half an hour on two cores."""
 
 import dataclasses
 
@@ -24,6 +24,7 @@ class Scenario:
     longer: int = 1  # times as long as other runs
     pages: str = ""  # arguments of pages.mjs, which then replaces pipit_load
     is_pinned: bool = True  # False: the server and the load generator share all cores
+    reactors: int = 0  # of Pipit; 0: its default, one for each core that it may use
 
     @property
     def saturation(self) -> str:
@@ -48,6 +49,9 @@ PERCENTS = (10, 50, 90)
 CHART_PERCENTS = (1, 10, 30, 50, 70, 90)
 DELAY_PLANS = ("delay-tcp", "delay-ws", "delay-wss", "delay-mqtt", "delay-hub20")
 FIXED_RATES = {"delay-pairs4": 50_000, "delay-hub20": 10_000, "delay-hub100": 20_000}
+# In a run of 0.6 s, one pause of 6 ms sets the 99th percentile. The lightest load is in the README, and runs longest.
+LATENCY_LONGER, LIGHT_LOAD_LONGER = 5, 10
+SITE_PAGES = {"site-ws-rooms": 5000, "site-wss-rooms": 2000, "site-wss-all": 2000}
 # The smaller size of each plan. The larger one is ten times as much.
 GROWTH = {"js-bucket": 200_000, "js-work-queue": 500, "mqtt-retained": 5_000, "mqtt-filters": 200}
 
@@ -55,7 +59,8 @@ GROWTH = {"js-bucket": 200_000, "js-work-queue": 500, "mqtt-retained": 5_000, "m
 def delays(plan: str) -> list[Scenario]:
     servers = ALL if plan == "delay-mqtt" else WITH_FLOOR
     return [Scenario(f"{plan}-max", servers, plan),
-            *(Scenario(f"{plan}-{percent}", servers, plan, percent=percent)
+            *(Scenario(f"{plan}-{percent}", servers, plan, percent=percent,
+                       longer=LIGHT_LOAD_LONGER if percent == 1 else LATENCY_LONGER)
               for percent in (CHART_PERCENTS if plan == "delay-tcp" else PERCENTS))]
 
 
@@ -67,7 +72,11 @@ def growth(plan: str, count: int) -> list[Scenario]:
 
 SCENARIOS = [
     *(scenario for plan in DELAY_PLANS for scenario in delays(plan)),
-    *(Scenario(f"{plan}-steady", WITH_FLOOR, plan, rate=rate) for plan, rate in FIXED_RATES.items()),
+    *(Scenario(f"{plan}-steady", WITH_FLOOR, plan, rate=rate, longer=LATENCY_LONGER)
+      for plan, rate in FIXED_RATES.items()),
+    *(Scenario(plan, WITH_FLOOR, count=pages, longer=4) for plan, pages in SITE_PAGES.items()),
+    *(Scenario(f"{plan}-two", BOTH, plan, count=pages, longer=4, once=True, is_pinned=False, reactors=2)
+      for plan, pages in SITE_PAGES.items()),
     *(Scenario(name, WITH_FLOOR) for name in (
         "pubsub-16", "pubsub-128", "pubsub-1k", "pubsub-64k", "fan100-128", "ws-pubsub-128", "wss-pubsub-128",
         "ws-fan1000-128", "rr1-16", "rr64-16")),

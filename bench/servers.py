@@ -62,6 +62,8 @@ def configuration(server: str, scenario: Scenario, folder: Path, ports: Ports) -
     text = (f"listen: 127.0.0.1:{ports.nats}\nmax_connections: 100000\n"
             f"websocket {{ listen: 127.0.0.1:{ports.websocket}, {security}, compression: true }}\n")
     opened = [ports.nats, ports.websocket]
+    if scenario.reactors and server == PIPIT:
+        text += f"reactors: {scenario.reactors}\n"
     # For nats-server each filter of a session is a consumer. It allows 1,000, and 65,535 pending messages for all.
     limits, pending = "", ""
     if scenario.plan == "mqtt-filters":

@@ -58,7 +58,7 @@ def pages_come_from_saved_figures():
         tenth = runs["delay-tcp-max"]["nats-server"][0]["per_second"] / 10
         for server in ("Pipit", "nats-server", "floor"):
             check(abs(runs["delay-tcp-10"][server][0]["rate"] - tenth) < 1, runs["delay-tcp-10"])
-            equal(runs["delay-hub20-steady"][server][0]["messages"], 2000)  # all that are due in 0.2 s
+            equal(runs["delay-hub20-steady"][server][0]["messages"], 10000)  # all that are due in 1 s
 
         tree.compare("--from", tree.figures, pipit="/nowhere")
         equal(tree.runs(), runs)
@@ -111,6 +111,23 @@ def unpinned_figures_are_written_alone() -> None:
         equal(re.findall(row, tree.pages()[2]), [tuple(tree.cells("CPU time of a message of 128 bytes"))])
 
 
+def site_figures_are_written_alone():
+    def without_them(pages):
+        rows = r"TCP, 1%|`delay-tcp-1`|`site-ws|median latency .* at |.* mostly idle WebSockets|memory of a WebSocket with"
+        return [re.sub(rf"(?m)(?s:<!--bench:site-->.*?<!--end-->)|^\| ({rows}).*\n", "", page) for page in pages]
+
+    with Tree() as tree:
+        before = tree.pages()
+        said = tree.compare("--site", "--save", tree.figures)
+        check("FAILED" not in said, said)
+        equal(without_them(tree.pages()), without_them(before))
+        for name, deliveries in (("site-ws-rooms", 8000), ("site-wss-rooms-two", 8000), ("site-wss-all", 400)):
+            equal({run["messages"] for [run] in tree.runs()[name].values()}, {deliveries})
+        performance, goals, readme = tree.pages()
+        equal(re.findall(r"median latency .* at (\S+) .* \| (.*) \| (.*) \|", readme), [tuple(tree.cells("TCP, 1%")[:3])])
+        equal((performance.count("| a delivery: "), goals.count("| `site-ws"), readme.count("a delivery among")), (6, 12, 2))
+
+
 def old_stores_are_measured():
     with Tree() as tree:
         said = tree.compare("--only", "js-old", "--load", "/nowhere")
@@ -133,5 +150,6 @@ if __name__ == "__main__":
          ("a failed scenario leaves the others, and is measured again", a_failure_loses_nothing),
          ("the tables of storage are written alone", storage_tables_are_written_alone),
          ("the figures on all cores are written alone", unpinned_figures_are_written_alone),
+         ("the figures of a site are written alone", site_figures_are_written_alone),
          ("old stores are measured without a load generator", old_stores_are_measured),
          ("bad arguments are named", bad_arguments_are_named)])

@@ -66,7 +66,7 @@ def headline_is_that_of_performance():
     (_, *servers), *rows = next(table for table in PAGES["README.md"].tables() if "Pipit" in table[0])
     equal(servers, ["Pipit", "nats-server"])
     check(rows)
-    measured = {(server, cell.partition(" (")[0]) for head, *body in PAGES["docs/PERFORMANCE.md"].tables()
+    measured = {(server, cell) for head, *body in PAGES["docs/PERFORMANCE.md"].tables()
                 for row in body for server, cell in zip(head, row, strict=False)}
     equal([row for row in rows if not set(zip(servers, row[1:], strict=True)) <= measured], [])
 
