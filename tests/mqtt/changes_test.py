@@ -14,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from tests.mqtt.device import DISCONNECT, PUBREC, PUBREL, packet
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
+from tests.support.nats_client import NatsClient
 from tests.support.nkeys import ACCOUNT_LIMITS, account_jwt, jwt, key, user_jwt
 from tests.support.server_process import check, equal, wait_until
 
@@ -158,16 +159,60 @@ def case_clean_clients_keep_working_during_a_move():
             equal(home.keeper(name).next().topic, name)
 
 
+@contextlib.contextmanager
+def switching_on(home):
+    """Reloads by a request, because after SIGHUP the broker handles no other signal until the reload is over."""
+    home.config.write_text(home.config.read_text().replace(OFF, ON))
+    with NatsClient(home.port(), **{"user": "admin", "pass": "admin"}) as admin:
+        admin.publish(f"$SYS.REQ.SERVER.{home.json('/varz')['server_id']}.RELOAD", "", reply="reloaded")
+        admin.flush()
+        yield
+
+
+def with_admin(top):
+    return top.replace("accounts {", "system_account: SYS\naccounts { SYS { users: [ { user: admin, password: admin } ] },")
+
+
 def case_a_stop_waits_for_a_move():
-    with Home(top=account(OFF)) as home:
+    with Home(top=with_admin(account(OFF))) as home:
         offline(home, "lamp", "x")
         publish(home, "x", *numbers(1000))
         witness = home.keeper("witness")
-        home.config.write_text(home.config.read_text().replace(OFF, ON))
-        home.send(signal.SIGHUP)
-        equal(witness.read(), None)
-        home.restart(signal.SIGTERM)
+        with switching_on(home):
+            equal(witness.read(), None)
+            home.restart(signal.SIGTERM)
         equal(received(home, home.keeper("lamp")), numbers(1000))
+
+
+def case_a_stop_while_a_move_reads_the_store_loses_nothing():
+    with Home(top=with_admin(account(ON))) as home:
+        offline(home, "lamp", "x")
+        hub = home.device()
+        for number in range(3000):
+            hub.publish(f"state/{number}", "on", retain=True)
+        hub.publish("x", "stored", qos=1)
+        home.reload(ON, OFF)
+        publish(home, "x", "in memory")
+        with home.program() as program:
+            program.subscribe("$JS.API.CONSUMER.MSG.NEXT.$MQTT_rmsgs.*", 2)
+            program.flush()
+            with switching_on(home):
+                program.next()
+                home.restart(signal.SIGTERM)
+        equal(received(home, home.keeper("lamp")), ["stored", "in memory"])
+
+
+def case_a_stop_repeats_a_move_that_had_no_room():
+    with Home(top=account("jetstream { max_streams: 4 }")) as home:
+        home.api("STREAM.CREATE.OTHER", {"name": "OTHER"})
+        offline(home, "lamp", "x")
+        publish(home, "x", "in memory")
+        home.wait_log("are kept in memory only")
+        home.api("STREAM.DELETE.OTHER")
+        home.restart(signal.SIGTERM)
+        lamp = home.keeper("lamp")
+        check(lamp.session_present)
+        equal(received(home, lamp), ["in memory"])
 
 
 def case_a_store_that_is_too_small_leaves_everything_in_memory():

@@ -143,8 +143,11 @@ class Landlord(contextlib.ExitStack):
         self.server.config.write_text(self.config().replace("@DIR@", str(self.server.folder)))
         self.server.send(signal.SIGHUP)
         self.reloads += 1
-        outcome = self.server.wait_log(r"(Reloaded server configuration|Failed to reload).*\n", self.reloads)[0]
-        check(outcome.startswith("Reloaded"), outcome)
+        outcome = self.server.wait_log(r"(Reloaded server configuration|Failed to reload).*\n", self.reloads)
+        check(outcome[0].startswith("Reloaded"), outcome[0])
+        # With this warning, the broker has stopped waiting and confirms nothing. The next reload waits for the same work.
+        if "have not applied the new configuration" in outcome.string[:outcome.start()].rpartition("Reloaded server")[2]:
+            self.reload()
 
     def announce(self, number: int, token: str) -> Any:
         """The error, or None."""

@@ -1,4 +1,5 @@
 // The part mqtt: serves MQTT clients, and keeps all clients waiting until the stored sessions are in effect.
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <string>
@@ -43,11 +44,16 @@ class MqttPart final : public ServerPart {
   void close_clients(const Done& done) override {
     if (service_ == nullptr) return done();
     const auto save = [](const Realm& realm, const Done& then) {
-      // A move to the store that has begun finishes first.
-      if (realm->storage().is_in_memory()) return realm->storage().follow_account(then);
+      if (realm->storage().is_in_memory()) return realm->storage().move_before_stop(then);
       realm->upkeep().save_last_progress(then);
     };
-    after_rounds(3, [this, save, done] { await_each(save, done); });
+    const Done save_all = [this, save, done] { await_each(save, done); };
+    after_rounds(3, [this, save_all] {
+      const auto is_in_memory = [](const Realm& realm) { return realm->storage().is_in_memory(); };
+      if (std::ranges::none_of(service_->realms(), is_in_memory)) return save_all();
+      // JetStream may not have opened an account yet for which the last change has enabled it.
+      after_jetstream(save_all);
+    });
   }
 
   void await_accounts(const Done& done) override {

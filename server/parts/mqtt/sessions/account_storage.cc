@@ -97,14 +97,26 @@ void AccountStorage::follow_account(const std::function<void()>& done) {
   if (is_settled || load(*broker_.reactors[0], check_again)) done();
 }
 
+// The stop itself can make a move fail: JetStream cancels the pull requests that read the stored sessions.
+void AccountStorage::move_before_stop(const std::function<void()>& done) {
+  follow_account([weak = realm_.weak_from_this(), done] {
+    const auto realm = weak.lock();
+    if (realm == nullptr) return done();
+    realm->storage().allow_another_move();
+    realm->storage().follow_account(done);
+  });
+}
+
+void AccountStorage::allow_another_move() {
+  const std::lock_guard lock(mutex_);
+  if (memory_.is_in_use) state_ = Loaded::in_memory;
+}
+
 void AccountStorage::tend() {
   // Deleting another stream can make room. A failed move is repeated only after a change, because it disconnects clients.
   constexpr int kRetryS = 30;
   if (is_loading()) return;
-  if (state_ == Loaded::refused && ++seconds_since_attempt_ >= kRetryS) {
-    const std::lock_guard lock(mutex_);
-    state_ = Loaded::in_memory;
-  }
+  if (state_ == Loaded::refused && ++seconds_since_attempt_ >= kRetryS) allow_another_move();
   report_health();
   follow_account([] {});
 }

@@ -26,6 +26,8 @@ class AccountStorage {
 
   // [the first reactor] Calls `done` there when the storage matches the account's present JetStream, or cannot.
   void follow_account(const std::function<void()>& done);
+  // [the first reactor] Like follow_account(), but repeats a failed move to the store once.
+  void move_before_stop(const std::function<void()>& done);
   // [the first reactor] True while the state is in memory, including during a move to the store.
   bool is_in_memory() const { return memory_.is_in_use; }
   // [the first reactor] Once a second: follows the account, and updates its health.
@@ -38,6 +40,7 @@ class AccountStorage {
   using Conditions = std::pair<int64_t, AccountJetStream>;
   Conditions conditions() const;
   bool is_current() const;  // needs the mutex
+  void allow_another_move();
   void begin();
   void finish(const LoadResult& result);
   void report_health();
