@@ -136,7 +136,7 @@ def test_flow_control_is_subscribed_for_each_consumer():
             fleet.api("STREAM.CREATE.PRICES", name="PRICES", subjects=["prices"], retention="interest")
             add_consumer(fleet.office, "PRICES", "idle")
             api(edge.client, "STREAM.CREATE.COPY", name="COPY", mirror=FROM_HUB)
-            (name,) = await_consumers(fleet, 2) - {"idle"}
+            (name,) = await_consumers(edge, 1)
             store(fleet.office, [("prices", "1")])
             await_stream(edge.client, "COPY", messages=1)
             await_consumer(fleet.office, "PRICES", name, num_ack_pending=0)
@@ -160,9 +160,11 @@ def test_rules_for_only_the_old_format():
             equal(re.findall(r'covers only the old subject format.*; add "(.*)"', server.ready().stop()[1]), advice)
 
 
-def await_consumers(fleet, count):
+def await_consumers(edge, count):
+    """CONSUMER.NAMES omits the consumers of copies, so this takes their names from the hub's subscriptions."""
+
     def names():
-        return set(fleet.api("CONSUMER.NAMES.PRICES")["consumers"] or ())
+        return {each.split(".")[-2] for each in link_interest(edge.server) if re.match(r"\$JS\.FC\..*PRICES", each)}
 
     wait_until(lambda: len(names()) == count)
     return names()
@@ -178,7 +180,7 @@ def clone_copies(hub, first_binary):
         image = fleet.add("image", binary=first_binary)
         api(image.client, "STREAM.CREATE.MIRROR", name="MIRROR", mirror=FROM_HUB)
         api(image.client, "STREAM.CREATE.SOURCE", name="SOURCE", sources=[FROM_HUB])
-        first = await_consumers(fleet, 2)
+        first = await_consumers(image, 2)
 
         def publish(total, *edges):
             store(fleet.office, [("prices", "x")])
@@ -191,18 +193,18 @@ def clone_copies(hub, first_binary):
         publish(2)
         a, b = fleet.add("a", image), fleet.add("b", image)
         publish(3, a, b)
-        names = await_consumers(fleet, 6)
+        names = await_consumers(b, 6)
         a.kill()
         a.start()
         wait_until(lambda: any(name in text for name in first for text in leftovers(a)))
         # A server with the image's domain continues its consumers, which have retained everything.
         publish(4, a, b, fleet.add("image", image))
-        equal(await_consumers(fleet, 6), names)
+        equal(await_consumers(b, 6), names)
         await_stream(fleet.office, "PRICES", messages=0)
         wait_until(lambda: not leftovers(a))
         for stream in ("MIRROR", "SOURCE"):
             api(b.client, f"STREAM.DELETE.{stream}")
-        check(first < await_consumers(fleet, 4))
+        check(first < await_consumers(b, 4))
 
 
 def test_clones_get_their_own_consumers():

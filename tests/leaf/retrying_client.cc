@@ -11,7 +11,7 @@ int main(int argc, char** argv) {
   options.retry_on_failed_connect = true;
   const auto client = pipit::connect(argv[1], options);
   if (!client.ok()) return 1;
-  while (client.value()->status().state != pipit::ClientState::connected)
+  while (client.value()->status().state != pipit::ClientStatus::State::connected)
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   return 0;
 }
