@@ -485,9 +485,10 @@ ConsumerReport Consumer::report() {
 }
 
 void Consumer::count_memory() {
-  constexpr size_t kRequestBytes = 192;
+  constexpr size_t kRequestBytes = 192, kFlowSubscriptionBytes = 512;
   const size_t bytes = kMemoryOfConsumer + state_.memory_bytes() + feed_.memory_bytes() +
-                       kRequestBytes * waiting_.size() + (jobs_ ? jobs_->memory_bytes() : 0);
+                       kRequestBytes * waiting_.size() + (jobs_ ? jobs_->memory_bytes() : 0) +
+                       (config().flow_control ? kFlowSubscriptionBytes : 0);
   const bool has_limit = memory_.owner() != nullptr;
   const uint64_t counted = memory_.bytes();
   if (has_limit || counted == 0 || bytes > counted + kMemoryStepWithoutLimit ||

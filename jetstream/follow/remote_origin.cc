@@ -1,6 +1,7 @@
 #include "jetstream/follow/remote_origin.h"
 
 #include <algorithm>
+#include <charconv>
 #include <map>
 #include <utility>
 
@@ -36,6 +37,15 @@ constexpr JsonField<AnsweredConfig> kAnsweredConfigFields[] = {
     {"retention", [](JsonReader& json, AnsweredConfig& c) { json.read(c.retention); }},
 };
 constexpr JsonShape<AnsweredConfig> kAnsweredConfig{"ConsumerConfig", kAnsweredConfigFields};
+
+// `stream`: the configuration in a stream's info, which has the API level of its server.
+bool knows_sourcing(const AnsweredConfig& stream) {
+  constexpr int kSourcingLevel = 4;
+  int level = 0;
+  if (const auto found = stream.metadata.find("_nats.level"); found != stream.metadata.end())
+    std::from_chars(found->second.data(), found->second.data() + found->second.size(), level);
+  return level >= kSourcingLevel;
+}
 
 struct AnsweredPlace {
   uint64_t stream_seq = 0;
@@ -156,7 +166,7 @@ bool RemoteOrigin::ask_for_consumer_info(const std::string& name) {
 // Only a consumer with acknowledgements outlasts its reader, and keeps messages at the origin.
 void RemoteOrigin::list_leftovers() {
   leftover_.clear();
-  former_consumer_.clear();
+  if (!acknowledges_) former_consumer_.clear();
   possible_leftovers_.clear();
   leftover_at_ns_ = 0;
   if (!acknowledges_ || source_.consumer) return;
@@ -278,6 +288,14 @@ void RemoteOrigin::looked(const Reply& reply, const std::function<Start()>& anew
           : retention == "interest" ? Kept::by_interest
           : retention == "limits"   ? Kept::by_limits
                                     : Kept::no_answer;
+  if (was_name_taken_ && reply.config) {
+    was_name_taken_ = false;
+    if (knows_sourcing(*reply.config)) {
+      simple_ = false;
+      try_at_ns_ = asked_ns_ + kPauseNs;
+      return report(api_error(JsErr::consumer_name_exists));
+    }
+  }
   if (!simple_) return;
   // The origin was deleted and created again: read it from its beginning, as its sequences begin at 1 again.
   // And such a server delivers all jobs. Those before a configured start are copied too, because acknowledging deletes them.
@@ -418,12 +436,15 @@ void RemoteOrigin::refuse(const ApiError& error, const std::function<Start()>& a
     try_at_ns_ = inherited_.is_marked() ? try_at_ns_ : 0;  // a full disk keeps the mark
     return;
   }
-  // Older servers do not know all that was asked for, and the last consumer may still have the name.
+  // Older servers do not know all that was asked for, and the last consumer may still have the name. A recent server
+  // also says so until it learns that the old deliver subject has no subscriber: see looked().
+  const bool is_name_taken =
+      error.is(JsErr::consumer_name_exists) || error.is(JsErr::consumer_already_exists);
   const bool is_old = error.is(JsErr::required_api_level) || error.is(JsErr::invalid_json) ||
-                      error.is(JsErr::consumer_name_exists) ||
-                      error.is(JsErr::consumer_already_exists);
+                      (is_name_taken && !has_durable());
   if (is_old && !simple_ && !source_.consumer) {
     simple_ = true;
+    was_name_taken_ = is_name_taken;
     try_at_ns_ = 0;
     return;
   }
@@ -520,6 +541,11 @@ void RemoteOrigin::stored() {
   asks_.erase(std::unique(asks_.begin(), asks_.end()), asks_.end());
   for (const std::string& reply : std::exchange(asks_, {}))
     if (reply.starts_with("$JS.FC.")) wire_->send(reply, headers);
+}
+
+bool RemoteOrigin::has_durable() {
+  const std::lock_guard lock(mutex_);
+  return !durable_.empty();
 }
 
 void RemoteOrigin::close() {

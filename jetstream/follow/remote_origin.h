@@ -95,6 +95,7 @@ class RemoteOrigin {
   void refuse(const ApiError& error, const std::function<Start()>& anew);
   void reopen(const char* why);
   bool is_lost();
+  bool has_durable();
   void look_for_leftover(int64_t now_ns);
   Result<bool> may_discard(const store::StoredMessage& message) const;
   void keep_at_origin(uint64_t seq);
@@ -121,6 +122,8 @@ class RemoteOrigin {
   Start start_;
   bool is_new_stream_ = false;
   bool simple_ = false;  // the origin's server knows no consumers that are made for copying
+  bool was_name_taken_ =
+      false;  // that error has set simple_, and the stream's info has to confirm it
   Kept kept_ = Kept::unknown;
   bool looks_ = false;         // what is asked is kept_
   bool has_doubted_ = false;   // keep_at_origin() was called, so kept_ matters

@@ -207,6 +207,23 @@ def clone_copies(hub, first_binary):
         check(first < await_consumers(b, 4))
 
 
+def test_a_copy_waits_while_its_consumer_is_bound():
+    """After a cut, a cluster may still know of the old subscriber. Here a client of the hub takes that role."""
+    for hub in beside_genuine(PIPIT, 14):
+        with Fleet(hub) as fleet:
+            fleet.api("STREAM.CREATE.PRICES", name="PRICES", subjects=["prices"], retention="interest")
+            edge = fleet.add("a")
+            api(edge.client, "STREAM.CREATE.COPY", name="COPY", mirror=FROM_HUB)
+            (name,) = await_consumers(edge, 1)
+            with NatsClient(fleet.hubs[0].port()) as stale:
+                stale.subscribe(await_consumer(fleet.office, "PRICES", name)["config"]["deliver_subject"])
+                edge.kill()
+                edge.start()
+                edge.server.wait_log("gets no consumer of its origin")
+            store(fleet.office, [("prices", "1")])
+            await_stream(edge.client, "COPY", messages=1)
+
+
 def test_clones_get_their_own_consumers():
     for hub in beside_genuine(PIPIT, 14):
         clone_copies(hub, PIPIT)

@@ -25,7 +25,7 @@ FIRST_COMMIT = "655c892"  # gave each part of server/ and jetstream/ a folder
 # Programs of an earlier release stay as they were.
 UNCHANGED = "tests/released/api"
 # These use the helpers of tests, which have no type annotations.
-FIXTURES = ("tests/leaf/joined.py", "tests/mqtt/device.py", "bench/leaf.py")
+FIXTURES = ("tests/leaf/fleet.py", "tests/leaf/joined.py", "tests/mqtt/device.py", "bench/leaf.py")
 # These are made of files that are checked.
 MADE_OF_OTHERS = ("tests/fuzz/replay_all.cc", "tests/fuzz/replay_tls.cc")
 LINE_LENGTH = "120"
