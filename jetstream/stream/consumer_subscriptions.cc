@@ -18,7 +18,7 @@ void ConsumerSubscriptions::open(Host* host, const Settings& settings, const Str
   stream_tokens_ = is_long ? scope_ + stream.name() : stream.name();
   subscribe(kPullPrefix, stream.name() + ".*", true);
   subscribe(kAckPrefix, stream.name() + ".*.*.*.*.*.*", !is_internal && !is_long);
-  if (!is_internal) subscribe(kAckPrefix, scope_ + stream.name() + ".*.*.*.*.*.>", is_long);
+  if (is_long) subscribe(kAckPrefix, scope_ + stream.name() + ".*.*.*.*.*.>", true);
 }
 
 void ConsumerSubscriptions::add(Host* host, const ConsumerSetup& consumer) {

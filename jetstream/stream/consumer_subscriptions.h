@@ -4,8 +4,9 @@
 // All consumers share the first two kinds, so an idle pull consumer needs no subscription. Each consumer with flow control
 // has its own: with a wildcard, an edge would receive the replies that the mirrors of all other edges send to the hub.
 //
-// Local clients may acknowledge in both formats. A link may use only the format that the consumers send, because an
-// acknowledgement in the other one is meant for another server. It may use neither for the streams of MQTT and outboxes.
+// The long format of acknowledgements needs `js_ack_fc_v2`, because it would bypass existing deny rules. Local clients may
+// then still use the short one; from a link, that one is meant for another server. A link may use neither for the streams of
+// MQTT and outboxes.
 //
 // Consumers owns it, and uses it on its reactor. The destructor does not unsubscribe. `host` is null after the reactor has
 // closed, and then the methods do nothing.

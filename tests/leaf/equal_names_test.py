@@ -108,8 +108,8 @@ def test_a_worker_at_the_hub_acknowledges_in_one_domain():
 
 
 def test_both_formats():
-    def conversation(binary, flag):
-        with ServerProcess(binary, config=HUB + flag) as server, NatsClient(server.ready().port()) as client:
+    def conversation(binary):
+        with ServerProcess(binary, config=HUB + V2) as server, NatsClient(server.ready().port()) as client:
             api(client, "STREAM.CREATE.S", name="S", subjects=["s"], retention="workqueue")
             add_consumer(client, "S", "c")
             store(client, [("s", "x")] * 3)
@@ -120,9 +120,17 @@ def test_both_formats():
             await_stream(client, "S", messages=0)
             return reply.rsplit(".", 2)[0]
 
-    for flag, scope in (("", ""), (V2, f"hub.{GLOBAL_HASH}.")):
-        told = told_alike(beside_genuine(PIPIT, 14), lambda binary, flag=flag: conversation(binary, flag))
-        equal(told, f"$JS.ACK.{scope}S.c.1.1.1")
+    equal(told_alike(beside_genuine(PIPIT, 14), conversation), f"$JS.ACK.hub.{GLOBAL_HASH}.S.c.1.1.1")
+
+
+def test_the_long_format_needs_the_flag():
+    """Otherwise it would bypass the deny rules of existing configurations."""
+    with Fleet() as fleet:
+        fleet.api("STREAM.CREATE.S", name="S", subjects=["s"])
+        add_consumer(fleet.office, "S", "c")
+        store(fleet.office, [("s", "x")])
+        check(fetch(fleet.office, "S", "c", 1)[0].reply.startswith(b"$JS.ACK.S.c."))
+        equal(fleet.office.request(f"$JS.ACK.hub.{GLOBAL_HASH}.S.c.1.1.1.1.0").status, b"503")
 
 
 def test_flow_control_is_subscribed_for_each_consumer():
@@ -150,8 +158,9 @@ def test_rules_for_only_the_old_format():
         return f"authorization {{ users: [ {{ user: a, password: a, permissions {{ publish {{ {rules} }} }} }} ] }}\n"
 
     for config, advice in (
-        (user('deny: ["$JS.ACK.S.>"]'), ["$JS.ACK.*.*.S.>"]),
-        (user('deny: ["$JS.ACK.S.>", "$JS.ACK.*.*.S.>"], allow: ["$JS.ACK.T.c.>"]'), []),
+        (V2 + user('deny: ["$JS.ACK.S.>"]'), ["$JS.ACK.*.*.S.>"]),
+        (V2 + user('deny: ["$JS.ACK.S.>", "$JS.ACK.*.*.S.>"]'), []),
+        (user('deny: ["$JS.ACK.S.>"], allow: ["$JS.ACK.T.c.>"]'), []),
         (V2 + user('allow: ["$JS.ACK.>", "$JS.FC.S.>"]'), ["$JS.FC.*.*.S.>"]),
         (V2 + user(f'allow: ["$JS.ACK.S.c.>", "$JS.ACK.hub.{GLOBAL_HASH}.S.>"]'), []),
         (V2 + 'accounts { A { exports: [ { service: "$JS.ACK.S.c.>" } ] } }', ["$JS.ACK.*.*.S.c.>"]),

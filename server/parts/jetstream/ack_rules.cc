@@ -32,7 +32,7 @@ class ShortAckRules {
   void check(const std::vector<std::string>& rules, std::string_view account) {
     std::optional<SubjectRules> all;
     for (const std::string& rule : rules) {
-      const bool is_flow = options_.ack_fc_v2 && rule.starts_with(js::kFlowPrefix);
+      const bool is_flow = rule.starts_with(js::kFlowPrefix);
       if (!is_flow && !rule.starts_with(js::kAckPrefix)) continue;
       const std::string_view prefix = is_flow ? js::kFlowPrefix : js::kAckPrefix;
       const std::string scope = js::ack_scope(options_.domain, account.empty() ? "$G" : account);
@@ -67,7 +67,7 @@ class ShortAckRules {
 }  // namespace
 
 void validate_ack_rules(const Options& options, ConfigFaults& faults) {
-  if (!options.jetstream.enabled) return;
+  if (!options.jetstream.enabled || !options.jetstream.ack_fc_v2) return;
   ShortAckRules denying(options.jetstream), allowing(options.jetstream);
   const auto check = [&](const Permissions& permissions, std::string_view account) {
     denying.check(permissions.publish.deny, account);
@@ -89,13 +89,10 @@ void validate_ack_rules(const Options& options, ConfigFaults& faults) {
       imported[each.account].push_back(each.subject);
     for (const auto& [exporter, subjects] : imported) allowing.check(subjects, exporter);
   }
-  if (options.jetstream.ack_fc_v2) {
-    // Without the flag, the server refuses the long format from links anyway.
-    for (const LeafRemote& remote : options.leafnodes.remotes)
-      denying.check(remote.deny_imports, remote.account);
-    allowing.report("the permission, export or import", "which js_ack_fc_v2 replaces", faults);
-  }
-  denying.report("the deny rule", "but the server also accepts that of js_ack_fc_v2", faults);
+  for (const LeafRemote& remote : options.leafnodes.remotes)
+    denying.check(remote.deny_imports, remote.account);
+  allowing.report("the permission, export or import", "which js_ack_fc_v2 replaces", faults);
+  denying.report("the deny rule", "so that of js_ack_fc_v2 bypasses it", faults);
 }
 
 }  // namespace pipit

@@ -5,8 +5,7 @@
 
 namespace pipit {
 
-// Adds at most two notices. A client can always acknowledge in the long format, so a `deny` rule has to cover it. A rule
-// that allows has to cover it only with `js_ack_fc_v2`.
+// With `js_ack_fc_v2`, adds at most one notice for the rules that allow, and one for those that deny.
 void validate_ack_rules(const Options& options, ConfigFaults& faults);
 
 }  // namespace pipit
