@@ -111,7 +111,9 @@ void Storage::tell_recovery() const {
     settings_.log(
         Settings::Say::warning,
         "JetStream store: segments that may have missing messages were set aside: " + files +
-            ". To restore the messages, stop the server and run: " + repair_command());
+            ". A work queue discards restored jobs that its consumers have passed, so delete "
+            "those consumers first. To restore the messages, stop the server and run: " +
+            repair_command());
   if (has_lost) settings_.damage->add({.kind = DamageLog::Kind::records, .detail = found});
   for (const auto& [id, name] : file_->streams()) {
     if (!name.empty()) continue;

@@ -77,6 +77,31 @@ def test_a_segment_that_is_put_back_is_named_and_restored():
             equal(set_aside(server), [])
 
 
+def test_restored_jobs_reach_a_consumer_that_is_created_again():
+    def work(client, jobs):
+        api(client, "CONSUMER.CREATE.Q.w", stream_name="Q", config={"durable_name": "w", "ack_policy": "explicit"})
+        for _ in range(jobs):
+            client.publish("$JS.API.CONSUMER.MSG.NEXT.Q.w", "1", reply=client.new_inbox())
+            client.request(client.next().reply)
+        await_stream(client, "Q", messages=0)
+
+    with start() as server:
+        with NatsClient(server.ready().port()) as client:
+            fill(client, "Q", retention="workqueue")
+        server.stop()
+        (segment, data), = ((path, data) for path, data in files(server).items() if b"secret" in data)
+        segment.unlink()
+        with launch(server) as client:
+            client.request("Q", "a later job")
+            work(client, 1)
+            api(client, "CONSUMER.DELETE.Q.w")
+        server.stop()
+        segment.write_bytes(data)
+        check("Q: restored 5 messages" in run_check(server, "--repair"))
+        with launch(server) as client:
+            work(client, 5)
+
+
 def delete_in_each_way(client):
     api(client, "STREAM.CREATE.kept", name="kept")
     client.request("kept", "secret of kept " + "." * 100_000)
