@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Proves that the stores of a hub and its front open whole, and that a front offers what it did: subjects, fields, metrics,
-and all that page.mts and page-2.mts use of the module for pages, with the document in store-2-documents.
+and all that the programs page*.mts use of the browser SDK, with the documents in store-2-documents and store-2-rollups.
 
     fronts_test.py PIPIT [NODE]
 
-With NODE it only runs these two, which needs `npm ci` in tests/interop.
+With NODE it only runs these programs, which needs `npm ci` in tests/interop.
 """
 
 import json
@@ -134,10 +134,16 @@ def a_released_document_opens():
         run_page("page-2.mts", server)
 
 
+def compacted_documents_open():
+    with unpacked("store-2-rollups") as folder, documents_server(folder) as server:
+        run_page("page-3.mts", server)
+
+
 if __name__ == "__main__":
     if sys.argv[2:]:
         tap([("page.mts runs with the module for pages", a_released_page_runs),
-             ("page-2.mts runs, and opens the stored document", a_released_document_opens)])
+             ("page-2.mts runs, and opens the stored document", a_released_document_opens),
+             ("page-3.mts runs, and opens the compacted documents", compacted_documents_open)])
     else:
         tap([("store-2-fronts opens whole: without the hub, at a new front, and together", stores_open_whole),
              ("a front has its subjects, fields and metrics", a_front_answers)], at_once=2)
