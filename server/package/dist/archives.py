@@ -1,6 +1,7 @@
 """`./dev dist`: packs a static broker for Linux on each CPU and for Windows, with the licences of all that is linked in.
+It also packs the source and the browser SDK.
 
-    python3 -m server.package.dist.archives [CPU...] [windows]
+    python3 -m server.package.dist.archives [CPU...] [windows] [source] [sdk]
 
 The archives, their symbol files and their SHA256SUMS are in build/dist.
 """
@@ -12,12 +13,13 @@ import subprocess
 import sys
 from pathlib import Path
 
-from server.package.dist import debian_archive, libraries, static_broker, windows
+from server.package.dist import debian_archive, libraries, sources, static_broker, windows
 from server.package.dist.commands import ROOT, output_of, run
 from server.package.dist.toolchain import Toolchain
 
 FOLDER = ROOT / "build/dist"
-ARCHIVES = ("*.tar.gz", "*.zip", "*.debug")
+ARCHIVES = ("*.tar.gz", "*.tgz", "*.zip", "*.debug")
+SOURCE_TARGETS = {"source": sources.pack_source, "sdk": sources.pack_sdk}
 COMMON_LICENSES = Path("/usr/share/common-licenses")
 NOTICE = """Pipit is licensed under Apache-2.0 (../LICENSE). The program also contains code from these packages of Debian
 "{release}". The files in this folder have their copyright notices and licences.
@@ -94,18 +96,24 @@ def pack_for_windows(tools: Toolchain) -> Path:
 
 
 def build_archive(name: str) -> str:
+    if name in SOURCE_TARGETS:
+        FOLDER.mkdir(parents=True, exist_ok=True)
+        archive = SOURCE_TARGETS[name](FOLDER)
+        write_checksums(FOLDER, *ARCHIVES)
+        return str(archive.relative_to(ROOT))
     if name == "windows":
         return f"{pack_for_windows(windows.build_broker()).relative_to(ROOT)}.zip"
     return f"{pack(name, static_broker.build(name)).relative_to(ROOT)}.tar.gz"
 
 
 def main(names: list[str]) -> int:
-    known = [*static_broker.CPUS, "windows"]
+    known = [*SOURCE_TARGETS, *static_broker.CPUS, "windows"]
+    default = [name for name in known if name != "source" or sources.is_checkout()]
     if unknown := set(names) - set(known):
         print(f"Unknown target: {', '.join(sorted(unknown))}. Choose from {', '.join(known)}.", file=sys.stderr)
         return 2
     try:
-        archives = [build_archive(name) for name in names or known]
+        archives = [build_archive(name) for name in names or default]
     except subprocess.CalledProcessError as failure:
         return failure.returncode  # the command has said why
     print(*archives, sep="\n")
