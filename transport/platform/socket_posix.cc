@@ -12,7 +12,6 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "transport/platform/nagle.h"
 #include "transport/platform/posix_socket.h"
 #include "transport/platform/socket.h"
 
@@ -140,10 +139,6 @@ void prepare_stream(int socket) {
   set_option(socket, IPPROTO_TCP, TCP_NODELAY, 1);
   set_no_sigpipe(socket);
   extend_heap_for_connections();
-}
-
-void coalesce_writes(int socket, bool on) {
-  set_option(socket, IPPROTO_TCP, TCP_NODELAY, on ? 0 : 1);
 }
 
 ptrdiff_t send_parts(int socket, std::span<const iovec> parts) {

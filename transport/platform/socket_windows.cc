@@ -2,7 +2,6 @@
 #include <cerrno>
 #include <climits>
 
-#include "transport/platform/nagle.h"
 #include "transport/platform/socket.h"
 #include "transport/platform/system_address.h"
 #include "transport/platform/windows_system.h"
@@ -99,10 +98,6 @@ void close_socket(int socket) {
 }
 
 void prepare_stream(int socket) { set_option(socket, IPPROTO_TCP, TCP_NODELAY, 1); }
-
-void coalesce_writes(int socket, bool on) {
-  set_option(socket, IPPROTO_TCP, TCP_NODELAY, on ? 0 : 1);
-}
 
 ptrdiff_t send_parts(int socket, std::span<const iovec> parts) {
   WSABUF buffers[kMaxSendParts];

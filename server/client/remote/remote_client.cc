@@ -72,7 +72,6 @@ void RemoteClient::turn() {
   if (api_window_.has_next()) send_waiting_requests(false);
   advance_fences();
   send();
-  if (connection_ != nullptr) connection_->end_burst();
   prepare_sleep();
 }
 
@@ -84,7 +83,6 @@ bool RemoteClient::send() {
 }
 
 void RemoteClient::send_now() {
-  if (connection_ != nullptr) connection_->extend_burst();
   while (send() && connection_->can_send()) continue;
 }
 
@@ -126,10 +124,9 @@ void RemoteClient::begin_login(const Greeted& greeted) {
   Dialed& dialed = *greeted.dialed;
   with_tls_ = dialed.session != nullptr;
   ServerConnection::Events& events = *this;
-  const int socket = dialed.fd;
   connection_ = std::make_unique<ServerConnection>(
-      dialed.into_stream(setup_.loop, setup_.tls_scratch), socket, std::move(dialed.info), events,
-      out_, shared_.slabs(), max_message);
+      dialed.into_stream(setup_.loop, setup_.tls_scratch), std::move(dialed.info), events, out_,
+      shared_.slabs(), max_message);
   setup_.timers.arm(timer_, after(in_ns(options_.timeout)));
   connection_->log_in(greeted.connect);
 }

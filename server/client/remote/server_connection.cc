@@ -6,7 +6,6 @@
 
 #include "protocol/writer.h"
 #include "server/client/remote/client_login.h"
-#include "transport/platform/nagle.h"
 
 namespace pipit {
 namespace {
@@ -16,11 +15,10 @@ constexpr size_t kMaxServerLine = size_t{256} * 1024;
 
 }  // namespace
 
-ServerConnection::ServerConnection(std::unique_ptr<net::ByteStream> stream, int socket,
-                                   proto::LeafInfo info, Events& events, WireText& out,
-                                   net::SlabPool& slabs, size_t max_message)
+ServerConnection::ServerConnection(std::unique_ptr<net::ByteStream> stream, proto::LeafInfo info,
+                                   Events& events, WireText& out, net::SlabPool& slabs,
+                                   size_t max_message)
     : stream_(std::move(stream)),
-      socket_(socket),
       info_(std::move(info)),
       events_(events),
       out_(out),
@@ -145,14 +143,6 @@ bool ServerConnection::send() {
   const uint64_t before = written_;
   if (!failure_ && write(login_) && logged_in_) write(out_);
   return written_ != before;
-}
-
-void ServerConnection::extend_burst() {
-  if (++burst_writes_ == 2 && !failure_) net::coalesce_writes(socket_, true);
-}
-
-void ServerConnection::end_burst() {
-  if (std::exchange(burst_writes_, 0) >= 2 && !failure_) net::coalesce_writes(socket_, false);
 }
 
 // True: all of it was taken.

@@ -31,9 +31,9 @@ class ServerConnection final : private net::StreamHandler {
   };
 
   // `out` is sent after the login; it, `events` and `slabs` outlive the connection. `info`: the first one.
-  // `max_message`: a server that sends more bytes in one message is broken. `socket`: `stream` owns it.
-  ServerConnection(std::unique_ptr<net::ByteStream> stream, int socket, proto::LeafInfo info,
-                   Events& events, WireText& out, net::SlabPool& slabs, size_t max_message);
+  // `max_message`: a server that sends more bytes in one message is broken.
+  ServerConnection(std::unique_ptr<net::ByteStream> stream, proto::LeafInfo info, Events& events,
+                   WireText& out, net::SlabPool& slabs, size_t max_message);
   ~ServerConnection() override;
 
   // Sends `connect`, and begins to read.
@@ -46,10 +46,6 @@ class ServerConnection final : private net::StreamHandler {
 
   // Writes a portion of the text. False: the socket took nothing.
   bool send();
-  // Call this before a send() for a callback. From the second call until end_burst(), the kernel may join the writes
-  // into fewer packets. It sends them by itself if a callback blocks.
-  void extend_burst();
-  void end_burst();
   // Whether send() would write more without another event of the socket.
   bool can_send() const { return !is_full_ && login_.size() + (logged_in_ ? out_.size() : 0) > 0; }
   // Appends a PING. They are numbered from 1, and answered in their order.
@@ -78,8 +74,6 @@ class ServerConnection final : private net::StreamHandler {
   bool write(WireText& text);
 
   const std::unique_ptr<net::ByteStream> stream_;
-  const int socket_;
-  uint64_t burst_writes_ = 0;
   proto::LeafInfo info_;
   Events& events_;
   WireText& out_;
