@@ -32,6 +32,7 @@ class CallbackBacklog {
 
   // SIZE_MAX: publishers never wait.
   void set_limit(size_t limit) { limit_ = limit; }
+  size_t limit() const { return limit_; }
   // Call this for a message with which `pending` bytes wait. True: its publisher has to pause.
   bool fills(size_t pending) {
     if (pending <= limit_) [[likely]]

@@ -110,7 +110,7 @@ Result<FeedQueue::Item> FeedQueue::take_front() {
   entries_.pop_front();
   if (entry.item == nullptr)
     return Error{Errc::slow_consumer, 0, kFeedNext,
-                 "the feed was full; messages dropped: " + std::to_string(entry.size)};
+                 "the queue was full; messages dropped: " + std::to_string(entry.size)};
   --counts_.messages;
   counts_.bytes -= entry.size;
   return std::move(entry.item);
@@ -145,7 +145,7 @@ void FeedQueue::close() {
   {
     const std::lock_guard lock(mutex_);
     closed_ = true;
-    end_ = Error{Errc::closed, 0, kFeedNext, "the feed was closed"};
+    end_ = Error{Errc::closed, 0, kFeedNext, "the subscription was closed"};
     unread.swap(entries_);
     counts_.messages = counts_.bytes = 0;
   }

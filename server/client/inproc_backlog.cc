@@ -51,7 +51,7 @@ void InprocClient::work_off_backlog() {
       if (backlog_.has_headroom(unasked_bytes())) break;
       slice_.reset();
     }
-    run_callbacks(InprocClients::kCallbacksInRow);
+    if (run_callbacks(InprocClients::kCallbacksInRow) == 0) break;
   }
   is_listed_as_full_ = false;
   if (backlog_.is_full()) list_as_full();
@@ -66,17 +66,36 @@ void InprocClient::wait_for_link(const Origin& receiver) {
   if ((receiver.cid & kOfLink) != 0) return Endpoint::wait_for_link(receiver);
   ++reactor_.counters().stalled_clients;
   ++full_inboxes_;
+  awaited_.push_back(receiver);
   pauses().pause(Pause::full_inbox);
 }
 
 void InprocClient::link_has_room(const Origin& receiver) {
   if ((receiver.cid & kOfLink) != 0) return Endpoint::link_has_room(receiver);
   ahead_ = 0;
+  if (const auto found = std::ranges::find(awaited_, receiver.cid, &Origin::cid);
+      found != awaited_.end())
+    awaited_.erase(found);
   if (--full_inboxes_ == 0) return pauses().resume(Pause::full_inbox);
   // The pause may never end: callbacks can fill an inbox again before this call arrives. So the queued calls get their share now.
   const uint32_t awaited = std::exchange(full_inboxes_, 0);
   take_commands(true, UINT64_MAX);
   full_inboxes_ += awaited;
+}
+
+size_t InprocClient::excess_of_awaited() const {
+  size_t most = 0;
+  for (const Origin& each : awaited_) {
+    if (each.reactor != reactor_.index()) return SIZE_MAX;
+    const Endpoint* const found = reactor_.find(each);
+    if (found == nullptr) continue;
+    if (found->way() != kInProcess) return SIZE_MAX;
+    const auto& receiver = static_cast<const InprocClient&>(*found);
+    if (!receiver.backlog_.is_full()) continue;
+    const size_t pending = receiver.unasked_bytes(), limit = receiver.backlog_.limit();
+    most = std::max<size_t>(most, pending > limit ? pending - limit : 1);
+  }
+  return most;
 }
 
 // Callbacks go on while their client is paused, or two clients that publish to each other would wait for ever.
@@ -85,8 +104,10 @@ bool InprocClient::may_publish_ahead() const {
   const size_t most = link_->limits().max_pending;
   if (!pauses().has(Pause::full_inbox)) return ahead_ <= most;
   // Outside of callbacks the program keeps the reactor from running any, and has to be told in time.
-  return ahead_ <=
-         std::min(CallbackScope::here() ? most : most / 4, reactor_.memory().stall_size());
+  const size_t allowed =
+      std::min(CallbackScope::here() ? most : most / 4, reactor_.memory().stall_size());
+  // A pause may span many slices, in which the receivers take what was published ahead.
+  return ahead_ <= allowed || (!pauses().has(Pause::congestion) && excess_of_awaited() <= allowed);
 }
 
 }  // namespace pipit

@@ -321,6 +321,21 @@ size_t InprocClient::run_callbacks(size_t budget) {
   const auto steps = [&] { return ran + to_size(commands_run_ - commands_before); };
   if (has_notices()) [[unlikely]]
     run_notices();
+  // Slices can end unevenly. Callbacks that have published far ahead let their receiver catch up, or their next publishes would
+  // fail. They never wait for a receiver that waits itself, which could be a cycle.
+  if (!awaited_.empty()) [[unlikely]] {
+    const auto is_catching_up = [this](const Origin& each) {
+      const Endpoint* const found =
+          each.reactor == reactor_.index() ? reactor_.find(each) : nullptr;
+      if (found == nullptr || found->way() != kInProcess) return false;
+      const auto& receiver = static_cast<const InprocClient&>(*found);
+      return receiver.backlog_.is_full() && !receiver.awaits_full_inbox();
+    };
+    const size_t most = link_->limits().max_pending;
+    if ((ahead_ > most / 4 || link_->calls().bytes() > most) &&
+        std::ranges::any_of(awaited_, is_catching_up))
+      budget = 0;
+  }
   if (!inbox_.empty()) slice_.start();
   // At least one message runs, so that notices cannot starve the inbox.
   for (; steps() < budget && inbox_.popped() < through && !closing_ && !link_->close_asked() &&
@@ -346,7 +361,10 @@ size_t InprocClient::run_callbacks(size_t budget) {
     const bool was_pausing = backlog_.pauses_publishers();
     // Messages that may be dropped must not hold up their publishers.
     if (late_ == nullptr) backlog_.throttle(unasked_bytes(), ran, slice_.is_over());
-    if (ran > 0 || was_pausing) check_backlog();
+    // A full inbox is judged once for each row of callbacks, however many slices the row takes.
+    const bool is_mid_row = backlog_.is_full() && slice_.is_over() && !inbox_.empty() &&
+                            inbox_.popped() % InprocClients::kCallbacksInRow >= ran;
+    if ((ran > 0 || was_pausing) && !is_mid_row) check_backlog();
   }
   if (api_window_.has_next()) send_waiting_requests(false);
   count_buffers();

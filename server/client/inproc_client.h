@@ -134,6 +134,10 @@ class InprocClient final : public Endpoint, public ClientHome {
   bool may_publish() const { return !pauses().any() || may_publish_ahead(); }
   // inproc_backlog.cc
   bool may_publish_ahead() const;
+  // The most bytes by which an inbox that has paused this client is now too full; 0 if they only throttle. SIZE_MAX: one is on
+  // another reactor.
+  size_t excess_of_awaited() const;
+  bool awaits_full_inbox() const { return full_inboxes_ > 0 && excess_of_awaited() > 0; }
   void limit_backlog();
   void list_as_full();
   // After callbacks: lets publishers go on, unless the inbox is still full.
@@ -193,10 +197,12 @@ class InprocClient final : public Endpoint, public ClientHome {
   CallbackPace::Share share_;               // only used with late_
   std::vector<SubscriptionState*> states_;  // by slot of their records
   std::deque<Fence> fences_;
+  std::vector<Origin> awaited_;  // the clients whose inboxes have paused this one
   MemberTimer<InprocClient> expiry_timer_{*this, &InprocClient::on_expiry};
   size_t ahead_ = 0;   // bytes published while a mailbox or inbox was full
   uint64_t pass_ = 0;  // bytes of commands that have shared a pause
   uint64_t commands_run_ = 0;
+  uint64_t stall_end_ = 0;       // in InprocClients::overrun_callbacks()
   bool in_burst_ = false;        // the last row of commands was a full one
   int64_t yields_until_ns_ = 0;  // 0: it has not yielded since that row
   uint64_t portion_end_ = 0;     // Inbox::pushed() after the last portion from late_

@@ -25,8 +25,10 @@ void InprocClients::add_to(Reactor& reactor) {
 void InprocClients::turn() {
   pace_.begin_turn(reactor_.now_ns());
   if (doorbell_->rung()) serve_callers();
+  const uint64_t overrun_before = overrun_callbacks_;
   if (!overran_.empty()) run_slice(overran_);
   run_slice(due_);
+  has_overrun_ = overrun_callbacks_ != overrun_before;
   for (InprocClient* const client : next_turn_) due_.push_back(client);
   next_turn_.clear();
   if (!full_.empty()) [[unlikely]]
@@ -42,7 +44,9 @@ void InprocClients::run_slice(std::deque<InprocClient*>& queue) {
     InprocClient& client = *queue.front();
     queue.pop_front();
     client.due = false;
-    left -= std::min(client.run_callbacks(std::min(left, kCallbacksInRow)) + 1, left);
+    const size_t steps = client.run_callbacks(std::min(left, kCallbacksInRow));
+    left -= std::min(steps + 1, left);
+    if (slice_.is_over()) overrun_callbacks_ += steps;
     if (!client.waiting() || client.due || client.ended()) continue;
     client.due = true;
     if (slice_.is_over())

@@ -57,6 +57,9 @@ class InprocClients final : public LocalClients {
   void add_full(const InprocClient& client) { full_.push_back(client.origin()); }
   // Whether messages wait for the callback of any client that is due.
   bool has_callbacks() const;
+  // Whether callbacks used up a slice in the last turn, and the number of callbacks in all rows that ever did.
+  bool has_overrun() const { return has_overrun_; }
+  uint64_t overrun_callbacks() const { return overrun_callbacks_; }
   CallbackPace& pace() { return pace_; }
   CallbackSlice& slice() { return slice_; }
   LastCalls& last_calls() { return last_calls_; }
@@ -80,7 +83,8 @@ class InprocClients final : public LocalClients {
   CallbackSlice slice_{reactor_};
   LastCalls last_calls_{reactor_};
   LastPurges last_purges_{reactor_};
-  bool opening_ = false;
+  uint64_t overrun_callbacks_ = 0;
+  bool opening_ = false, has_overrun_ = false;
 };
 
 // [any thread] What Server::connect() does with its options, in this order. Checking a password may

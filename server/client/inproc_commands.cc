@@ -23,7 +23,9 @@ bool has_burst(ClientLink& link) { return link.calls().bytes() > link.limits().m
 bool InprocClient::run_commands() {
   // Asked first: what was published before it was closed is in the ring then.
   const bool close_asked = link_->close_asked();
-  if (close_asked || !yields_to_callbacks()) take_commands(false);
+  const InprocClients& all = InprocClients::of(reactor_);
+  const bool is_stalled = all.has_overrun() && all.overrun_callbacks() < stall_end_;
+  if (!is_stalled && (close_asked || !yields_to_callbacks())) take_commands(false);
   make_changes();
   if (closing_ || is_held()) return false;
   if (link_->calls().front() != nullptr) return true;
@@ -53,7 +55,7 @@ void InprocClient::take_commands(bool in_call, uint64_t most) {
   if (count == 0) return;
   // A callback that ran them for a full inbox would add more to it than it takes.
   const auto goes_on = [&] {
-    return !closing_ && (in_call ? may_publish() && full_inboxes_ == 0 : !is_held());
+    return !closing_ && (in_call ? may_publish() && !awaits_full_inbox() : !is_held());
   };
   for (; count > 0 && goes_on(); --count) {
     // A subscription closed before a publish gets nothing of it. With the callback of a subscription this client may
@@ -98,6 +100,9 @@ void InprocClient::stall(Delivered why) {
   if (pauses().has(Pause::stall) || (why == Delivered::behind && pass_ > 0)) return;
   const uint8_t in_vain = why == Delivered::stopped ? pauses().stalls_taken() : 0;
   if (why == Delivered::stopped && (!has_burst(*link_) || in_vain == kVainPauses)) return;
+  // The pause may be over after one slow callback. Queued calls wait for a row of them, or a few publishers would outrun them.
+  if (why == Delivered::nearly_full)
+    stall_end_ = InprocClients::of(reactor_).overrun_callbacks() + InprocClients::kCallbacksInRow;
   pauses().allow_stalls();
   pauses().stall();
   pauses().allow_stalls(why == Delivered::stopped ? static_cast<uint8_t>(in_vain + 1) : 0);

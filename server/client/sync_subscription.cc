@@ -27,9 +27,12 @@ struct SyncReceiver {
                          message.payload.size();
     if (is_dropping && queue->counts().messages == 0) is_dropping = false;
     const bool is_queued = queue->push(std::make_shared<Message>(message.retain()), bytes);
-    if (!is_queued) link->dropped.fetch_add(1, std::memory_order_relaxed);
-    link->tell([] {});
-    if (is_queued || std::exchange(is_dropping, true)) return;
+    if (is_queued) {
+      if (queue->counts().messages <= 1) link->tell([] {});  // readers wait only at an empty queue
+      return;
+    }
+    link->dropped.fetch_add(1, std::memory_order_relaxed);
+    if (std::exchange(is_dropping, true)) return;
     link->client->report_failure(
         {Errc::slow_consumer, 0, kSubscribeSync,
          naming_subject("a synchronous subscription is full, and drops messages", subject)});

@@ -85,6 +85,20 @@ TEST_CASE("one publisher waits for slow callbacks, however long its burst is") {
   CHECK(slow.gets(host, kCount));
 }
 
+TEST_CASE("the program's own publishers keep waiting for a slow consumer") {
+  constexpr size_t kPublishers = 8, kOfEach = 50;
+  Options options = with_small_inboxes(host_options());
+  options.max_pending = 128 << 10;
+  Host host(Mode::poll, options);
+  const Counter slow(host, "a", 5ms);
+  for (size_t publisher = 0; publisher < kPublishers; ++publisher)
+    std::thread([&] {
+      const auto client = host.client();
+      for (size_t n = 0; n < kOfEach; ++n) CHECK(client->publish("a", std::string(1000, 'x')).ok());
+    }).join();
+  CHECK(slow.gets(host, kPublishers * kOfEach));
+}
+
 // A client with on_error whose callback for "a" is slow until `is_slow` is cleared.
 struct Overloaded {
   explicit Overloaded(const Options& options, const char* queue = "",

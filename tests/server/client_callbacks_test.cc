@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "pipit/client.h"
+#include "server/threads/callback_scope.h"
 #include "tests/server/client_world.h"
 
 namespace client_callbacks_test {
@@ -188,7 +189,10 @@ TEST_CASE("a client is closed by a reload though a callback owns it") {
   client.reset();
   REQUIRE(host.server->poll().ok());
   // The reactor closes the client in the turn in which it hears of this.
-  std::thread([&] { owner.close(); }).join();
+  std::thread([&] {
+    const CallbackScope scope;  // in a callback, close() leaves the destruction to the reactor
+    owner.close();
+  }).join();
   CHECK_FALSE(there.expired());
   options.authorization.user = "ben";
   REQUIRE(host.server->reload(options).ok());
