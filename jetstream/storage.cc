@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "jetstream/consumer/consumer_log.h"
+#include "jetstream/consumer/rewind.h"
 #include "jetstream/store/memory_vfs.h"
 
 namespace pipit::js {
@@ -68,6 +69,11 @@ Result<void> Storage::open_store() {
   memory_ = std::make_unique<store::MemoryStore>(clock_);
   memory_->set_memory(settings_.memory, settings_.pages);
   stores_ = std::make_unique<Stores>(*file_, *memory_);
+  if (auto rewound = rewind_consumers(*vfs_, *file_, stores_->file_internal); !rewound) {
+    Error error = rewound.take_error();
+    error.text = "cannot rewind consumers after the repair: " + error.text;
+    return error;
+  }
   size_t streams = 0;
   for (const auto& [id, name] : file_->streams())
     if (!stores_->file_internal.contains(id)) ++streams;
@@ -111,9 +117,7 @@ void Storage::tell_recovery() const {
     settings_.log(
         Settings::Say::warning,
         "JetStream store: segments that may have missing messages were set aside: " + files +
-            ". A work queue discards restored jobs that its consumers have passed, so delete "
-            "those consumers first. To restore the messages, stop the server and run: " +
-            repair_command());
+            ". To restore the messages, stop the server and run: " + repair_command());
   if (has_lost) settings_.damage->add({.kind = DamageLog::Kind::records, .detail = found});
   for (const auto& [id, name] : file_->streams()) {
     if (!name.empty()) continue;

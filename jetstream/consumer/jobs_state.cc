@@ -7,6 +7,7 @@
 
 #include "jetstream/config/job_keys.h"
 #include "jetstream/consumer/jobs.h"
+#include "jetstream/consumer/rewind.h"
 
 namespace pipit::js {
 
@@ -17,6 +18,9 @@ void Jobs::restore(std::string_view records, int64_t ahead_ns) {
       dying_.apply(reader);
     } else if (kind == kReceiverRecord) {
       expects_receiver_ = reader.number() != 0;
+    } else if (kind == kRewindRecord) {
+      const uint64_t position = reader.number();
+      if (keys_) keys_->roll_back(position);
     } else if (kind == kDelayRecord) {
       const uint64_t seq = reader.number();
       delayed_[seq] = reader.number();

@@ -10,6 +10,7 @@
 #include "jetstream/store/file_store.h"
 #include "jetstream/store/lineage.h"
 #include "jetstream/store/mark.h"
+#include "jetstream/store/restored_ranges.h"
 #include "jetstream/store/salvage.h"
 #include "jetstream/store/segment_files.h"
 #include "jetstream/store/segment_scan.h"
@@ -288,10 +289,20 @@ class Checker {
   }
 
   void note_other_files() {
-    std::set<std::string> known{
-        "checkpoint.a",          "checkpoint.b",    "checkpoint.new", "spare", "reserve",
-        SyncMark::kName,         "scrub",           "room",           "probe", "imported",
-        DefinitionCopies::kName, Compaction::kName, Lineage::kName};
+    std::set<std::string> known{"checkpoint.a",
+                                "checkpoint.b",
+                                "checkpoint.new",
+                                "spare",
+                                "reserve",
+                                SyncMark::kName,
+                                "scrub",
+                                "room",
+                                "probe",
+                                "imported",
+                                DefinitionCopies::kName,
+                                Compaction::kName,
+                                Lineage::kName,
+                                RestoredRanges::kName};
     for (const auto& segment : state_.segments) {
       known.insert(SegmentFiles::data_name(segment->id));
       known.insert(SegmentFiles::index_name(segment->id));
@@ -385,14 +396,28 @@ Result<bool> differs_from_checkpoint(Vfs& vfs, std::string_view suffix = ".seg")
   return listed != present;
 }
 
+// True if a start or an earlier repair has already found messages missing.
+Result<bool> has_recorded_loss(Vfs& vfs) {
+  State state(nullptr);
+  PIPIT_TRY(load_state(vfs, state));
+  const auto names = vfs.list();
+  if (!names) return names.error();
+  const auto is_record = [](const auto& name) { return name.starts_with(LossRecord::kPrefix); };
+  const auto has_loss = [](const auto& each) { return !each.second->lost.empty(); };
+  return std::ranges::any_of(names.value(), is_record) ||
+         std::ranges::any_of(state.streams, has_loss);
+}
+
 Result<CheckReport> repair_with_salvage(Vfs& vfs, const MakeDefinition& make, Ambiguous ambiguous) {
+  const auto was_used = has_recorded_loss(vfs);
+  if (!was_used) return was_used.error();
   std::vector<Finding> findings;
   PIPIT_TRY(recover_once(vfs, findings));
   const auto before = Checker(vfs, true, make).run();
   if (!before) return before.error();
   for (const Finding& finding : before.value().findings)
     if (finding.repaired) findings.push_back(finding);
-  PIPIT_TRY(salvage(vfs, ambiguous, findings));
+  PIPIT_TRY(salvage(vfs, ambiguous, was_used.value(), findings));
   PIPIT_TRY(recover_once(vfs, findings));  // applies the limits of the streams
   auto report = Checker(vfs, true, make).run();
   if (report)

@@ -10,6 +10,7 @@
 #include "jetstream/store/checkpoint.h"
 #include "jetstream/store/folder_audit.h"
 #include "jetstream/store/lineage.h"
+#include "jetstream/store/restored_ranges.h"
 #include "jetstream/store/salvage_search.h"
 
 namespace pipit::js::store {
@@ -94,10 +95,11 @@ class Salvage {
   Salvage(Vfs& vfs, Ambiguous ambiguous, std::vector<Finding>& findings)
       : vfs_(vfs), ambiguous_(ambiguous), findings_(findings) {}
 
-  Result<void> run() {
+  Result<void> run(bool was_used) {
     PIPIT_TRY(load());
     for (const LossRecord& loss : losses_) PIPIT_TRY(restore(loss));
     PIPIT_TRY(restore(other_losses()));
+    if (was_used && !restored_.streams.empty()) PIPIT_TRY(restored_.save(vfs_));
     if (has_changed_) PIPIT_TRY(save_checkpoint(vfs_, {state_.generation + 1, state_.encode(0)}));
     report_remaining_losses();
     return has_refused_ ? Result<void>() : remove_used_files();
@@ -109,6 +111,9 @@ class Salvage {
     auto lineage = Lineage::load(vfs_, state_.active());
     if (!lineage) return lineage.take_error();
     lineage_ = std::move(lineage).value();
+    auto restored = RestoredRanges::load(vfs_);
+    if (!restored) return restored.take_error();
+    restored_ = std::move(restored).value();
     const auto names = vfs_.list();
     if (!names) return names.error();
     for (const std::string& name : std::set(names.value().begin(), names.value().end())) {
@@ -261,6 +266,7 @@ class Salvage {
         .repaired = true;
     std::vector<FoundMessage>& all = chosen_[stream.id];
     all.insert(all.end(), messages.begin(), messages.end());
+    restored_.add(stream.id, {messages.front().seq, messages.back().seq});
     stream.last_seq = std::max(stream.last_seq, messages.back().seq);
     stream.last_ts_ns = std::max(stream.last_ts_ns, messages.back().ts_ns);
     stream.untrimmed = has_changed_ = true;  // the next start applies the stream's limits
@@ -329,13 +335,14 @@ class Salvage {
   std::vector<SourceFile> sources_;
   std::map<std::string, FileVerdict> verdicts_;  // of all files that were set aside
   FoundMessages chosen_;
+  RestoredRanges restored_;  // includes those of earlier repairs since the last start
   bool has_changed_ = false, has_refused_ = false;
 };
 
 }  // namespace
 
-Result<void> salvage(Vfs& vfs, Ambiguous ambiguous, std::vector<Finding>& findings) {
-  return Salvage(vfs, ambiguous, findings).run();
+Result<void> salvage(Vfs& vfs, Ambiguous ambiguous, bool was_used, std::vector<Finding>& findings) {
+  return Salvage(vfs, ambiguous, findings).run(was_used);
 }
 
 }  // namespace pipit::js::store

@@ -16,6 +16,7 @@
 namespace pipit::js::store {
 
 // The store was closed, and a repair has marked its unreadable messages as lost. Adds findings for each affected stream.
-Result<void> salvage(Vfs& vfs, Ambiguous ambiguous, std::vector<Finding>& findings);
+// `was_used`: consumers may have passed the missing messages, so it saves RestoredRanges.
+Result<void> salvage(Vfs& vfs, Ambiguous ambiguous, bool was_used, std::vector<Finding>& findings);
 
 }  // namespace pipit::js::store

@@ -10,7 +10,7 @@ import subprocess
 
 from tests.jetstream.api.backup_test import restore_backup, take_backup
 from tests.leaf.joined import PIPIT, cases
-from tests.support.jetstream_client import api, await_stream
+from tests.support.jetstream_client import api, await_consumer, await_stream
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import PATIENCE_S, ServerProcess, check, equal, tap, wait_until
 
@@ -22,6 +22,35 @@ def start(keys=""):
 def launch(server):
     server.launch()
     return NatsClient(server.ready().port())
+
+
+def take_segment(server):
+    """Stops the server and removes the segment with the secrets. Returns a function that stops it again and restores them."""
+    server.stop()
+    (segment, data), = ((path, data) for path, data in files(server).items() if b"secret" in data)
+    segment.unlink()
+
+    def restore():
+        server.stop()
+        segment.write_bytes(data)
+        check("restored 5 messages" in run_check(server, "--repair"))
+    return restore
+
+
+def add_consumer(client, name, **config):
+    api(client, f"CONSUMER.CREATE.Q.{name}", stream_name="Q", config={"durable_name": name, "ack_policy": "explicit", **config})
+
+
+def pull(client, name, count, ack=True):
+    """Returns the stream sequences."""
+    sequences = []
+    for _ in range(count):
+        client.publish(f"$JS.API.CONSUMER.MSG.NEXT.Q.{name}", "1", reply=client.new_inbox())
+        reply = client.next().reply
+        sequences.append(int(reply.split(b".")[-4]))
+        if ack:
+            client.request(reply)
+    return sequences
 
 
 def files(server):
@@ -51,6 +80,89 @@ def fill(client, name, **config):
 
 def set_aside(server):
     return [each["more"] + each["todo"] for each in server.json("/overviewz")["reasons"] if "set aside" in each["what"]]
+
+
+def fill_queue(server, retention, **consumer):
+    with NatsClient(server.ready().port()) as client:
+        api(client, "STREAM.CREATE.Q", name="Q", retention=retention)
+        add_consumer(client, "w", **consumer)
+        fill(client, "Q", retention=retention)
+
+
+def test_a_work_queue_delivers_restored_jobs_that_its_consumer_has_passed():
+    with start() as server:
+        fill_queue(server, "workqueue")
+        restore = take_segment(server)
+        with launch(server) as client:
+            client.request("Q", "later")
+            equal(pull(client, "w", 1), [6])
+        restore()
+        record = server.folder / "js/jetstream/pipit/restored"
+        ranges = record.read_bytes()
+        launch(server).close()
+        server.stop(signal.SIGKILL)
+        record.write_bytes(ranges)  # as if the kill had come before its deletion
+        with launch(server) as client:
+            equal(pull(client, "w", 5), [1, 2, 3, 4, 5])
+            await_stream(client, "Q", messages=0)
+
+
+def test_an_interest_stream_rewinds_its_consumers_once_and_not_before_their_start():
+    with start() as server:
+        fill_queue(server, "interest", deliver_policy="new")
+        restore = take_segment(server)
+        with launch(server) as client:
+            add_consumer(client, "new", deliver_policy="new")
+            add_consumer(client, "from4", deliver_policy="by_start_sequence", opt_start_seq=4)
+            client.request("Q", "later")
+            for name in ("w", "new", "from4"):
+                equal(pull(client, name, 1), [6])
+            await_stream(client, "Q", messages=0)
+        restore()
+        launch(server).close()
+        server.stop(signal.SIGKILL)
+        with launch(server) as client:
+            equal(pull(client, "from4", 2), [4, 5])
+        server.stop()
+        with launch(server) as client:
+            equal(pull(client, "w", 5), [1, 2, 3, 4, 5])
+            await_stream(client, "Q", messages=0)
+
+
+def test_restored_jobs_come_before_the_held_jobs_of_their_key():
+    with start() as server:
+        fill_queue(server, "workqueue", metadata={"pipit.parallel_keys": "1"})
+        restore = take_segment(server)
+        with launch(server) as client:
+            api(client, "STREAM.UPDATE.Q", name="Q", retention="workqueue", subjects=["Q", "other"])
+            for subject in ("Q", "Q", "Q", "other"):
+                client.request(subject, "later")
+            equal(pull(client, "w", 1, ack=False) + pull(client, "w", 1), [6, 9])
+        restore()
+        with launch(server) as client:
+            equal(pull(client, "w", 8), list(range(1, 9)))
+            await_consumer(client, "Q", "w", num_pending=0, num_ack_pending=0)
+
+
+def test_an_outbox_sends_restored_messages_although_the_hub_has_a_later_one():
+    config = 'listen: "127.0.0.1:-1"\njetstream { store_dir: js, domain: %s }\nleafnodes { %s }\n'
+    with ServerProcess(PIPIT, config % ("hub", 'listen: "127.0.0.1:-1"')) as hub, NatsClient(hub.ready().port()) as at_hub:
+        url = f"nats-leaf://127.0.0.1:{hub.port('leafnode connections')}"
+        with ServerProcess(PIPIT, config % ("edge", f'remotes [{{ url: "{url}", outbox {{ subjects: [Q], stream: OUT }} }}]')) as edge:
+            with NatsClient(edge.ready().port()) as client:
+                await_stream(client, "OUT", consumer_count=1)
+                for _ in range(5):
+                    client.request("Q", "secret")
+            restore = take_segment(edge)
+            api(at_hub, "STREAM.CREATE.Q", name="Q")
+            with launch(edge) as client:
+                client.request("Q", "later")
+                await_stream(client, "OUT", messages=0)
+            await_stream(at_hub, "Q", messages=1)
+            restore()
+            with launch(edge) as client:
+                await_stream(client, "OUT", messages=0)
+            await_stream(at_hub, "Q", messages=6)
 
 
 def test_a_segment_that_is_put_back_is_named_and_restored():

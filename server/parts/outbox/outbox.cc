@@ -1,11 +1,13 @@
 #include "server/parts/outbox/outbox.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/outbox_copy.h"
+#include "protocol/jetstream/outbox_restored.h"
 #include "protocol/json_writer.h"
 #include "protocol/message_ids.h"
 #include "protocol/sha256.h"
@@ -290,7 +292,18 @@ void Outbox::take_stream(const StreamInfo& stream) {
     highest_done_ = 0;
     left_before_.reset();
   }
-  make_consumer();
+  if (stream.consumers == 0) return make_consumer();
+  ask(js::api::consumer_info(options_.stream, kConsumer),
+      [this](const Result<MessageView>& answer) {
+        if (!answer.ok()) return open_later(answer.error().text);
+        auto old = read_consumer_info(answer.value().payload, kOutbox);
+        if (!old.ok() && old.error().code != Errc::not_found) return open_later(old.error().text);
+        if (old.ok()) {
+          const std::string& last = old.value().config.metadata[js::kOutboxRestoredKey];
+          marks_.set_restored(std::strtoull(last.c_str(), nullptr, 10));
+        }
+        make_consumer();
+      });
 }
 
 void Outbox::make_consumer() {
@@ -299,6 +312,8 @@ void Outbox::make_consumer() {
   config.description = "passes messages to the hub";
   config.ack_wait = std::chrono::hours(24 * 365 * 10);  // outages may be long
   config.max_ack_pending = -1;
+  if (marks_.restored() != 0)
+    config.metadata[js::kOutboxRestoredKey] = std::to_string(marks_.restored());
   const js::api::Request create = js::api::create_consumer(
       {.stream = options_.stream, .name = kConsumer, .config = write_consumer_config(config)});
   ask(create, [this](Result<MessageView> answer) {

@@ -181,6 +181,7 @@ OutboxMarks::Verdict OutboxMarks::judge(const OutboxMessage& message) const {
   if (message.seq > mark.seq) return is_complete ? Verdict::missing : Verdict::unknown;
   if (message.time_ms > mark.time_ms) return Verdict::unknown;
   if (ids.contains(message.id)) return Verdict::stored;
+  if (message.seq <= restored_) return Verdict::unknown;
   if (mark.refused_from <= message.seq && message.seq <= mark.refused_to) return Verdict::unknown;
   if (!mark.is_open() || message.seq < mark.open_from) return Verdict::stored;
   return has_all_ids ? Verdict::missing : Verdict::unknown;

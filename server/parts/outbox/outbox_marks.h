@@ -70,6 +70,9 @@ class OutboxMarks {
   bool is_suspect(const OutboxMessage& message) const;
   // The outbox has no message before this sequence any more.
   void forget_before(uint64_t seq);
+  // A repair has restored messages up to this sequence. Later ones may have overtaken them, so no mark covers them.
+  void set_restored(uint64_t seq) { restored_ = seq; }
+  uint64_t restored() const { return restored_; }
 
   // True if these headers have a mark of this outbox.
   bool is_own(std::string_view headers) const { return mark_in(headers).has_value(); }
@@ -117,6 +120,7 @@ class OutboxMarks {
   void note_refused(const std::string& subject, uint64_t from, uint64_t to);
 
   std::string name_;
+  uint64_t restored_ = 0;
   // All by subject:
   std::map<std::string, Mark> refused_;
   std::map<std::string, Open> open_;
