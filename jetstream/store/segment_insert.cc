@@ -152,7 +152,7 @@ Result<void> insert_by_plan(Vfs& vfs, SegmentFiles& files, State& state, Inserti
       for (const FoundMessage& message : messages) PIPIT_TRY(out.add(*stream, message));
       continue;
     }
-    const std::shared_ptr<Part> part = *old;
+    const std::shared_ptr<Part> part = std::move(*old);
     stream->parts.erase(old);
     const auto index = files.index(plan.after, part->count, id);
     if (!index) return index.error();

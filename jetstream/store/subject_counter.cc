@@ -13,7 +13,7 @@
 namespace pipit::js::store {
 namespace {
 
-constexpr uint64_t kWorkOfPart = 128;  // to open its index costs about as much as this many rows
+constexpr uint64_t kWorkOfPart = 128;    // to open its index costs about as much as this many rows
 constexpr uint64_t kWorkOfMessage = 32;  // to find one among deleted ones may take a bisection
 
 // Counts the subjects with a hash in [first, last] that a stream has at the moment of construction.

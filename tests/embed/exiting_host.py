@@ -6,6 +6,7 @@ import ctypes
 import sys
 import threading
 import time
+from collections.abc import Callable
 from ctypes import (
     CFUNCTYPE,
     Structure,
@@ -22,12 +23,12 @@ class Str(Structure):
     _fields_ = [("data", c_char_p), ("len", c_size_t)]
 
 
-def text(value):
+def text(value: str) -> Str:
     return Str(value.encode(), len(value.encode()))
 
 
 @CFUNCTYPE(None)
-def endless():
+def endless() -> None:
     entered.set()
     while True:
         time.sleep(0.001)
@@ -36,21 +37,21 @@ def endless():
 class Closer:
     """Closes the client while the interpreter shuts down, as a wrapper does. That waits for the end of the callback's thread."""
 
-    def __init__(self, close, handle):
+    def __init__(self, close: Callable[..., object], handle: object) -> None:
         self.close, self.handle = close, handle
 
-    def __del__(self):
+    def __del__(self) -> None:
         self.close(self.handle)
 
 
-def poll():
+def poll() -> None:
     open_server((c_int * 32)(1))  # pipit_hooks with caller_driven
     opened.set()
     while lib.pipit_server_poll(server, None) == 0:
         time.sleep(0.001)
 
 
-def open_server(hooks):
+def open_server(hooks: object) -> None:
     assert lib.pipit_server_open_file(1, text(config), hooks, None, byref(server), None) == 0
     assert lib.pipit_server_start(server, None) == 0
 
@@ -82,5 +83,6 @@ else:
 entered.wait()
 # Newer versions of Python block the callback's thread instead of ending it, so close() would wait for ever.
 can_close = kind != "release" and sys.version_info < (3, 13)
-sys.modules["closer"] = Closer(lib.pipit_client_close, client) if can_close else Closer(time.sleep, 0.1)
+sys.modules["closer"] = (
+    Closer(lib.pipit_client_close, client) if can_close else Closer(time.sleep, 0.1))  # type: ignore[assignment]
 sys.exit(7)

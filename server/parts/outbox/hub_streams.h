@@ -72,9 +72,9 @@ class HubStreams {
 
   // What the answers on the current link have shown about a stream.
   struct Observed {
-    bool shares_subjects = false;  // a second stream, which may be in a cluster, answers too
+    bool shares_subjects = false;        // a second stream, which may be in a cluster, answers too
     std::string_view offered_mark = {};  // empty: the stream has not offered batches
-    int64_t suspended_until_ns = 0;  // the stream has refused a batch
+    int64_t suspended_until_ns = 0;      // the stream has refused a batch
   };
 
   bool takes_batches(const Stream& stream) const {
