@@ -27,8 +27,7 @@ def text(value: str) -> Str:
     return Str(value.encode(), len(value.encode()))
 
 
-@CFUNCTYPE(None)
-def endless() -> None:
+def run_forever() -> None:
     entered.set()
     while True:
         time.sleep(0.001)
@@ -60,6 +59,7 @@ library, config, kind = sys.argv[1:]
 lib = ctypes.CDLL(library)
 entered, opened = threading.Event(), threading.Event()
 server, client, sub = c_void_p(), c_void_p(), c_void_p()
+endless = CFUNCTYPE(None)(run_forever)
 nothing = CFUNCTYPE(None)(lambda: None)
 if kind == "poll":
     threading.Thread(target=poll, daemon=True).start()
