@@ -131,6 +131,26 @@ void Consumers::release(const Consumer& consumer, uint64_t last, Interest::Filte
   interest_.examine_matching({consumer.first_needed(), last}, std::move(filter));
 }
 
+void Consumers::note_skipped(const Consumer& consumer) {
+  skipped_.erase(consumer.name());
+  const auto state = stream().store->state_now(stream().id);
+  if (!state || stream().config.retention == Retention::workqueue) return;
+  const uint64_t last = state.value().last_seq;
+  if (consumer.setup().rules().deliver_policy == DeliverPolicy::last_per_subject && !keeps_all())
+    skipped_[consumer.name()] = {1, UINT64_MAX};
+  else if (const uint64_t first = consumer.first_needed(); first > last + 1)
+    skipped_[consumer.name()] = {last + 1, first - 1};
+}
+
+void Consumers::release_skipped() {
+  if (stream().config.retention != Retention::interest) return;
+  if (std::exchange(has_stored_for_followers_, false)) return stream_changed();
+  for (const auto& [name, range] : skipped_)
+    if (const Consumer* const one = find(name))
+      interest_.examine_matching(range, {one->setup_ref(), &one->setup().filter()});
+  shard_.deliver_soon(stream_);
+}
+
 // The filters of a work queue do not overlap, so one consumer is asked about a message.
 void Consumers::count_consumers() {
   interest_.set_consumers(stream().config.retention == Retention::workqueue ? 1 : all_.size());
@@ -150,9 +170,12 @@ void Consumers::remove_filters(Consumer& consumer) {
 }
 
 bool Consumers::wants(std::string_view subject) const {
-  return is_unread_ ||
-         filters_.find(subject, [subject](const Consumer& each) { return each.takes(subject); }) ||
-         shard_.need_of_followers(stream(), UINT64_MAX, subject) != Interest::Need::none;
+  if (is_unread_ ||
+      filters_.find(subject, [subject](const Consumer& each) { return each.takes(subject); }))
+    return true;
+  if (shard_.need_of_followers(stream(), UINT64_MAX, subject) == Interest::Need::none) return false;
+  has_stored_for_followers_ = true;
+  return true;
 }
 
 Interest::Need Consumers::need(uint64_t seq, std::string_view subject) const {
@@ -239,6 +262,7 @@ void Consumers::close() {
   selective_.clear();
   filters_ = {};
   narrowed_.clear();
+  skipped_.clear();
   remembering_.clear();
   timers_ = {};
   all_.clear();
@@ -260,6 +284,7 @@ void Consumers::insert(Shared consumer) {
   subscriptions_.open(shard_.host(), settings(), stream());
   subscriptions_.add(shard_.host(), one.setup());
   add_filters(one);
+  note_skipped(one);
   find_receiver(one);
 }
 
@@ -301,7 +326,9 @@ Result<store::Ticket> Consumers::reset(std::string_view name, uint64_t seq,
   if (one == nullptr) return Error{Errc::invalid_argument, 0, "consumer", "it has gone"};
   rouse(*one);
   release(*one, seq);
+  release_skipped();
   one->reset(seq, start);
+  note_skipped(*one);
   return save(*one, Consumer::Save::awaited);
 }
 
@@ -315,6 +342,7 @@ Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
     advise(pause_advisory({settings(), stream().name(), one->name()}, date_ns(), until));
   log_ignored_key(*consumer);
   if (consumer->filter().patterns() != one->setup().filter().patterns()) release(*one);
+  release_skipped();
   remove_filters(*one);
   replace_setup(*one, std::move(consumer));
   add_filters(*one);
@@ -362,6 +390,8 @@ void Consumers::narrow(std::string_view name,
 std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name, bool is_forgotten) {
   const auto found = all_.find(name);
   if (found == all_.end()) return {};
+  release_skipped();
+  skipped_.erase(found->second->name());
   const Shared gone = std::move(found->second);
   gone->end(kDeleted);
   advise(consumer_advisory({settings(), stream().name(), gone->name()}, date_ns(), "delete"));

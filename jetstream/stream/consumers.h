@@ -166,6 +166,8 @@ class Consumers final : public Receiver, public Consumer::World {
   // Has Interest examine the messages up to `last` that the consumer keeps in the stream. Call it before the consumer changes.
   void release(const Consumer& consumer, uint64_t last = UINT64_MAX,
                Interest::Filter filter = nullptr);
+  void note_skipped(const Consumer& consumer);
+  void release_skipped();
   bool clean_up();
   void begin_far_read(Interest::FarRead wanted);
   void finish_far_read(const Interest::FarMessages& found);
@@ -196,6 +198,10 @@ class Consumers final : public Receiver, public Consumer::World {
   FilterIndex<Consumer> filters_;
   // For these consumers, `filters_` has these patterns in place of their stored filters.
   std::map<const Consumer*, std::shared_ptr<NarrowedPatterns>> narrowed_;
+  // An interest stream stores a message by its subject, even if its reader begins later or skips it. No acknowledgement
+  // removes such a message. These members say where release_skipped() can find one.
+  std::map<std::string, store::SequenceRange, std::less<>> skipped_;  // by consumer
+  mutable bool has_stored_for_followers_ = false;
   std::set<Consumer*> remembering_;  // they remember single messages
   TimerQueue<Consumer> timers_;
   Instant look_at_;    // when to look which of their messages have gone; none: none has

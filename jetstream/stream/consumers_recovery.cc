@@ -55,7 +55,7 @@ void Consumers::prepare_next_start() {
   const store::StreamId id = stream().internal->find(stream().id, ConsumerLog::kKind);
   if (id == 0) return;
   if (may_summarize_) summarize_notes(id);
-  if (keeps_all() || !interest_.is_idle() || far_reads_ > 0) return;
+  if (keeps_all() || !interest_.is_idle() || far_reads_ > 0 || !skipped_.empty()) return;
   // A consumer in memory ends with the process, and releases its messages.
   const auto is_stored = [](const auto& each) { return each.second->setup().notes() != 0; };
   const auto state = stream().store->state_now(stream().id);
