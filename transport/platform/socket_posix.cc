@@ -9,7 +9,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstddef>
-#include <cstdlib>
 #include <cstring>
 
 #include "transport/platform/posix_socket.h"
@@ -22,18 +21,6 @@ constexpr int kListenBacklog = 4096;
 
 void set_option(int socket, int level, int name, int value) {
   setsockopt(socket, level, name, &value, sizeof value);
-}
-
-// glibc extends the heap of a thread by single pages, with one mprotect() for each. A block that is freed at once
-// extends it for many connections, and its untouched pages take no memory. M_TOP_PAD does not apply to this growth.
-void extend_heap_for_connections() {
-#ifdef __GLIBC__
-  constexpr size_t kConnections = 32, kBytesEach = 3 * 1024;
-  thread_local size_t connections = 0;
-  if (++connections % kConnections != 0) return;
-  void* volatile block = std::malloc(kConnections * kBytesEach);
-  std::free(block);
-#endif
 }
 
 // send() saves the kernel the copies of a msghdr and an iovec. That outweighs joining small parts, such as a WebSocket
@@ -138,7 +125,6 @@ void close_socket(int socket) {
 void prepare_stream(int socket) {
   set_option(socket, IPPROTO_TCP, TCP_NODELAY, 1);
   set_no_sigpipe(socket);
-  extend_heap_for_connections();
 }
 
 ptrdiff_t send_parts(int socket, std::span<const iovec> parts) {
