@@ -163,7 +163,7 @@ def test_logins():
         publish_keys(new)
         equal(login(new.token(**guest)).flush(), [])
         refused("its key is unknown", RSA.token(**guest))
-        equal(clients[0].flush(), [])
+        equal(rest(clients[0]), ["-ERR 'User Authentication Expired'"])
 
 
 def test_end_of_login():

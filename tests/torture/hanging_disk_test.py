@@ -23,9 +23,9 @@ def hang(it):
     it.wait_asked()
 
 
-def scraper(it):
+def scraper(it, path=b"/metrics"):
     connection = socket.create_connection(("127.0.0.1", it.server.monitor_port()), timeout=PATIENCE_S)
-    connection.sendall(b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n")
+    connection.sendall(b"GET %s HTTP/1.1\r\nHost: x\r\n\r\n" % path)
     return connection
 
 
@@ -40,19 +40,27 @@ def scrapers_that_gave_up_make_room():
             check(patient.makefile("rb").read().endswith(b"# EOF\n"))
 
 
-def scrapers_that_never_give_up_make_room():
+def answers_to_a_crowd(path):
     if int(Path("/proc/sys/net/core/somaxconn").read_text()) < 1024:
         raise Skipped("the system allows too few connections")
     with Gated() as it, ExitStack() as stack:
         hang(it)
         it.server.send(signal.SIGSTOP)  # a crowded server closes a connection whose request is late
-        scrapers = [stack.enter_context(scraper(it)) for _ in range(600)]
+        scrapers = [stack.enter_context(scraper(it, path)) for _ in range(600)]
         it.server.send(signal.SIGCONT)
         equal(it.server.get("/healthz")[0], 200)
         it.open()
-        answers = [each.makefile("rb").read() for each in scrapers]
-        equal({each.split(b" ")[1] for each in answers}, {b"200", b"503"})
-        check(answers[0].endswith(b"# EOF\n") and answers[-1].endswith(b"# EOF\n"))
+        return [each.makefile("rb").read() for each in scrapers]
+
+
+def scrapers_that_never_give_up_make_room():
+    answers = answers_to_a_crowd(b"/jsz?consumers=true")  # unlike /metrics, this page waits for the disk
+    equal({each.split(b" ")[1] for each in answers}, {b"200", b"503"})
+    check(b'"account_details"' in answers[0] and b'"account_details"' in answers[-1])
+
+
+def a_crowd_of_scrapers_gets_metrics():
+    check(all(each.endswith(b"# EOF\n") for each in answers_to_a_crowd(b"/metrics")))
 
 
 def publishers_that_wait_for_the_disk_are_counted():
@@ -101,4 +109,4 @@ def a_stop_while_scrapes_wait():
 
 tap([(case.__name__.replace("_", " "), case) for case in (
     scrapers_that_gave_up_make_room, scrapers_that_never_give_up_make_room, publishers_that_wait_for_the_disk_are_counted,
-    a_stop_while_scrapes_wait)])
+    a_crowd_of_scrapers_gets_metrics, a_stop_while_scrapes_wait)])

@@ -118,6 +118,9 @@ def a_repair_of_a_stream_without_a_definition(starts_before):
 def a_loss_that_the_stream_has_passed():
     with ServerProcess(PIPIT, CONFIG) as server:
         client = fill(server)
+        api(client, "STREAM.CREATE.other", name="other")  # a start does not sort a segment that one stream dominates
+        for _ in range(10):
+            client.request("other", b"y" * BLOCK)
         spoil(server, b"message 0.", 4)
         check(b"error" in client.request("$JS.API.STREAM.MSG.GET.S", b'{"seq":1}').data)
         server.wait_log("damage took messages 1 to 1")
