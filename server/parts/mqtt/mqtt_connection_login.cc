@@ -271,11 +271,11 @@ void MqttConnection::resume() {
   Session& own = queue_->session();
   own.expiry_s = session_expiry_s_;
   const Origin self = origin();
-  own.login.reset();
+  own.access.set_login(std::nullopt);
   if (admission_.by_settings() || has_own_users(mqtt_name_of(reactor_.settings().options, way_))) {
     const bool is_named =
         !admission_.is_anonymous() || reactor_.settings().mapped(way_) || !admission_.by_settings();
-    own.login = {is_named ? details().user : std::string(), way_};
+    own.access.set_login(ConfiguredLogin{is_named ? details().user : std::string(), way_});
   }
   (void)set_permissions(own, rights_.shared());
   mqtt_account_->upkeep().seats().be_present(own, &self);

@@ -84,7 +84,7 @@ void MqttConnection::on_subscribe(std::string_view body) {
   pauses().pause(Pause::mqtt_session);
   // The first shared subscription adds the permissions, which only a whole record can store.
   Session& session = queue_->session();
-  const bool adds_permissions = has_shared && session.group_permissions == nullptr &&
+  const bool adds_permissions = has_shared && session.access.group_permissions() == nullptr &&
                                 set_permissions(session, rights_.shared());
   queue_->save_session(
       [this, subscribing](const Result<void>& result) mutable {
@@ -304,7 +304,8 @@ bool MqttConnection::leave_refused_groups() {
   bool is_changed = false;
   for (const SessionSubscription& sub : queue_->session().subscriptions) {
     const bool lacks = lacks_shared_parent(subscriptions_, sub.filter);
-    is_changed |= std::exchange(sub.without_parent, lacks) != lacks;
+    is_changed |= sub.without_parent != lacks;
+    sub.without_parent = lacks;
   }
   return std::erase_if(queue_->session().subscriptions,
                        [this](const SessionSubscription& sub) {

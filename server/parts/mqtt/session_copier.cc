@@ -53,7 +53,7 @@ void SessionCopier::change(const Session& session, const QueueFilters& before,
     if (wish.group.empty())
       add(wish.pattern);
     else
-      seats_.add(wish, hash, device, session.group_permissions);
+      seats_.add(wish, hash, device, session.access.group_permissions());
   for (const QueueFilter& wish : before)
     if (wish.group.empty() || !now.contains(wish)) remove(wish, hash);
 }

@@ -108,7 +108,7 @@ void SharedSubscriptions::be_present(const Session& session, const Origin* devic
     const std::lock_guard lock(mutex_);
     place(seat, device);
     if (const auto found = members_.find(seat); found != members_.end())
-      found->second.permissions = session.group_permissions;
+      found->second.permissions = session.access.group_permissions();
   }
 }
 

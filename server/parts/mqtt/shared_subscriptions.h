@@ -6,7 +6,7 @@
 //
 // The publisher writes the copy for a chosen seat with its other copies, before it acknowledges. In the trie the name
 // of a group includes a hash of the filter, so filters with one group name stay apart.
-// A seat accepts only the messages that Session::group_permissions allow.
+// A seat accepts only the messages that the session's group permissions allow.
 #pragma once
 #include <atomic>
 #include <cstdint>

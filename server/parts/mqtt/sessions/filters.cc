@@ -70,11 +70,11 @@ void add_wishes(const Session& session, const SessionSubscription& sub, QueueFil
   for (QueueFilter& wish : wishes_of(sub.filter)) {
     // A denied member keeps its seat, and so its queue. The seat accepts no message.
     const bool is_denied =
-        !wish.group.empty() && !may_subscribe(session.group_permissions.get(), wish);
-    if (session.readable.empty() || !wish.group.empty())
+        !wish.group.empty() && !may_subscribe(session.access.group_permissions().get(), wish);
+    if (session.access.readable().empty() || !wish.group.empty())
       wishes.insert(std::move(wish));
     else
-      for (const std::string& readable : session.readable)
+      for (const std::string& readable : session.access.readable())
         if (proto::collide(wish.pattern, readable))
           wishes.insert({common_pattern(wish.pattern, readable), {}});
     if (sub.without_parent || is_denied) break;

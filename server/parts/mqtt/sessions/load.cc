@@ -473,7 +473,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
             patterns.insert(wish.pattern);
           else
             what.groups[wish.group].push_back(
-                {wish.pattern, hash, sub.since_ns, session->group_permissions});
+                {wish.pattern, hash, sub.since_ns, session->access.group_permissions()});
       }
     what.patterns.assign(patterns.begin(), patterns.end());
     what.progress = std::move(progress_);

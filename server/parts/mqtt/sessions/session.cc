@@ -34,8 +34,9 @@ int64_t weight_of(const Session& session) {
   constexpr size_t kQueueBytes = 896;  // an empty one in MemoryQueues
   size_t bytes = sizeof(session) + kEntryBytes + 2 * session.client_id.size();
   if (session.record_hash == 0 && !session.consumer.empty()) bytes += kQueueBytes;
-  for (const std::string& pattern : session.readable) bytes += sizeof(std::string) + pattern.size();
-  if (session.login) bytes += session.login->user.size();
+  for (const std::string& pattern : session.access.readable())
+    bytes += sizeof(std::string) + pattern.size();
+  bytes += session.access.extra_bytes();
   if (const Unfinished* const rest = session.unfinished.get()) {
     bytes += sizeof(*rest) + rest->releases.size() * sizeof(Release);
     for (const DueMessage& due : rest->due) bytes += due.weight();

@@ -12,11 +12,10 @@
 #include <string_view>
 #include <vector>
 
-#include "server/accounts/permission_set.h"
-#include "server/accounts/way_in.h"
 #include "server/buffers/held_message.h"
 #include "server/buffers/memory/ledger.h"
 #include "server/parts/mqtt/senders.h"
+#include "server/parts/mqtt/sessions/session_access.h"
 #include "server/parts/mqtt/sessions/wills.h"
 
 namespace pipit::mqtt {
@@ -31,13 +30,13 @@ struct SessionSubscription {
   mutable bool no_local = false, retain_as_published = false;
   // Messages with QoS 1 and 2 reach it through the queue of the session. One that is lowered to QoS 0 keeps this way until
   // its connection ends, so that no message falls between the two ways.
-  mutable bool by_queue = false;
+  mutable bool by_queue : 1 = false;
+  // The filter is a shared "a/#", and the user may not read "a". Not stored: each connection finds it out.
+  mutable bool without_parent : 1 = false;
   // The queue may have earlier messages that match, which were kept for others. A sequence of $MQTT_msgs;
   // OpenSession::save() replaces kNotBegun, by way of kBeginning.
   mutable uint64_t after_seq = 0;
   mutable int64_t since_ns = 0;  // Unix time; for what catch_up() copies
-  // The filter is a shared "a/#", and the user may not read "a". Not stored: each connection finds it out.
-  mutable bool without_parent = false;
 
   bool operator==(const SessionSubscription&) const = default;
 };
@@ -154,13 +153,6 @@ struct MovedRange {
   std::vector<int64_t> packet_ids = {};      // under which the unacknowledged messages were sent
 };
 
-// The latest login of a client whose permissions come from the configuration.
-struct ConfiguredLogin {
-  std::string user;  // empty: the client was anonymous
-  WayIn way = kMqttTcp;
-  bool operator==(const ConfiguredLogin&) const = default;
-};
-
 // What a session has only with QoS 2, with messages that are not from its queue, with a will that waits, or after an import.
 struct Unfinished {
   std::vector<Release> releases;
@@ -186,16 +178,11 @@ struct Session {
 
   std::string client_id;
   SessionSubscriptions subscriptions;
-  // With `filter_subscriptions`, the patterns that its user may read. The queue takes only these, so that other messages do
-  // not use up its limit. Empty: all.
-  std::vector<std::string> readable;
-  // The permissions of its user, for shared subscriptions. Null: it has no such subscription, or may read everything.
-  std::shared_ptr<const PermissionSet> group_permissions;
-  std::optional<ConfiguredLogin> login;    // nothing: a token or callback has decided
   QueueFilters collected;                  // what the SessionCopier listens to for it
   std::unique_ptr<Unfinished> unfinished;  // null: all of it is empty
   std::string consumer;                    // the name of its queue; empty: it has none
   uint64_t record_hash = 0;                // of the record on the disk; 0: there is none
+  [[no_unique_address]] SessionAccess access;
   uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
   uint32_t stored_changes = 0;    // filters that the changes beside its record name
   bool has_side_records = false;  // the disk may have releases or received messages of it

@@ -23,19 +23,18 @@ bool has_shared_subscription(const Session& session) {
 
 bool set_group_permissions(Session& session, PermissionsRef permissions) {
   if (!has_shared_subscription(session)) permissions = nullptr;
-  if (permissions == session.group_permissions) return false;
-  session.group_permissions = std::move(permissions);
+  if (permissions == session.access.group_permissions()) return false;
+  session.access.set_group_permissions(std::move(permissions));
   for (const SessionSubscription& sub : session.subscriptions) sub.without_parent = false;
   return true;
 }
 
 // An empty list covers all subjects. Both lists are sorted.
-bool widen_readable(std::vector<std::string>& readable, const std::vector<std::string>& added) {
-  if (readable.empty()) return false;
+bool widen_readable(SessionAccess& access, const std::vector<std::string>& added) {
+  if (access.readable().empty()) return false;
   std::vector<std::string> both;
-  if (!added.empty()) std::ranges::set_union(readable, added, std::back_inserter(both));
-  readable.swap(both);
-  return readable != both;
+  if (!added.empty()) std::ranges::set_union(access.readable(), added, std::back_inserter(both));
+  return access.set_readable(std::move(both));
 }
 
 // Nothing: the login does not lead to this account any more.
@@ -72,24 +71,23 @@ std::vector<std::string> readable_with(const PermissionsRef& permissions) {
 }  // namespace
 
 bool set_permissions(Session& session, const PermissionsRef& permissions) {
-  std::vector<std::string> other = readable_with(permissions);
-  session.readable.swap(other);
-  return set_group_permissions(session, permissions) || session.readable != other;
+  const bool has_changed = session.access.set_readable(readable_with(permissions));
+  return set_group_permissions(session, permissions) || has_changed;
 }
 
 bool follow_settings(Session& session, const Settings& settings, std::string_view account) {
-  if (session.readable.empty() && !has_shared_subscription(session))
+  if (session.access.readable().empty() && !has_shared_subscription(session))
     return set_group_permissions(session, nullptr);
   const bool filters = settings.options.mqtt.filter_subscriptions;
-  bool is_widened = !filters && widen_readable(session.readable, {});
+  bool is_widened = !filters && widen_readable(session.access, {});
   PermissionsRef permissions;
-  if (!session.login) {
-    if (session.group_permissions != nullptr)
-      permissions = settings.sets->get(session.group_permissions->permissions(), filters);
-  } else if (const auto now =
-                 configured_permissions(settings, *session.login, session.client_id, account)) {
+  if (!session.access.login()) {
+    if (session.access.group_permissions() != nullptr)
+      permissions = settings.sets->get(session.access.group_permissions()->permissions(), filters);
+  } else if (const auto now = configured_permissions(settings, *session.access.login(),
+                                                     session.client_id, account)) {
     permissions = *now;
-    is_widened |= widen_readable(session.readable, readable_with(permissions));
+    is_widened |= widen_readable(session.access, readable_with(permissions));
   } else {
     // The client may return as another user, so its own queue continues. Other members get its share.
     permissions = settings.sets->get({.subscribe = {.deny = {">"}}});

@@ -153,14 +153,14 @@ constexpr proto::JsonField<ConfiguredLogin> kLoginFields[] = {
 constexpr proto::JsonShape<ConfiguredLogin> kLogin{"login", kLoginFields};
 
 void write_permissions(proto::JsonWriter& json, const Session& session) {
-  write_list(json, "readable", session.readable);
-  if (session.group_permissions != nullptr) {
-    const SubjectPermissions rules = session.group_permissions->permissions().subscribe;
+  write_list(json, "readable", session.access.readable());
+  if (session.access.group_permissions() != nullptr) {
+    const SubjectPermissions rules = session.access.group_permissions()->permissions().subscribe;
     write_list(json, "allow", rules.allow);
     write_list(json, "deny", rules.deny);
   }
-  if (!session.login) return;
-  const auto& [user, way] = *session.login;
+  if (!session.access.login()) return;
+  const auto [user, way] = *session.access.login();
   json.key("login").begin_object();
   if (!user.empty()) json.field("user", user);
   if (way.is_further_listener()) json.field("listener", int{way.listener});
@@ -272,11 +272,11 @@ std::optional<Session> read_session_record(std::string_view json) {
   if (record.own) {
     for (SessionSubscription& sub : record.own->subscriptions)
       put_subscription(session, std::move(sub));
-    session.readable = std::move(record.own->readable);
-    session.login = std::move(record.own->login);
+    session.access.set_readable(std::move(record.own->readable));
+    session.access.set_login(record.own->login);
     if (const Permissions& rules = record.own->permissions;
         rules != Permissions() && pipit::fault_of(rules).empty())
-      session.group_permissions = std::make_shared<const PermissionSet>(rules);
+      session.access.set_group_permissions(std::make_shared<const PermissionSet>(rules));
     for (MovedRange& range : record.own->moved)
       if (range.packet_ids.size() == range.unacknowledged.size())
         session.make_unfinished().moved.push_back(std::move(range));
