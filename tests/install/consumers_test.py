@@ -27,10 +27,12 @@ OF_EACH_THREAD = {"pipit::CallbackScope::depth_", "pipit::ReactorThread::Working
 OF_EACH_THREAD |= {"pipit::(anonymous namespace)::current_cancellation", "pipit::c::CallbackCode::current_"}
 # Whether this thread is destroying a callback, of whichever client.
 OF_EACH_THREAD |= {"pipit::(anonymous namespace)::current_destruction"}
+# ReadMeter is a probe for tests that count reads. Its observer stays null in the library, so servers share nothing by it.
+OF_EACH_THREAD |= {"pipit::js::store::ReadMeter::is_background"}
 # What the system refuses to one thread concerns all servers of the process: each of them logs it.
 # So do the number of mappings, which the system limits for the whole process, the descriptors that stores keep free, and
 # which threads run reactors.
-OF_THE_PROCESS = re.compile(r"pipit::(ReactorThread::marks_|net::\(anonymous namespace\)::"
+OF_THE_PROCESS = re.compile(r"pipit::(ReactorThread::marks_|js::store::ReadMeter::observer|net::\(anonymous namespace\)::"
                             r"(alarms\(\)::alarms|mapped_slabs|reserved_descriptors\(\)::count))$")
 EXPORTED = re.compile(r"pipit(_|::)")
 
