@@ -5,6 +5,7 @@ memory_test.py PIPIT
 """
 
 import re
+import resource
 import statistics
 import sys
 from pathlib import Path
@@ -12,6 +13,7 @@ from pathlib import Path
 from tests.mqtt.device import Device
 from tests.support.server_process import ServerProcess, check, equal, tap
 
+resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 CONFIG = """
 listen: 127.0.0.1:-1
 http: 127.0.0.1:-1
@@ -53,7 +55,7 @@ def case_idle_sessions():
         # Every ten seconds the server may take some hundred KB at once. The groups are small, so that this hits few of them
         # on a slow machine, too.
         groups = []
-        for first in range(100, 1000, 25):
+        for first in range(100, 3000, 25):
             before = memory(home, "RssAnon")
             clients += [subscriber(number) for number in range(first, first + 25)]
             groups.append((memory(home, "RssAnon") - before) / 25)
