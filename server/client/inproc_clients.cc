@@ -26,8 +26,9 @@ void InprocClients::turn() {
   pace_.begin_turn(reactor_.now_ns());
   if (doorbell_->rung()) serve_callers();
   const uint64_t overrun_before = overrun_callbacks_;
-  if (!overran_.empty()) run_slice(overran_);
-  run_slice(due_);
+  // Both slices share the steps of a turn: a feed that is read between two polls must hold all that one poll delivers.
+  const size_t used = overran_.empty() ? 0 : run_slice(overran_, kStepsPerTurn / 2);
+  run_slice(due_, kStepsPerTurn - used);
   has_overrun_ = overrun_callbacks_ != overrun_before;
   for (InprocClient* const client : next_turn_) due_.push_back(client);
   next_turn_.clear();
@@ -38,9 +39,10 @@ void InprocClients::turn() {
   slice_.reset();  // for the timers of the next turn
 }
 
-void InprocClients::run_slice(std::deque<InprocClient*>& queue) {
+size_t InprocClients::run_slice(std::deque<InprocClient*>& queue, size_t max_steps) {
   slice_.reset();
-  for (size_t left = kStepsPerTurn; left > 0 && !queue.empty() && !slice_.is_over();) {
+  size_t left = max_steps;
+  while (left > 0 && !queue.empty() && !slice_.is_over()) {
     InprocClient& client = *queue.front();
     queue.pop_front();
     client.due = false;
@@ -56,6 +58,7 @@ void InprocClients::run_slice(std::deque<InprocClient*>& queue) {
     else
       due_.push_back(&client);
   }
+  return max_steps - left;
 }
 
 void InprocClients::serve_callers() {

@@ -66,8 +66,8 @@ class InprocClients final : public LocalClients {
   LastPurges& last_purges() { return last_purges_; }
 
  private:
-  // Runs the clients in `queue` for one slice.
-  void run_slice(std::deque<InprocClient*>& queue);
+  // Runs the clients in `queue` for one slice. Returns the number of steps that they used.
+  size_t run_slice(std::deque<InprocClient*>& queue, size_t max_steps);
   void open(const std::shared_ptr<ClientLink>& link);
   // Those that rang and were never met: their Clients are closed.
   std::vector<std::shared_ptr<ClientLink>> turn_away();

@@ -47,6 +47,24 @@ TEST_CASE("poll() returns after a few slow callbacks, of messages or of timeouts
   CHECK(most <= kCount / 3);
 }
 
+TEST_CASE("poll() runs no more callbacks after a slow one than it usually does") {
+  constexpr size_t kCount = 12'000, kMostInPoll = 4096;
+  for (size_t slow_one = 100; slow_one < kMostInPoll; slow_one += 500) {
+    Host host(Mode::poll, host_options());
+    const auto client = host.client();
+    size_t calls = 0, before = 0, most = 0;
+    const Subscription rows = must(client->subscribe("rows", [&](const MessageView&) {
+      if (++calls == slow_one) std::this_thread::sleep_for(12ms);
+    }));
+    for (size_t n = 0; n < kCount; ++n) must(client->publish("rows", ""));
+    CHECK(host.until([&] {
+      most = std::max(most, calls - before);
+      return (before = calls) == kCount;
+    }));
+    CHECK(most <= kMostInPoll);
+  }
+}
+
 TEST_CASE("a new connection gets its PONG while slow callbacks have a backlog") {
   Host host(Mode::poll, host_options());
   const Counter slow(host, "a", 5ms);
