@@ -388,12 +388,11 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   const HeapWatch heap_watch(broker);
   std::optional<Watchdog> watchdog(std::in_place, broker);
   for (Reactor* const reactor : broker.reactors) reactor->mailbox().post(reserve_crash_stack);
-  announce_clients(server, shown, say);
-  {
-    const std::lock_guard lock(reload_mutex);
-    running = &server;
-  }
 
+  // A client may request a reload as soon as the log names the ports, and a reload replaces `process`.
+  std::unique_lock starting(reload_mutex);
+  running = &server;
+  announce_clients(server, shown, say);
   std::string ports_path;
   if (!process.ports_file_dir.empty()) {
     const auto written =
@@ -404,6 +403,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
       say(LogLevel::error, place_of(process, process.ports_file_dir) +
                                "Error writing ports file: " + written.error().text);
   }
+  starting.unlock();
 
   notify_service(ProcessState::ready);
   heed_signals(
