@@ -114,18 +114,21 @@ class Run:
         for name in self.streams:
             self.configure("CREATE", name)
         image = fleet.add("image")
-        self.install(image)
+        old_edges = [fleet.add("old", binary=old_edge)] if old_edge else []
+        self.install([image, *old_edges])
         image.server.stop()
-        edges = [fleet.add(f"e{number}", image) for number in range(EDGES)]
-        if old_edge:
-            edges.append(fleet.add("old", binary=old_edge))
-            self.install(edges[-1])
-        self.sites = [Site(edge, self.chance) for edge in edges]
+        clones = [fleet.add(f"e{number}", image) for number in range(EDGES)]
+        self.sites = [Site(edge, self.chance) for edge in clones + old_edges]
 
-    def install(self, edge):
-        install(edge)
+    def install(self, edges):
+        for edge in edges:
+            install(edge)
+        # An interest stream discards a price that arrives before the consumers of the mirrors exist.
+        for edge in edges:
+            wait_until(lambda edge=edge: api(edge.client, "STREAM.INFO.PRICES")["mirror"]["active"] >= 0)
         self.publish_price()
-        await_stream(edge.client, "PRICES", messages=len(self.prices))
+        for edge in edges:
+            await_stream(edge.client, "PRICES", messages=1)
 
     def configure(self, verb, name, **more):
         self.fleet.api(f"STREAM.{verb}.{name}", name=name, num_replicas=len(self.fleet.hubs), **self.streams[name], **more)
