@@ -26,7 +26,11 @@ void InprocClient::pause_publisher(const Origin& publisher) {
   if (closing_) return;
   if (!backlog_.pauses_publishers()) return void(paused_.pause(reactor_, origin(), publisher));
   if (awaiting_callbacks_.pause(reactor_, origin(), publisher)) stats_.count_stall();
-  if (backlog_.is_full()) list_as_full();
+  Endpoint* const source = publisher.cid != 0 && publisher.reactor == reactor_.index()
+                               ? reactor_.find(publisher)
+                               : nullptr;
+  if (source != nullptr && !source->pauses().any()) has_unpaused_publisher_ = true;
+  if (backlog_.is_full() || has_unpaused_publisher_) list_as_full();
 }
 
 void InprocClient::list_as_full() {
@@ -52,6 +56,15 @@ void InprocClient::work_off_backlog() {
       slice_.reset();
     }
     if (run_callbacks(InprocClients::kCallbacksInRow) == 0) break;
+  }
+  // A stream that republishes cannot pause. Only a longer turn slows its publishers down, so these callbacks ignore the slice.
+  size_t left = std::exchange(has_unpaused_publisher_, false) ? InprocClients::kStepsPerTurn : 0;
+  while (left > 0 && backlog_.pauses_publishers() && !inbox_.empty() && !closing_ &&
+         !inbox_.front().sub->behind.load(std::memory_order_relaxed)) {
+    slice_.reset();
+    const size_t steps = run_callbacks(std::min(left, InprocClients::kCallbacksInRow));
+    if (steps == 0) break;
+    left -= std::min(steps, left);
   }
   is_listed_as_full_ = false;
   if (backlog_.is_full()) list_as_full();

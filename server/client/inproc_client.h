@@ -191,6 +191,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   std::list<uint64_t> completions_;  // numbers of orders
   LogThrottle blocking_warnings_{1}, error_lines_{100};
   bool is_listed_as_full_ = false;
+  bool has_unpaused_publisher_ = false;  // since the last work_off_backlog()
   Ending ending_ = Ending::no;
   uint32_t full_inboxes_ = 0;               // that this client waits for
   std::unique_ptr<ConflationQueue> late_;   // null: no message may be dropped

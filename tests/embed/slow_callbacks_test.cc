@@ -103,6 +103,24 @@ TEST_CASE("one publisher waits for slow callbacks, however long its burst is") {
   CHECK(slow.gets(host, kCount));
 }
 
+TEST_CASE("a stream that republishes a burst does not overrun slow callbacks") {
+  constexpr size_t kBatches = 40, kInBatch = 25;
+  Options options = host_options(":memory:");
+  options.max_pending = 4 << 20;
+  Host host(Mode::one_reactor, options);
+  const Counter slow(host, "out", 1ms);
+  const auto client = host.client();
+  must(client->request("$JS.API.STREAM.CREATE.S",
+                       R"({"name":"S","subjects":["in"],"republish":{"src":"in","dest":"out"}})",
+                       kHostPatience));
+  const std::string row(16000, 'x');
+  for (size_t batch = 0; batch < kBatches; ++batch) {
+    for (size_t n = 1; n < kInBatch; ++n) must(client->publish("in", row));
+    must(client->request("in", row, kHostPatience));
+  }
+  CHECK(slow.gets(host, kBatches * kInBatch));
+}
+
 TEST_CASE("the program's own publishers keep waiting for a slow consumer") {
   constexpr size_t kPublishers = 8, kOfEach = 50;
   Options options = with_small_inboxes(host_options());
