@@ -67,7 +67,7 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
 
   const std::string subject, queue;
   HeldCallback<Client::OnMessage> on_message;
-  // Of a drain without a time limit; under the link's mutex.
+  // The completion callback of a drain without a time limit. The link's mutex guards it.
   std::weak_ptr<HeldCallback<std::function<void()>>> on_drained;
   const Own own;
   std::atomic<bool> closed{false};  // I2 of ClientLink

@@ -12,7 +12,7 @@ namespace {
 struct CallbackDestruction {
   CallbackRegistry::AbandonedAwaits* awaits;  // null: they finish at once
 };
-// Set while this thread destroys a callback. It must not wait for a destruction then, which could be its own, or wait for it.
+// Set while this thread destroys a callback. The thread must not wait for any destruction then, because that could deadlock.
 thread_local const CallbackDestruction* current_destruction = nullptr;
 
 }  // namespace

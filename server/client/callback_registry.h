@@ -48,9 +48,9 @@ class CallbackRegistry {
                     AbandonedAwaits* awaits = nullptr);
 
   const int pid_ = net::process_id();
-  std::mutex mutex_;  // of what follows, and of the entries' fields
+  std::mutex mutex_;  // guards the members below and the entries' fields
   std::condition_variable destroyed_;
-  Entry* first_ = nullptr;  // of the entries whose callbacks still exist
+  Entry* first_ = nullptr;  // lists the entries whose callbacks still exist
   uint32_t claims_ = 0;
 };
 

@@ -111,7 +111,7 @@ Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link,
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   PIPIT_TRY(check_order(order, where));
   const std::shared_ptr<Consumption> made(new Consumption(*link, std::move(order), timeout));
-  // The program's callbacks are destroyed with that of the subscription. The rest stays to delete the consumer.
+  // The program's callbacks are destroyed with the subscription's callback. This object outlives them to delete the consumer.
   const std::shared_ptr<Consumption> receiver(
       made.get(), [owner = made](Consumption*) { owner->destroy_callbacks(); });
   auto subscribed = link->subscribe(

@@ -203,7 +203,7 @@ class InprocClient final : public Endpoint, public ClientHome {
   size_t ahead_ = 0;   // bytes published while a mailbox or inbox was full
   uint64_t pass_ = 0;  // bytes of commands that have shared a pause
   uint64_t commands_run_ = 0;
-  uint64_t stall_end_ = 0;       // in InprocClients::overrun_callbacks()
+  uint64_t stall_end_ = 0;       // the overrun_callbacks() count that ends a stall
   bool in_burst_ = false;        // the last row of commands was a full one
   int64_t yields_until_ns_ = 0;  // 0: it has not yielded since that row
   uint64_t portion_end_ = 0;     // Inbox::pushed() after the last portion from late_

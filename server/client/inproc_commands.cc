@@ -100,7 +100,7 @@ void InprocClient::stall(Delivered why) {
   if (pauses().has(Pause::stall) || (why == Delivered::behind && pass_ > 0)) return;
   const uint8_t in_vain = why == Delivered::stopped ? pauses().stalls_taken() : 0;
   if (why == Delivered::stopped && (!has_burst(*link_) || in_vain == kVainPauses)) return;
-  // The pause may be over after one slow callback. Queued calls wait for a row of them, or a few publishers would outrun them.
+  // The pause may be over after one slow callback. Queued calls wait for a batch of callbacks, so that publishers cannot outrun it.
   if (why == Delivered::nearly_full)
     stall_end_ = InprocClients::of(reactor_).overrun_callbacks() + InprocClients::kCallbacksInRow;
   pauses().allow_stalls();

@@ -26,7 +26,7 @@ bool is_plain_message(const SubscriptionState& state, const proto::Message& mess
          !ServedSubject::of_subscription(state.subject);
 }
 
-// True once buffers have taken three quarters of their room. MemoryGuard closes clients when they have taken all of it.
+// True once buffers use three quarters of their memory budget. MemoryGuard closes clients when the budget is exhausted.
 bool is_short_of_buffers(Reactor& reactor) {
   const MemoryLedger& ledger = reactor.broker().memory;
   return ledger.excess() + static_cast<int64_t>(ledger.buffer_room() / 4) > 0;
@@ -120,7 +120,7 @@ std::optional<Delivered> InprocClient::judge_overload(SubscriptionState& state,
     if (result == Delivered::no && !closing_) note_drop(state);  // by no_fast_producer_stall
     return result;
   }
-  // Other messages have as much room again, so that a flood of plain ones does not displace them.
+  // Other messages may use twice max_pending, so that a flood of plain ones does not displace them.
   const bool is_plain = is_plain_message(state, message);
   if (!is_plain && pending / 2 <= most) return Delivered::behind;
   count_dropped(*this, 1);
