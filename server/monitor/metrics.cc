@@ -416,7 +416,7 @@ void write_metrics(PageText& page, MonitorInput& in, const MonitorQuery& query) 
 void write_hang_metrics(PageText& page, const Broker& broker,
                         const std::vector<HealthReason>& reasons) {
   MetricWriter out(page);
-  // A stall that is no hang yet says nothing about the other reasons, so it must not end their alerts by a state of 0.
+  // Omit the state until a stall counts as a hang: the other health reasons are unknown, and 0 would clear their alerts.
   if (!reasons.empty())
     write_health_state(out, metric_labels({{"server_id", broker.server_id}}), reasons);
   out.finish();

@@ -174,7 +174,7 @@ struct MonitorHttp::Impl {
     }
     bool is_reading() const { return !ended_ && !out_.empty(); }
     bool waits_for_answer() const { return asked_ && !ended_ && out_.empty(); }
-    // For its request; later, for it to read.
+    // When the server began to wait for the peer: first for its request, then for it to read the response.
     int64_t waited_since_ns() const { return progress_.taken_ns(); }
     const net::PeerAddress& address() const { return stream_->peer(); }
     // The stream with all that was read from it, for the next handler. Not inside a callback.
@@ -515,7 +515,7 @@ void MonitorHttp::Impl::gather_lost() {
     home().timers().arm(lost_timer, home().after(kLostLookNs));
 }
 
-// The complete page stays under way, and goes to the readers that wait when the hang ends.
+// During a stall, sends partial metrics to the waiting readers. Gathering of the full page continues for later readers.
 void MonitorHttp::Impl::answer_scrape_during_hang(const std::string& target,
                                                   const MonitorQuery& query) {
   const auto send = [this, target](const Body& body) {

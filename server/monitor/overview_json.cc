@@ -371,7 +371,7 @@ std::string overview_json(const StatusSources& status, const Overview& overview,
   JsonWriter w(out);
   w.begin_object().field("at", ms(now.at_ns));
   write_server(w, broker, now);
-  // A hang may keep the picture from being renewed.
+  // A hang can prevent updates of `now`, so check for hangs directly.
   std::vector<HealthReason> reasons = broker.hangs->look().reasons;
   reasons.insert(reasons.end(), now.reasons.begin(), now.reasons.end());
   write_reasons(w, reasons);

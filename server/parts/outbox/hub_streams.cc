@@ -21,7 +21,7 @@ HubStreams::Pipelining HubStreams::pipelining(const std::string& subject, int64_
   const bool batches =
       stream != nullptr ? takes_batches(*stream) : hears_batches_ && !observed.offered_mark.empty();
   if (batches && now_ns >= observed.suspended_until_ns) return Pipelining::batch;
-  // Streams that get the messages by `republish` or an import would refuse a chain. A Pipit hub promises to serve these.
+  // Streams that get the messages by `republish` or an import would refuse a chain. A Pipit hub must store them there, too.
   const bool chains = stream != nullptr && stream->is_standalone && !observed.shares_subjects &&
                       (!batches || (!accepts_marked_ && stream->republished.empty()));
   return chains ? Pipelining::chain : Pipelining::none;

@@ -13,7 +13,7 @@
 namespace pipit {
 namespace {
 
-// How long a stream gets no batches after it has refused one, and after a second stream with the same subjects has.
+// How long batches are suspended after a refusal by the stream itself, or by a second stream with the same subjects.
 constexpr int64_t kBatchRetryNs = 10 * kNsPerSecond, kSecondStreamRetryNs = 600 * kNsPerSecond;
 // A backlog causes a warning when it has lacked batches for this time.
 constexpr int64_t kSlowBacklogNs = 3 * kNsPerSecond;

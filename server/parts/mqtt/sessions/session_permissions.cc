@@ -37,7 +37,7 @@ bool widen_readable(SessionAccess& access, const std::vector<std::string>& added
   return access.set_readable(std::move(both));
 }
 
-// Nothing: the login does not lead to this account any more.
+// Returns nullopt if the login no longer belongs to this account.
 std::optional<PermissionsRef> configured_permissions(const Settings& settings,
                                                      const ConfiguredLogin& login,
                                                      std::string_view client_id,

@@ -46,7 +46,7 @@ void await_sessions(MqttAccount& realm, JsApiClient& api, const TakeSessions& th
 // From `then` until unfreeze(), only the caller changes sessions and queues.
 void freeze(MqttAccount& realm, JsApiClient& api, const TakeSessions& then) {
   const auto disconnect = [&realm](Reactor& each) {
-    // A JetStream that has ended does not answer them.
+    // A stopped JetStream never answers the pending requests.
     if (realm.queues().is_kept()) realm.api(each).expire_requests();
     realm.for_each_device(each, [](MqttConnection& device) { device.leave_for_move(); });
   };
@@ -238,7 +238,7 @@ class MoveToStore : public std::enable_shared_from_this<MoveToStore> {
     session.make_unfinished().moved = stored.unfinished->moved;
   }
 
-  // Otherwise the next attempt would queue these messages twice. A deleted consumer takes its messages with it.
+  // Deletes the written messages, so that a retry does not queue them twice. Deleting a consumer also deletes its messages.
   void roll_back() {
     const auto self = shared_from_this();
     const auto next = [self](const Result<void>&) {

@@ -20,7 +20,7 @@ bool FetchedKeys::wait_for(std::string_view key_id, int64_t now_ns, std::functio
     seeking_ = seeks;
     fetch_(0);
   }
-  // Such a gap means that no refresh could run, as in a suspended machine. These keys must not judge before the next answer.
+  // After a long gap without a refresh, such as a system suspend, logins wait for the next fetch even if their key is known.
   const bool is_outdated = now_ns - asked_ns_ >= 2 * kOldNs;
   if ((known && !is_outdated) || !fetching_) return false;
   if (ready != nullptr) waiting_.push_back(std::move(ready));

@@ -173,7 +173,7 @@ bool OpenIdAuthenticator::authenticate(const Settings& now,
   return true;
 }
 
-// So that a wrong address shows at once, not with the first login, and a reload notices a withdrawn key.
+// Loads the keys now, so that a wrong address is reported before the first login, and a reload detects withdrawn keys.
 void OpenIdAuthenticator::prepare(const Settings& now) {
   for (const OpenIdProvider& provider : now.options.authorization.openid)
     if (!provider.keys_url.empty())
