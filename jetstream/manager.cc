@@ -147,7 +147,7 @@ Manager::~Manager() {
 void Manager::started() {
   homes_.running();
   if (started_.exchange(true)) return;
-  // First, so that the followers can tell stored streams from those that a request creates.
+  // The followers start before the API worker, so that they can distinguish recovered streams from new ones.
   followers_->start(storage_.pools().followers);
   worker_->start(storage_.pools().requests);
   reader_.start(storage_.pools().reads);

@@ -191,7 +191,7 @@ class Consumer final : private PullQueue::Wire {
   std::string encoded_state() const;
   // What a message of its stream is to it.
   Interest::Need need(uint64_t seq, std::string_view subject) const;
-  // It keeps no message below this sequence in the stream.
+  // The consumer needs no message below this sequence.
   uint64_t first_needed() const;
 
   // [start] As ConsumerLog::Remembered has them.

@@ -52,12 +52,12 @@ class ConsumerLog {
   bool may_have(std::string_view name);
 
   // A summary lets the next start skip all earlier notes. It consists of one keep() for every consumer, between these two calls.
-  // begin_summary() returns its first sequence; nothing: so many consumers have too few notes for a summary to pay.
+  // begin_summary() returns its first sequence, or nothing if there are too few notes per consumer to justify a summary.
   std::optional<uint64_t> begin_summary(size_t consumers);
   void end_summary(uint64_t first, uint64_t states);
-  // [stop] Notes that Interest has deleted all that may leave the stream, so that the next start need not examine the rest.
+  // [stop] Records that Interest has no message left to delete, so that the next start need not examine the stream.
   void mark_cleaned();
-  // [start] True if that mark is the latest note. It deletes the mark.
+  // [start] If the latest note is from mark_cleaned(), deletes it and returns true.
   bool take_cleaned_mark();
 
   struct Remembered {
@@ -80,7 +80,7 @@ class ConsumerLog {
   std::vector<Remembered> recover(Damage* damage = nullptr);
 
  private:
-  // Deletes the notes before the latest summary, if that is intact. Returns the sequence from which notes count.
+  // If the latest summary is intact, deletes the notes before it and returns its first sequence. Otherwise returns 0.
   uint64_t apply_summary();
 
   store::Store& store_;

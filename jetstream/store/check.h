@@ -1,8 +1,8 @@
 // check: looks at every byte of a store's directory that nobody uses, and says what is wrong.
 // Repair writes again what there is twice (a copy of the checkpoint, a definition, the index of a segment), marks
 // messages that cannot be read as lost, and puts segments without a readable message aside. A stream without a
-// definition gets one (lost_definitions.h). Messages of missing segments return from those that a start has set aside
-// (salvage.h). It never guesses unless asked to, and no good record goes.
+// definition gets one (lost_definitions.h). Missing messages are restored from the segments that a start has set aside
+// (salvage.h). Repair restores ambiguous messages only on request, and never discards an intact, live message.
 #pragma once
 #include <functional>
 #include <string>
@@ -32,7 +32,7 @@ struct CheckReport {
   bool sound() const;  // nothing is wrong (any more)
 };
 
-// A range as the findings write it: "7", or "7 to 9".
+// Formats a range for a finding: "7", or "7 to 9".
 std::string span_of(SequenceRange range);
 
 // What a repair does with recovered messages that may include deleted ones.

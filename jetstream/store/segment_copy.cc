@@ -139,7 +139,7 @@ Result<void> SegmentCopy::make_parts() {
     part.ids = index->ids();
     part.first_seq = target.sources.front().part->first_seq;
     part.last_seq = target.sources.back().part->last_seq;
-    // A tight range tells a repair that the messages outside it were deleted. Ids and pending deletions need the wide one.
+    // Narrow the range, so that a repair knows that messages outside it were deleted. A part with ids keeps its end.
     if (target.copied > 0 && damaged.empty()) {
       part.first_seq = target.range.first;
       if (part.ids == 0) part.last_seq = target.range.last;

@@ -70,7 +70,7 @@ class SegmentFiles {
   Result<void> erase(std::vector<Erase> all);
   // The same for records of one file.
   static Result<void> erase(File& file, const SegmentFormat& format, std::span<const Erase> erases);
-  // Durably removes what follows the records of a sealed segment. A file that is gone is no error.
+  // Truncates the file of a sealed segment after its last record, and fsyncs it. A missing file is not an error.
   static Result<void> cut_to_records(Vfs& vfs, const Segment& segment);
   // Adds a message that a scan of its segment has found to the index of its stream.
   static void add_to_index(LiveParts& parts, const ParsedRecord& parsed, uint64_t offset);

@@ -5,9 +5,9 @@
 namespace pipit::js::store {
 namespace {
 
-// The first of the sequences without an entry that precede this entry, or else its own. In a rewritten part they are deleted
-// together with the message. Otherwise deleted neighbours would form no run, and each search would visit all of them.
-// `number` is that of the entry, or 0 if no message precedes it.
+// Returns the first sequence of the index gap directly before `seq`, or `seq` if there is no gap. The caller marks the gap as
+// deleted, too. Otherwise deleted messages of a rewritten part would not form a run, and each search would visit them all.
+// `number` is the entry number of `seq`, or 0 if no live message precedes it.
 uint64_t start_of_gap(const Part& part, Index& index, uint32_t number, uint64_t seq) {
   if (part.last_seq - part.first_seq < part.count) return seq;
   if (number == 0) return part.first_seq;

@@ -102,18 +102,18 @@ struct Part {
   // The first entry from `number` on that is not gone, and what it says; index.size() if none.
   Result<uint32_t> next_live(Index& index, uint32_t number, IndexEntry& entry,
                              View view = View::under_way) const;
-  // The first sequence from `seq` on that is not gone. It may have no entry.
+  // Returns the first sequence at or after `seq` that is not marked as deleted. The index may have no entry for it.
   uint64_t next_kept(uint64_t seq, View view) const;
-  // The first messages from the entry `number` on whose sequences follow each other; nothing: no message is left. It moves
-  // `number` past them, and reads few entries however long the run is.
+  // Returns the next run of live messages with consecutive sequences, starting at entry `number`, or nothing at the end.
+  // Advances `number` past the run. Reads few entries, even for a long run.
   Result<std::optional<SequenceRange>> next_run(Index& index, uint32_t& number, View view) const;
 };
 
-// Ends a walk from newer to older entries of a part where only deleted messages are left.
+// Lets a backward scan of a part's entries stop as soon as all older messages are deleted.
 class DeletedFront {
  public:
   DeletedFront(const Part& part, View view) : part_(part), view_(view) {}
-  // True if all messages up to `seq` are gone. The first calls return false, because a short walk is cheaper than the answer.
+  // True if all messages up to `seq` are deleted. The first calls return false, because a short scan costs less than the check.
   bool covers(uint64_t seq) {
     if (++calls_ == kShortWalk) end_ = part_.next_kept(part_.first_seq, view_);
     return seq < end_;
@@ -303,7 +303,7 @@ class State {
   Result<int64_t> next_due(Stream& stream, Patience patience);
 
   // Deletes what is there of a range; counts what it deletes. It takes one step for each whole part. It also takes one for
-  // the front of a large part, if much less of that part follows the range; kShortTail sequences always count as much less.
+  // the front of a part with over 2 * kShortTail messages, if at most `live` / 2 of its sequences follow the range.
   // `replaced_subject`: if not empty, the range is one message of this subject, which also has a newer one.
   static constexpr uint64_t kShortTail = 1024;
   Result<uint64_t> remove(Stream& stream, SequenceRange range, Undo* undo,

@@ -1,7 +1,7 @@
 // SubjectTails: a cache of how many messages a subject has, and which are its oldest. With it, max_msgs_per_subject finds
 // the message to delete without a walk over all messages of the subject (subject_limit.h).
 //
-// It has only subjects for which that walk is long, and forgets arbitrary ones when it is full. The State reports each change
+// It caches only subjects for which that walk is long, and evicts arbitrary ones when it is full. The State reports each change
 // of their messages, committed or not. Not thread-safe: the store's lock guards it.
 #pragma once
 #include <cstddef>
@@ -37,7 +37,7 @@ class SubjectTails {
   // change the capacity of `oldest`.
   SubjectTail* find(StreamId stream, std::string_view subject);
   bool has(StreamId stream) const;
-  // Adds or replaces the tail of a subject. It may forget other subjects for it.
+  // Adds or replaces the tail of a subject. It may evict other subjects to make room.
   void keep(StreamId stream, std::string_view subject, SubjectTail tail);
   void forget(StreamId stream);
 
@@ -60,7 +60,7 @@ class SubjectTails {
   void make_room(size_t bytes);
 
   Entries entries_;
-  // Eviction goes round by hash. By age, subjects that take turns would always be evicted just before their next use.
+  // The last evicted key. Eviction cycles through the keys, because LRU would always miss if subjects are used in rotation.
   Key evicted_;
   size_t bytes_ = 0, max_bytes_ = kLeastBytes;
 };

@@ -1,4 +1,4 @@
-// Consumers: those of one stream, on its reactor. Receives the messages for all of them,
+// Consumers: the consumers of one stream, on its reactor. Receives the messages for all of them,
 // and runs a consumer only if it has received a request or an acknowledgement, if a
 // message has arrived that it waits for, or if its timer has expired.
 //
@@ -49,7 +49,7 @@ class Consumers final : public Receiver, public Consumer::World {
   // All of them go: with the stream, or with the server.
   void close();
 
-  // Whoever waits for messages is told. If the consumers have many notes, it stores their whole states for the next start.
+  // Answers the waiting pull requests. If the consumers have many notes, stores their whole states to speed up the next start.
   void server_stops();
 
   // For the worker of the API. The ticket to wait for.
@@ -105,7 +105,7 @@ class Consumers final : public Receiver, public Consumer::World {
   // Has Interest examine these messages.
   void done(store::SequenceRange range) override;
   void consumed(uint64_t seq) override;
-  // Has Interest examine all messages of an interest stream, as after a change of its retention.
+  // Makes Interest examine all messages of an interest stream, for example after its retention policy has changed.
   void stream_changed();
 
   // After a clock step: stores the deadlines again, and moves the end of each pause to its date.
@@ -163,7 +163,7 @@ class Consumers final : public Receiver, public Consumer::World {
   void rouse(Consumer& consumer);
   void advise(const Advisory& advisory);
   Interest::Need need(uint64_t seq, std::string_view subject) const;
-  // Has Interest examine the messages up to `last` that the consumer keeps in the stream. Call it before the consumer changes.
+  // Makes Interest examine the messages up to `last` that the consumer still needs. Call it before the consumer changes.
   void release(const Consumer& consumer, uint64_t last = UINT64_MAX,
                Interest::Filter filter = nullptr);
   void note_skipped(const Consumer& consumer);
