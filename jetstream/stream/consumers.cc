@@ -144,7 +144,7 @@ void Consumers::note_skipped(const Consumer& consumer) {
 
 void Consumers::release_skipped() {
   if (stream().config.retention != Retention::interest) return;
-  if (std::exchange(has_stored_for_followers_, false)) return stream_changed();
+  if (std::exchange(needs_full_sweep_, false)) return stream_changed();
   for (const auto& [name, range] : skipped_)
     if (const Consumer* const one = find(name))
       interest_.examine_matching(range, {one->setup_ref(), &one->setup().filter()});
@@ -174,7 +174,7 @@ bool Consumers::wants(std::string_view subject) const {
       filters_.find(subject, [subject](const Consumer& each) { return each.takes(subject); }))
     return true;
   if (shard_.need_of_followers(stream(), UINT64_MAX, subject) == Interest::Need::none) return false;
-  has_stored_for_followers_ = true;
+  needs_full_sweep_ = true;
   return true;
 }
 

@@ -201,7 +201,7 @@ class Consumers final : public Receiver, public Consumer::World {
   // An interest stream stores a message by its subject, even if its reader begins later or skips it. No acknowledgement
   // removes such a message. These members say where release_skipped() can find one.
   std::map<std::string, store::SequenceRange, std::less<>> skipped_;  // by consumer
-  mutable bool has_stored_for_followers_ = false;
+  mutable bool needs_full_sweep_ = false;
   std::set<Consumer*> remembering_;  // they remember single messages
   TimerQueue<Consumer> timers_;
   Instant look_at_;    // when to look which of their messages have gone; none: none has

@@ -56,6 +56,7 @@ void Consumers::prepare_next_start() {
   if (id == 0) return;
   if (may_summarize_) summarize_notes(id);
   if (keeps_all() || !interest_.is_idle() || far_reads_ > 0 || !skipped_.empty()) return;
+  if (needs_full_sweep_ && stream().config.retention == Retention::interest) return;
   // A consumer in memory ends with the process, and releases its messages.
   const auto is_stored = [](const auto& each) { return each.second->setup().notes() != 0; };
   const auto state = stream().store->state_now(stream().id);
@@ -114,6 +115,10 @@ void Consumers::take_recovered(Recovered& recovered) {
   want_gaps();
   // A crash may have come between an acknowledgement and what follows from it.
   if (!recovered.is_cleaned) done({1, std::min(farthest, needed_from - 1)});
+  // Later messages may belong to a consumer that ended with the previous process.
+  if (!recovered.is_cleaned && needed_from == UINT64_MAX && state && state.value().messages > 0 &&
+      farthest < state.value().last_seq)
+    needs_full_sweep_ = true;
   stream.consumers->set_fault({});
 }
 

@@ -362,6 +362,20 @@ def many_subjects():
         await_stream(it.client, "ORDERS", num_subjects=count + GAPS)
 
 
+def vanished_consumer():
+    with ServerProcess(sys.argv[1], config=CONFIG) as server:
+        it = Store(server, 0, 0)
+        it.stream("NEWS", retention="interest")
+        for name in ("stays", "leaves", "memory"):
+            it.consumer("NEWS", name, filter_subject=f"NEWS.{name}", mem_storage=name == "memory")
+        it.fill(1000, lambda _: "NEWS.memory")
+        it.fill(1, lambda _: "NEWS.stays")
+        for _ in range(2):
+            it.restart(signal.SIGINT)
+        it.api("CONSUMER.DELETE.NEWS.leaves")
+        await_stream(it.client, "NEWS", messages=1)
+
+
 def closed_connections():
     with ServerProcess(sys.argv[1], config=CONFIG + "reactors: 4\nmax_closed_clients: 5\n") as server:
         with contextlib.ExitStack() as clients:
@@ -379,4 +393,5 @@ if __name__ == "__main__":
     tap([("ten times the history costs no more", lambda: compare(1, 10)),
          ("ten times the live data costs no more than the results require", lambda: compare(10, 1)),
          ("many subjects are counted in the background", many_subjects),
+         ("messages of a consumer that a restart has ended can still leave", vanished_consumer),
          ("all reactors share the limit of closed connections", closed_connections)])
