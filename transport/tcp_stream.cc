@@ -116,7 +116,11 @@ void TcpStream::on_poll(void* self, int events) {
     if (!stream.live()) return;
   }
   bool drained = true;
-  if (stream.reading_ && ((events & UV_READABLE) != 0 || failed)) drained = stream.read_some();
+  if (stream.reading_ && ((events & UV_READABLE) != 0 || failed)) {
+    drained = stream.read_some();
+    // A pause that began in this read keeps the watch. That saves three epoll_ctl() calls for each step of a TLS handshake.
+    if (drained && !stream.input_ended_) events &= ~UV_READABLE;
+  }
   if (!stream.live()) return;
   if (failed) {
     // What the peer sent before it broke came first, if somebody reads.

@@ -124,6 +124,7 @@
   X(SSL_get_servername) \
   X(SSL_get_session) \
   X(SSL_get_verify_result) \
+  X(SSL_has_pending) \
   X(SSL_new) \
   X(SSL_read) \
   X(SSL_session_reused) \

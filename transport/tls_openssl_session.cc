@@ -151,6 +151,8 @@ TlsSession::Status TlsSession::read(std::string_view& in, std::span<std::byte> r
   impl_->in = &in;
   impl_->out = &out;
   got = 0;
+  // SSL_read() would allocate and free a record buffer only to find no input.
+  if (in.empty() && lib.SSL_has_pending(impl_->ssl.get()) == 0) return Status::want_input;
   lib.ERR_clear_error();
   const int result = lib.SSL_read(
       impl_->ssl.get(), room.data(),

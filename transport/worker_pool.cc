@@ -14,11 +14,12 @@ void WorkerPool::post_at(Clock::time_point due, Task task) {
 }
 
 bool WorkerPool::try_post(Task task) {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   if (stopping_) return true;
   start_thread_if_needed();
   if (threads_.empty()) return false;
   tasks_.emplace(Clock::time_point::min(), std::move(task));
+  lock.unlock();  // or a worker on the same core would wake up only to wait for the mutex
   changed_.notify_one();
   return true;
 }
