@@ -27,6 +27,8 @@ SSL_CTX* context() {
 
 Tls::Tls(int fd) : fd_(fd), ssl_(SSL_new(context())) {
   if (ssl_ == nullptr) fail("no TLS session");
+  // Browsers offer these. A system may prefer P-384, which makes a handshake several times as expensive.
+  if (SSL_set1_groups_list(ssl_, "X25519:P-256") != 1) fail("no TLS groups");
   SSL_set_bio(ssl_, BIO_new_socket(fd, BIO_NOCLOSE), BIO_new(BIO_s_mem()));
   for (;;) {
     const int result = SSL_connect(ssl_);
