@@ -131,93 +131,24 @@ const views = {
     if (!data.clients && !data.streams_total)
       return `${state()}<div class="two">${hourTable()}<div class="stack">${linksInOverview()}${welcome()}${noStreams()}</div></div>`;
     const consumers = data.consumers.slice(0, 6), n = data.consumers_total;
-    return `${state()}<div class="two"><div class="stack">${hourTable()}${memoryHolders()}${
-        happened()}</div><div class="stack">${linksInOverview()}${
-        n ? section(
-                'Consumers',
-                consumers.length < n ? `the ${consumers.length} furthest behind of ${num(n)}` : '',
-                table(
-                    'behind', 'Consumers furthest behind',
-                    [
-                      column(
-                          'Consumer', consumerName,
-                          c => `<a href="${href('stream', c.account, c.stream)}">${
-                              own(consumerName(c))}</a><small>${
-                              c.owner === 'mqtt' ? 'MQTT session' :
-                                                   own(c.stream)}${inAccount(c.account)}</small>`),
-                      ...consumerColumns()
-                    ],
-                    consumers, {column: 2, way: -1})) :
-            ''}${
-        section(
-            'Slow clients',
-            data.slow.length ?
-                'in the last minute, more than 1 MB has waited for them or messages were dropped' :
-                '',
-            data.slow.length ?
-                table(
-                    'slow', 'Slow clients',
-                    [
-                      clientName, column('Address', c => c.ip, null, 'wideonly'),
-                      {...unsent, css: 'n wideonly'}, peak,
-                      ...(data.slow.some(c => c.dropped) ? [dropped] : [ofLimit]), trip
-                    ],
-                    data.slow, {column: 3, way: -1}) :
-                '<p>None.</p>')}${
-        data.streams_total ?
-            section(
-                'Streams',
-                (data.streams_total > 4 ? `the 4 largest of ${num(data.streams_total)}; ` : '') +
-                    folderSize(),
-                table(
-                    'largest', 'The largest streams',
-                    [
-                      column(
-                          'Stream', s => s.name,
-                          s => `${streamLink(s)}<small>${inAccount(s.account)}</small>`),
-                      column('New /s', newRate, s => num(newRate(s)), 'n'),
-                      column('Size', s => s.bytes, s => bytes(s.bytes), 'n'), ofStreamLimit
-                    ],
-                    data.streams, {column: 2, way: -1})) :
-            noStreams()}</div></div>`;
+    return `${state()}<div class="two"><div class="stack">${hourTable()}${memoryHolders()}${happened()}</div><div class="stack">${linksInOverview()}${
+      n ? section("Consumers", consumers.length < n ? `the ${consumers.length} furthest behind of ${num(n)}` : "", table("behind", "Consumers furthest behind", [
+        column("Consumer", consumerName, c => `<a href="${href("stream", c.account, c.stream)}">${own(consumerName(c))}</a><small>${c.owner === "mqtt" ? "MQTT session" : own(c.stream)}${inAccount(c.account)}</small>`), ...consumerColumns()], consumers, { column: 2, way: -1 })) : ""}${
+      section("Slow clients", data.slow.length ? "in the last minute, more than 1 MB has waited for them or messages were dropped" : "", data.slow.length ? table("slow", "Slow clients", [clientName, column("Address", c => c.ip, null, "wideonly"), { ...unsent, css: "n wideonly" }, peak, ...(data.slow.some(c => c.dropped) ? [dropped] : [ofLimit]), trip], data.slow, { column: 3, way: -1 }) : "<p>None.</p>")}${
+      data.streams_total ? section("Streams", (data.streams_total > 4 ? `the 4 largest of ${num(data.streams_total)}; ` : "") + folderSize(), table("largest", "The largest streams", [column("Stream", s => s.name, s => `${streamLink(s)}<small>${inAccount(s.account)}</small>`),
+        column("New /s", newRate, s => num(newRate(s)), "n"), column("Size", s => s.bytes, s => bytes(s.bytes), "n"), ofStreamLimit], data.streams, { column: 2, way: -1 })) : noStreams()}</div></div>`;
   },
 
   streams() {
     if (!listAt) return asked();
     const all = list.streams ?? [];
-    return state() +
-        `<section><div class="head"><h2>Streams</h2><span class="soft">${
-               all.length < (list.streams_total ?? 0) ?
-                   `the ${num(all.length)} largest of ${num(list.streams_total)}` :
-                   'with key-value buckets and object stores'}; ${folderSize()}</span>${
-               filterBox}</div>${
-               table(
-                   'streams', 'Streams',
-                   [
-                     column(
-                         'Stream', s => s.name,
-                         s => `${streamLink(s)}<small>${subjects(s)}</small>`),
-                     column('Account', s => s.account, null, 'wideonly'),
-                     column('Messages', s => s.messages, s => num(s.messages), 'n wideonly'),
-                     column('New /s', newRate, s => num(newRate(s)), 'n wideonly'),
-                     column('Size', s => s.bytes, s => bytes(s.bytes), 'n'), ofStreamLimit,
-                     column(
-                         'Goes back', s => s.messages ? ago(s.first_at) : 0,
-                         s => s.messages ? span(ago(s.first_at)) : '–', 'n wideonly'),
-                     column('Consumers', s => s.consumers, s => num(s.consumers), 'n wideonly'),
-                     column(
-                         'Furthest behind', s => s.furthest ? ago(s.furthest.oldest) : 0,
-                         s => !s.consumers ?
-                             '–' :
-                             !s.furthest || ago(s.furthest.oldest) < 5000 ?
-                             'up to date' :
-                             `${
-                                 s.owner === 'mqtt' ?
-                                     'an MQTT client' :
-                                     own(s.furthest.name)}, <span style="white-space:nowrap">${
-                                 span(ago(s.furthest.oldest))}</span>`)
-                   ],
-                   all, {column: 4, way: -1})}</section>`;
+    return state() + `<section><div class="head"><h2>Streams</h2><span class="soft">${all.length < (list.streams_total ?? 0) ? `the ${num(all.length)} largest of ${num(list.streams_total)}` : "with key-value buckets and object stores"}; ${folderSize()}</span>${filterBox}</div>${table("streams", "Streams", [
+      column("Stream", s => s.name, s => `${streamLink(s)}<small>${subjects(s)}</small>`), column("Account", s => s.account, null, "wideonly"),
+      column("Messages", s => s.messages, s => num(s.messages), "n wideonly"), column("New /s", newRate, s => num(newRate(s)), "n wideonly"),
+      column("Size", s => s.bytes, s => bytes(s.bytes), "n"), ofStreamLimit,
+      column("Goes back", s => s.messages ? ago(s.first_at) : 0, s => s.messages ? span(ago(s.first_at)) : "–", "n wideonly"), column("Consumers", s => s.consumers, s => num(s.consumers), "n wideonly"),
+      column("Furthest behind", s => s.furthest ? ago(s.furthest.oldest) : 0, s => !s.consumers ? "–" : !s.furthest || ago(s.furthest.oldest) < 5000 ? "up to date" : `${s.owner === "mqtt" ? "an MQTT client" : own(s.furthest.name)}, <span style="white-space:nowrap">${span(ago(s.furthest.oldest))}</span>`)],
+      all, { column: 4, way: -1 })}</section>`;
   },
 
   stream() {
