@@ -76,7 +76,7 @@ uint64_t HubStreams::last_seq(std::string_view subject) const {
 
 void HubStreams::set_last_seq(uint32_t number, uint64_t seq) {
   for (auto& [stream, own_number] : list_)
-    if (own_number == number) stream.last_seq = std::max(stream.last_seq, seq);
+    if (own_number == number && seq != 0) stream.last_seq = seq;
 }
 
 uint32_t HubStreams::number_of(const std::string& subject) const {

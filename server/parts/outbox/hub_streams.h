@@ -56,7 +56,7 @@ class HubStreams {
   const Stream* republishing(const std::vector<std::string>& patterns) const;
   // The stream of `subject` stores new messages after this sequence; 0: not known.
   uint64_t last_seq(std::string_view subject) const;
-  // The stream with this number has stored a message at `seq`. An older sequence changes nothing.
+  // The stream with this number has stored a message at `seq`. A recreated stream starts lower. 0 changes nothing.
   void set_last_seq(uint32_t number, uint64_t seq);
   // A small number for each stream, which stays. A subject that is neither listed nor learned has kUnknown, unless the
   // list is empty and at most one stream has answered.

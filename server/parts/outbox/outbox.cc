@@ -286,6 +286,10 @@ void Outbox::take_stream(const StreamInfo& stream) {
                                        ' ' + options_.stream + ' ' +
                                        std::to_string(stream.created.time_since_epoch().count()));
   name.resize(12);
+  if (broker_.settings()->options.server_name.empty())
+    say(true,
+        "server_name is not set; if other edges use copies of this store, give each its own "
+        "server_name, or the hub discards their messages as duplicates");
   if (name != marks_.name()) {
     marks_ = OutboxMarks(std::move(name));
     sent_before_ = stream.last_seq;

@@ -92,9 +92,12 @@ void Outbox::confirm_batch(uint64_t count) {
     if (sent->is_refused || !window_.take(sent->seq, true, message)) continue;
     check_mapping(message.subject, batches_.stream(), 0);
     if (sent->position % kMessagesPerSequenceQuery == 0)
-      lookup_->get_last_seq(message.subject, [this, stream = batches_.stream()](uint64_t seq) {
-        streams_.set_last_seq(stream, seq);
-      });
+      lookup_->get_last_seq(
+          message.subject,
+          [this, stream = batches_.stream(), subject = message.subject](uint64_t seq) {
+            // An acknowledgement for another subject may have overtaken this answer.
+            if (seq > streams_.last_seq(subject)) streams_.set_last_seq(stream, seq);
+          });
     stored_.push_back(std::move(message));
   }
   finish_stored(sent_ns);

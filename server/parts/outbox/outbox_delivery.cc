@@ -258,7 +258,7 @@ void Outbox::on_answer(const MessageView& message) {
     on_refusal(answer, Error{Errc::no_responders, 0, kDelivery, "no stream answers"});
   } else if (!receipt.error) {
     answer.hub_seq = receipt.is_duplicate ? 0 : receipt.seq;
-    if (answer.hub_seq != 0) streams_.set_last_seq(answer.stream, answer.hub_seq);
+    streams_.set_last_seq(answer.stream, answer.hub_seq);
     on_stored(answer);
   } else if (receipt.error->code != 0) {
     on_refusal(answer, to_error(*receipt.error, kDelivery));
