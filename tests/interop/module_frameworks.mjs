@@ -23,8 +23,8 @@ globalThis.until = async (condition, limitMs) => {
     if (performance.now() > end) throw new Error(`in vain: ${condition}\n${JSON.stringify([errors, pipit.state.name, pipit.waiting[0]?.error, document.body.innerText])}`);
 };
 
-globalThis.openEditor = async (name, servers, snapshotEvery) => {
-  const pipit = new Pipit({ login: "/login", servers }), doc = new Y.Doc(), text = doc.getText("text");
+globalThis.openEditor = async (name, servers, snapshotEvery, options) => {
+  const pipit = new Pipit({ login: "/login", servers, ...options }), doc = new Y.Doc(), text = doc.getText("text");
   const provider = new PipitProvider(pipit, "doc.plan", doc, { snapshotEvery });
   // While its hub is down, a front refuses edits.
   provider.on("connection-error", ({ message }) => { if (!/cannot be saved: no responders/.test(message)) errors.push(message); });

@@ -4,10 +4,10 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { after, test } from "node:test";
 import { Chromium } from "./chromium.mjs";
-import { eventually } from "./deadline.mjs";
+import { eventually, kTimeLimitMs } from "./deadline.mjs";
 import { Firefox } from "./firefox.mjs";
 import { kAuthorization, kRooms, Site } from "./module_site.mjs";
-import { kDocuments, World } from "./module_world.mjs";
+import { expireToken, kDocuments, World } from "./module_world.mjs";
 
 const browser = await (process.env.PIPIT_BROWSER === "firefox" ? Firefox : Chromium).start();
 after(() => browser.close());
@@ -99,3 +99,42 @@ test("in StrictMode, React signs in and connects once, and shows the state, the 
   await shows("online; waiting ; messages one,two,three; latest three");
   deepEqual(await tab.run(() => { root.unmount(); return [pipit.state.name, errors]; }), ["signed out", []]);
 });
+
+for (const steps of ["signOut, clear", "clear, signOut", "expire, signOut", "expire", "signOut, restore, expire"]) {
+  const isKept = steps.endsWith("expire");
+  test(`a tab with a shared login ${isKept ? "stores its" : "stores no"} edits after these steps of another: ${steps}`, async (t) => {
+    const world = await World.start(t, kDocuments), site = world.own(await Site.start("module_frameworks.mjs")), line = await world.lineTo();
+    site.claims = { reads: ["plan"], edits: ["plan"] };
+    async function open(url) {
+      const tab = await site.open(browser);
+      await world.own(tab, tab.leave).run((servers) => openEditor("ann", servers, undefined, { storage: localStorage }), url);
+      await tab.until(() => provider.synced);
+      return tab;
+    }
+    const first = await open(world.hub.websocketUrl), second = await open(line.url);
+    const type = (words) => second.run((insert) => view.dispatch({ changes: { from: 0, insert } }), words);
+    const countEdits = () => Object.keys(localStorage).filter((key) => /^pipit (edits|draft) /.test(key)).length;
+    line.cut();
+    await second.until(() => pipit.state.name === "offline");
+    for (const words of ["queued", "in memory"]) await type(words);
+    await eventually(async () => await first.run(countEdits) > 0);
+    // Storage events arrive in order, so the last one shows that the others have been handled.
+    await second.run(() => addEventListener("storage", ({ key }) => { globalThis.isTold ||= key === "done"; }));
+    site.status = 401;
+    const login = await first.run(() => localStorage["pipit login"]);
+    const code = {
+      signOut: "pipit.signOut()",
+      clear: "localStorage.clear()",
+      // The fastest possible new login of the same user.
+      restore: `localStorage["pipit login"] = ${JSON.stringify(login)}; dispatchEvent(new PageTransitionEvent("pageshow", { persisted: true })); await pipit.connected()`,
+      expire: `(${expireToken})(pipit); await until(() => pipit.state.name === "signed out", ${kTimeLimitMs})`,
+    };
+    await first.run(`async () => { ${steps.split(", ").map((step) => code[step]).join("; ")}; localStorage.done = 1; }`);
+    await second.until(() => globalThis.isTold && pipit.state.name === "signed out");
+    const before = steps.includes("clear") ? 0 : await second.run(countEdits);
+    await type("afterwards");
+    await second.run(() => provider.destroy());
+    equal(await second.run(countEdits), before + Number(isKept));
+    equal(await second.run(() => localStorage.getItem("pipit login")), null);
+  });
+}

@@ -5,7 +5,7 @@
 /** @import { Call, Reader, Session } from "./core/session.js" */
 /** @import { Feed, FollowOptions, Message, Options, Person, RequestOptions, SendOptions, State, Subscription, Waiting } from "./types.js" */
 import { InvalidArgumentError, NoRespondersError, PermissionViolationError, tokenAuthenticator } from "@nats-io/nats-core";
-import { Account, grantOf, inboxOf } from "./core/account.js";
+import { Account, grantOf, inboxOf, isSignOut } from "./core/account.js";
 import { checkCount, checkNatural, checkSubject, payloadOf, resolveServers } from "./core/arguments.js";
 import { Connection } from "./core/connection.js";
 import { EditQueue } from "./core/edit_queue.js";
@@ -67,7 +67,11 @@ export class Pipit {
     }
     const logins = options.loginStorage === undefined ? store : new Store({ ...options, storage: options.loginStorage }, this.#report);
     const account = this.#account = new Account(options.login, logins, () => this.#setOwner(account.user?.id));
-    globalThis.addEventListener?.("storage", (event) => { if (logins.isChangedBy(event, "login")) account.load(); }, listening);
+    globalThis.addEventListener?.("storage", (event) => {
+      if (!logins.isChangedBy(event, "login")) return;
+      if (isSignOut(event)) this.#edits.stopAccepting();
+      account.load();
+    }, listening);
     // A page that the browser kept for its Back button has missed those events.
     globalThis.addEventListener?.("pageshow", ({ persisted }) => { if (persisted && logins.exists) account.load(); }, listening);
     account.load();
@@ -225,6 +229,7 @@ export class Pipit {
   /** Each identity gets a connection of its own, so nothing of one login can be sent under another. @param {string | undefined} owner */
   #setOwner(owner) {
     const account = this.#account, isOther = owner !== this.#owner;
+    this.#edits.acceptAgain(owner);  // the same user may be back before this tab learns of a sign-out
     if (isOther) {
       this.#connection?.close();
       this.#owner = owner;

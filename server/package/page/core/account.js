@@ -29,6 +29,9 @@ export function inboxOf(sub) {
   return `_INBOX.${sub.includes(".") ? escaped() : sub}`;
 }
 
+/** Whether another tab has ended the login deliberately, by signOut() or by clearing the storage. @param {StorageEvent} event */
+export const isSignOut = ({ key, newValue }) => key === null || newValue === "null";
+
 export class Account {
   /** @type {User | undefined} */ user;
   /** @type {StoredLogin | undefined} */ login;
@@ -55,7 +58,7 @@ export class Account {
       this.#use(this.#store.get("login") ?? undefined);
       if (this.login) this.#channel?.ask();
     } catch {
-      this.signOut();  // the value is damaged
+      this.#forget();  // the value is damaged
     }
   }
 
@@ -74,6 +77,12 @@ export class Account {
   }
 
   signOut() {
+    // For isSignOut() in other tabs. Unlike a further key, this value fits into a full storage, because it replaces the login.
+    if (this.#store.isShared) this.#store.set("login", null);
+    this.#forget();
+  }
+
+  #forget() {
     ++this.#signIns;
     this.#signingIn = undefined;
     this.#keep(undefined);

@@ -77,8 +77,14 @@ export class EditQueue {
   /** Stores the user's edits, and accepts no more until the next login, because the page may now clear its storage. */
   signOut() {
     for (const provider of this.#providers) provider.keepEdits();
-    this.#signedOut.add(this.#lastOwner);
+    this.stopAccepting();
   }
+
+  /** Unlike signOut(), it stores nothing: another tab has signed out, and may have cleared the storage already. */
+  stopAccepting() { this.#signedOut.add(this.#lastOwner); }
+
+  /** @param {string | undefined} author One who is signed in. */
+  acceptAgain(author) { this.#signedOut.delete(author); }
 
   close() { this.#isClosed = true; }
 
@@ -92,7 +98,6 @@ export class EditQueue {
   setOwner(owner) {
     this.#owner = owner;
     this.#lastOwner = owner ?? this.#lastOwner;
-    this.#signedOut.delete(owner);
     this.#sending = undefined;
     this.#load();
   }
