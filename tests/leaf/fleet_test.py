@@ -17,7 +17,7 @@ import re
 from tests.leaf.fleet import FROM_HUB, Fleet, fetch, store
 from tests.leaf.joined import PIPIT, cases, is_older
 from tests.support.jetstream_client import api, await_stream
-from tests.support.nats_client import header_block
+from tests.support.nats_client import NatsClient, header_block
 from tests.support.seeds import choose_seed
 from tests.support.server_process import Skipped, check, equal, genuine_server, tap, wait_until
 
@@ -197,13 +197,14 @@ class Run:
             site.read_alarms(acknowledge=True)
 
     def check_hub(self):
-        stored = contents(self.fleet.office, "TELEMETRY") | contents(self.fleet.office, "SENSORS")
+        office = NatsClient(self.fleet.hubs[0].port())  # an older connection would have missed its PINGs in a long run
+        stored = contents(office, "TELEMETRY") | contents(office, "SENSORS")
         for site in self.sites:
             for subject, sent in site.sent.items():
                 equal([each for each in stored[subject] if each.split()[0] == site.edge.name], sent)
         for name in ("TELEMETRY", "SENSORS"):
             self.fleet.insist(f"{name.lower()}.office", "x", header_block([(b"Nats-Msg-Id", b"office")]))
-            await_stream(self.fleet.office, name, messages=self.sent_to(name) + 1)
+            await_stream(office, name, messages=self.sent_to(name) + 1)
         for hub in self.fleet.hubs:
             wait_until(lambda hub=hub: hub.get("/healthz")[0] == 200)
 

@@ -225,6 +225,16 @@ def test_a_subject_that_others_share():
             equal([at_hub(there), state(near)["repeated"]], [done + 500, 0])
 
 
+def wait_for_search(near, here):
+    """Each MiB gets its own deadline, because a sanitizer decodes answers slowly. The limit is 16 MiB, and 2 may be in flight."""
+    def received_mib():
+        return sum(leaf["in_bytes"] for leaf in near.json("/leafz")["leafs"] or ()) >> 20
+
+    for mib in range(20):
+        wait_until(lambda mib=mib: received_mib() > mib or api(here, "STREAM.INFO.OUTBOX")["state"]["messages"] == 0)
+    check(received_mib() < 20, "the search has exceeded its limit")
+
+
 def test_a_shared_subject_beyond_the_limit_of_the_search():
     """The outbox still finds what follows its last confirmed message, and reports the others."""
     with forgetful_edge(outbox=OUTBOX + ", compression: off", binary=PIPIT) as (near, far, here, there, line):
@@ -245,7 +255,7 @@ def test_a_shared_subject_beyond_the_limit_of_the_search():
             publish_as_others(there, 400, 50_000)
             let_the_hub_forget(far, there)
             line.heal()
-            wait_empty(here)
+            wait_for_search(near, here)
             equal([at_hub(there), state(near)["repeated"]], [before + 401, int(not is_stored)])
         equal(event(events), "REPEATED")
 

@@ -125,6 +125,13 @@ def wait_empty(client, but=0):
     await_stream(client, "OUTBOX", messages=but)
 
 
+def wait_drained(client, count):
+    """An edge that cannot list the hub's streams needs a round trip for each message. So each 200 get their own deadline."""
+    for left in range(count, 0, -200):
+        wait_until(lambda left=left: api(client, "STREAM.INFO.OUTBOX")["state"]["messages"] < left)
+    wait_empty(client)
+
+
 def test_an_outage_of_the_hub():
     with edge() as (near, far, here, there, line):
         done = store(here, 0, 10)
@@ -273,7 +280,7 @@ def test_a_service_import_works():
     imports = 'imports: [ { service: { account: OTHER, subject: "telemetry.>" } } ]'
     with stream_in_another_account(imports, 'exports: [ { service: "telemetry.>" } ]') as (_, here, there):
         done = backlog(here, 0, 1500)
-        wait_empty(here)
+        wait_drained(here, done)
         equal(numbers(there, "telemetry"), list(range(done)))
 
 
@@ -293,7 +300,7 @@ def test_two_streams_at_the_hub():
             cut(near, line)
             done = backlog(here, 0, 2000, ["telemetry.a", "telemetry.b"])
             line.heal()
-            wait_empty(here)
+            wait_drained(here, done)
             equal([numbers(there, "telemetry"), numbers(there, "b")], [list(range(0, done, 2)), list(range(1, done, 2))])
             sent = near.json("/leafz")["leafs"][0]["out_msgs"]
             check(sent < 4 * done, sent, "messages were sent")

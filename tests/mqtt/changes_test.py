@@ -7,6 +7,7 @@ A clean restart repeats nothing.
 
 import contextlib
 import itertools
+import os
 import signal
 import sys
 import threading
@@ -19,6 +20,8 @@ from tests.support.nkeys import ACCOUNT_LIMITS, account_jwt, jwt, key, user_jwt
 from tests.support.server_process import check, equal, wait_until
 
 OFF, ON = "jetstream: disabled", "jetstream: enabled"
+# The limit counts the whole process, and a sanitizer alone takes more than 64 MB.
+MEMORY_LIMIT = "2GB" if os.environ.keys() & {"ASAN_OPTIONS", "TSAN_OPTIONS"} else "64MB"
 LAMP = {"user": "lamp", "password": "lamp"}
 
 
@@ -81,7 +84,7 @@ def numbers(count):
 
 
 def case_everything_in_memory_moves_to_the_store():
-    for before, more in ((OFF, ""), ("jetstream { max_streams: 3 }", "\nmemory_limit: 64MB")):
+    for before, more in ((OFF, ""), ("jetstream { max_streams: 3 }", f"\nmemory_limit: {MEMORY_LIMIT}")):
         with Home(top=account(before) + more) as home:
             offline(home, "behind", "x")
             offline(home, "worker", "$share/all/x")
