@@ -240,8 +240,8 @@ def test_a_shared_subject_beyond_the_limit_of_the_search():
     with forgetful_edge(outbox=OUTBOX + ", compression: off", binary=PIPIT) as (near, far, here, there, line):
         store(here, 0, 1)
         wait_empty(here)
-        events = watch(near)
         for is_stored in (True, False):
+            events = watch(near)  # an older connection may have missed its PINGs
             before, sent = at_hub(there), near.json("/leafz")["leafs"][0]["out_msgs"]
             if is_stored:
                 line.on_piece = lambda piece: line.freeze() if b"HMSG telemetry.a" in piece else None
