@@ -274,11 +274,11 @@ struct MonitorHttp::Impl {
   Reactor& home() { return *broker.reactors[0]; }
   int64_t now_ns() { return home().after(0); }
 
-  void accept(net::Loop& loop, int fd, net::PeerAddress from) {
+  void accept(net::Loop& loop, int fd, net::PeerAddress from, std::string read_already = {}) {
     home().awake();
     const uint64_t id = ++last_id;
     std::unique_ptr<net::ByteStream> stream =
-        std::make_unique<net::TcpStream>(loop, fd, std::move(from));
+        std::make_unique<net::TcpStream>(loop, fd, std::move(from), std::move(read_already));
     status.listeners.add_tls(kPageClient, stream, tls_scratch, home().mailbox(), false, {});
     auto peer = std::make_unique<Peer>(*this, id, fd,
                                        std::make_unique<net::HandoverStream>(std::move(stream)));
@@ -579,15 +579,21 @@ Result<void> MonitorHttp::bind(const std::string& host, int port) {
 
 Result<void> MonitorHttp::start(net::Loop& loop, ServePage serve_page) {
   impl_->serve_page = std::move(serve_page);
+  const auto accept_deferred = [this, &loop] {
+    for (StandbyPort::Deferred& each : impl_->status.standby_port->take_deferred())
+      impl_->accept(loop, each.socket, std::move(each.peer), std::move(each.read_already));
+  };
   if (impl_->broker.options.https_port == 0)
-    impl_->status.standby_port->use(impl_->listener.descriptor());
+    impl_->status.standby_port->use(impl_->listener.descriptor(), [this, accept_deferred] {
+      impl_->home().mailbox().post(accept_deferred);
+    });
   return impl_->listener.start(loop, [this, &loop](int fd, net::PeerAddress peer) {
     impl_->accept(loop, fd, std::move(peer));
   });
 }
 
 void MonitorHttp::close() {
-  impl_->status.standby_port->use(-1);
+  impl_->status.standby_port->close();
   impl_->listener.close();
   impl_->peers.clear();
   impl_->gatherings.clear();

@@ -5,6 +5,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "server/broker/broker.h"
 #include "server/monitor/metrics.h"
@@ -17,10 +18,11 @@
 namespace pipit {
 namespace {
 
-// The head refers to `buffer`.
-std::optional<net::HttpHead> await_request_head(int socket, std::string& buffer) {
+constexpr size_t kMaxDeferredRequests = 256;
+
+// The head refers to `buffer`. `filled` counts the bytes that were read.
+std::optional<net::HttpHead> await_request_head(int socket, std::string& buffer, size_t& filled) {
   buffer.resize(net::kMaxHttpHead);
-  size_t filled = 0;
   for (const int64_t until_ns = net::Loop::now_ns() + kNsPerSecond;
        net::Loop::now_ns() < until_ns;) {
     net::wait_for_socket(socket, net::Ready::to_read, -1, 100);
@@ -56,9 +58,28 @@ std::string standby_response(const Broker& broker, const net::HttpHead& head, co
 
 }  // namespace
 
-void StandbyPort::use(int listener) {
+void StandbyPort::use(int listener, std::function<void()> on_deferred) {
   const std::lock_guard lock(mutex_);
   listener_ = listener;
+  on_deferred_ = std::move(on_deferred);
+}
+
+void StandbyPort::close() {
+  use(-1, nullptr);
+  for (const Deferred& each : take_deferred()) net::close_socket(each.socket);
+}
+
+std::vector<StandbyPort::Deferred> StandbyPort::take_deferred() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(deferred_, {});
+}
+
+bool StandbyPort::defer(Deferred request) {
+  const std::lock_guard lock(mutex_);
+  if (listener_ < 0 || deferred_.size() == kMaxDeferredRequests) return false;
+  deferred_.push_back(std::move(request));
+  on_deferred_();
+  return true;
 }
 
 bool StandbyPort::answer_one(const Hangs& hangs) {
@@ -69,7 +90,14 @@ bool StandbyPort::answer_one(const Hangs& hangs) {
   if (socket < 0) return false;
   net::prepare_stream(socket);
   std::string buffer;
-  if (const std::optional<net::HttpHead> head = await_request_head(socket, buffer)) {
+  size_t filled = 0;
+  const std::optional<net::HttpHead> head = await_request_head(socket, buffer, filled);
+  const bool is_probe =
+      head && (head->path().ends_with("/healthz") || head->path().ends_with("/metrics"));
+  if (!is_probe && hangs.reasons.empty() &&
+      defer({socket, std::move(peer), buffer.substr(0, filled)}))
+    return true;
+  if (head) {
     std::string text = standby_response(broker_, *head, hangs);
     const iovec part{text.data(), text.size()};
     net::send_parts(socket, {&part, 1});  // a new socket has room for these few kilobytes

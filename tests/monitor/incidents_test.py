@@ -5,6 +5,7 @@ pause of the process is no hang.
     incidents_test.py PIPIT FAULTS_SO
 """
 
+import http.client
 import os
 import re
 import resource
@@ -18,7 +19,7 @@ from pathlib import Path
 
 from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
+from tests.support.server_process import PATIENCE_S, ServerProcess, check, equal, tap, wait_until
 
 PIPIT, FAULTS = (str(Path(argument).resolve()) for argument in sys.argv[1:3])
 LIVENESS = "/healthz?js-enabled-only=true"
@@ -71,9 +72,12 @@ def the_only_reactor_waits_for_the_disk():
         with hanging(server, "write"):
             # The reactor writes a message itself only while the store's thread is idle.
             wait_until(lambda: client.publish("S", "a", reply=client.new_inbox()) or stalled(server))
+            early = http.client.HTTPConnection("127.0.0.1", server.monitor_port(), timeout=PATIENCE_S)
+            early.request("GET", "/varz")
             server.wait_log("The disk does not respond. A call of write")
             equal([server.get(path)[0] for path in ("/healthz", LIVENESS)], [200, 200])
             check('kind="disk_hung"' in server.get("/metrics")[2])
+        equal(early.getresponse().status, 200)  # it came before the stall counted as a hang
         client.flush()
         server.wait_log("Health: over: The disk does not respond")
         check("is stuck" not in server.stop()[1])
