@@ -86,6 +86,13 @@ UNSYNCED = [
     Row("pulling a million messages, ms", "js-catchup-1M", "pull_ms"),
     Row("watching 500,000 keys, ms", "js-catchup-1M", "watch_ms"),
 ]
+OLD_STORE = [
+    Row("a publish that deletes the oldest of a subject's 2,000 messages, µs", "js-old-publish", "publish_us"),
+    Row("stream info with 400,000 subjects and a writer, ms", "js-old-info", "info_ms"),
+    Row("the same with 4,000,000 subjects, ms", "js-old-info-4M", "info_ms"),
+    Row("start with 500 consumers that have each acknowledged 400 messages, ms", "js-old-start", "start_ms"),
+    Row("the same after a kill, ms", "js-old-start", "after_kill_ms"),
+]
 REST = [
     Row("TCP connection, KB", "idle", "resident_bytes_each", KB),
     Row("WebSocket without TLS, KB", "ws-idle", "resident_bytes_each", KB),
@@ -230,6 +237,7 @@ def write_pages(figures: Figures, root: Path) -> None:
         "unsynced": plain_table(figures, "sync every two minutes, as nats-server does by default", UNSYNCED),
         "growth": without_empty_columns(["CPU time, µs", *BROKERS],
                                         [growth_row(figures, *each) for each in GROWTH_FIELDS]),
+        "old": plain_table(figures, "CPU time", OLD_STORE),
         "rest": plain_table(figures, "", REST),
         "goals": goals_table(figures),
         **site_blocks(figures),
