@@ -35,7 +35,7 @@ from tests.support.jetstream_client import api
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient, header_block
 from tests.support.seeds import choose_seed
-from tests.support.server_process import attempts, check, equal, tap, wait_until
+from tests.support.server_process import IS_SANITIZED, attempts, check, equal, tap, wait_until
 
 FORGETS_S = 0.1
 SUBJECTS = ("telemetry.a", "telemetry.b", "telemetry.c")
@@ -226,12 +226,13 @@ def test_a_subject_that_others_share():
 
 
 def wait_for_search(near, here):
-    """Each MiB gets its own deadline, because a sanitizer decodes answers slowly. The limit is 16 MiB, and 2 may be in flight."""
+    """Under a sanitizer, each MiB gets its own deadline. The limit is 16 MiB, and 2 may be in flight."""
     def received_mib():
         return sum(leaf["in_bytes"] for leaf in near.json("/leafz")["leafs"] or ()) >> 20
 
-    for mib in range(20):
+    for mib in range(20) if IS_SANITIZED else ():
         wait_until(lambda mib=mib: received_mib() > mib or api(here, "STREAM.INFO.OUTBOX")["state"]["messages"] == 0)
+    wait_empty(here)
     check(received_mib() < 20, "the search has exceeded its limit")
 
 
@@ -240,8 +241,9 @@ def test_a_shared_subject_beyond_the_limit_of_the_search():
     with forgetful_edge(outbox=OUTBOX + ", compression: off", binary=PIPIT) as (near, far, here, there, line):
         store(here, 0, 1)
         wait_empty(here)
+        events = watch(near)
         for is_stored in (True, False):
-            events = watch(near)  # an older connection may have missed its PINGs
+            events.flush()  # answers the PINGs of a long run
             before, sent = at_hub(there), near.json("/leafz")["leafs"][0]["out_msgs"]
             if is_stored:
                 line.on_piece = lambda piece: line.freeze() if b"HMSG telemetry.a" in piece else None

@@ -27,7 +27,7 @@ from tests.leaf.joined import (
 from tests.support.jetstream_client import api, await_stream
 from tests.support.nats_client import NatsClient, header_block
 from tests.support.nkeys import ACCOUNT_LIMITS, Key, account_jwt, jwt, user_jwt
-from tests.support.server_process import ServerProcess, Skipped, attempts, check, equal, tap, wait_until
+from tests.support.server_process import IS_SANITIZED, ServerProcess, Skipped, attempts, check, equal, tap, wait_until
 
 OUTBOX = ', outbox { subjects: ["telemetry.>"], max_bytes: 100M, max_age: "24h" }'
 READY = "Outbox 'OUTBOX': ready"
@@ -126,8 +126,8 @@ def wait_empty(client, but=0):
 
 
 def wait_drained(client, count):
-    """An edge that cannot list the hub's streams needs a round trip for each message. So each 200 get their own deadline."""
-    for left in range(count, 0, -200):
+    """For backlogs that need a round trip per message. Under a sanitizer, each 200 messages get their own deadline."""
+    for left in range(count, 0, -200) if IS_SANITIZED else ():
         wait_until(lambda left=left: api(client, "STREAM.INFO.OUTBOX")["state"]["messages"] < left)
     wait_empty(client)
 

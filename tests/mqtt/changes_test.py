@@ -7,7 +7,6 @@ A clean restart repeats nothing.
 
 import contextlib
 import itertools
-import os
 import signal
 import sys
 import threading
@@ -17,11 +16,11 @@ from tests.mqtt.device import DISCONNECT, PUBREC, PUBREL, packet
 from tests.mqtt.home import MEMORY, STORE, Home, payloads, run_cases
 from tests.support.nats_client import NatsClient
 from tests.support.nkeys import ACCOUNT_LIMITS, account_jwt, jwt, key, user_jwt
-from tests.support.server_process import check, equal, wait_until
+from tests.support.server_process import IS_SANITIZED, check, equal, wait_until
 
 OFF, ON = "jetstream: disabled", "jetstream: enabled"
 # The limit counts the whole process, and a sanitizer alone takes more than 64 MB.
-MEMORY_LIMIT = "2GB" if os.environ.keys() & {"ASAN_OPTIONS", "TSAN_OPTIONS"} else "64MB"
+MEMORY_LIMIT = "2GB" if IS_SANITIZED else "64MB"
 LAMP = {"user": "lamp", "password": "lamp"}
 
 

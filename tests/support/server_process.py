@@ -23,6 +23,7 @@ from pathlib import Path
 
 # nats-server takes 20 s to notice some things, such as a stream that was made anew.
 PATIENCE_S = int(os.environ.get("PATIENCE_S", "60"))
+IS_SANITIZED = bool(os.environ.keys() & {"ASAN_OPTIONS", "TSAN_OPTIONS"})  # ./dev sets them for such builds
 # A size such as 256MB: each Pipit with a configuration runs under this memory_limit, unless its test sets one.
 MEMORY_LIMIT = os.environ.get("TEST_MEMORY_LIMIT")
 # Seconds for a login and a TLS handshake. The servers' own 2 s are too short on a busy machine; their PINGs take minutes.
