@@ -75,12 +75,12 @@ void write_front_metrics(MetricWriter& out, std::string_view labels, const Broke
         [](const FrontStatus& status) -> uint64_t {
           return status.line == fronts::Line::up ? 1 : 0;
         });
-  write("others_alive", "Other fronts that are heard", [](const FrontStatus& status) {
+  write("others_alive", "Other front-end servers that are alive", [](const FrontStatus& status) {
     uint64_t alive = 0;
     for (const fronts::OtherFront& other : status.others) alive += other.is_alive ? 1 : 0;
     return alive;
   });
-  write("lag_messages", "Messages and bans of the hub that this front lacks",
+  write("lag_messages", "Messages and bans of the hub that this front-end server lacks",
         [](const FrontStatus& status) { return status.lag(); });
 }
 
