@@ -48,6 +48,13 @@ def a_withdrawn_key(source, by_reload):
             if source == "keys_file" and by_reload:
                 return  # a reload refuses a file without keys
 
+            if source == "keys_file":
+                aside = file.rename(file.with_suffix(".aside"))
+                wait_until(lambda: failed_parts(server))
+                equal([honest.flush(), first_answer(port, RSA.token())], [[], "PONG"])
+                aside.rename(file)
+                wait_until(lambda: not failed_parts(server))
+
             publish("<html>maintenance</html>")
             wait_until(lambda: failed_parts(server))
             equal([honest.flush(), first_answer(port, RSA.token())], [[], "PONG"])

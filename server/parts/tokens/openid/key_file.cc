@@ -31,8 +31,6 @@ Result<std::vector<TokenKey>> read_keys(const std::string& path, bool may_be_emp
 
 bool KeyFile::refresh(std::string_view key_id, int64_t now_ns, std::string& fault) {
   const std::optional<net::FileStatus> now = net::file_status(path_);
-  // A file that is gone is about to be replaced.
-  if (!now && !keys_.empty()) return false;
   const bool known =
       key_id.empty() || std::ranges::find(keys_, key_id, &TokenKey::id) != keys_.end();
   if (now == seen_ && (known || now_ns - read_ns_ < kAgainNs)) return false;
