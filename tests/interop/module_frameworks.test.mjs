@@ -138,3 +138,23 @@ for (const steps of ["signOut, clear", "clear, signOut", "expire, signOut", "exp
     equal(await second.run(() => localStorage.getItem("pipit login")), null);
   });
 }
+
+for (const login of ["ended", "unchanged"]) {
+  test(`a tab that returns from the back/forward cache stores edits only with its login, which is ${login}`, async (t) => {
+    const world = await World.start(t, kDocuments), site = world.own(await Site.start("module_frameworks.mjs")), line = await world.lineTo();
+    site.claims = { reads: ["plan"], edits: ["plan"] };
+    const tab = await site.open(browser);
+    await world.own(tab, tab.leave).run((servers) => openEditor("ann", servers, undefined, { storage: localStorage }), line.url);
+    await tab.until(() => provider.synced);
+    line.cut();
+    await tab.until(() => pipit.state.name === "offline");
+    // A tab gets no storage event for its own change, just as a cached tab gets none for the changes of others.
+    if (login === "ended") await tab.run(() => localStorage.clear());
+    await tab.run(() => {
+      dispatchEvent(new PageTransitionEvent("pageshow", { persisted: true }));
+      view.dispatch({ changes: { from: 0, insert: "afterwards" } });
+      provider.destroy();
+    });
+    equal(await tab.run(() => Object.keys(localStorage).some((key) => /^pipit (edits|draft) /.test(key))), login === "unchanged");
+  });
+}

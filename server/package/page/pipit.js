@@ -72,8 +72,12 @@ export class Pipit {
       if (isSignOut(event)) this.#edits.stopAccepting();
       account.load();
     }, listening);
-    // A page that the browser kept for its Back button has missed those events.
-    globalThis.addEventListener?.("pageshow", ({ persisted }) => { if (persisted && logins.exists) account.load(); }, listening);
+    // A page that the browser kept for its Back button has missed those events, so a lost login counts as a sign-out.
+    globalThis.addEventListener?.("pageshow", ({ persisted }) => {
+      if (!persisted || !logins.exists) return;
+      if (account.login) this.#edits.stopAccepting();  // load() reverses this if the user is still signed in
+      account.load();
+    }, listening);
     account.load();
   }
 
