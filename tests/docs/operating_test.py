@@ -188,6 +188,14 @@ def page_of_the_readme_receives_its_message():
         equal(json.loads(event.removeprefix("data:"))["data"], body)
 
 
+def a_login_is_required():
+    config, commands = (block for block in PAGES["docs/SECURITY.md"].blocks if block.heading == "Require a login")
+    Path(config.path).write_text(config.text)
+    with running("pipit", "-c", config.path, ready=8080):
+        for line in commands.text.splitlines():
+            equal(run(line).split()[1], re.search(r"# (\d+):", line)[1])
+
+
 def public_page_talks_to_the_back_end():
     blocks = {block.path or "public.conf": block.text for block in PAGES["docs/SECURITY.md"].blocks
               if block.heading == "A public web page"}
@@ -422,6 +430,7 @@ CASES = [
     ("the commands of the README replace a nats-server", the_readme_replaces_a_nats_server),
     ("the first message of the README arrives", first_message_of_the_readme_arrives),
     ("the page of the README receives its message", page_of_the_readme_receives_its_message),
+    ("the first server of SECURITY answers with the stated statuses", a_login_is_required),
     ("the public page of SECURITY talks to its back end", public_page_talks_to_the_back_end),
     ("pages connect through nginx",
      through("nginx", lambda: write("/etc/nginx/conf.d/site.conf", "nginx"), "nginx", "-g", "daemon off;")),
