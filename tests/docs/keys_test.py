@@ -22,7 +22,7 @@ ROOT = Path(__file__).resolve().parents[2]
 KEYS_OF_NATS_SERVER = set((ROOT / "tests/docs/nats_server_keys.txt").read_text().split())
 WORDS = sorted({word for name in project_files(ROOT, "server/config/config")
                 for word in re.findall(r'"([a-z][a-z0-9_]*)"', (ROOT / name).read_text())} - {"include"})
-SAMPLES = {"text": '"x"', "texts": '["x"]', "list": '["x"]', "boolean": "true", "integer": "1", "size": "1KB",
+SAMPLES = {"string": '"x"', "strings": '["x"]', "list": '["x"]', "boolean": "true", "integer": "1", "size": "1KB",
            "duration": '"40s"', "seconds": "0.5", "address": '"127.0.0.1:1"', "block": "{}", "blocks": "[]"}
 OWN = "★"
 
@@ -66,7 +66,7 @@ def sections():
     for line in pages(ROOT)["docs/KEYS.md"].prose:
         if line.startswith("#"):
             heading = line.lstrip("# ")
-        elif where := re.match(rf"({OWN} )?In `(.*?\.\.\..*?)`|These keys stand outside", line):
+        elif where := re.match(rf"({OWN} )?In `(.*?\.\.\..*?)`|These keys belong outside", line):
             found.append(Section(heading, where[2] or "...", bool(where[1])))
         elif line.startswith("| `"):
             keys, types, default, reload, _ = (cell.strip() for cell in line.strip("|").split("|"))
