@@ -70,7 +70,7 @@ def reasons_of_health_are_listed():
 
 def errors_of_a_connection_are_listed():
     texts = re.findall(r'string_view k\w+ =\s*"([^"]+?)(?:: )?"', source("protocol/errors.h"))
-    [table] = rows("ERRORS", "text")
+    [table] = rows("ERRORS", "message")
     same(names(table), {*texts, "Permissions Violation for ..."}, "ERRORS")
 
 
