@@ -307,7 +307,7 @@ def the_rights_of_the_manual(kind):
         front.line.cut()
         store(site.backend, "chat.b", "a resumed copy is scanned")
         front.line.heal()
-        wait_until(lambda: older(client, END, "chat.b")["messages"])
+        wait_until(lambda: older(client, END, "chat.b").get("messages"))  # 503 if the hub answers late
         store(client, "chat.b", "through the front")
         mia, ban = front.page("mia"), json.dumps({"identity": identity("gil"), "duration": "1h"})
         # With short minutes, a line that is late by half a second counts as stalled, and bans are refused meanwhile.
