@@ -219,12 +219,10 @@ for_size = folder_library + {'override_options': one_part + no_exceptions + smal
 # For files that catch the error of std::thread, and for those that hold locks while they call the program.
 for_speed_with_exceptions = folder_library + {'override_options': one_part}
 for_size_with_exceptions = folder_library + {'override_options': one_part + small}
-# tests/support/tsan.supp names functions of the platform folders. Inlining would remove them from TSan's stacks.
-keep_frames = get_option('b_sanitize') == 'thread' ? ['-fno-inline'] : []
 # Only the platform folders ask glibc for a 64-bit time_t, which their headers do not show. For all of Pipit it would
 # change structures of the TLS libraries.
 for_platform = {'include_directories': [build_root, public_headers], 'implicit_include_directories': false,
-                'override_options': one_part, 'cpp_args': ['-Wconversion', '-D_TIME_BITS=64'] + keep_frames}
+                'override_options': one_part, 'cpp_args': ['-Wconversion', '-D_TIME_BITS=64']}
 # Packed relocations take 130 KB less of the file and of the memory. The loader knows them from glibc 2.36 on.
 # lld packs them from version 15 on, which also brought --package-metadata. Older ones accept the argument, and warn.
 linker_packs = (cxx.get_linker_id() == 'ld.bfd' or

@@ -18,6 +18,21 @@
 #include "jetstream/store/platform/disk_calls.h"
 #include "jetstream/store/record.h"
 
+#if defined(__SANITIZE_THREAD__)
+#define PIPIT_HAS_TSAN
+#elif defined(__has_feature)
+#if __has_feature(thread_sanitizer)
+#define PIPIT_HAS_TSAN
+#endif
+#endif
+
+#if defined(PIPIT_HAS_TSAN) && defined(__linux__)
+// Functions of the sanitizer's runtime, for which g++ has no header.
+extern "C" void AnnotateIgnoreWritesBegin(const char* file, int line);
+extern "C" void AnnotateIgnoreWritesEnd(const char* file, int line);
+extern "C" void __sanitizer_syscall_pre_impl_close(long fd);
+#endif
+
 namespace pipit::js::store {
 namespace {
 
@@ -44,6 +59,20 @@ auto uninterrupted(Call call) {
   auto result = call();
   while (result < 0 && errno == EINTR) result = call();
   return result;
+}
+
+int open_at(int directory, const char* name, int flags) {
+  const int fd = ::openat(directory, name, flags, 0640);
+#if defined(PIPIT_HAS_TSAN) && defined(__linux__)
+  // ThreadSanitizer sees neither openat() nor the raw system call by which libuv closes files. Unless it forgets the
+  // earlier uses of this number, it reports a race with the thread that had the number before.
+  if (fd >= 0) {
+    AnnotateIgnoreWritesBegin(__FILE__, __LINE__);
+    __sanitizer_syscall_pre_impl_close(fd);
+    AnnotateIgnoreWritesEnd(__FILE__, __LINE__);
+  }
+#endif
+  return fd;
 }
 
 class PosixFile final : public File {
@@ -238,9 +267,8 @@ Result<void> PosixVfs::lock(const std::string& path) {
   };
   if (::flock(directory_, LOCK_EX | LOCK_NB) != 0 && errno != EINVAL && errno != EBADF)
     return refusal();
-  lock_ = uninterrupted([this] {
-    return ::openat(directory_, kLockName, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640);
-  });
+  lock_ = uninterrupted(
+      [this] { return open_at(directory_, kLockName, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW); });
   if (lock_ < 0) {
     if (errno == EROFS) return {};             // what a read-only disk holds can still be read
     if (errno == ENOSPC || errno == EDQUOT) {  // what a full disk holds can still be read
@@ -269,7 +297,7 @@ void PosixVfs::remember_place(const std::string& path) {
 // folder and looks for it in `place_`.
 bool PosixVfs::is_same_folder() {
   const std::string name = kPlacePrefix + std::to_string(random());
-  const int fd = ::openat(directory_, name.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
+  const int fd = open_at(directory_, name.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC);
   if (fd < 0)
     return errno != ENOENT && errno != ESTALE;  // a full disk does not say where the folder is
   ::close(fd);
@@ -314,7 +342,7 @@ Result<std::shared_ptr<File>> PosixVfs::open(std::string_view name, Mode mode) {
   const std::string text(name);
   const auto open_with = [&](int flags) {
     return uninterrupted(
-        [&] { return ::openat(directory_, text.c_str(), flags | O_CLOEXEC | O_NOFOLLOW, 0640); });
+        [&] { return open_at(directory_, text.c_str(), flags | O_CLOEXEC | O_NOFOLLOW); });
   };
   int fd = open_with(O_RDWR | (mode == Mode::create ? O_CREAT : 0));
   const int refusal = fd < 0 ? errno : 0;
@@ -340,7 +368,7 @@ Result<void> PosixVfs::remove(std::string_view name) {
 }
 
 Result<std::vector<std::string>> PosixVfs::list() {
-  const int fd = ::openat(directory_, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const int fd = open_at(directory_, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   DIR* const dir = fd < 0 ? nullptr : ::fdopendir(fd);
   if (dir == nullptr) {
     if (fd >= 0) ::close(fd);
