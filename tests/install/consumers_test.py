@@ -172,8 +172,10 @@ def by_fetch_content(source_root, build_root, folder):
     shutil.rmtree(same, ignore_errors=True)
     options = {option["name"]: option["value"]
                for option in json.loads(run("meson", "introspect", "--buildoptions", build_root))}
+    compiler = json.loads(run("meson", "introspect", "--compilers", build_root))["host"]["cpp"]["exelist"][-1]
     try:
         run("cmake", "-G", "Ninja", "-S", source, "-B", source / "build", "-DCMAKE_BUILD_TYPE=Release",
+            f"-DCMAKE_CXX_COMPILER={compiler}",  # the cache also tells c++ from g++
             f"-DFETCHCONTENT_SOURCE_DIR_PIPIT={source_root}", f"-DPIPIT_BUILD_FOLDER={same}",
             f"-DCMAKE_CXX_COMPILER_LAUNCHER={shutil.which('ccache') or ''}",
             f"-DCMAKE_CXX_FLAGS={' '.join(options['cpp_args'])}",
