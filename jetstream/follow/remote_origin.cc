@@ -48,9 +48,10 @@ bool knows_sourcing(const AnsweredConfig& stream) {
 }
 
 struct AnsweredPlace {
-  uint64_t stream_seq = 0;
+  uint64_t consumer_seq = 0, stream_seq = 0;
 };
 constexpr JsonField<AnsweredPlace> kPlaceFields[] = {
+    {"consumer_seq", [](JsonReader& json, AnsweredPlace& p) { json.read(p.consumer_seq); }},
     {"stream_seq", [](JsonReader& json, AnsweredPlace& p) { json.read(p.stream_seq); }},
 };
 constexpr JsonShape<AnsweredPlace> kPlace{"SequenceInfo", kPlaceFields};
@@ -116,6 +117,8 @@ void RemoteOrigin::log(Settings::Say level, const std::string& text) const {
 void RemoteOrigin::begin(Start start) {
   start_ = std::move(start);
   last_ = start_.seq > 0 ? start_.seq - 1 : 0;
+  // The origin refuses a new deliver subject for a durable consumer while the old one has a subscriber.
+  if (state_ == State::open) wire_->listen({});
   state_ = State::closed;
   // What was read may not have been stored.
   asks_.clear();
@@ -410,9 +413,11 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   if (LastRead& last = start_.last_read;
       last.consumer_ns == 0 && consumer_ns_ <= last.message_ns && last.message_ns != INT64_MAX)
     last.consumer_ns = consumer_ns_;
+  // A consumer may deliver before it answers, when nobody listens yet. Its position is then beyond messages that are due.
+  const uint64_t passed = reply.delivered.consumer_seq == 0 ? reply.delivered.stream_seq : 0;
   // What was read before is delivered again by a consumer that lasts.
-  if (reply.config->durable.empty()) last_ = std::max(last_, reply.delivered.stream_seq);
-  opened({std::max(last_, reply.delivered.stream_seq), identity, is_new_stream_});
+  if (reply.config->durable.empty()) last_ = std::max(last_, passed);
+  opened({std::max(last_, passed), identity, is_new_stream_});
   is_new_stream_ = was_cut_ = false;
   heard_ns_ = world_.clock.monotonic_ns();
   look_at_ns_ = heard_ns_ + kNsASecond;

@@ -8,6 +8,7 @@ has, by its JetStream domain. Lines are cut meanwhile; every message has to arri
 import base64
 import contextlib
 import json
+import resource
 import shutil
 import subprocess
 from pathlib import Path
@@ -80,7 +81,7 @@ def numbers(client, stream):
 
 
 @contextlib.contextmanager
-def both(binaries=None, hub=JETSTREAM_HUB, login="app:app"):
+def both(binaries=None, hub=JETSTREAM_HUB, login="app:app", **edge_popen):
     """A hub and a server that has joined it, each with JetStream. `binaries`: of these two; else nats-server and Pipit."""
     if not genuine_server():
         raise Skipped("there is no nats-server")
@@ -91,7 +92,7 @@ def both(binaries=None, hub=JETSTREAM_HUB, login="app:app"):
         else:
             config = GENUINE_SPOKE.replace("NAME", "spoke").replace("PORT", str(line.port)).replace("MORE", "")
         config = config.replace("app:app", login) + JETSTREAM.replace("DOMAIN", "edge")
-        with ServerProcess(of_edge, config=config) as near:
+        with ServerProcess(of_edge, config=config, **edge_popen) as near:
             await_links(near if of_edge == PIPIT else far)
             here, there = NatsClient(near.port()), NatsClient(far.port())
             meet(here, there)
@@ -446,6 +447,56 @@ def test_a_full_mirror_skips_nothing_over_a_cut():
         wait_messages(here, "mirror", publish(there, "mirror", 5, 0))
         api(here, "STREAM.UPDATE.full_mirror", api(here, "STREAM.INFO.full_mirror")["config"] | {"max_msgs": -1})
         wait_messages(here, "full_mirror", 5)
+
+
+def hubs_with_durable_sourcing():
+    return [PIPIT] + ([] if is_older(14) else [genuine_server()])
+
+
+def test_a_mirror_skips_nothing_that_was_delivered_before_the_answer():
+    """nats-server can deliver to a consumer's new subject before it answers the update. A relay forces that order."""
+    def relay_until_created(relay):
+        while True:
+            request = relay.next()
+            answer = relay.request(request.subject.replace(b"relay.", b"$JS."), request.data, request.headers)
+            if b".CREATE." in request.subject and "error" not in json.loads(answer.data):
+                return request.reply, json.loads(answer.data)
+            relay.publish(request.reply, answer.data)
+
+    for hub in hubs_with_durable_sourcing():
+        with both((hub, PIPIT)) as (_, here, there, _), NatsClient(there.socket.getpeername()[1]) as relay:
+            add_stream(there, "jobs", retention="workqueue")
+            count = publish(there, "jobs", 0, 4)
+            relay.subscribe("relay.API.>")
+            add_stream(here, "mirror", mirror={"name": "jobs", "external": {"api": "relay.API"}})
+            reply, info = relay_until_created(relay)
+            with NatsClient(there.socket.getpeername()[1]) as void:
+                void.subscribe(info["config"]["deliver_subject"])
+                while void.next().data != b"4":
+                    pass
+            relay.publish(reply, json.dumps(api(there, f"CONSUMER.INFO.jobs.{info['name']}")))
+            reply, info = relay_until_created(relay)
+            relay.publish(reply, json.dumps(info))
+            wait_messages(here, "mirror", count)
+            equal(numbers(here, "mirror"), list(range(count)))
+
+
+def test_copies_of_a_queue_go_on_after_a_failed_write():
+    for hub in hubs_with_durable_sourcing():
+        for name in ("mirror", "source"):
+            # The edge inherits that Python ignores SIGXFSZ, so a write beyond the limit only fails.
+            with both((hub, PIPIT), restore_signals=False) as (near, here, there, _):
+                add_stream(there, name, retention="workqueue")
+                add_copy(here, name, named=False)
+                wait_messages(here, name, publish(there, name, 0, 4))
+                wait_until(lambda there=there, name=name: count_in(there, name) == 0)
+                limits = resource.prlimit(near.process.pid, resource.RLIMIT_FSIZE)
+                resource.prlimit(near.process.pid, resource.RLIMIT_FSIZE, (0, limits[1]))
+                count = publish(there, name, 5, 4)
+                near.wait_log("File too large")
+                resource.prlimit(near.process.pid, resource.RLIMIT_FSIZE, limits)
+                wait_until(lambda there=there, name=name: count_in(there, name) == 0)
+                equal(numbers(here, name), list(range(count)))
 
 
 def test_a_recreated_work_queue_of_an_older_server():
