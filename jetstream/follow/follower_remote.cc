@@ -52,12 +52,11 @@ bool Follower::hand_over_remote(std::vector<store::StoredMessage>& messages) {
   if (messages.empty() && work->copies.skip_to == 0) return false;
   work->copies.messages = std::move(messages);
   messages.clear();
-  if (!deliver(work)) return false;
-  const CopyOutcome& outcome = work->outcome;
-  if (outcome.moved) {
-    begun_ = false;
+  if (!deliver(work) || work->outcome.moved) {
+    begun_ = false;  // the batch is dropped, so the next step must not acknowledge it
     return false;
   }
+  const CopyOutcome& outcome = work->outcome;
   taken(outcome);
   under_way_ = outcome.through;
   auto& copies = work->copies.messages;
