@@ -1,5 +1,6 @@
 #include "server/broker/closed_connections.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace pipit {
@@ -17,6 +18,14 @@ void ClosedConnections::copy(uint16_t reactor, std::vector<ConnectionSnapshot>& 
   const std::lock_guard lock(mutex_);
   for (const Closed& each : all_)
     if (each.reactor == reactor) into.push_back(each.connection);
+}
+
+std::optional<ConnectionSnapshot> ClosedConnections::find(uint64_t cid) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = std::find_if(all_.rbegin(), all_.rend(),
+                                  [cid](const Closed& each) { return each.connection.cid == cid; });
+  if (found == all_.rend()) return std::nullopt;
+  return found->connection;
 }
 
 }  // namespace pipit

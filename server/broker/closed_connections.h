@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <list>
 #include <mutex>
+#include <optional>
 #include <vector>
 
 #include "server/broker/stats.h"
@@ -17,6 +18,8 @@ class ClosedConnections {
   void add(uint16_t reactor, ConnectionSnapshot&& connection, size_t max_count, size_t max_bytes);
   // Appends the connections of this reactor, the oldest first.
   void copy(uint16_t reactor, std::vector<ConnectionSnapshot>& into) const;
+  // The connection with this ConnectionSnapshot::cid, unless it was forgotten. Searches from the newest to the oldest.
+  std::optional<ConnectionSnapshot> find(uint64_t cid) const;
 
  private:
   struct Closed {

@@ -414,16 +414,22 @@ void JsHost::describe(uint64_t from, std::string_view headers,
   PIPIT_ASSERT(reactor_.index() == 0);
   const auto passed_on = proto::header_value(headers, "Nats-Request-Info");
   const bool shared = passed_on && passed_on->find(",\"kind\":") != passed_on->npos;
+  const auto json_of = [mine = account().name, shared,
+                        server =
+                            reactor_.settings().tcp_info.server_name](ConnectionSnapshot client) {
+    const bool foreign = client.account != mine;
+    return ClientInfo{std::move(client), foreign ? mine : "", server, {}, !foreign || shared}
+        .json();
+  };
   with_client(
-      broker_, from,
-      [&mine = account(), shared,
-       server = reactor_.settings().tcp_info.server_name](Endpoint& client) {
-        const bool foreign = &client.account() != &mine;
-        ClientInfo info{
-            client.snapshot(false), foreign ? mine.name : "", server, {}, !foreign || shared};
-        return info.json();
-      },
-      [then](std::optional<std::string> found) { then(std::move(found).value_or("")); });
+      broker_, from, [json_of](Endpoint& client) { return json_of(client.snapshot(false)); },
+      [&closed = broker_.closed_connections, from, json_of,
+       then](std::optional<std::string> found) {
+        // A client can disconnect before its reactor runs the search, even after it has read the response.
+        if (!found && from != 0 && (from & kLocalClient) == 0)
+          if (auto client = closed.find(shown_number(from))) found = json_of(std::move(*client));
+        then(std::move(found).value_or(""));
+      });
 }
 
 void JsHost::wake() {

@@ -488,7 +488,7 @@ def test_overlap():
 ASKERS = {"a": "$JS.API.INFO", "b": "A.API.INFO", "c": "A.API.INFO"}
 
 
-def audits(binary):
+def audits(binary, ask=NatsClient.request):
     take = 'imports: [ { service { account: A, subject: "$JS.API.>" }, to: "A.API.>", share: %s } ]'
     config = 'server_name: s, jetstream { store_dir: "@DIR@/js" }\n' + accounts(
         A='jetstream: enabled, exports: [ { service: "$JS.API.>" } ]',
@@ -505,7 +505,7 @@ def audits(binary):
                 with NatsClient(
                     port, user=user, name="app", lang="py", version="1", **{"pass": "x"}
                 ) as asker:
-                    asker.request(subject)
+                    ask(asker, subject)
                 client = json.loads(auditor.next().data)["client"]
                 differs = ("start", "id", "rtt")
                 told.append([(k, k if k in differs else v) for k, v in client.items()])
@@ -516,6 +516,14 @@ def test_audits():
     told = told_alike(SERVERS, audits)
     equal(dict(told[0])["user"], "a")
     equal([dict(client).get("name") for client in told], ["app", None, "app"])
+
+
+def test_audits_of_clients_that_have_disconnected():
+    def ask_and_leave(client, subject):
+        # The protocol error closes the connection before the server executes the request.
+        client.send(client.frame(subject, reply=client.new_inbox()) + b"LEAVE\r\n")
+
+    equal(told_alike(SERVERS, lambda binary: audits(binary, ask_and_leave)), audits(SERVERS[0]))
 
 
 REFUSED = {
