@@ -413,7 +413,7 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   if (LastRead& last = start_.last_read;
       last.consumer_ns == 0 && consumer_ns_ <= last.message_ns && last.message_ns != INT64_MAX)
     last.consumer_ns = consumer_ns_;
-  // A consumer may deliver before it answers, when nobody listens yet. Its position is then beyond messages that are due.
+  // The origin can send messages before this server subscribes. Its position then includes messages that were never copied.
   const uint64_t passed = reply.delivered.consumer_seq == 0 ? reply.delivered.stream_seq : 0;
   // What was read before is delivered again by a consumer that lasts.
   if (reply.config->durable.empty()) last_ = std::max(last_, passed);
