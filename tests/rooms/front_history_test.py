@@ -231,7 +231,7 @@ def test_the_limits_of_the_hub():
         site.api("STREAM.MSG.DELETE.CHAT", seq=5)
         store(site.backend, "chat.a", 7)
         front.line.heal()
-        await_history(client, [3, 4, 6, 7])
+        wait_until(lambda: [each["seq"] for each in older(client)["messages"]] == [3, 4, 6, 7])
         site.api("STREAM.UPDATE.CHAT", name="CHAT", subjects=["chat.*"], allow_rollup_hdrs=True)
         site.backend.request("chat.a", "8", header_block([(b"Nats-Rollup", b"sub")]))
         wait_until(lambda: copy_info(client).get("config", {}).get("allow_rollup_hdrs"))
