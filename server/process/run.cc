@@ -380,7 +380,8 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   announce(server, shown, plain_passwords, say);
   // After the ports are bound, so that a second server does not write over the first one's.
   if (!process.pid_file.empty())
-    if (const auto written = write_pid(process); !written.ok()) return fail(written.error().text);
+    if (const auto written = write_pid(process); !written.ok())
+      return fail(with_limit(written.error()));
   if (const auto started = server.start(); !started.ok()) return fail(with_limit(started.error()));
   start_signals.reset();
   return_free_memory();

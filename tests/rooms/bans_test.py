@@ -275,6 +275,11 @@ def test_limits():
         server.launch()
         code, log = server.end()
         check(code != 0 and f"cannot use the bans in {file}" in log, log)
+        file.unlink()
+        file.mkdir()
+        server.launch()
+        code, log = server.end()
+        check(code != 0 and f"{file}: the file cannot be read: Is a directory" in log, log)
 
 
 def test_health():

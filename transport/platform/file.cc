@@ -117,7 +117,8 @@ void sync_folder_of(const std::string& path) {
 
 Result<std::string> read_file(const std::string& path, size_t max) {
   const auto failed = [](int result, const char* where) {
-    return Error{Errc::io, -result, where, "a file cannot be read"};
+    return Error{Errc::io, -result, where,
+                 std::string("the file cannot be read: ") + error_text(-result)};
   };
   const int file = call_fs(uv_fs_open, path.c_str(), UV_FS_O_RDONLY, 0);
   if (file < 0) return failed(file, "open");

@@ -62,20 +62,20 @@ Result<void> Bans::open() {
   broker_.bans = this;
   path_ = bans_file_of(options);
   if (path_.empty()) return {};
-  const auto failed = [&](const std::string& why) {
+  const auto failed = [&](const std::string& why, int sys_errno = 0) {
     return Error{
-        Errc::io, 0, "Bans::open",
+        Errc::io, sys_errno, "Bans::open",
         place_of(options, options.bans_file) + "cannot use the bans in " + path_ + ": " + why};
   };
   const std::string folder = system_path(path_).parent_path().string();
   if (const auto usable = net::check_folder_access(folder.empty() ? "." : folder);
       !usable.ok() && !options.bans_file.empty())
-    return failed(usable.error().text);
+    return failed(usable.error().text, usable.error().sys_errno);
   const auto table = std::make_shared<BanTable>();
   if (const auto text = net::read_file(path_, kMaxFileBytes); text.ok()) {
     if (const std::string fault = table->read(text.value()); !fault.empty()) return failed(fault);
   } else if (text.error().sys_errno != ENOENT) {
-    return failed(text.error().text);
+    return failed(text.error().text, text.error().sys_errno);
   }
   install(table);
   return {};
