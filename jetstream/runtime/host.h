@@ -104,8 +104,8 @@ class Host {
                                     [[maybe_unused]] std::string_view group) {
     return has_interest(subject);
   }
-  // Has `then` called here, now or later, with who has sent a message that had these headers: a JSON object for
-  // advisories, or nothing if that client has gone. Not inside Receiver::receive().
+  // Calls `then` on this thread, now or later, with the sender of a message as a JSON object for advisories. The text
+  // is empty if the sender is neither connected nor among the closed connections. Not inside Receiver::receive().
   virtual void describe([[maybe_unused]] uint64_t from, [[maybe_unused]] std::string_view headers,
                         const std::function<void(std::string)>& then) {
     then({});
