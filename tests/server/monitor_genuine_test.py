@@ -6,15 +6,14 @@ What differs on purpose stands in the tables below.
 
     monitor_genuine_test.py PIPIT     genuine: $NATS_SERVER, else nats-server on the PATH
 """
-import http.client
 import json
 import sys
 from pathlib import Path
 
 from tests.support.server_process import (
-    PATIENCE_S,
     Client,
     ServerProcess,
+    attempts,
     genuine_server,
     genuine_version,
     keep_usual_limits,
@@ -307,16 +306,12 @@ def same_refusals(pair):
 
 
 def same_methods(pair):
-    def answers(server):
-        out = []
-        for method in ("HEAD", "POST", "PUT", "DELETE", "OPTIONS"):
-            connection = http.client.HTTPConnection("127.0.0.1", server.monitor_port(), timeout=PATIENCE_S)
-            connection.request(method, "/healthz")
-            response = connection.getresponse()
-            out.append((method, response.status, response.read()))
-            connection.close()
-        return out
-    equal(*pair.each(answers))
+    genuine, pipit = pair.servers
+    for method in ("HEAD", "POST", "PUT", "DELETE", "OPTIONS"):
+        # Only the status shows a SKIPPED_HEALTH_CHECK here, because the response to HEAD has no body.
+        answers = (genuine.request(method, "/healthz") for _ in attempts())
+        theirs = next(answer for answer in answers if answer[0] != 500)
+        equal(theirs[::2], pipit.request(method, "/healthz")[::2], method)
 
 
 def same_base_path():

@@ -30,6 +30,9 @@ MEMORY_LIMIT = os.environ.get("TEST_MEMORY_LIMIT")
 LOGIN_LIMIT_S = 20
 # In the environment, it switches off the longer defaults of the broker for tests: tests/broker/long_limits.cc.
 USUAL_LIMITS = "PIPIT_USUAL_LIMITS"
+# nats-server gives /healthz 1 ms to check its listeners. If its thread does not run in that time, it returns this error,
+# which names no listener. Pipit always names one.
+SKIPPED_HEALTH_CHECK = 'failed to be ready for connections after 1ms: "'
 
 
 class Missing(AssertionError):
@@ -280,10 +283,17 @@ class ServerProcess:
 
     def get(self, path):
         """(status, headers, body) of a monitoring request."""
+        for _ in attempts():
+            status, headers, body = self.request("GET", path)
+            if SKIPPED_HEALTH_CHECK not in body:
+                return status, headers, body
+        raise Missing(f"{path}: {body}")
+
+    def request(self, method, path):
         connection = http.client.HTTPConnection("127.0.0.1", self.monitor_port(),
                                                 timeout=PATIENCE_S)
         try:
-            connection.request("GET", path)
+            connection.request(method, path)
             response = connection.getresponse()
             return response.status, dict(response.getheaders()), response.read().decode()
         finally:

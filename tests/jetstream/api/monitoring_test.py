@@ -6,8 +6,6 @@ conversation, of streams and consumers: /healthz word by word, /jsz and its part
 """
 import json
 import sys
-import urllib.error
-import urllib.request
 from pathlib import Path
 
 from tests.support.nats_client import NatsClient
@@ -44,7 +42,7 @@ def plain(value):
 
 class Server:
     def __init__(self, process):
-        self.port = process.ready().monitor_port()
+        self.process = process.ready()
         with NatsClient(process.port()) as client:
             for request in (b'{"name":"S","subjects":["s.*"]}', b'{"name":"M","storage":"memory","subjects":["m"]}',
                             b'{"name":"R","subjects":["r"],"max_bytes":1000}', b'{"name":"S","max_msgs":-7}'):
@@ -60,11 +58,8 @@ class Server:
             client.next()
 
     def get(self, path):
-        try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{self.port}{path}", timeout=20) as answer:
-                return answer.status, answer.read().decode()
-        except urllib.error.HTTPError as error:
-            return error.code, error.read().decode()
+        status, _, body = self.process.get(path)
+        return status, body
 
 
 def compare(genuine, pipit):
