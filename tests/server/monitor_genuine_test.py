@@ -309,8 +309,10 @@ def same_methods(pair):
     genuine, pipit = pair.servers
     for method in ("HEAD", "POST", "PUT", "DELETE", "OPTIONS"):
         # Only the status shows a SKIPPED_HEALTH_CHECK here, because the response to HEAD has no body.
-        answers = (genuine.request(method, "/healthz") for _ in attempts())
-        theirs = next(answer for answer in answers if answer[0] != 500)
+        for _ in attempts():
+            theirs = genuine.request(method, "/healthz")
+            if theirs[0] != 500:
+                break
         equal(theirs[::2], pipit.request(method, "/healthz")[::2], method)
 
 
