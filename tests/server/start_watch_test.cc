@@ -35,8 +35,8 @@ TEST_CASE("a long start says how many of its streams are open") {
     streams->opened = 3;
     streams->streams = 40;
     CHECK(wait_for(": 3 of 40 streams are open"));
-    CHECK(lines.front().starts_with("JetStream is still starting after "));
   }
+  CHECK(lines.front().starts_with("JetStream is still starting after "));
   const size_t told = lines.size();
   std::unique_lock lock(mutex);
   CHECK_FALSE(
