@@ -172,7 +172,9 @@ def by_fetch_content(source_root, build_root, folder):
     shutil.rmtree(same, ignore_errors=True)
     options = {option["name"]: option["value"]
                for option in json.loads(run("meson", "introspect", "--buildoptions", build_root))}
-    compiler = json.loads(run("meson", "introspect", "--compilers", build_root))["host"]["cpp"]["exelist"][-1]
+    targets = json.loads(run("meson", "introspect", "--targets", build_root))
+    compiler = next(part["compiler"][-1] for target in targets for part in target["target_sources"]
+                    if part.get("language") == "cpp")
     try:
         run("cmake", "-G", "Ninja", "-S", source, "-B", source / "build", "-DCMAKE_BUILD_TYPE=Release",
             f"-DCMAKE_CXX_COMPILER={compiler}",  # the cache also tells c++ from g++
