@@ -109,8 +109,9 @@ class Container(ServerProcess):
         os.kill(self.first_process(), number)
 
     def __exit__(self, *failure):
-        if self.process.poll() is None:
-            self.stop(signal.SIGKILL)  # the next container needs its ports
+        if failure[0] and self.process.poll() is None:
+            self.send(signal.SIGKILL)  # the next container needs its ports
+            self.process.wait()
         super().__exit__(*failure)
 
     def command(self, *words):

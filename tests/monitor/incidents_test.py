@@ -113,6 +113,7 @@ def sigquit_shows_where_the_only_reactor_is_stuck():
         client = connect(server)
         client.publish("hang")
         server.wait_log("Reactor 0 is stuck")
+        server.allow_status(-signal.SIGQUIT)
         status, log = server.stop(signal.SIGQUIT)
         equal(status, -signal.SIGQUIT)
         threads = re.findall(r"^thread (\S+):\n((?:  #.*\n)+)", log, re.MULTILINE)
@@ -145,6 +146,7 @@ def a_crash(subject, number):
         server.send(signal.SIGUSR1)
         wait_until(lambda: log.exists() and "re-opened" in log.read_text())
         client.publish(subject, "confidential")
+        server.allow_status(-number)
         status, report = server.end()
         equal(status, -number)
         check(re.match(rf"Pipit crash report: {number.name}\nversion \d.*, build id [0-9a-f]+\nthread reactor-0:\n", report),

@@ -34,10 +34,7 @@ if get_option('mqtt').allowed()
       suite: ['torture', 'deep'], protocol: 'tap', timeout: 200)
     test('mqtt, sessions over power cuts', python, args: [files('kill_test.py'), pipit, '--power'], env: python_env,
       depends: [disk_journal, power_cut], suite: 'torture', protocol: 'tap', timeout: 200)
-    add_languages('c', native: false)
-    mqtt_sync_gate = shared_module('mqtt_sync_gate', '../torture/sync_gate.c', name_prefix: '',
-      dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
-    test('mqtt, acknowledgements after the sync', python, args: [files('sync_test.py'), pipit, mqtt_sync_gate],
+    test('mqtt, acknowledgements after the sync', python, args: [files('sync_test.py'), pipit, sync_gate],
       env: python_env, suite: 'torture', protocol: 'tap', timeout: 200)
   endif
 endif

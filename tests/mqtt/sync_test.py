@@ -1,52 +1,35 @@
 #!/usr/bin/env python3
 """A power cut takes what was not synced, so no packet promises anything before its sync has returned. A gate before every
-sync of the server (tests/torture/sync_gate.c) decides when that is.
+sync of the server (tests/support/sync_gate.c) decides when that is.
 
     sync_test.py PIPIT SYNC_GATE [CASE]
 """
 
-import contextlib
-import fcntl
-import os
 import select
 import sys
-import tempfile
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 from tests.mqtt.device import CONNACK, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBACK, UNSUBACK, Message, packet, text
 from tests.mqtt.home import STORE, Home, run_cases
-from tests.support.server_process import PATIENCE_S, check, equal, wait_until
+from tests.support.server_process import equal, wait_until
+from tests.support.slow_disk import SlowDisk
 
 ROUNDS = 50  # of PING and PONG, in which what was on its way between threads arrives
 
 
 class Gated(Home):
     def __init__(self, store=STORE, mqtt=""):
-        self.asked, self._asks = os.pipe()
-        self.gate, self._path = tempfile.mkstemp(prefix="pipit-gate-")
-        names = {"LD_PRELOAD": str(Path(sys.argv[2]).resolve()), "SYNC_GATE": self._path, "SYNC_GATE_ASKED": str(self._asks)}
-        super().__init__(mqtt, top="reactors: 2", store=store, pass_fds=(self._asks,), env={**os.environ, **names})
+        self.disk = SlowDisk(sys.argv[2])
+        self.shut = self.disk.holding
+        super().__init__(mqtt, top="reactors: 2", store=store, env=self.disk.env)
 
     def __exit__(self, *_):
-        super().__exit__()
-        for descriptor in (self.asked, self._asks, self.gate):
-            os.close(descriptor)
-        os.unlink(self._path)
-
-    @contextlib.contextmanager
-    def shut(self):
-        while select.select([self.asked], [], [], 0)[0]:
-            os.read(self.asked, 65536)
-        fcntl.flock(self.gate, fcntl.LOCK_EX)
-        try:
-            yield
-        finally:
-            fcntl.flock(self.gate, fcntl.LOCK_UN)
+        with self.disk:
+            super().__exit__()
 
     def stay_silent(self, *devices):
         """While a sync waits."""
-        check(select.select([self.asked], [], [], PATIENCE_S)[0], "nothing was synced")
+        self.disk.wait_held()
         with self.program() as program:
             for _ in range(ROUNDS):
                 program.flush()

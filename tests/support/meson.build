@@ -13,3 +13,9 @@ if tls_found and not windows
 else
   tls_client = declare_dependency()
 endif
+# Sanitizers do not tolerate a preloaded library.
+if not sanitized and not windows
+  add_languages('c', native: false)
+  sync_gate = shared_module('sync_gate', 'sync_gate.c', name_prefix: '',
+    dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
+endif

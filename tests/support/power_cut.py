@@ -9,6 +9,7 @@ import contextlib
 import fcntl
 import os
 import random
+import signal
 import struct
 import subprocess
 from collections.abc import Iterator
@@ -34,6 +35,10 @@ class PowerCutServer(ServerProcess):
         check(library.exists(), library, "is not built")
         preload = {"LD_PRELOAD": str(library), "DISK_STORE": self._store, "DISK_FREE": str(free_bytes)}
         super().__init__(binary, config=config, env={**os.environ, **preload})  # type: ignore[no-untyped-call]
+
+    def _launch(self) -> None:
+        super()._launch()  # type: ignore[no-untyped-call]
+        self.allow_status(-signal.SIGKILL)  # see fail_at()
 
     @contextlib.contextmanager
     def _between_calls(self) -> Iterator[IO[bytes]]:

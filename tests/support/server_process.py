@@ -33,6 +33,8 @@ USUAL_LIMITS = "PIPIT_USUAL_LIMITS"
 # nats-server gives /healthz 1 ms to check its listeners. If its thread does not run in that time, it returns this error,
 # which names no listener. Pipit always names one.
 SKIPPED_HEALTH_CHECK = 'failed to be ready for connections after 1ms: "'
+SANITIZER_REPORT = re.compile(r"(ERROR|WARNING|SUMMARY): \w+Sanitizer|:\d+: runtime error: ")
+OTHER_SERVERS = ("nats-server", "mosquitto", "nginx", "haproxy", "caddy")  # how they end is not under test
 
 
 class Missing(AssertionError):
@@ -94,14 +96,21 @@ def _fault(case):
 
 def tap(cases, at_once=1):
     """Runs (name, callable) pairs and reports in TAP; a case fails by raising. Cases that mostly wait run
-    several at once, each on a thread of its own.
+    several at once, each on a thread of its own. Exits with status 1 if a case fails, or if there is none.
     """
+    if not cases:
+        print("Bail out! The arguments select no case.", flush=True)
+        sys.exit(1)
+    failed = False
     print(f"1..{len(cases)}", flush=True)
     with ThreadPoolExecutor(at_once) as threads:
         run = threads.map if at_once > 1 else map
         faults = run(_fault, [case for _, case in cases])
         for number, ((name, _), error) in enumerate(zip(cases, faults, strict=True), 1):
             _report(number, name, error)
+            failed |= error is not None and not isinstance(error, Skipped)
+    if failed:
+        sys.exit(1)
 
 
 def _report(number, name, error):
@@ -167,8 +176,28 @@ def with_long_limits(config):
     return re.sub(r"(?<![\w\"])(authorization|tls) *:? *\{", lengthened, config)
 
 
+class _Process(subprocess.Popen):
+    """Records what the test expects of the exit status."""
+
+    def __init__(self, *args, **popen):
+        super().__init__(*args, **popen)
+        self.allowed_statuses = {0}
+        self.was_asked_to_stop = False
+
+    def send_signal(self, sig):
+        if sig == signal.SIGKILL and self.poll() is None:
+            self.allowed_statuses.add(-sig)
+        self.was_asked_to_stop |= sig in (signal.SIGINT, signal.SIGTERM)
+        super().send_signal(sig)
+
+
 class ServerProcess:
-    """with ServerProcess(binary, config="...", args=[...]) as server: ..."""
+    """with ServerProcess(binary, config="...", args=[...]) as server: ...
+
+    The end of the block stops the server normally. Each process must exit with status 0 and without a sanitizer
+    report. A test that expects another status says so: it sends SIGKILL, awaits an error exit with end(), or calls
+    allow_status().
+    """
 
     def __init__(self, binary, config=None, args=(), name=None, **popen):
         self.folder = Path(tempfile.mkdtemp(prefix="pipit-test-"))
@@ -190,15 +219,16 @@ class ServerProcess:
                 if MEMORY_LIMIT and is_pipit and not any("memory_limit" in text for text in (config, *command[1:-1])):
                     command += ["--memory_limit", MEMORY_LIMIT]
             self._command, self._popen = command, popen
+            self._is_under_test = not any(word == genuine_server() or Path(word).name in OTHER_SERVERS
+                                          for word in (self.binary, *command[1:]))
             self._launch()
         except BaseException:
             shutil.rmtree(self.folder)
             raise
 
     def _launch(self):
-        # pylint: disable-next=consider-using-with
-        self.process = subprocess.Popen(self._command, cwd=self.folder, stderr=subprocess.PIPE,
-                                        **{"stdin": subprocess.DEVNULL, "stdout": subprocess.DEVNULL, **self._popen})
+        self.process = _Process(self._command, cwd=self.folder, stderr=subprocess.PIPE,
+                                **{"stdin": subprocess.DEVNULL, "stdout": subprocess.DEVNULL, **self._popen})
         os.set_blocking(self.process.stderr.fileno(), False)
         # A server that says much while nobody reads would stand still.
         fcntl.fcntl(self.process.stderr.fileno(), fcntl.F_SETPIPE_SZ, 1 << 20)
@@ -206,6 +236,8 @@ class ServerProcess:
 
     def launch(self):
         """Another process with the same command, folder and configuration, after the end of one."""
+        self._await_exit()
+        self._check_exit()
         self.selector.unregister(self.process.stderr)
         self.process.stderr.close()
         self._text = ""
@@ -214,18 +246,55 @@ class ServerProcess:
     def __enter__(self):
         return self
 
-    def __exit__(self, failure=None, *_):
-        if self.process.poll() is None:
+    def __exit__(self, *_):
+        failure = sys.exc_info()[1]
+        try:
+            if self._is_under_test and not failure:
+                if self.process.poll() is None:
+                    self.send(signal.SIGINT)
+                    self.process.send_signal(signal.SIGCONT)
+                self._await_exit()
+                self._check_exit()
+        finally:
             self.process.kill()
-        self.process.wait()
-        if failure and not self.process.stderr.closed:
-            # A sanitizer ends the server, and the test sees only a closed connection.
-            log = self._text + (self.process.stderr.read() or b"").decode(errors="replace")
-            if "Sanitizer" in log:
-                print(log, file=sys.stderr)
-        self.process.stderr.close()
-        self.selector.close()
-        shutil.rmtree(self.folder)
+            self.process.wait()
+            if failure and not self.process.stderr.closed:
+                # After a crash, the test sees only a closed connection.
+                self._text += (self.process.stderr.read() or b"").decode(errors="replace")
+                if problem := self._exit_problem():
+                    print(problem, file=sys.stderr)
+            self.process.stderr.close()
+            self.selector.close()
+            shutil.rmtree(self.folder)
+
+    def allow_status(self, status):
+        """The current process may exit with this status. A negative one stands for a signal."""
+        self.process.allowed_statuses.add(status)
+
+    def _await_exit(self):
+        deadline = time.monotonic() + PATIENCE_S
+        while not self.process.stderr.closed and self.selector.select(max(deadline - time.monotonic(), 0)):
+            piece = self.process.stderr.read()
+            if piece == b"":
+                break
+            self._text += (piece or b"").decode(errors="replace")
+        try:
+            return self.process.wait(max(deadline - time.monotonic(), 0.1))
+        except subprocess.TimeoutExpired:
+            raise Missing(f"did not end:\n{self._text}") from None
+
+    def _exit_problem(self):
+        if not self._is_under_test:
+            return None
+        if report := SANITIZER_REPORT.search(self._text):
+            return "a sanitizer reported an error:\n" + self._text[self._text.rfind("\n", 0, report.start()) + 1:]
+        if self.process.returncode not in self.process.allowed_statuses:
+            return f"the server exited with status {self.process.returncode}:\n{self._text[-3000:]}"
+        return None
+
+    def _check_exit(self):
+        if problem := self._exit_problem():
+            raise AssertionError(problem)
 
     @property
     def pid(self):
@@ -265,21 +334,20 @@ class ServerProcess:
         self.process.send_signal(number)
 
     def end(self):
-        """Waits for the end and returns (exit code, everything on stderr)."""
-        deadline = time.monotonic() + PATIENCE_S
-        while self.selector.select(max(deadline - time.monotonic(), 0)):
-            piece = self.process.stderr.read()
-            if piece == b"":
-                break
-            self._text += (piece or b"").decode()
-        try:
-            return self.process.wait(max(deadline - time.monotonic(), 0.1)), self._text
-        except subprocess.TimeoutExpired:
-            raise Missing(f"did not end:\n{self._text}") from None
+        """Waits for the exit, and returns (status, everything on stderr). Fails after a crash or a sanitizer report.
+        The caller judges an error status, unless it has asked the server to stop.
+        """
+        status = self._await_exit()
+        if status > 0 and not self.process.was_asked_to_stop:
+            self.allow_status(status)
+        self._check_exit()
+        return status, self._text
 
     def stop(self, number=signal.SIGINT):
         self.send(number)
-        return self.end()
+        self._await_exit()
+        self._check_exit()
+        return self.process.returncode, self._text
 
     def get(self, path):
         """(status, headers, body) of a monitoring request."""

@@ -56,7 +56,7 @@ def failed_sync():
         it.shut()
         inboxes = [it.ask("S", b"x") for _ in range(MESSAGES)]
         it.wait_asked()
-        it.path.write_text("broken")
+        it.disk.set_failing(True)
         it.open()
         answers = [json.loads(it.client.answer(inbox).data) for inbox in inboxes]
         wrong = [answer for answer in answers if answer.get("error", {}).get("code") != 503]
@@ -74,7 +74,7 @@ def failed_rollup(kind):
         it.client.publish("S", b"sum", header_block([(b"Nats-Rollup", kind)]), inbox)
         it.wait_asked()
         assert not it.arrived()
-        it.path.write_text("broken")
+        it.disk.set_failing(True)
         it.open()
         answer = json.loads(it.client.answer(inbox).data)
         assert answer["error"]["code"] == 503, answer
@@ -121,7 +121,7 @@ def fast_batch_ends():
         for seq in range(4, 12):
             fast(it, seq)
         it.wait_asked()
-        it.path.write_text("broken")
+        it.disk.set_failing(True)
         it.open()
         error, ack = (json.loads(it.client.next().data) for _ in range(2))
         assert (error["type"], error["seq"], error["error"]["code"]) == ("err", 4, 503), error

@@ -1,14 +1,12 @@
 """A server with sync_gate.c before its syncs, for tests whose arguments are PIPIT and SYNC_GATE."""
-import fcntl
 import json
-import os
-import select
 import sys
 from pathlib import Path
-from typing import IO, Any, Self
+from typing import Any, Self
 
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import PATIENCE_S, Missing, ServerProcess
+from tests.support.server_process import ServerProcess
+from tests.support.slow_disk import SlowDisk
 
 PIPIT, GATE = (str(Path(argument).resolve()) for argument in sys.argv[1:3])
 CONFIG = """
@@ -22,39 +20,17 @@ class Gated:
     """with Gated() as server: its syncs pass until shut()."""
 
     def __init__(self, more: str = "", reactors: int = 2) -> None:
-        self.asked, asked = os.pipe()
-        self.gate: IO[str] | None = None
-        path = Path(os.environ.get("TMPDIR", "/tmp")) / f"pipit-gate-{os.getpid()}"
-        path.write_text("")
-        self.path = path
-        self.server = ServerProcess(PIPIT, config=CONFIG.format(reactors, more), pass_fds=(asked,), env={
-            **os.environ, "LD_PRELOAD": GATE, "SYNC_GATE": str(path), "SYNC_GATE_ASKED": str(asked)})
-        os.close(asked)
+        self.disk = SlowDisk(GATE)
+        self.shut, self.open, self.wait_asked = self.disk.hold, self.disk.release, self.disk.wait_held
+        self.server = ServerProcess(PIPIT, config=CONFIG.format(reactors, more), env=self.disk.env)
         self.client = NatsClient(self.server.ready().port())
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.open()
-        self.client.close()
-        self.server.__exit__()
-        os.close(self.asked)
-        self.path.unlink()
-
-    def shut(self) -> None:
-        self.gate = self.path.open("r")
-        fcntl.flock(self.gate, fcntl.LOCK_EX)
-
-    def open(self) -> None:
-        if self.gate:
-            self.gate.close()
-            self.gate = None
-
-    def wait_asked(self) -> None:
-        if not select.select([self.asked], [], [], PATIENCE_S)[0]:
-            raise Missing("nothing was synced")
-        os.read(self.asked, 65536)
+        with self.disk, self.server, self.client:
+            self.disk.release()
 
     def api(self, call: str, body: str = "") -> Any:
         answer = json.loads(self.client.request("$JS.API." + call, body).data)

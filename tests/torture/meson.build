@@ -28,9 +28,6 @@ test('torture, fast batches over a kill', python,
   timeout: 120)
 
 if not sanitized
-  add_languages('c', native: false)
-  sync_gate = shared_module('sync_gate', 'sync_gate.c', name_prefix: '',
-    dependencies: dependency('dl'), override_options: ['c_std=gnu11'])
   test('torture, acks after the sync', python,
     args: [files('ack_after_sync_test.py'), pipit, sync_gate], env: torture_env,
     suite: 'torture', protocol: 'tap', timeout: 120)

@@ -98,6 +98,7 @@ def killed_between_two_writes(folder):
                 answer = client.request(b"s.%d" % key, bytes(900_000), header_block(fields))
                 equal(json.loads(answer.data).get("error"), None)
             server.change(clock=80 * YEAR_S, writes_until_kill=writes)
+            server.allow_status(-signal.SIGKILL)
             server.end()
             server.change(clock=80 * YEAR_S)
             server.launch()
