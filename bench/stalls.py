@@ -29,12 +29,13 @@ def main() -> int:
     parser.add_argument("--scale", metavar="FACTOR", type=float, default=1, help="multiplies all sizes")
     parser.add_argument("--alone", action="store_true", help="without nats-server")
     arguments = parser.parse_args()
+    scenes = [scene for scene in SCENES if re.search(arguments.only, scene[0])]
+    if not scenes:
+        parser.error(f"no scene matches {arguments.only!r}")
     rival = None if arguments.alone else genuine_server()
     print("| longest wait of a PING, ms | Pipit | CPU time of its reactor | nats-server |\n|---|---:|---:|---:|")
     missed = 0
-    for name, usual_size, scene in SCENES:
-        if not re.search(arguments.only, name):
-            continue
+    for name, usual_size, scene in scenes:
         size = max(int(usual_size * arguments.scale), 1)
         ours = scene(arguments.pipit, "reactors: 1\n", size)
         try:

@@ -491,12 +491,15 @@ def main():
     lib = load(sys.argv[1])
     tests = (on_own_threads, driven_by_the_caller, key_value, service, object_store, wrong_use)
     print(f"1..{len(tests)}")
+    failed = False
     for number, test in enumerate(tests, 1):
         try:
             test(lib)
             print(f"ok {number} - {test.__doc__}")
         except (AssertionError, Failed) as fault:
             print(f"not ok {number} - {test.__doc__}\n# {fault!r}")
+            failed = True
+    return int(failed)
 
 
-main()
+sys.exit(main())

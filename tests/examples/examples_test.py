@@ -12,7 +12,7 @@ import subprocess
 import sys
 import tempfile
 
-from tests.support.server_process import ServerProcess
+from tests.support.server_process import ServerProcess, tap
 
 PATIENCE_S = 30
 
@@ -154,15 +154,7 @@ def main():
         steps["lamps reports a change, also after a restart"] = lambda: lamps(stored[1])
     if stored[2:]:
         steps["lamps does the same at another server"] = lambda: lamps_at_a_server(*stored[1:])
-    print(f"1..{len(steps)}")
-    for number, (title, step) in enumerate(steps.items(), 1):
-        try:
-            step()
-        except (AssertionError, OSError, subprocess.SubprocessError) as fault:
-            print(f"not ok {number} - {title}\n# {fault}")
-        else:
-            print(f"ok {number} - {title}")
-        sys.stdout.flush()
+    tap(list(steps.items()))
 
 
 if __name__ == "__main__":

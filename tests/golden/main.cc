@@ -136,19 +136,14 @@ bool prepare(const Arguments& arguments, MemorySetup& setup) {
 
 using MakePeer = std::function<std::unique_ptr<Peer>()>;
 
-struct Verdict {
-  bool skipped = false;
-  std::string failure;
-};
-
-Verdict run(Peer& peer, const Transcript& transcript) {
-  if (!transcript.only.holds(peer.tags()) || !peer.can_run(transcript)) return {true, {}};
+// Returns the failure, or an empty string.
+std::string run(Peer& peer, const Transcript& transcript) {
   test::Deadline deadline(kTimeLimit);
   std::string failure = peer.start(transcript, deadline);
   if (failure.empty()) failure = Player(peer, deadline).play(transcript);
   std::string at_the_end = peer.stop(test::Deadline(kTimeLimit));
   if (failure.empty()) failure = at_the_end;
-  return {false, failure};
+  return failure;
 }
 
 std::string commented(std::string text) {
@@ -157,7 +152,15 @@ std::string commented(std::string text) {
   return "# " + text;
 }
 
-int play_all(const MakePeer& make_peer, const std::vector<Transcript>& transcripts) {
+int play_all(const MakePeer& make_peer, std::vector<Transcript> transcripts) {
+  const std::unique_ptr<Peer> sample = make_peer();
+  std::erase_if(transcripts, [&](const Transcript& transcript) {
+    return !transcript.only.holds(sample->tags()) || !sample->can_run(transcript);
+  });
+  if (transcripts.empty()) {
+    std::printf("Bail out! no selected transcript applies to this server and transport\n");
+    return 1;
+  }
   std::printf("1..%zu\n", transcripts.size());
   std::atomic<size_t> next = 0;
   size_t done = 0;  // TAP counts in the order of the lines
@@ -166,12 +169,11 @@ int play_all(const MakePeer& make_peer, const std::vector<Transcript>& transcrip
   auto work = [&] {
     for (size_t i; (i = next++) < transcripts.size();) {
       std::unique_ptr<Peer> peer = make_peer();
-      Verdict verdict = run(*peer, transcripts[i]);
+      const std::string failure = run(*peer, transcripts[i]);
       std::lock_guard lock(output);
-      bool ok = verdict.failure.empty();
-      std::printf("%sok %zu - %s%s\n", ok ? "" : "not ", ++done, transcripts[i].name.c_str(),
-                  verdict.skipped ? " # SKIP not for this server or transport" : "");
-      if (!ok) std::printf("%s\n", commented(verdict.failure).c_str());
+      bool ok = failure.empty();
+      std::printf("%sok %zu - %s\n", ok ? "" : "not ", ++done, transcripts[i].name.c_str());
+      if (!ok) std::printf("%s\n", commented(failure).c_str());
       if (!ok) failed = true;
     }
   };
@@ -202,14 +204,10 @@ int main(int argc, char** argv) {
   }
   std::vector<Transcript> transcripts;
   if (!load(arguments, transcripts)) return 1;
-  if (transcripts.empty()) {
-    std::printf("Bail out! no transcripts in %s\n", arguments.folder.c_str());
-    return 1;
-  }
   return play_all(
       [&]() -> std::unique_ptr<Peer> {
         if (in_memory) return std::make_unique<MemoryPeer>(memory);
         return std::make_unique<ProcessPeer>(process);
       },
-      transcripts);
+      std::move(transcripts));
 }

@@ -17,6 +17,8 @@ from pathlib import Path
 
 from commands import cached_compiler, run
 
+from tests.support.server_process import tap
+
 HERE = Path(__file__).parent
 # Writable data that the toolchain puts into every shared library.
 OF_THE_TOOLCHAIN = re.compile(r"completed\.\d+$|__dso_handle$|__TMC_END__$|DW\.ref\.|_edata$|_end$|__bss_start$")
@@ -250,16 +252,7 @@ def main():
                       lambda: by_fetch_content(source_root, build_root, folder / "fetched")),
                      ("a program has a small Pipit as its subproject",
                       lambda: as_subproject(source_root, folder / "subproject"))]
-        print(f"1..{len(steps)}")
-        for number, (title, step) in enumerate(steps, 1):
-            try:
-                step()
-            except AssertionError as fault:
-                print(f"not ok {number} - {title}")
-                print("\n".join("# " + line for line in str(fault).splitlines()[-40:]))
-            else:
-                print(f"ok {number} - {title}")
-            sys.stdout.flush()
+        tap(steps)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 

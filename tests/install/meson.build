@@ -13,7 +13,8 @@ endif
 if get_option('default_library') == 'both'
   foreach name, more : {'consumers': [], 'consumers of the source': ['source']}
     test(name, python, suite: more == [] ? 'install' : ['install', 'deep'], protocol: 'tap', timeout: 600, priority: 1,
-      env: {'PYTHONDONTWRITEBYTECODE': '1'}, depends: [pipit, pipit_shared, pipit_static],
+      env: {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECODE': '1'},
+      depends: [pipit, pipit_shared, pipit_static],
       args: [files('consumers_test.py'), meson.project_source_root(), meson.project_build_root(), more])
   endforeach
 endif

@@ -158,7 +158,7 @@ def main():
     try:
         with booted(PREPARE, pipit, package) as systemd:
             subprocess.run(["nsenter", f"--target={systemd}", "--all", "--root", "--wd", "env", f"PYTHONPATH={ROOT}",
-                            sys.executable, __file__, "inside"], check=False)
+                            sys.executable, __file__, "inside"], check=True)
     except Skipped as reason:
         print("1..0 # SKIP", reason)
 

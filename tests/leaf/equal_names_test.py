@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Proves that internal traffic stays off leaf links, and that equal names on different edges do not collide.
 
-    equal_names_test.py PIPIT [CASE]     $OLD_PIPIT: the binary of release 0.3.0
+    equal_names_test.py PIPIT [CASE]     $OLD_PIPIT: the binary of the previous release
 """
 
 import os

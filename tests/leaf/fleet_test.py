@@ -4,7 +4,7 @@
 Each edge has an outbox, an MQTT session, a work queue and a mirror. A seeded schedule cuts links, kills edges, fills the
 hub's streams and changes their leaders. Only the subjects in MESSAGES and INTEREST may cross a link.
 
-    fleet_test.py PIPIT [CASE]     $SEED; $PASSES: how often each fault occurs; $OLD_PIPIT: the binary of release 0.3.0
+    fleet_test.py PIPIT [CASE]     $SEED; $PASSES: how often each fault occurs; $OLD_PIPIT: the binary of the previous release
 """
 
 import base64

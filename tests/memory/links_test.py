@@ -4,6 +4,7 @@
 links_test.py PIPIT [CASE]
 """
 
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.leaf.external_test import JETSTREAM, add_stream
@@ -131,4 +132,5 @@ def test_the_interest_of_an_edge_leaves_room_for_clients():
 
 
 if __name__ == "__main__":
+    sys.argv = [word for word in sys.argv if word != "--full"]  # these cases have only one size
     tap(cases(globals()))

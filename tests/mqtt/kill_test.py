@@ -24,6 +24,7 @@ import time
 from tests.mqtt.device import PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBACK, Device, packet, text
 from tests.support.nats_client import NatsClient
 from tests.support.power_cut import PowerCutServer
+from tests.support.seeds import choose_seed
 from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
 CONFIG = """
@@ -230,7 +231,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("pipit")
     parser.add_argument("--kills", type=int, default=15)
-    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--seed", type=int, default=choose_seed())
     parser.add_argument("--power", action="store_true")
     given = parser.parse_args()
     name = f"{given.kills} {'power cuts' if given.power else 'kills'}, seed {given.seed}"

@@ -16,6 +16,7 @@ import struct
 
 from tests.mqtt.device import PUBLISH, PUBREL, SUBACK, UNSUBACK, Device, block, packet, text
 from tests.support.nats_client import NatsClient
+from tests.support.seeds import choose_seed
 from tests.support.server_process import ServerProcess, check, equal, tap
 
 CONFIG = """
@@ -236,7 +237,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("pipit")
     parser.add_argument("--seeds", type=int, default=4)
-    parser.add_argument("--first", type=int, default=1)
+    parser.add_argument("--first", type=int, default=choose_seed())
     parser.add_argument("--steps", type=int, default=300)
     given = parser.parse_args()
     seeds = range(given.first, given.first + given.seeds)

@@ -7,6 +7,7 @@ from typing import TypeVar
 
 from server.package.dist.commands import ROOT
 from tests.tidy import tally
+from tests.tidy.run_tests import result_of
 
 LOG = ROOT / "build/platforms/logs/testlog.json"
 LONGEST_TEST_S = 3600  # ends what hangs
@@ -25,9 +26,9 @@ class Report:
         try:
             result = action()
         except (subprocess.CalledProcessError, OSError) as failure:
-            self._log(name, False, str(failure))
+            self._log(name, "FAIL", str(failure))
             return None
-        self._log(name, True, "")
+        self._log(name, "OK", "")
         return result
 
     def test(self, name: str, *command: str | Path) -> None:
@@ -35,15 +36,16 @@ class Report:
         done = subprocess.run(["timeout", str(LONGEST_TEST_S), *command], cwd=ROOT, stdin=subprocess.DEVNULL,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
                               check=False)
-        self._log(name, done.returncode == 0, done.stdout)
+        protocol = "tap" if tally.TAP_PLAN.search(done.stdout) or "TAP version" in done.stdout else "exitcode"
+        self._log(name, result_of(done.returncode, protocol, done.stdout), done.stdout)
 
     def finish(self) -> int:
         """Prints the failures and the sum. Returns the exit status."""
         return int(tally.main(["--", str(LOG)]))
 
     @staticmethod
-    def _log(name: str, succeeded: bool, output: str) -> None:
-        entry = {"name": name, "result": "OK" if succeeded else "FAIL", "stdout": output}
+    def _log(name: str, result: str, output: str) -> None:
+        entry = {"name": name, "result": result, "stdout": output}
         with LOG.open("a") as log:
             print(json.dumps(entry), file=log)
         passed, failed, _ = tally.count(entry)

@@ -16,11 +16,12 @@ import threading
 
 from tests.reload.tenants import SUBJECTS, USERS, VISITORS, WAYS, Landlord, Tenant, retained
 from tests.support.nats_client import NatsClient
+from tests.support.seeds import choose_seed
 from tests.support.server_process import Missing, attempts, check, equal, tap
 
 PIPIT = sys.argv[1]
 STEPS = int(sys.argv[2]) if len(sys.argv) > 2 else 6
-SEEDS = range(int(sys.argv[3]), int(sys.argv[4]) + 1) if len(sys.argv) > 4 else [1]
+SEEDS = range(int(sys.argv[3]), int(sys.argv[4]) + 1) if len(sys.argv) > 4 else [choose_seed()]
 # The first has a leaf node, and is never removed. Only the last is ever without JetStream, as it is at the beginning.
 NUMBERS = LINKED, STORING, SWITCHING = 0, 1, 2
 

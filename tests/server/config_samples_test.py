@@ -199,8 +199,10 @@ def main(pipit):
     samples = sorted(SAMPLES.glob("*.conf"))
     print("# nats-server", version)
     print(f"1..{len(samples) + 1}", flush=True)
+    failed = False
     for number, sample in enumerate(samples, 1):
         wrong = check(pipit, genuine, numbers, sample)
+        failed |= bool(wrong)
         print("not ok" if wrong else "ok", number, "-", sample.stem, flush=True)
         for line in (wrong or "").splitlines():
             print("#", line)
@@ -210,6 +212,8 @@ def main(pipit):
     print("not ok" if gone else "ok", len(samples) + 1, "- the tables name samples that exist")
     for name in sorted(gone):
         print("#", name)
+    if failed or gone:
+        sys.exit(1)
 
 
 if __name__ == "__main__":

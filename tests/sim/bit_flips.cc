@@ -200,7 +200,10 @@ class Flips final : public StoreListener {
 
 int main(int argc, char** argv) {
   const uint64_t step = std::max(argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 1, 1ULL);
-  for (const auto& [closed, format] : {std::pair{false, 2}, {true, 2}, {false, 1}, {true, 1}}) {
+  std::vector<std::pair<bool, int>> stores{{false, 2}, {true, 2}, {false, 1}, {true, 1}};
+  // A second argument selects one store, so that a full run can be divided.
+  if (argc > 2) stores = {stores.at(std::strtoul(argv[2], nullptr, 10))};
+  for (const auto& [closed, format] : stores) {
     pipit::sim::Flips flips(closed, format);
     const std::string fault = flips.run(format == 1 ? 4 * step - 3 : step);
     const char* const how = closed ? "closed" : "killed";

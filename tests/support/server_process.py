@@ -33,6 +33,7 @@ USUAL_LIMITS = "PIPIT_USUAL_LIMITS"
 # nats-server gives /healthz 1 ms to check its listeners. If its thread does not run in that time, it returns this error,
 # which names no listener. Pipit always names one.
 SKIPPED_HEALTH_CHECK = 'failed to be ready for connections after 1ms: "'
+PORTS_FILES = "TEST_PORTS_FILES"  # in the environment: each Pipit writes a ports file into its folder
 SANITIZER_REPORT = re.compile(r"(ERROR|WARNING|SUMMARY): \w+Sanitizer|:\d+: runtime error: ")
 OTHER_SERVERS = ("nats-server", "mosquitto", "nginx", "haproxy", "caddy")  # how they end is not under test
 
@@ -218,6 +219,8 @@ class ServerProcess:
                 is_pipit = Path(binary).name.startswith("pipit") and command[1].startswith("-")
                 if MEMORY_LIMIT and is_pipit and not any("memory_limit" in text for text in (config, *command[1:-1])):
                     command += ["--memory_limit", MEMORY_LIMIT]
+                if PORTS_FILES in os.environ and is_pipit:
+                    command += ["--ports_file_dir", str(self.folder)]
             self._command, self._popen = command, popen
             self._is_under_test = not any(word == genuine_server() or Path(word).name in OTHER_SERVERS
                                           for word in (self.binary, *command[1:]))

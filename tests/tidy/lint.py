@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Lints the files that came after the folders were laid out: C++ by clang-tidy, Python by ruff, and
-Python that is no test by mypy. Older files are left alone.
+"""Lints all files except those in older_files.txt: C++ with clang-tidy, Python with ruff, and Python other than tests
+with mypy.
 
     lint.py SOURCE_ROOT BUILD_ROOT TOOLS
 
@@ -15,13 +15,13 @@ import sys
 import tempfile
 from collections import defaultdict
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
 from tests.support.project_files import project_files
+from tests.support.server_process import check, tap
 
-FIRST_COMMIT = "655c892"  # gave each part of server/ and jetstream/ a folder
+OLDER_FILES = "tests/tidy/older_files.txt"
 # Programs of an earlier release stay as they were.
 UNCHANGED = "tests/released/api"
 # These use the helpers of tests, which have no type annotations.
@@ -56,12 +56,11 @@ def findings(root: Path, read: str, *command: str | Path) -> str:
     return ""
 
 
-def new_files(root: Path) -> list[str] | None:
-    """Of the work tree. None: the history does not reach so far back."""
-    status, listed = run("git", "diff", "--diff-filter=A", "-M", "--name-only", FIRST_COMMIT, folder=root)
+def new_files(root: Path) -> list[str]:
+    exempt = {*(root / OLDER_FILES).read_text(encoding="utf-8").splitlines(), *MADE_OF_OTHERS}
     # A file that replaces a library that was left out defines the same names as its users.
-    return [path for path in listed.split() if path not in MADE_OF_OTHERS and not path.startswith(UNCHANGED)
-            and not path.endswith("_absent.cc")] if status == 0 else None
+    return [path for path in project_files(root) if path not in exempt and not path.startswith(UNCHANGED)
+            and not path.endswith("_absent.cc")]
 
 
 def tidy(root: Path, build: Path, tools: Path, paths: list[str]) -> str:
@@ -109,20 +108,18 @@ def checks(root: Path, build: Path, tools: Path, files: list[str]) -> Iterator[t
                               "--cache-dir=/dev/null", "--follow-imports=silent", "--untyped-calls-exclude=tests", *sources)
 
 
+def require_no_findings(linter: Callable[[], str]) -> None:
+    found = linter()
+    check(not found, "\n" + found)
+
+
 def main() -> int:
     root, build, tools = (Path(argument).resolve() for argument in sys.argv[1:])
-    files = new_files(root)
-    if files is None or not all((tools / name).exists() for name in ("clang-tidy", "ruff", "mypy")):
-        print("1..0 # skip needs the history, clang-tidy, ruff and mypy")
-        return 0
-    names, functions = zip(*checks(root, build, tools, files), strict=True)
-    print(f"1..{len(names)}")
-    with ThreadPoolExecutor(int(os.environ.get("PIPIT_JOBS", "1"))) as threads:
-        for number, found in enumerate(threads.map(lambda function: function(), functions)):
-            print("ok" if not found else "not ok", number + 1, "-", names[number])
-            for line in found.splitlines():
-                print("#", line)
-            sys.stdout.flush()
+    if missing := [name for name in ("clang-tidy", "ruff", "mypy") if not (tools / name).exists()]:
+        print(f"Bail out! {tools} lacks {', '.join(missing)}. `./dev check` installs the linters.")
+        return 1
+    tap([(name, partial(require_no_findings, linter)) for name, linter in checks(root, build, tools, new_files(root))],
+        at_once=int(os.environ.get("PIPIT_JOBS", "1")))
     return 0
 
 

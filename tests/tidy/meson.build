@@ -4,7 +4,8 @@ test('class sizes', python, args: [files('class_sizes.py'), meson.project_source
   suite: ['fast', 'quick'])
 foreach name, file : {'floors finds faults': 'floors', 'progress follows a run': 'progress', 'tally counts': 'tally',
                       'matching finds tests': 'matching', 'the runner judges tests': 'run_tests',
-                      'checks read no leftovers': 'project_files', 'class sizes finds faults': 'class_sizes'}
+                      'checks read no leftovers': 'project_files', 'class sizes finds faults': 'class_sizes',
+                      'the harness judges servers': '../support/harness'}
   test(name, python, args: files(file + '_test.py'), env: python_env, suite: 'fast')
 endforeach
 if not sanitized

@@ -19,6 +19,7 @@ from tests.tidy.matching import tests_matching
 from tests.tidy.progress import LOGS, UNLISTED, Phase, progress_line, usual
 from tests.tidy.run_tests import Runner, slots_of
 from tests.tidy.tiers import STEPS, Entry, introspect, tests_of
+from tests.torture.parts import tests_of_part
 
 SHOW_EVERY_S = 10
 COMPILED = re.compile(r"^\[\d+/\d+\] Compiling .* object (.*\.o)$", re.MULTILINE)
@@ -27,7 +28,7 @@ COMPILED = re.compile(r"^\[\d+/\d+\] Compiling .* object (.*\.o)$", re.MULTILINE
 class StepRun:
     def __init__(self, name: str, build: Path, tests: list[Entry], jobs: int) -> None:
         self.name, self.build = name, build
-        self.runner = Runner(build, jobs)
+        self.runner = Runner(build, jobs, has_tools="TOOLS_INSTALLED" in os.environ)
         seconds = usual("tests", build)
         self.tests = sorted(tests, key=lambda test: (-seconds.get(test["name"], 0), -test["timeout"]))
         self.testing = Phase({test["name"]: seconds.get(test["name"], UNLISTED) * slots_of(test) / self.runner.slots
@@ -84,7 +85,7 @@ class StepRun:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("step")
+    parser.add_argument("step", help="a step of tiers.py, or a part of tests/torture/parts.py")
     parser.add_argument("build", type=Path)
     parser.add_argument("patterns", nargs="*", help="run the matching tests in place of the step's own")
     parser.add_argument("--jobs", type=int, required=True, help="compilers at once; also the cores for tests")
@@ -94,7 +95,10 @@ def main() -> int:
     build = given.build.resolve()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the running tests are ended
     LOGS.mkdir(parents=True, exist_ok=True)
-    tests = tests_matching(build, given.patterns) if given.patterns else tests_of(STEPS[given.step], build)
+    if given.patterns:
+        tests = tests_matching(build, given.patterns)
+    else:
+        tests = tests_of(STEPS[given.step], build) if given.step in STEPS else tests_of_part(given.step, build)
     if not tests:
         print(f"No test matches. `meson test -C {given.build} --list` prints all names.", file=sys.stderr)
         return 1

@@ -13,7 +13,8 @@ from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import suppress
 from pathlib import Path
 
-from tests.tidy.tally import TAP_POINT
+from tests.tidy.skips import unaccepted_skips
+from tests.tidy.tally import DOCTEST, TAP_POINT
 from tests.tidy.tiers import COMPILING, WEIGHING, Entry, suites_of
 
 SLOTS_PER_CORE = 3  # most tests wait for much of their time
@@ -32,10 +33,11 @@ def result_of(status: int, protocol: str, output: str) -> str:
     if status != 0:
         return "SKIP" if status == EXIT_SKIPPED else "FAIL"
     if protocol != "tap":
-        return "OK"
+        # A doctest program that exits early has printed its banner, but no summary.
+        return "FAIL" if "[doctest]" in output and not DOCTEST.search(output) else "OK"
     points = TAP_POINT.findall(output)
-    plan = re.search(r"^1\.\.(\d+)", output, re.MULTILINE)
-    is_whole = int(plan[1]) == len(points) if plan else bool(points)
+    plan = re.search(r"^1\.\.(\d+)( *# *skip)?", output, re.MULTILINE | re.IGNORECASE)
+    is_whole = plan and int(plan[1]) == len(points) and (points or plan[2])
     if not is_whole or re.search(r"^Bail out!", output, re.MULTILINE) or any(bad for bad, _ in points):
         return "FAIL"
     return "SKIP" if all(directive for _, directive in points) else "OK"
@@ -47,9 +49,12 @@ def end_group(pid: int) -> None:
 
 
 class Runner:
-    """Each test runs in a process group of its own, which ends with it."""
+    """Each test runs in a process group of its own, which ends with it. With `has_tools`, only the skips that skips.py
+    accepts can pass.
+    """
 
-    def __init__(self, build: Path, cores: int) -> None:
+    def __init__(self, build: Path, cores: int, has_tools: bool = False) -> None:
+        self.has_tools = has_tools
         self.build = build
         self.slots = SLOTS_PER_CORE * cores
         self._groups: set[int] = set()
@@ -76,6 +81,9 @@ class Runner:
         if process.returncode not in (0, EXIT_SKIPPED):
             stderr += f"\nexit status {process.returncode}\n"
         result = "TIMEOUT" if duration >= limit else result_of(process.returncode, test["protocol"], stdout)
+        if self.has_tools and (reasons := unaccepted_skips(result, stdout)):
+            result = "FAIL"
+            stderr += "".join(f"\ntests/tidy/skips.py does not accept this skip: {reason}" for reason in reasons)
         return {"name": test["name"], "result": result, "duration": duration, "cpu": usage.ru_utime + usage.ru_stime,
                 "stdout": stdout, "stderr": stderr}
 

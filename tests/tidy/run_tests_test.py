@@ -14,9 +14,9 @@ def entry(script, protocol="tap", suite="fast", timeout=60):
 
 
 class TheRunner(unittest.TestCase):
-    def run_all(self, tests):
+    def run_all(self, tests, has_tools=False):
         with tempfile.TemporaryDirectory() as folder:
-            return {result["name"]: result for result in Runner(Path(folder), cores=1).run(tests)}
+            return {result["name"]: result for result in Runner(Path(folder), 1, has_tools).run(tests)}
 
     def test_results(self):
         cases = [(entry("test $GIVEN = yes", "exitcode"), "OK"),
@@ -31,11 +31,21 @@ class TheRunner(unittest.TestCase):
                  (entry("echo 1..2; echo ok 1"), "FAIL"),
                  (entry("echo 1..1; echo ok 1; exit 3"), "FAIL"),
                  (entry("echo ok 1; echo 'Bail out!'"), "FAIL"),
+                 (entry("echo ok 1"), "FAIL"),
+                 (entry("echo 1..0"), "FAIL"),
+                 (entry("echo '[doctest] doctest version'", "exitcode"), "FAIL"),
                  (entry("true"), "FAIL"),
                  (entry("sleep 600", timeout=0.01), "TIMEOUT")]
         results = self.run_all([test for test, _ in cases])
         self.assertEqual({name: result["result"] for name, result in results.items()},
                          {test["name"]: expected for test, expected in cases})
+
+    def test_a_missing_tool_fails_where_tools_are_installed(self):
+        for test, expected in [(entry("echo 1..2; echo ok 1; echo 'ok 2 # SKIP valgrind is not installed'"), "FAIL"),
+                               (entry("echo '1..0 # SKIP there is no nats-server'"), "FAIL"),
+                               (entry("exit 77", "exitcode"), "FAIL"),
+                               (entry("echo '1..0 # SKIP nothing can be mounted here'"), "SKIP")]:
+            self.assertEqual(self.run_all([test], has_tools=True)[test["name"]]["result"], expected)
 
     def test_a_compiler_has_its_core_to_itself(self):
         tests = [entry(f"mkdir alone && sleep 0.05 && rmdir alone # {number}", "exitcode", "install") for number in range(4)]

@@ -14,6 +14,8 @@ import sys
 from collections import Counter
 from pathlib import Path
 
+from tests.tidy.skips import skip_reasons
+
 DOCTEST = re.compile(r"test cases:\s*(\d+)\s*\|\s*(\d+) passed\s*\|\s*(\d+) failed")
 TAP_POINT = re.compile(r"^(not )?ok\b[^#\n]*(#\s*(?:skip|todo)\b)?", re.IGNORECASE | re.MULTILINE)
 TAP_PLAN = re.compile(r"^1\.\.\d+", re.MULTILINE)
@@ -29,7 +31,7 @@ def count(test):
     result, output = test["result"], test.get("stdout", "")
     good = result in ("OK", "EXPECTEDFAIL")
     if result == "SKIP":
-        return 0, 0, 1
+        return 0, 0, len(skip_reasons(result, output))
     passed = failed = skipped = 0
     cases = DOCTEST.findall(output)
     if cases:
@@ -108,6 +110,13 @@ def time_table(logs):
         yield f"{step:14}" + "".join(f"{row[name]:11.0f}" for name in columns)
 
 
+def skip_table(logs):
+    """One line for each reason to skip, the most frequent first."""
+    tests = [json.loads(line) for log in logs if log.is_file() for line in log.read_text().splitlines()]
+    reasons = Counter(reason for test in tests for reason in skip_reasons(test["result"], test.get("stdout", "")))
+    return [f"{times:6}  {reason}" for reason, times in reasons.most_common()]
+
+
 def main(arguments):
     split = arguments.index("--")
     logs = [Path(log) for log in arguments[split + 1:]]
@@ -116,7 +125,7 @@ def main(arguments):
     for line in what:
         print(line)
     if skipped:
-        print(f"{skipped} skipped")
+        print(f"{skipped} skipped:", *skip_table(logs), sep="\n")
     print(f"{passed} passed, {failed} failed")
     return 1 if failed or not passed else 0
 

@@ -5,7 +5,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from tally import count, last_words, tally
+from tally import count, last_words, skip_table, tally
 
 
 def ran(result, stdout=""):
@@ -50,6 +50,13 @@ class Tally(unittest.TestCase):
                          ["# wanted 1", "got 2", "not ok 1 - one"])
         points = "1..3\n# well\nok 1 - one\n# before\nnot ok 2 - two\n# between\nnot ok 3 - three\n"
         self.assertEqual(last_words(ran("FAIL", points)), ["# before", "not ok 2 - two", "# between", "not ok 3 - three"])
+
+    def test_skips_are_grouped_by_reason(self):
+        tests = [ran("SKIP", "no library\n"), ran("FAIL", POINTS), ran("SKIP", "1..0 # skip not here: a detail\n")]
+        with tempfile.TemporaryDirectory() as folder:
+            log = Path(folder, "testlog.json")
+            log.write_text("".join(json.dumps(test) + "\n" for test in tests))
+            self.assertEqual(skip_table([log]), ["     2  not here", "     1  no library"])
 
     def test_a_log_without_tests_is_a_failure(self):
         with tempfile.TemporaryDirectory() as folder:

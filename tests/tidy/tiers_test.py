@@ -19,7 +19,7 @@ ASAN = PLAIN.with_name("asan")
 FOLDERS = {"quick": ASAN, "asan": ASAN}
 # These start tests by the names of their files: for other systems, as root, or at sizes that take hours.
 STARTERS = ("dev", "tests/platforms/targets.py", "tests/platforms/windows_broker.py", "tests/windows/meson.build",
-            "tests/jetstream/store/meson.build")
+            "tests/jetstream/store/meson.build", "tests/torture/parts.py")
 
 
 def run_by(steps):

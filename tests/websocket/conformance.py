@@ -56,7 +56,7 @@ def main():
         finally:
             server.terminate()
             server.wait()
-    return 1 if faults else 0
+    return 1 if faults or not names else 0
 
 
 if __name__ == "__main__":

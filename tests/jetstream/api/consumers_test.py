@@ -21,6 +21,7 @@ from tests.jetstream.api.consumer_schedule import Schedule
 from tests.jetstream.api.conversation import config, escape, shown
 from tests.jetstream.api.normal import expanded, normal
 from tests.support.nats_client import Message, NatsClient
+from tests.support.seeds import choose_seed
 from tests.support.server_process import ServerProcess, genuine_server, genuine_version
 
 STEPS = 120       # a schedule
@@ -369,7 +370,7 @@ class Comparison:
 def main():
     arguments = argparse.ArgumentParser(description=__doc__)
     arguments.add_argument("pipit")
-    arguments.add_argument("--seed", type=int, default=1)
+    arguments.add_argument("--seed", type=int, default=choose_seed())
     arguments.add_argument("--episodes", type=int)
     arguments.add_argument("--seconds", type=float)
     arguments.add_argument("--steps", type=int)

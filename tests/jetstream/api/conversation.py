@@ -135,7 +135,7 @@ class Conversation:
     def play(self, record=False):
         """Raises where something does not hold, and Skipped where it cannot be played."""
         if self.imported and self.own_account:
-            raise Skipped(self.own_account)
+            raise Skipped(f"the conversation needs its own account: {self.own_account}")
         text = config(self.reactors, "\n".join(self.jetstream), "\n".join(self.more))
         recorded = {}
         with ServerProcess(self.binary, config=text) as self.server:
@@ -144,7 +144,7 @@ class Conversation:
             self.old = told.startswith("2.9.")
             self.before_2_15 = self.reactors is None and int(told.split(".")[1]) < 15
             if self.only and (self.old or self.before_2_15 and self.only.startswith("2.15")):
-                raise Skipped(self.only)
+                raise Skipped(f"older servers lack the feature: {self.only}")
             version = "2.9" if self.old else "2.14"
             try:
                 for step in self.steps:
@@ -152,7 +152,7 @@ class Conversation:
                         continue
                     got = self._answers(step, version, record)
                     if self.needs and any(NOT_BUILT in answer for answer in got):
-                        raise Skipped(f"{self.needs}: {NOT_BUILT}")
+                        raise Skipped(f"this build lacks the feature: {self.needs}")
                     if self._holds(step, version, got):
                         continue
                     if not record:

@@ -31,6 +31,7 @@ from tests.jetstream.api.generator import Generator, Operation
 from tests.jetstream.api.normal import expanded, normal
 from tests.jetstream.api.origin_lives import origin_lives
 from tests.support.nats_client import Closed, NatsClient
+from tests.support.seeds import choose_seed
 from tests.support.server_process import ServerProcess, genuine_server, genuine_version
 
 OPERATIONS = 150  # an episode
@@ -358,7 +359,7 @@ class Differential:
 def main():
     arguments = argparse.ArgumentParser(description=__doc__)
     arguments.add_argument("pipit")
-    arguments.add_argument("--seed", type=int, default=1)
+    arguments.add_argument("--seed", type=int, default=choose_seed())
     arguments.add_argument("--episodes", type=int)
     arguments.add_argument("--seconds", type=float)
     arguments.add_argument("--operations", type=int)

@@ -20,6 +20,7 @@ from tests.jetstream.api.conversation import config
 from tests.jetstream.api.retention_model import Consumer, Follower, Message, Model, Origin
 from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
+from tests.support.seeds import choose_seed
 from tests.support.server_process import ServerProcess, attempts, check, tap, wait_until
 
 SUBJECTS = ["o.a", "o.b", "o.c"]
@@ -404,7 +405,7 @@ def episode(pipit, seed, steps):
 def main():
     arguments = argparse.ArgumentParser(description=__doc__)
     arguments.add_argument("pipit")
-    arguments.add_argument("--seed", type=int, default=1)
+    arguments.add_argument("--seed", type=int, default=choose_seed())
     arguments.add_argument("--seeds", type=int, default=20)
     arguments.add_argument("--steps", type=int, default=120)
     options = arguments.parse_args()

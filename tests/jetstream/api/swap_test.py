@@ -26,6 +26,7 @@ from pathlib import Path
 
 from tests.mqtt.device import PINGRESP, PUBLISH, PUBREC, PUBREL, Device, packet
 from tests.support.nats_client import NatsClient, header_block
+from tests.support.seeds import choose_seed
 from tests.support.server_process import (
     Missing,
     ServerProcess,
@@ -432,6 +433,6 @@ def swap(seed):
 
 
 if __name__ == "__main__":
-    first = int(sys.argv[2]) if sys.argv[2:] else 1
-    last = int(sys.argv[-1]) if sys.argv[2:] else 2
+    first = int(sys.argv[2]) if sys.argv[2:] else choose_seed()
+    last = int(sys.argv[-1]) if sys.argv[2:] else first + 1
     tap([(f"seed {seed}", partial(swap, seed)) for seed in range(first, last + 1)], at_once=2)
