@@ -37,6 +37,11 @@ std::string StreamRoute::name_here(std::string_view there) const {
 }
 
 std::string StreamRoute::to_listen_to(std::string_view pattern) const {
+  // A subscription is compared with every import, and most differ before their first wildcard.
+  for (size_t i = 0; i < pattern.size() && i < local.size(); ++i) {
+    if (pattern[i] == '*' || pattern[i] == '>' || local[i] == '*' || local[i] == '>') break;
+    if (pattern[i] != local[i]) return {};
+  }
   const std::string both = intersection(pattern, local);
   if (both.empty()) return {};
   if (!back) return local == subject ? both : subject;

@@ -45,7 +45,8 @@ bool ClientRights::may_subscribe(std::string_view subject, std::string_view queu
 }
 
 void ClientRights::note_subscription(std::string_view subject, std::string_view queue) {
-  has_filter_ |= access_ != nullptr && access_->rights().overlaps_deny(subject, queue);
+  if (has_filter_ || access_ == nullptr) return;
+  has_filter_ = access_->rights().overlaps_deny(subject, queue);
 }
 
 }  // namespace pipit

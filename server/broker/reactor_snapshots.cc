@@ -79,7 +79,8 @@ bool Reactor::add_connections(ReactorSnapshot& s, const SnapshotRequest& request
     const bool is_link = connection->is_link() &&
                          ((connection->cid() & kOfHub) == 0 || connection->stats().rtt_ns != 0);
     if (!is_link && !connection->is_client()) continue;
-    if (is_link ? request.links : request.open) {
+    const bool is_selected = request.cid == 0 || shown_number(connection->number()) == request.cid;
+    if (is_link ? request.links : request.open && is_selected) {
       // Another connection may have got the slot of the one that was half copied.
       if (from == 0 || at.connection.cid != connection->number()) {
         at.connection = connection->snapshot(false);

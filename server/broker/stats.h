@@ -131,6 +131,7 @@ struct SnapshotRequest {
   bool open = false, closed = false, subscriptions = false;
   bool links = false;
   bool sums = false;  // over the open connections
+  uint64_t cid = 0;   // if not 0, `open` copies only the client that monitoring shows with this id
 };
 
 // How far a reactor has come with a snapshot that takes several turns.

@@ -88,6 +88,7 @@ SnapshotRequest snapshots_for(MonitorPage page, const MonitorQuery& query) {
   if (page == MonitorPage::connz) {
     request.open = request.links = query.state != ConnState::closed;
     request.closed = query.state != ConnState::open;
+    request.cid = query.cid;
     request.subscriptions = query.subs || query.subs_detail || query.filters_subjects();
   } else if (page == MonitorPage::subsz) {
     request.open = request.subscriptions = query.subs;
