@@ -12,6 +12,7 @@ import sys
 
 from tests.memory.weighing import MB, Peak, anonymous_bytes
 from tests.mqtt.home import run_cases
+from tests.support.jetstream_client import ask_api
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import PATIENCE_S, ServerProcess, check, equal, wait_until
 
@@ -64,10 +65,20 @@ def scrapes_of_many_streams(server, streams, consumers):
     return len(body)
 
 
+def fill_with_streams(server, streams):
+    """Adds streams until memory_limit admits no more, and returns their total."""
+    with NatsClient(server.port()) as client:
+        while not (error := ask_api(client, f"STREAM.CREATE.M{streams}", name=f"M{streams}").get("error")):
+            streams += 1
+    check("memory_limit" in error["description"], error)
+    return streams
+
+
 def case_metrics_of_many_streams():
-    for limit, streams in ((64 * MB, 6000), (32 * MB, 2500)) if FULL else ((32 * MB, 1000),):
+    for limit in (64 * MB, 32 * MB) if FULL else (32 * MB,):
         with ServerProcess(sys.argv[1], config=f"{BASE}{STORE}memory_limit: {limit}").ready() as server:
-            create_streams(server, streams, 500)
+            create_streams(server, 1000, 500)
+            streams = fill_with_streams(server, 1000) if FULL else 1000
             before = anonymous_bytes(server.pid)
             with Peak(server.pid) as peak:
                 size = scrapes_of_many_streams(server, streams, 500)

@@ -153,7 +153,7 @@ def store_of_a_larger_machine():
 
 def index_larger_than_the_limit():
     """Recovery, repair and rewriting each meet an index that is larger than memory_limit."""
-    count, size = (100_000, 200) if FULL else (8000, 3500)
+    count, size = (100_000, 260) if FULL else (8000, 3500)
 
     def subject(number):
         return f"LONG.{number:0{size}}"
