@@ -52,6 +52,7 @@ subdir('platforms')
 subdir('examples')
 subdir('released')
 subdir('interop')
+subdir('slow_disk')
 subdir('docs')
 subdir('fuzz')
 pipit = shipped_pipit
