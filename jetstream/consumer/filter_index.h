@@ -12,7 +12,10 @@
 #include <map>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
+#include <vector>
 
+#include "jetstream/consumer/lazy.h"
 #include "pipit/result.h"
 #include "protocol/subject.h"
 
@@ -25,17 +28,27 @@ class FilterIndex {
   void add(std::string_view filter, Owner* owner) {
     const Key key = key_of(filter);
     ++shapes_[key.shape];
-    owners_.emplace(key.hash, owner);
+    Owners& owners = owners_[key.hash];
+    if (Owner* const older = std::exchange(owners.newest, owner))
+      owners.older.make().push_back(older);
   }
   // Requires: add() was called with the same arguments.
   void remove(std::string_view filter, Owner* owner) {
     const Key key = key_of(filter);
     if (--shapes_[key.shape] == 0) shapes_.erase(key.shape);
-    const auto [first, last] = owners_.equal_range(key.hash);
-    const auto found =
-        std::find_if(first, last, [owner](const auto& each) { return each.second == owner; });
-    PIPIT_ASSERT(found != last);
-    owners_.erase(found);
+    const auto entry = owners_.find(key.hash);
+    PIPIT_ASSERT(entry != owners_.end());
+    auto& [newest, older] = entry->second;
+    if (!older) return void(owners_.erase(entry));
+    Owner** place = &newest;
+    if (newest != owner) {
+      const auto found = std::find(older->begin(), older->end(), owner);
+      PIPIT_ASSERT(found != older->end());
+      place = &*found;
+    }
+    *place = older->back();
+    older->pop_back();
+    if (older->empty()) older.reset();
   }
 
   // Calls `visit(Owner&)` until it returns true, and returns whether it did. Every owner of a filter that matches is visited.
@@ -45,11 +58,13 @@ class FilterIndex {
     proto::Tokens tokens;
     if (shapes_.empty() || !tokens.split(subject)) return false;
     for (const auto& [shape, filters] : shapes_) {
-      // equal_range() would walk through all owners of a filter before the first one is visited.
-      const uint64_t hash = hash_of(tokens, shape);
-      const size_t bucket = owners_.bucket(hash);
-      for (auto at = owners_.begin(bucket); at != owners_.end(bucket); ++at)
-        if (at->first == hash && visit(*at->second)) return true;
+      const auto entry = owners_.find(hash_of(tokens, shape));
+      if (entry == owners_.end()) continue;
+      const auto& [newest, older] = entry->second;
+      if (visit(*newest)) return true;
+      if (!older) continue;
+      for (auto at = older->rbegin(); at != older->rend(); ++at)
+        if (visit(**at)) return true;
     }
     return false;
   }
@@ -57,6 +72,11 @@ class FilterIndex {
  private:
   using Shape = uint64_t;  // a bit for each of the first 64 tokens that is no wildcard
   static constexpr size_t kShapeTokens = 64;
+  // Most filters have one owner. The others are in an array, where remove() passes thousands in a microsecond.
+  struct Owners {
+    Owner* newest = nullptr;
+    Lazy<std::vector<Owner*>> older;  // not empty, if it exists
+  };
   struct Key {
     Shape shape = 0;
     uint64_t hash = 0;
@@ -80,7 +100,7 @@ class FilterIndex {
   }
 
   std::map<Shape, size_t> shapes_;  // and how many filters have each
-  std::unordered_multimap<uint64_t, Owner*> owners_;
+  std::unordered_map<uint64_t, Owners> owners_;
 };
 
 }  // namespace pipit::js
