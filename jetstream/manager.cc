@@ -186,8 +186,8 @@ void Manager::await_change(const std::string& name, SetupRef known, uint64_t seq
                 if (Stream* const stream = shard.find(name)) stream->wake_waiters_later();
                 bool has_changed = catalogue_->find(name) != known;
                 if (!has_changed && known != nullptr) {
-                  const auto state = known->store->state_now(known->id);
-                  has_changed = state && state.value().committed_seq > seq;
+                  const auto state = known->store->committed(known->id);
+                  has_changed = state && state.value().last_seq > seq;
                 }
                 if (has_changed) shard.waiters().wake(name);
               });

@@ -210,7 +210,7 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
   // Manager::execute_here() has no reply subject, and is part of a task that must not be interrupted.
   if (worker_ != nullptr && !call.reply.empty()) filter.pause = &pause;
   catalogue_.homes().catch_up(stream->name());
-  const auto before = stream->store->state(stream->id);
+  const auto before = stream->store->committed(stream->id);
   uint64_t count = 0;
   const auto purge = [&]() -> Result<store::Ticket> {
     const auto purged = stream->store->purge(stream->id, filter, request.seq, request.keep);
@@ -228,7 +228,7 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
   };
   if (auto safe = commits_.delete_and_wait(purge, stream->ack_when); !safe)
     return stream_error(JsErr::purge_failed, safe.error());
-  consumers_.purged(stream, request.filter, before ? before.value().committed_seq : 0);
+  consumers_.purged(stream, request.filter, before ? before.value().last_seq : 0);
   call.json.field("success", true).field("purged", count);
   return {};
 }

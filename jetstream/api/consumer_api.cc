@@ -278,7 +278,7 @@ void ConsumerApi::messages_went(const SetupRef& stream, uint64_t seq) {
 void ConsumerApi::purged(const SetupRef& stream, const std::string& pattern,
                          uint64_t committed_seq) {
   if (stream->consumers->count() == 0) return;
-  const auto state = stream->store->state(stream->id);
+  const auto state = stream->store->committed(stream->id, store::Patience::wait);
   if (!state) return;
   const uint64_t below = state.value().first_seq;
   uint64_t matching_below = 0;

@@ -26,6 +26,25 @@ constexpr uint32_t kMemoryStep = 384;
 // Without a limit only monitoring reads the figures, so they may be off by this much.
 constexpr uint32_t kMemoryStepWithoutLimit = MemoryCharge::kUsualStep;
 constexpr int64_t kCheckReadAheadNs = 1'000'000'000;
+constexpr int64_t kReadIndexAgainNs = 250'000'000;
+
+// Store::find_removed() for a thread that may wait. `unknown` has the sequences whose index the disk could not read.
+store::RemovedMessages find_removed_on_disk(const StreamSetup& stream,
+                                            const std::vector<uint64_t>& seqs) {
+  constexpr size_t kListedAtOnce = 64;
+  store::RemovedMessages found;
+  for (auto seq = seqs.begin(); seq != seqs.end();) {
+    const auto listed = stream.store->list(stream.id, {}, *seq, kListedAtOnce);
+    if (!listed) {
+      found.unknown.assign(seq, seqs.end());
+      break;
+    }
+    const std::vector<uint64_t>& live = listed.value();
+    for (; seq != seqs.end() && (live.size() < kListedAtOnce || *seq <= live.back()); ++seq)
+      if (!std::ranges::binary_search(live, *seq)) found.removed.push_back(*seq);
+  }
+  return found;
+}
 
 }  // namespace
 
@@ -118,22 +137,52 @@ void Consumer::unpin(std::string_view group, std::string_view reason) {
   world_.wake(*this);
 }
 
-// Returns the pending messages that the stream no longer has.
-std::vector<uint64_t> Consumer::find_gone() {
-  std::vector<uint64_t> gone;
-  const auto state = world_.stream().store->state_now(world_.stream().id);
-  if (!state) return gone;
-  const store::StreamState& now = state.value();
+// Stops waiting for acknowledgements of messages that the stream no longer has.
+void Consumer::drop_removed(bool advises) {
+  const auto drop = [this, advises](const std::vector<uint64_t>& removed) {
+    for (const uint64_t seq : removed) {
+      const auto pending = state_.pending().find(seq);
+      if (pending == state_.pending().end() || pending->second.is_replay) continue;
+      // As nats-server counts here: those before the latest one, and at least 1.
+      const uint64_t deliveries = std::max<uint64_t>(state_.deliveries(seq), 2) - 1;
+      if (advises)
+        note({ConsumerEvent::Kind::terminated, seq, pending->second.consumer_seq, deliveries,
+              "Unacknowledged message was deleted", 0});
+      state_.removed(seq);
+      acked_at_ = world_.now();
+      world_.wake(*this);
+    }
+  };
+  if (extras_) extras_->read_index_at = {};
+  const StreamSetup& stream = world_.stream();
+  const auto state = stream.store->committed(stream.id);
+  if (!state) return;
+  const store::CommittedState& now = state.value();
   if (now.first_seq > 0) state_.forget({0, now.first_seq - 1});
   if (jobs_) jobs_->invalidate(now.first_seq);
-  const bool gaps = now.messages < now.last_seq + 1 - now.first_seq;
+  std::vector<uint64_t> seqs;
   for (const auto& [seq, pending] : state_.pending()) {
-    if (seq >= now.first_seq && !gaps) break;
-    if (pending.is_replay) continue;
-    const auto there = world_.recent().read(world_.stream(), seq);
-    if (there.is_gone()) gone.push_back(seq);
+    if (seq >= now.gapless_from) break;
+    if (!pending.is_replay) seqs.push_back(seq);
   }
-  return gone;
+  auto found = stream.store->find_removed(stream.id, seqs);
+  if (!found) return;
+  drop(found.value().removed);
+  if (found.value().unknown.empty()) return;
+  if (std::exchange(extras_.make().reads_index, true)) {
+    extras_->read_index_at = world_.now();
+    return;
+  }
+  world_.read_far(*this,
+                  [drop, unknown = std::move(found.value().unknown)](const StreamSetup& setup) {
+                    return [drop, read = find_removed_on_disk(setup, unknown)](Consumer& self) {
+                      self.extras_->reads_index = false;
+                      if (!read.unknown.empty())
+                        self.extras_->read_index_at = self.world_.now() + kReadIndexAgainNs;
+                      drop(read.removed);
+                      self.world_.wake(self);
+                    };
+                  });
 }
 
 bool Consumer::forget(const std::vector<store::SequenceRange>& gone) {
@@ -144,28 +193,13 @@ bool Consumer::forget(const std::vector<store::SequenceRange>& gone) {
 
 size_t Consumer::messages_went() {
   const size_t looked = state_.pending().size();
-  const std::vector<uint64_t> gone = find_gone();
-  for (const uint64_t seq : gone) {
-    // As nats-server counts here: those before the latest one, and at least 1.
-    const uint64_t deliveries = std::max<uint64_t>(state_.deliveries(seq), 2) - 1;
-    note({ConsumerEvent::Kind::terminated, seq, state_.pending().find(seq)->second.consumer_seq,
-          deliveries, "Unacknowledged message was deleted", 0});
-    state_.removed(seq);
-  }
+  drop_removed(true);
   if (jobs_ && jobs_->keys() != nullptr && jobs_->keys()->has_invalid()) world_.wake(*this);
-  if (gone.empty()) return looked;
-  acked_at_ = world_.now();
-  world_.wake(*this);
   return looked;
 }
 
 void Consumer::deleted(uint64_t seq) {
-  if (searching_ || seq < feed_.next_seq()) return;
-  // With a filter, counting a long backlog is expensive, so a series of deletions must not repeat it each time.
-  constexpr uint64_t kShortBacklog = 4096;
-  if (filter().takes_all() || world_.now() >= recount_at_ ||
-      stream_end() - feed_.next_seq() < kShortBacklog)
-    feed_.want_recount();
+  if (seq >= feed_.next_seq()) feed_.want_recount();
 }
 
 // As with nats-server, nobody is told of single messages.
@@ -174,7 +208,7 @@ void Consumer::purged(uint64_t below) {
   state_.purged_below(below);
   // As a change, the purge would be applied before the pending replays are known.
   if (jobs_) noted_bytes_ = SIZE_MAX / 2, jobs_->invalidate(UINT64_MAX);
-  for (const uint64_t seq : find_gone()) state_.removed(seq);
+  drop_removed(false);
   if (state_.pending().size() < before) acked_at_ = world_.now();
   forget_search();  // what it brings was counted before
   feed_.drop_lasts(world_.stream(), world_.recent());
@@ -292,6 +326,10 @@ Consumer::Then Consumer::run() {
   // Without its owner's right it is unused, and so expires.
   const bool lacks_right = has_permit_ && is_revoked(setup_->permit());
   if (lacks_right) end(PullQueue::kRevoked);
+  if (extras_ && extras_->read_index_at && !extras_->reads_index) [[unlikely]] {
+    if (extras_->read_index_at <= world_.now()) drop_removed(true);
+    plan(extras_->read_index_at);
+  }
   if (jobs_) jobs_->settle();
   accept_all();
   const Instant now = world_.now();
@@ -452,7 +490,7 @@ void Consumer::server_stops() {
 }
 
 ConsumerReport Consumer::report() {
-  const auto state = world_.stream().store->state_now(world_.stream().id);
+  const auto state = world_.stream().store->committed(world_.stream().id);
   if (state) state_.removed_below(state.value().first_seq);
   if (jobs_) jobs_->settle();
   // That may have freed a key or begun its time, of which messages_went() then knows nothing.

@@ -243,6 +243,9 @@ class Consumer final : private PullQueue::Wire {
     Instant beats_at;      // the next heartbeat of a push consumer
     Instant repeats_at;    // its owner's rate allows no redelivery and no history before
     int64_t reset_ns = 0;  // the date of the last reset()
+    // For drop_removed(), if it needs an index that is not in memory.
+    bool reads_index = false;
+    Instant read_index_at;  // when to repeat it; none: there is no need
   };
   // What a consumer needs for a short time. save() frees it when nothing of it is in use.
   struct Transient {
@@ -287,7 +290,7 @@ class Consumer final : private PullQueue::Wire {
   void advise(const Advisory& advisory);
   void set_pace();
   bool is_paused();
-  std::vector<uint64_t> find_gone();
+  void drop_removed(bool advises);
   void note_exceeded(const DeliveryState::Exceeded& exceeded);
   void give_up(uint64_t seq);
   void await_advisories();
@@ -337,7 +340,6 @@ class Consumer final : private PullQueue::Wire {
   uint32_t ack_window_ =
       UINT32_MAX;  // the unacknowledged messages that memory had room for when run() began
   uint32_t selective_at_ = 0;
-  uint8_t counted_again_ = 0;  // recounts since the last message was sent
   bool awake_ = false;
   bool searching_ = false;   // `transient_` exists meanwhile
   bool heard_ = false;       // of push consumers

@@ -116,16 +116,10 @@ Consumer::Stop Consumer::deliver() {
       feed_.pop();
       continue;
     }
-    // Clients take this for the end of what was there when they began. Not for ever, as it need not settle where
-    // very much is written.
-    constexpr int kCountedAgainMost = 4;
+    // Clients take this for the end of what was there when they began.
     if (is_new && feed_.pending() == 0 && feed_.has_missed() &&
-        counted_again_ < kCountedAgainMost &&
         !feed_.count_new(world_.stream(), filter(), world_.recent())) {
-      if (searching_) return Stop::searching;
-      ++counted_again_;
-      feed_.rest();
-      search(feed_.search(most));
+      if (!searching_) search(feed_.confirm_end(most));
       return Stop::searching;
     }
     if (has_permit_ && is_history(*message) && waits_for_rate()) return Stop::stalled;
@@ -395,7 +389,6 @@ bool Consumer::send(const store::MessageView& message, From from) {
     if (flow->wants_answer() || (stalls && flow->open_question().empty())) ask_for_flow();
   }
   if (from == From::feed) feed_.pop();
-  counted_again_ = 0;
   return true;
 }
 

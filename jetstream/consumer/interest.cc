@@ -21,12 +21,12 @@ void cover(std::optional<Interest::Range>& all, uint64_t first, uint64_t last) {
 
 }  // namespace
 
-void Interest::clip(Range& range, const store::StreamState& state) {
+void Interest::clip(Range& range, const store::StreamState& state, uint64_t committed_seq) {
   range.first = std::max(range.first, state.first_seq);
   range.last = std::min(range.last, state.last_seq);
-  if (range.first > range.last || range.last <= state.committed_seq) return;
-  cover(uncommitted_, std::max(range.first, state.committed_seq + 1), range.last);
-  range.last = state.committed_seq;
+  if (range.first > range.last || range.last <= committed_seq) return;
+  cover(uncommitted_, std::max(range.first, committed_seq + 1), range.last);
+  range.last = committed_seq;
 }
 
 void Interest::add(Range range) {
@@ -123,19 +123,21 @@ bool Interest::run(const StreamSetup& stream, RecentMessages& recent) {
   }
   if (ranges_.empty() && !sweep_ && matching_.empty()) return false;
   const auto state = stream.store->state_now(stream.id);
-  if (!state) return false;
+  const auto committed = stream.store->committed(stream.id);
+  if (!state || !committed) return false;
+  const uint64_t committed_seq = committed.value().last_seq;
   // A short range is not worth a search on another thread.
   const auto is_short = [](const Matching& each) {
     return each.range.first + kLookedAtLeast > each.range.last;
   };
   for (Matching& each : matching_) {
-    clip(each.range, state.value());
+    clip(each.range, state.value(), committed_seq);
     if (is_short(each)) add(each.range);
   }
   std::erase_if(matching_, is_short);
   uint64_t waiting = 0;
   for (Range& range : ranges_) {
-    clip(range, state.value());
+    clip(range, state.value(), committed_seq);
     if (range.first <= range.last) waiting += range.last - range.first + 1;
   }
   size_t left = budget(waiting);
@@ -146,7 +148,7 @@ bool Interest::run(const StreamSetup& stream, RecentMessages& recent) {
   }
   ranges_.erase(ranges_.begin(), next);
   if (sweep_) {
-    clip(*sweep_, state.value());
+    clip(*sweep_, state.value(), committed_seq);
     left = budget(0);
     examine_near(stream, recent, *sweep_, left);
     if (sweep_->first > sweep_->last) sweep_.reset();

@@ -73,7 +73,7 @@ class Interest {
   // it to read() on another thread, and the result to finish().
   struct FarRead {
     std::vector<Range> ranges;
-    size_t most = 0;  // messages
+    size_t most = 0;          // messages
     Filter filter = nullptr;  // null: all messages of the ranges
   };
   struct FarMessages {
@@ -97,7 +97,7 @@ class Interest {
  private:
   void add(Range range);
   void remove(const StreamSetup& stream, Range range);
-  void clip(Range& range, const store::StreamState& state);
+  void clip(Range& range, const store::StreamState& state, uint64_t committed_seq);
   size_t budget(uint64_t waiting) const;
   bool may_go(const StreamSetup& stream, uint64_t seq, std::string_view subject,
               bool is_acknowledged) const;

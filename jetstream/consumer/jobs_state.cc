@@ -46,7 +46,7 @@ void Jobs::restore(std::string_view records, int64_t ahead_ns) {
   if (parked() > 0) expects_receiver_ = true;
   if (held() == 0) return;
   const StreamSetup& stream = world_.stream();
-  if (const auto now = stream.store->state(stream.id)) {
+  if (const auto now = stream.store->committed(stream.id, store::Patience::wait)) {
     keys_->roll_back(now.value().last_seq);
     keys_->invalidate(now.value().first_seq);
   }

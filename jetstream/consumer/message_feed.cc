@@ -18,11 +18,14 @@ MessageFeed::Step MessageFeed::step(const StreamSetup& stream, const ConsumerFil
   if (ahead_at_ < ahead_.size()) return Step::ready;
   ahead_.clear();
   ahead_at_ = ahead_bytes_ = 0;
-  const auto state = stream.store->state_now(stream.id);
+  const auto state = stream.store->committed(stream.id);
   if (!state) return Step::at_end;
-  const uint64_t committed = state.value().committed_seq;
+  const uint64_t committed = state.value().last_seq;
+  // Acknowledgements remove no pending message, but a limit that overtakes the consumer does.
+  if (state.value().first_seq > next_ && stream.config.retention != Retention::limits)
+    recount(stream, filter, recent);
   // What has gone from the front need not be looked for.
-  next_ = std::max(next_, std::min(state.value().first_seq, committed + 1));
+  next_ = std::max(next_, state.value().first_seq);
   if (!count_near(stream, filter, recent, committed)) return Step::search;
   if (has_unread_lasts()) {
     const Step step = read_lasts(stream, most, recent);
@@ -49,10 +52,10 @@ bool MessageFeed::offer(const MessageRef& message) {
 // Those of last_per_subject are counted as they are read.
 void MessageFeed::recount(const StreamSetup& stream, const ConsumerFilter& filter,
                           RecentMessages& recent) {
-  const auto state = stream.store->state_now(stream.id);
-  if (!state || gone_from(state.value()) == gone_ || next_ > counted_) return;
+  const auto state = stream.store->committed(stream.id);
+  if (!state || state.value().removals == removals_ || next_ > counted_) return;
   if (pending_ == 0 || has_unread_lasts()) return;
-  const uint64_t committed = state.value().committed_seq;
+  const uint64_t committed = state.value().last_seq;
   if (committed >= next_ + kNearSequences) {
     is_counted_ = false;
     return;
@@ -60,7 +63,8 @@ void MessageFeed::recount(const StreamSetup& stream, const ConsumerFilter& filte
   // A consumer that follows a stream of keys gets there with every overwrite.
   pending_ = ahead();  // after a purge there may be some
   counted_ = next_ - 1;
-  gone_ = gone_from(state.value());
+  removals_ = state.value().removals;
+  missed_ = true;  // a commit may replace a message before it is counted
   (void)count_near(stream, filter, recent, committed);
 }
 
@@ -97,18 +101,24 @@ bool MessageFeed::count_new(const StreamSetup& stream, const ConsumerFilter& fil
     rest();
     recount(stream, filter, recent);
   }
-  const auto state = stream.store->state_now(stream.id);
+  const auto state = stream.store->committed(stream.id);
   if (!state) return true;
-  const uint64_t committed = state.value().committed_seq;
+  const uint64_t committed = state.value().last_seq;
   // After a start, near the end: so few need no search.
   if (!is_counted_ && is_empty() && !lasts_ && committed < next_ + kNearSequences) {
-    next_ = std::max(next_, std::min(state.value().first_seq, committed + 1));
+    next_ = std::max(next_, state.value().first_seq);
     counted_ = next_ - 1;
     pending_ = 0;
-    gone_ = gone_from(state.value());
-    is_counted_ = true;
+    removals_ = state.value().removals;
+    is_counted_ = missed_ = true;
   }
+  const bool counts_replacements = missed_ && counted_ < committed;
   if (!count_near(stream, filter, recent, committed)) return false;
+  // Another commit may have replaced them in turn.
+  if (counts_replacements)
+    if (const auto after = stream.store->committed(stream.id);
+        after && after.value().removals != state.value().removals)
+      return false;
   missed_ = false;
   return true;
 }
@@ -185,15 +195,24 @@ MessageSearch MessageFeed::search(size_t most) const {
   return search;
 }
 
+MessageSearch MessageFeed::confirm_end(size_t most) {
+  rest();
+  MessageSearch wanted = search(most);
+  wanted.count = next_;
+  wanted.confirms_end = true;
+  return wanted;
+}
+
 void MessageFeed::found(FoundMessages found) {
   if (found.failed) return;
   if (found.counted) {
-    pending_ = (is_counted_ ? pending_ : lasts_left()) + found.counted->messages;
+    const bool is_whole = found.counted->from <= next_;
+    pending_ = (is_whole ? lasts_left() : pending_) + found.counted->messages;
     counted_ = found.counted->through;
-    gone_ = found.gone;
+    if (is_whole) removals_ = found.counted->removals;
     is_counted_ = true;
   }
-  missed_ = found.missed;
+  missed_ = found.missed && !found.confirms_end;
   ahead_bytes_ = static_cast<uint32_t>(found.bytes);
   ahead_ = std::move(found.messages);
   ahead_at_ = 0;
@@ -209,7 +228,8 @@ void MessageFeed::found(FoundMessages found) {
     return;
   }
   next_ = found.next;
-  if (found.at_end && next_ > counted_) pending_ = ahead_.size();
+  for (const MessageRef& message : ahead_) pending_ += message->seq > counted_ ? 1 : 0;
+  if (found.at_end && next_ > counted_ && !found.confirms_end) pending_ = ahead_.size();
 }
 
 void MessageFeed::pop() {

@@ -2,6 +2,9 @@
 // how many there are in all. What is near is read at once, on the reactor; what may have to wait for
 // the disk, or is far along a stream of other subjects, is asked for as a MessageSearch.
 //
+// The number of pending messages comes from the running count of the ConsumerFilter, which reports use too. Between two
+// updates of that count, the feed adds new messages and subtracts delivered ones.
+//
 // One search at a time. One thread.
 #pragma once
 #include <algorithm>
@@ -31,7 +34,7 @@ class MessageFeed {
       : next_(start.first_seq),
         pending_(start.pending.messages),
         counted_(start.pending.through),
-        gone_(start.gone),
+        removals_(start.pending.removals),
         is_counted_(true) {
     if (!start.lasts.empty()) lasts_.make().seqs = start.lasts;
   }
@@ -41,6 +44,8 @@ class MessageFeed {
             RecentMessages& recent);
   // The caller has to set the filter of the result.
   MessageSearch search(size_t most) const;
+  // The same, if pending() is 0 and count_new() could not confirm that. It drops the messages that were read ahead.
+  MessageSearch confirm_end(size_t most);
   void found(FoundMessages found);
 
   // Requires: step() said `ready`, and no pop() has taken the last one since.
@@ -55,7 +60,8 @@ class MessageFeed {
   bool is_counted() const { return is_counted_; }
   uint64_t pending() const { return pending_ > 0 ? pending_ - 1 : 0; }
 
-  // Counts the messages since the last count, if they are few. False: they are many, so a search has to count them.
+  // Counts the messages since the last count, if they are few. False: they are many or keep changing, so a search has to
+  // count them.
   bool count_new(const StreamSetup& stream, const ConsumerFilter& filter, RecentMessages& recent);
   // True if a counted message was deleted from the stream. The message that replaced it may not be counted yet, so
   // pending() may be 0 too early.
@@ -122,7 +128,7 @@ class MessageFeed {
   Lazy<Lasts> lasts_;
   std::vector<MessageRef> ahead_;
   uint64_t pending_ = 0, counted_ = 0;
-  uint64_t gone_ = 0;  // when it was counted
+  uint64_t removals_ = 0;  // of the stream, when the whole backlog was counted
   uint32_t ahead_at_ = 0;
   uint32_t ahead_bytes_ = 0;  // of the payloads in ahead_
   bool ahead_lasts_ = false;  // the messages in ahead_ are of lasts_

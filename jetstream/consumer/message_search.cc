@@ -14,10 +14,55 @@ namespace {
 constexpr size_t kSearchBytes = 256 * 1024, kShortSearchBytes = 16 * 1024;
 constexpr size_t kSubjectsMost = 10'000'000;
 
-// The newest message that the filter takes, found in the indexes alone; 0: none.
-Result<uint64_t> last_of(const StreamSetup& stream, const store::SubjectFilter& filter) {
-  return filter.literal.empty() ? stream.store->find_last_match(stream.id, filter)
-                                : stream.store->find_last(stream.id, filter.literal);
+Result<ConsumerStart> start_at(const StreamSetup& stream, const store::SubjectFilter& filter,
+                               uint64_t seq) {
+  ConsumerStart start;
+  start.first_seq = start.told_seq = std::max<uint64_t>(seq, 1);
+  auto counted = stream.store->count(stream.id, filter, start.first_seq);
+  if (!counted) return counted.take_error();
+  start.pending = std::move(counted).value();
+  return start;
+}
+
+// Starts at the newest committed message that matches, or at `first_seq` if there is none.
+Result<ConsumerStart> start_at_last(const StreamSetup& stream, const store::SubjectFilter& filter,
+                                    uint64_t first_seq) {
+  // This lookup reads no record, but it sees uncommitted changes. The count shows whether they matter.
+  const auto newest = stream.store->find_last_match(stream.id, filter);
+  if (!newest) return newest.error();
+  auto start = start_at(stream, filter, std::max(newest.value(), first_seq));
+  if (!start || start.value().pending.messages == (newest.value() != 0 ? 1 : 0)) return start;
+  for (;;) {
+    const auto last = stream.store->last_match(stream.id, filter);
+    if (last.has_failed()) return last.error();
+    if (!last.is_damaged())
+      return start_at(stream, filter, last.is_found() ? last.value().seq : first_seq);
+  }
+}
+
+Result<ConsumerStart> start_at_last_per_subject(const StreamSetup& stream,
+                                                const store::SubjectFilter& filter,
+                                                uint64_t first_seq) {
+  constexpr uint64_t kBytesOfSubject = 48;  // in a vector and a hash table that double
+  const size_t most = to_size(
+      std::min<uint64_t>(kSubjectsMost, room_in_transit(stream.memory()) / kBytesOfSubject));
+  // The list and its end come from one snapshot, because a commit between them could replace all values of a key.
+  const auto snapshot = stream.store->snapshot(stream.id);
+  if (!snapshot) return snapshot.error();
+  const uint64_t through = snapshot.value()->through();
+  auto lasts = snapshot.value()->last_each(filter, through, most);
+  if (!lasts && lasts.error().code == Errc::exhausted && most < kSubjectsMost)
+    return Error{Errc::exhausted, 0, "consumer",
+                 "memory_limit leaves room for the last messages of " + std::to_string(most) +
+                     " subjects; use a narrower filter"};
+  if (!lasts) return lasts.take_error();
+  ConsumerStart start;
+  start.lasts = std::move(lasts).value();
+  start.first_seq = through + 1;
+  start.pending = {start.lasts.size(), through, start.first_seq};
+  start.told_seq =
+      std::max({start.lasts.empty() ? through : start.lasts.front(), first_seq, uint64_t{1}});
+  return start;
 }
 
 // The first sequences, as far as they rise and are so close that it pays to read the messages between them too.
@@ -81,77 +126,47 @@ size_t read_messages(const StreamSetup& stream, std::span<const uint64_t> sequen
 Result<ConsumerStart> find_start(const StreamSetup& stream, const ConsumerConfig& config) {
   const ConsumerFilter filter(config);
   const store::SubjectFilter wanted = filter.for_store();
-  const auto found = stream.store->state(stream.id);
+  const auto found = stream.store->committed(stream.id, store::Patience::wait);
   if (!found) return found.error();
-  const store::StreamState& state = found.value();
-  ConsumerStart start;
-  start.first_seq = state.first_seq;
-  start.gone = gone_from(state);
+  const store::CommittedState& state = found.value();
+  uint64_t seq = 0;
   switch (config.deliver_policy) {
     case DeliverPolicy::all:
       break;
     case DeliverPolicy::newest:
-      start.first_seq = state.last_seq + 1;
+      seq = state.last_seq + 1;
       break;
-    case DeliverPolicy::last: {
+    case DeliverPolicy::last:
+      if (!filter.takes_all()) return start_at_last(stream, wanted, state.first_seq);
       // As in nats-server, a last message that was removed is not replaced by the one before.
-      if (filter.takes_all()) {
-        start.first_seq = state.last_seq;
-        break;
-      }
-      const auto last = last_of(stream, wanted);
-      if (!last) return last.error();
-      start.first_seq = last.value();
+      seq = state.last_seq;
       break;
-    }
     case DeliverPolicy::by_start_sequence:
-      start.first_seq = config.opt_start_seq;
+      seq = config.opt_start_seq;
       break;
     case DeliverPolicy::by_start_time: {
       const auto first = stream.store->first_since(stream.id, config.opt_start_time->unix_ns());
       if (!first) return first.error();
-      start.first_seq = first.value();
+      seq = first.value();
       if (filter.takes_all()) break;
       // nats-server says so, too: at the first message that it takes, if that lies ahead and is not the
       // stream's last one.
       const auto taken = stream.store->list(stream.id, wanted, state.first_seq, 1);
       if (!taken) return taken.error();
       if (!taken.value().empty() && taken.value().front() < state.last_seq)
-        start.first_seq = std::max(start.first_seq, taken.value().front());
+        seq = std::max(seq, taken.value().front());
       break;
     }
-    case DeliverPolicy::last_per_subject: {
+    case DeliverPolicy::last_per_subject:
       // Where a subject has one message anyway, those are the messages.
       if (stream.config.max_msgs_per_subject == 1) break;
-      constexpr uint64_t kBytesOfSubject = 48;  // in a vector and a hash table that double
-      const size_t most = to_size(
-          std::min<uint64_t>(kSubjectsMost, room_in_transit(stream.memory()) / kBytesOfSubject));
-      auto lasts = stream.store->last_each(stream.id, wanted, state.committed_seq, most);
-      if (!lasts && lasts.error().code == Errc::exhausted && most < kSubjectsMost)
-        return Error{Errc::exhausted, 0, "consumer",
-                     "memory_limit leaves room for the last messages of " + std::to_string(most) +
-                         " subjects; use a narrower filter"};
-      if (!lasts) return lasts.take_error();
-      start.lasts = std::move(lasts).value();
-      start.first_seq = state.committed_seq + 1;
-      start.pending = {start.lasts.size(), state.committed_seq};
-      start.told_seq = start.lasts.empty() ? state.last_seq : start.lasts.front();
-      start.told_seq = std::max({start.told_seq, state.first_seq, uint64_t{1}});
-      return start;
-    }
+      return start_at_last_per_subject(stream, wanted, state.first_seq);
   }
-  start.first_seq = std::max({start.first_seq, state.first_seq, uint64_t{1}});
-  start.told_seq = start.first_seq;
-  const auto counted = stream.store->count(stream.id, wanted, start.first_seq);
-  if (!counted) return counted.error();
-  start.pending = counted.value();
-  return start;
+  return start_at(stream, wanted, std::max(seq, state.first_seq));
 }
 
 Result<ConsumerStart> start_again(const StreamSetup& stream, const ConsumerConfig& config,
                                   uint64_t seq) {
-  ConsumerStart start;
-  start.first_seq = start.told_seq = std::max<uint64_t>(seq, 1);
   if (config.deliver_policy == DeliverPolicy::last_per_subject &&
       stream.config.max_msgs_per_subject != 1) {
     auto anew = find_start(stream, config);
@@ -162,11 +177,7 @@ Result<ConsumerStart> start_again(const StreamSetup& stream, const ConsumerConfi
     return anew;
   }
   const ConsumerFilter filter(config);
-  if (const auto state = stream.store->state(stream.id)) start.gone = gone_from(state.value());
-  const auto counted = stream.store->count(stream.id, filter.for_store(), start.first_seq);
-  if (!counted) return counted.error();
-  start.pending = counted.value();
-  return start;
+  return start_at(stream, filter.for_store(), seq);
 }
 
 FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& search) {
@@ -174,9 +185,9 @@ FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& sear
   PIPIT_ASSERT(search.filter || (!search.listed.empty() && !search.count));
   const store::SubjectFilter wanted =
       search.filter ? search.filter->for_store() : store::SubjectFilter();
-  const auto state = stream.store->state(stream.id);
+  const auto state = stream.store->committed(stream.id);
   if (!state) return found.failed = true, found;
-  found.gone = gone_from(state.value());
+  found.confirms_end = search.confirms_end;
   if (search.count) {
     // Another start than that of the search is a count of new messages alone, which the filter need not remember.
     const auto counted = *search.count == search.from
@@ -186,14 +197,19 @@ FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& sear
     found.counted = counted.value();
   }
   std::vector<uint64_t> sequences = search.listed;
+  uint64_t searched_through = state.value().last_seq;
   if (sequences.empty()) {
     auto listed = stream.store->list(stream.id, wanted, search.from, search.most);
     if (!listed) return found.failed = true, found;
     sequences = std::move(listed).value();
+    if (search.confirms_end && found.counted) {
+      searched_through = found.counted->through;
+      sequences.erase(std::ranges::upper_bound(sequences, searched_through), sequences.end());
+    }
   }
   const size_t looked = read_messages(stream, sequences, found);
-  const auto after = stream.store->state(stream.id);
-  found.missed = found.missed || !after || gone_from(after.value()) != found.gone;
+  const auto after = stream.store->committed(stream.id);
+  found.missed = found.missed || !after || after.value().removals != state.value().removals;
   const bool all = looked == sequences.size();
   found.failed = looked == 0 && !all;
   if (!search.listed.empty()) {
@@ -202,7 +218,7 @@ FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& sear
   }
   found.at_end = all && sequences.size() < search.most;
   found.next = looked == 0 ? search.from : sequences[looked - 1] + 1;
-  if (found.at_end) found.next = std::max(found.next, state.value().committed_seq + 1);
+  if (found.at_end) found.next = std::max(found.next, searched_through + 1);
   return found;
 }
 

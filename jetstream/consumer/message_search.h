@@ -20,7 +20,6 @@ struct ConsumerStart {
   std::vector<uint64_t> lasts;
   // How many messages it has to deliver, and up to which sequence they were counted.
   store::Counted pending;
-  uint64_t gone = 0;  // of the stream, when it was counted: gone_from()
 };
 // Knows what is committed.
 Result<ConsumerStart> find_start(const StreamSetup& stream, const ConsumerConfig& config);
@@ -29,17 +28,14 @@ Result<ConsumerStart> find_start(const StreamSetup& stream, const ConsumerConfig
 Result<ConsumerStart> start_again(const StreamSetup& stream, const ConsumerConfig& config,
                                   uint64_t seq);
 
-// How many sequences of a stream have no message: while that is the same, what was counted is there.
-inline uint64_t gone_from(const store::StreamState& state) {
-  return state.last_seq - state.messages;
-}
-
 struct MessageSearch {
   std::shared_ptr<const ConsumerFilter> filter;  // null: reads only the messages in `listed`
   uint64_t from = 0;
   size_t most = 0;                // messages
   std::vector<uint64_t> listed;   // not empty: these, and not what the filter takes
   std::optional<uint64_t> count;  // counts, too, from here on
+  // The count decides whether a listing ends, so the search returns no message that is newer than the count.
+  bool confirms_end = false;
 };
 struct FoundMessages {
   std::vector<MessageRef> messages;
@@ -47,9 +43,9 @@ struct FoundMessages {
   uint64_t next = 0;    // to go on with; of `listed`: how many of them were looked at
   bool at_end = false;  // there is no other one
   std::optional<store::Counted> counted;
-  uint64_t gone = 0;    // as in ConsumerStart
-  bool failed = false;  // to be tried again later
-  bool missed = false;  // a message was deleted after it was counted
+  bool failed = false;        // to be tried again later
+  bool missed = false;        // a message was deleted after it was counted
+  bool confirms_end = false;  // as in MessageSearch
 };
 FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& search);
 

@@ -151,7 +151,7 @@ void Follower::see(size_t left) {
 
 // True: next_ is where to read on.
 bool Follower::meet(const SetupRef& origin) {
-  const auto state = origin->store->state(origin->id);
+  const auto state = origin->store->committed(origin->id, store::Patience::wait);
   if (!state) return false;
   begun_ = can_begin();
   if (!begun_) return false;
@@ -172,7 +172,7 @@ bool Follower::meet(const SetupRef& origin) {
   return true;
 }
 
-Result<void> Follower::find_start(const SetupRef& origin, const store::StreamState& state) {
+Result<void> Follower::find_start(const SetupRef& origin, const store::CommittedState& state) {
   PIPIT_TRY(inherited_.load());
   if (std::string fault = origin->consumers->fault(); !fault.empty())
     return Error{Errc::io, 0, "follower", std::move(fault)};
@@ -196,7 +196,7 @@ Result<void> Follower::find_start(const SetupRef& origin, const store::StreamSta
 
 // Decides whether nats-server's consumer may be deleted. Each message that it holds below next_ has to be copied.
 Result<void> Follower::succeed(const InheritedConsumer::Found& former, const StreamSetup& origin,
-                               const store::StreamState& state) {
+                               const store::CommittedState& state) {
   const auto own = stream_->store->state(stream_->id);
   const auto passed = message_before(origin, next_);
   if (passed.has_failed()) return passed.error();
@@ -224,9 +224,10 @@ void Follower::tend_inherited(const SetupRef& origin) {
 // Where to begin is read from the stream, so what one before this has brought has to be committed.
 bool Follower::can_begin() {
   const auto own = stream_->store->state(stream_->id);
-  if (!own) return false;
+  const auto committed = stream_->store->committed(stream_->id);
+  if (!own || !committed) return false;
   if (!begin_behind_) begin_behind_ = own.value().last_seq;
-  return own.value().committed_seq >= std::min(*begin_behind_, own.value().last_seq);
+  return committed.value().last_seq >= std::min(*begin_behind_, own.value().last_seq);
 }
 
 // The jobs that were copied last before the server ended may still be in the queue. Their copies are the proof: from the
@@ -234,9 +235,9 @@ bool Follower::can_begin() {
 Result<uint64_t> Follower::brought_from(const StreamSetup& origin) const {
   uint64_t from = next_;
   const auto own = stream_->store->state(stream_->id);
-  const auto queue = origin.store->state(origin.id);
+  const auto queue = origin.store->committed(origin.id);
   // A mirror that is ahead of its queue has copies of another life. They are no proof for the jobs that are still to come.
-  if (!own || !queue || next_ > queue.value().committed_seq + 1) return from;
+  if (!own || !queue || next_ > queue.value().last_seq + 1) return from;
   const store::SubjectFilter filter = origin_.filter();
   uint64_t others = 0;  // messages that are no copy of a job in the queue
   for (uint64_t below = own.value().last_seq + 1;
@@ -267,7 +268,7 @@ bool Follower::read(const StreamSetup& origin, Copies& copies) {
   size_t bytes = 0;
   uint64_t from = next_;
   at_end_ = false;
-  const auto state = origin.store->state(origin.id);
+  const auto state = origin.store->committed(origin.id);
   if (!state) return false;
   const auto listed = origin.store->list(origin.id, filter, from, kBatchMessages);
   if (!listed) {
@@ -294,10 +295,13 @@ bool Follower::read(const StreamSetup& origin, Copies& copies) {
   }
   at_end_ = done == sequences.size() && done < kBatchMessages;
   // What the filter does not take need not be looked at again.
-  if (at_end_ && copies.messages.empty()) next_ = std::max(next_, state.value().committed_seq + 1);
-  const uint64_t last = state.value().last_seq;
-  const uint64_t first = std::max(from, state.value().first_seq);
-  beyond_ = at_end_ || first > last ? 0 : std::min(last - first + 1, state.value().messages);
+  if (at_end_ && copies.messages.empty()) next_ = std::max(next_, state.value().last_seq + 1);
+  beyond_ = 0;
+  if (at_end_) return is_read;
+  // The lag includes uncommitted messages.
+  const store::StreamState all = origin.store->state(origin.id).value_or({});
+  const uint64_t first = std::max(from, all.first_seq);
+  if (first <= all.last_seq) beyond_ = std::min(all.last_seq - first + 1, all.messages);
   return is_read;
 }
 

@@ -96,7 +96,7 @@ class Follower : public std::enable_shared_from_this<Follower> {
 
  protected:
   // Where to begin with this life of the origin: its first sequence to read.
-  virtual Result<uint64_t> begin(const StreamSetup& origin, const store::StreamState& state) = 0;
+  virtual Result<uint64_t> begin(const StreamSetup& origin, const store::CommittedState& state) = 0;
   // The same for an origin on another server. `anew`: the origin was deleted and created again; then it does not fail.
   virtual Result<RemoteOrigin::Start> begin_remote(bool anew) = 0;
   virtual void opened_remote(const RemoteOrigin::Opened& opened) = 0;
@@ -137,9 +137,9 @@ class Follower : public std::enable_shared_from_this<Follower> {
   bool hand_over_remote(std::vector<store::StoredMessage>& messages);
   bool meet(const SetupRef& origin);
   bool can_begin();
-  Result<void> find_start(const SetupRef& origin, const store::StreamState& state);
+  Result<void> find_start(const SetupRef& origin, const store::CommittedState& state);
   Result<void> succeed(const InheritedConsumer::Found& former, const StreamSetup& origin,
-                       const store::StreamState& state);
+                       const store::CommittedState& state);
   void tend_inherited(const SetupRef& origin);
   Result<uint64_t> brought_from(const StreamSetup& origin) const;
   // False: the disk has failed.

@@ -14,17 +14,17 @@ constexpr std::string_view kMirrorNote = "mirror";  // the key of a source has b
 
 }  // namespace
 
-uint64_t clamped_start(const store::StreamState& origin, uint64_t wanted) {
+uint64_t clamped_start(const store::CommittedState& origin, uint64_t wanted) {
   const uint64_t first = std::max<uint64_t>(origin.first_seq, 1);
   return std::clamp(wanted, first, std::max(first, origin.last_seq + 1));
 }
 
-uint64_t asked_start(const store::StreamState& origin, uint64_t wanted) {
+uint64_t asked_start(const store::CommittedState& origin, uint64_t wanted) {
   return std::max(wanted, origin.first_seq);
 }
 
 Result<uint64_t> configured_start(const StreamSource& source, const StreamSetup& origin,
-                                  const store::StreamState& state) {
+                                  const store::CommittedState& state) {
   if (source.opt_start_seq > 0) return asked_start(state, source.opt_start_seq);
   if (!source.opt_start_time) return clamped_start(state, 0);
   const auto since = origin.store->first_since(origin.id, source.opt_start_time->unix_ns());
@@ -32,7 +32,7 @@ Result<uint64_t> configured_start(const StreamSource& source, const StreamSetup&
   return clamped_start(state, since.value());
 }
 
-Result<uint64_t> Mirror::begin(const StreamSetup& origin, const store::StreamState& state) {
+Result<uint64_t> Mirror::begin(const StreamSetup& origin, const store::CommittedState& state) {
   const auto found = stream_->store->state(stream_->id);
   const store::StreamState own = found ? found.value() : store::StreamState();
   last_seq_ = own.last_seq;

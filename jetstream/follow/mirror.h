@@ -12,7 +12,7 @@ class Mirror final : public Follower {
       : Follower(world, stream, *stream->config.mirror) {}
 
  private:
-  Result<uint64_t> begin(const StreamSetup& origin, const store::StreamState& state) override;
+  Result<uint64_t> begin(const StreamSetup& origin, const store::CommittedState& state) override;
   Result<RemoteOrigin::Start> begin_remote(bool anew) override;
   void opened_remote(const RemoteOrigin::Opened& opened) override;
   uint64_t seq_at_origin(const store::StoredMessage& message) const override { return message.seq; }
@@ -35,11 +35,11 @@ class Mirror final : public Follower {
 };
 
 // Where reading begins if `wanted` was found: inside of what the origin has, or right behind.
-uint64_t clamped_start(const store::StreamState& origin, uint64_t wanted);
+uint64_t clamped_start(const store::CommittedState& origin, uint64_t wanted);
 // ... if that sequence was asked for, which the origin may not have reached yet.
-uint64_t asked_start(const store::StreamState& origin, uint64_t wanted);
+uint64_t asked_start(const store::CommittedState& origin, uint64_t wanted);
 // ... and where its configuration says to begin with an origin.
 Result<uint64_t> configured_start(const StreamSource& source, const StreamSetup& origin,
-                                  const store::StreamState& state);
+                                  const store::CommittedState& state);
 
 }  // namespace pipit::js

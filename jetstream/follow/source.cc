@@ -66,9 +66,9 @@ void Source::taken(const CopyOutcome& /*outcome*/) {
 // For what no batch has noted: that it has begun, what its filter passes over, and messages of
 // others in its stream, which it need not look through after a start.
 void Source::at_rest(uint64_t next, uint64_t /*lag*/) {
-  const auto state = stream_->store->state(stream_->id);
+  const auto state = stream_->store->committed(stream_->id);
   if (!state) return;
-  const uint64_t here = state.value().committed_seq;
+  const uint64_t here = state.value().last_seq;
   if (noted_ && here < noted_->stream_seq + world_.note_every &&
       next < noted_->next + world_.note_every)
     return;
@@ -76,7 +76,7 @@ void Source::at_rest(uint64_t next, uint64_t /*lag*/) {
   notes_.write(key_, *noted_);
 }
 
-Result<uint64_t> Source::begin(const StreamSetup& origin, const store::StreamState& state) {
+Result<uint64_t> Source::begin(const StreamSetup& origin, const store::CommittedState& state) {
   auto configured = configured_start(source_, origin, state);
   if (!configured) return configured;
   const auto found = find_position();
@@ -97,11 +97,12 @@ Result<uint64_t> Source::begin(const StreamSetup& origin, const store::StreamSta
   copied_ = 0;
   if (!position) return start;
   // Before 2.14, an update after a restart gives nats-server's stream a later time of creation. Older messages disprove it.
-  if (position->identity.empty() && state.messages > 0 && state.first_ts_ns == 0)
+  const store::StreamState stored = origin.store->state(origin.id).value_or({});
+  if (position->identity.empty() && stored.messages > 0 && stored.first_ts_ns == 0)
     return Error{Errc::io, 0, "source", "the disk cannot read the first message of the origin"};
-  const int64_t life_ns = is_restored_ || state.messages == 0
+  const int64_t life_ns = is_restored_ || stored.messages == 0
                               ? origin.life_ns()
-                              : std::min(origin.life_ns(), state.first_ts_ns);
+                              : std::min(origin.life_ns(), stored.first_ts_ns);
   const bool is_same_life =
       position->identity.empty() ? position->origin_ns >= life_ns : position->identity == identity_;
   // Earlier releases have restored streams without giving them a new identity.

@@ -18,7 +18,7 @@ class Source final : public Follower {
  private:
   using Note = SourceNotes::Note;
 
-  Result<uint64_t> begin(const StreamSetup& origin, const store::StreamState& state) override;
+  Result<uint64_t> begin(const StreamSetup& origin, const store::CommittedState& state) override;
   Result<RemoteOrigin::Start> begin_remote(bool anew) override;
   void opened_remote(const RemoteOrigin::Opened& opened) override;
   uint64_t seq_at_origin(const store::StoredMessage& message) const override;

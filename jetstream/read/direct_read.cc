@@ -195,7 +195,7 @@ class BatchRead final : public SeriesRead {
   }
 
   void end(std::vector<DirectAnswer>& answers) override {
-    const auto state = store().state(stream_->id);
+    const auto state = store().committed(stream_->id);
     if (state && state.value().last_seq > counted_through_)
       if (const auto counted = store().count(stream_->id, filter_, seq_); counted)
         place_.pending = counted.value().messages;
@@ -229,7 +229,7 @@ class MultiRead final : public SeriesRead {
       if (behind.value() <= 1) return refuse(answers, status(kNoResults));
       up_to_ = behind.value() - 1;
     } else if (up_to_ != 0 && stream_->config.storage != StorageKind::memory) {
-      const auto state = store().state(stream_->id);
+      const auto state = store().committed(stream_->id);
       if (!state) return refuse(answers, failure(state.error()));
       // As nats-server's store has it, but not in memory.
       if (up_to_ > state.value().last_seq) return refuse(answers, status(kNoResults));

@@ -228,8 +228,8 @@ bool Schedules::fire(const StreamSetup& setup, const Entry& entry, int64_t now_n
   };
   const auto ended = has_ended(setup, entry.subject, entry.seq);
   if (ended && ended.value()) return done();
-  const auto state = setup.store->state(setup.id);
-  if (!ended || !state || state.value().committed_seq < entry.seq) return false;
+  const auto state = setup.store->committed(setup.id);
+  if (!ended || !state || state.value().last_seq < entry.seq) return false;
   const auto schedule = setup.store->read(setup.id, entry.seq);
   if (!schedule.is_found()) return schedule.is_gone() && done();
   const PublishHeaders asks(schedule.value().headers);

@@ -1,6 +1,7 @@
 #include "jetstream/setup/consumer_setup.h"
 
 #include <algorithm>
+#include <thread>
 #include <utility>
 
 #include "protocol/sender_headers.h"
@@ -80,16 +81,18 @@ store::SubjectFilter ConsumerFilter::for_store() const {
 Result<store::Counted> ConsumerFilter::count(store::Store& store, store::StreamId stream,
                                              uint64_t from, store::Patience patience) const {
   store::Counted before;
-  if (!is_copied_.test_and_set(std::memory_order_acquire)) {
-    before = latest_;
-    is_copied_.clear(std::memory_order_release);
-  }
+  copy_count(latest_, before);
   auto counted = store.count_again(stream, for_store(), from, before, patience);
-  if (counted && !is_copied_.test_and_set(std::memory_order_acquire)) {
-    latest_ = counted.value();
-    is_copied_.clear(std::memory_order_release);
-  }
+  if (counted) remember(counted.value());
   return counted;
+}
+
+void ConsumerFilter::remember(const store::Counted& counted) const { copy_count(counted, latest_); }
+
+void ConsumerFilter::copy_count(const store::Counted& from, store::Counted& to) const {
+  while (is_copied_.test_and_set(std::memory_order_acquire)) std::this_thread::yield();
+  to = from;
+  is_copied_.clear(std::memory_order_release);
 }
 
 ConsumerSetup::ConsumerSetup(const ConsumerConfig& config, int64_t created_ns,

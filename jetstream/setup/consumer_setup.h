@@ -48,6 +48,8 @@ class ConsumerFilter {
   // `patience`: as in Store::count_again().
   Result<store::Counted> count(store::Store& store, store::StreamId stream, uint64_t from,
                                store::Patience patience = store::Patience::wait) const;
+  // [any thread] Makes count() continue from this count of the same subjects.
+  void remember(const store::Counted& counted) const;
 
  private:
   struct Several {
@@ -65,11 +67,12 @@ class ConsumerFilter {
   };
 
   const ConsumerFilter* listed() const;
+  void copy_count(const store::Counted& from, store::Counted& to) const;
 
   std::string only_;                  // the pattern, if there is a single one
   std::unique_ptr<Several> several_;  // the patterns, if there are more
   mutable store::Counted latest_;
-  // Set while a thread copies `latest_`. Another thread does not wait for it, but counts without it.
+  // A lock for copying `latest_`. A mutex would add 40 bytes to each consumer.
   mutable std::atomic_flag is_copied_;
   bool all_ = false;
 };

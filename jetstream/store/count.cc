@@ -1,6 +1,10 @@
-// Counts the messages that a filter takes: of a few messages by a look at each, and of a long stream by what has changed
-// since the last count.
+// Keeps a running count of the messages that match a filter, at a cost that depends on the changes and not on the backlog.
+//
+// An update adds the new messages, and subtracts those that the reader has passed and those in the stream's RemovalLog. The
+// index supplies their subjects. That fails if the log has overflowed, or if a rewrite has dropped the index entries. So a
+// large count has a subtotal for about each segment, and only the subtotals that have changed are counted again.
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <span>
 #include <utility>
@@ -13,39 +17,202 @@
 namespace pipit::js::store {
 namespace {
 
+constexpr uint64_t kAlwaysTested = 128;  // entries that cost less than any search for subjects
 constexpr uint64_t kFewMessages = 4096;
 constexpr uint64_t kAtOnceMessages = 1024;  // for Patience::now
 constexpr uint64_t kStepsUnderLock = 1024;
+constexpr uint64_t kMinSubtotal = 1024;  // matching messages; it bounds the memory of a count
+constexpr uint64_t kTestsPerMatch = 16, kTestsPerPart = 32;  // about what a recount costs
 
 bool is_taken(const SubjectFilter& filter, std::string_view subject) {
   if (!filter.literal.empty()) return subject == filter.literal;
   if (filter.prefix_is_all) return subject.starts_with(filter.prefix);
-  return !filter.matches || filter.matches(subject);
+  return filter.matches(subject);
 }
 
-// True if it is cheaper to look at each message of `range` than to look up the subjects of the filter.
-bool is_short(const SubjectFilter& filter, SequenceRange range) {
-  if (!filter.matches) return false;
-  if (range.last < range.first) return true;
-  const uint64_t most = filter.subjects.empty()
-                            ? kFewMessages
-                            : std::min<uint64_t>(kFewMessages, 2 * filter.subjects.size());
-  return range.last - range.first < most;
+bool is_unfiltered(const SubjectFilter& filter) {
+  return filter.literal.empty() && !filter.matches;
 }
+
+uint64_t length_of(SequenceRange range) {
+  return range.first > range.last ? 0 : range.last - range.first + 1;
+}
+
+// Builds the subtotals of a count, from its first sequence upwards.
+class CountBuilder {
+ public:
+  using Ranges = std::vector<SequenceRange>;
+
+  CountBuilder(const FileSnapshot& snapshot, const SubjectFilter& filter, uint64_t from,
+               Patience patience)
+      : snapshot_(snapshot), filter_(filter), from_(from), patience_(patience) {}
+
+  // Counts a range without using an earlier count.
+  Result<void> count(SequenceRange range) {
+    if (range.first > range.last) return {};
+    if (patience_ == Patience::now || is_short(range)) {
+      const auto tally = test(range, FileSnapshot::Entries::live);
+      if (!tally) return tally.error();
+      add({range.last, tally.value().matching, tally.value().all});
+      return {};
+    }
+    std::vector<Subtotal> parts;
+    PIPIT_TRY(snapshot_.count_range(filter_, range, &parts));
+    if (parts.empty()) parts.emplace_back();
+    parts.front().last = range.last;
+    std::for_each(parts.rbegin(), parts.rend(), [this](const Subtotal& part) { add(part); });
+    return {};
+  }
+
+  // Takes over an earlier count. `removed`: what it has lost since, if that is known.
+  Result<void> update(const Counted& before, std::optional<Ranges> removed) {
+    if (removed) std::ranges::sort(*removed, {}, &SequenceRange::first);
+    const Subtotal only{before.through, before.messages};
+    uint64_t first = before.from;
+    for (Subtotal subtotal :
+         before.subtotals ? std::span(*before.subtotals) : std::span(&only, 1)) {
+      const SequenceRange range{std::exchange(first, subtotal.last + 1), subtotal.last};
+      if (range.last < from_) continue;
+      Result<bool> is_current = removed ? Result<bool>(true) : has_lost_nothing(subtotal, range);
+      if (is_current && is_current.value())
+        is_current = subtract(subtotal, range, removed ? clip(*removed, range) : Ranges());
+      if (!is_current) return is_current.take_error();
+      if (is_current.value())
+        add(subtotal);
+      else
+        PIPIT_TRY(count({std::max(range.first, from_), range.last}));
+    }
+    return {};
+  }
+
+  // Stores the result. The snapshot has all parts from `snapshot_from` on.
+  Result<void> finish(uint64_t snapshot_from, Counted& counted) {
+    counted.messages = matching_;
+    if (matching_ < kMinSubtotal || is_unfiltered(filter_)) return {};
+    uint64_t first = from_;
+    for (Subtotal& subtotal : subtotals_) {
+      if (!subtotal.all && patience_ == Patience::wait && first >= snapshot_from) {
+        const auto all = snapshot_.count_range({}, {first, subtotal.last});
+        if (!all) return all.error();
+        subtotal.all = all.value();
+      }
+      first = subtotal.last + 1;
+    }
+    counted.subtotals = std::make_shared<const std::vector<Subtotal>>(std::move(subtotals_));
+    return {};
+  }
+
+ private:
+  static Ranges clip(const Ranges& sorted, SequenceRange within) {
+    Ranges found;
+    for (auto at = std::ranges::lower_bound(sorted, within.first, {}, &SequenceRange::last);
+         at != sorted.end() && at->first <= within.last; ++at)
+      found.push_back({std::max(at->first, within.first), std::min(at->last, within.last)});
+    return found;
+  }
+
+  // True if testing each entry of the range is cheaper than searching the subjects of its parts.
+  bool is_short(SequenceRange range) const {
+    const uint64_t length = length_of(range);
+    if (is_unfiltered(filter_)) return false;
+    const uint64_t preceding = range.first - snapshot_.start_of_part(range.first);
+    if (length <= std::min(kTestsPerMatch * matching_, preceding / 4)) return true;
+    if (!filter_.matches) return false;
+    if (!filter_.subjects.empty())
+      return length <= std::min<uint64_t>(kFewMessages, 2 * filter_.subjects.size());
+    return length <= std::clamp(preceding, kAlwaysTested, kFewMessages);
+  }
+
+  // How many entries an update of the subtotal may test before a recount is cheaper.
+  uint64_t budget(const Subtotal& subtotal, SequenceRange range) const {
+    if (patience_ == Patience::now) return std::min(kAtOnceMessages, length_of(range));
+    if (is_unfiltered(filter_)) return 0;
+    const bool scans = filter_.matches && !filter_.prefix_is_all && filter_.patterns.empty() &&
+                       filter_.subjects.empty();
+    return (scans ? kFewMessages : kAlwaysTested) + kTestsPerPart * snapshot_.parts_in(range) +
+           std::min(kTestsPerMatch * subtotal.matching, length_of(range) / 4);
+  }
+
+  Result<FileSnapshot::Tally> test(SequenceRange range, FileSnapshot::Entries which) {
+    tested_ += length_of(range);
+    if (patience_ == Patience::now && tested_ > kAtOnceMessages) return too_slow();
+    return snapshot_.count_entries(filter_, range, which, patience_);
+  }
+
+  Result<bool> has_lost_nothing(const Subtotal& subtotal, SequenceRange range) const {
+    if (!subtotal.all || patience_ == Patience::now) return false;
+    const auto all = snapshot_.count_range({}, range);
+    if (!all) return all.error();
+    return all.value() == subtotal.all;
+  }
+
+  // Subtracts the removed messages, and those before `from_`. False: the range needs a recount.
+  Result<bool> subtract(Subtotal& subtotal, SequenceRange range, const Ranges& removed) {
+    const auto take = [&subtotal](const FileSnapshot::Tally& tally) {
+      subtotal.matching -= tally.matching;
+      if (subtotal.all) *subtotal.all -= tally.all;
+    };
+    uint64_t work = from_ - std::min(from_, range.first);
+    for (const SequenceRange& each : removed) work += length_of(each);
+    if (work > budget(subtotal, range)) return false;
+    for (const SequenceRange& each : removed) {
+      const auto tally = test(each, FileSnapshot::Entries::all);
+      if (!tally) return tally.error();
+      if (tally.value().all != length_of(each)) return false;
+      take(tally.value());
+    }
+    if (from_ <= range.first) return true;
+    const auto passed = test({range.first, from_ - 1}, FileSnapshot::Entries::live);
+    if (!passed) return passed.error();
+    take(passed.value());
+    return true;
+  }
+
+  // Joins `next` to the last subtotal if that is small, or lies in the same part.
+  void add(const Subtotal& next) {
+    matching_ += next.matching;
+    const size_t size = subtotals_.size();
+    const uint64_t first = size > 1 ? subtotals_[size - 2].last + 1 : from_;
+    if (size == 0 ||
+        (subtotals_.back().matching >= kMinSubtotal && first < snapshot_.start_of_part(next.last)))
+      return subtotals_.push_back(next);
+    Subtotal& last = subtotals_.back();
+    last.last = next.last;
+    last.matching += next.matching;
+    if (last.all && next.all)
+      *last.all += *next.all;
+    else
+      last.all.reset();
+  }
+
+  const FileSnapshot& snapshot_;
+  const SubjectFilter& filter_;
+  const uint64_t from_;
+  const Patience patience_;
+  std::vector<Subtotal> subtotals_;
+  uint64_t matching_ = 0;  // the sum of `subtotals_`
+  uint64_t tested_ = 0;
+};
 
 }  // namespace
 
-Result<std::optional<int64_t>> FileSnapshot::count_change(
-    const SubjectFilter& filter, SequenceRange range,
-    std::span<const Replacements::One> replaced) const {
-  int64_t change = 0;
-  auto next = replaced.begin();
-  uint64_t looked = 0;
-  for (auto held = part_at(range.first);
-       held != parts_.end() && held->part.first_seq <= range.last && range.first <= range.last;
+uint64_t FileSnapshot::start_of_part(uint64_t seq) const {
+  const auto held = part_at(seq);
+  return held == parts_.end() ? seq : std::min(held->part.first_seq, seq);
+}
+
+size_t FileSnapshot::parts_in(SequenceRange range) const {
+  return static_cast<size_t>(part_at(range.last) - part_at(range.first)) + 1;
+}
+
+Result<FileSnapshot::Tally> FileSnapshot::count_entries(const SubjectFilter& filter,
+                                                        SequenceRange range, Entries which,
+                                                        Patience patience) const {
+  Tally tally;
+  for (auto held = part_at(range.first); held != parts_.end() && held->part.first_seq <= range.last;
        ++held) {
     const Part& part = held->part;
-    auto index = this->index(part);
+    auto index = this->index(part, patience);
     if (!index) return index.take_error();
     std::unique_lock lock(store_.mutex_, std::defer_lock);
     if (part.live_index) lock.lock();
@@ -56,84 +223,59 @@ Result<std::optional<int64_t>> FileSnapshot::count_change(
       if (!entry) return entry.take_error();
       const uint64_t seq = entry.value().seq;
       if (seq > range.last) break;
-      const bool replaces = next != replaced.end() && next->by == seq;
-      const bool there = !part.is_gone(seq, View::committed);
-      if (replaces) ++next;
-      if (there != replaces && entry.value().subject != kNone) {
-        auto row = index.value()->row(entry.value().subject);
-        if (!row) return row.take_error();
-        auto text = index.value()->text(row.value());
-        if (!text) return text.take_error();
-        if (is_taken(filter, text.value())) change += there ? 1 : -1;
+      if (which == Entries::all || !part.is_gone(seq, View::committed)) {
+        ++tally.all;
+        if (is_unfiltered(filter)) {
+          ++tally.matching;
+        } else if (entry.value().subject != kNone) {
+          const auto subject = index.value()->subject_of(entry.value());
+          if (!subject) return subject.error();
+          if (is_taken(filter, subject.value())) ++tally.matching;
+        }
       }
-      if (++looked % kStepsUnderLock == 0 && lock.owns_lock()) store_.mutex_.give_way();
+      if (seq == range.last) break;
+      if ((at + 1 - number.value()) % kStepsUnderLock == 0 && lock.owns_lock())
+        store_.mutex_.give_way();
     }
   }
-  if (next != replaced.end()) return std::optional<int64_t>();  // that part has left the stream
-  return std::optional(change);
-}
-
-bool FileSnapshot::is_live() const {
-  return std::ranges::all_of(parts_,
-                             [](const Held& held) { return held.part.live_index != nullptr; });
-}
-
-Result<Counted> FileStore::count(StreamId id, const SubjectFilter& filter, uint64_t from) {
-  return count_again(id, filter, from, {}, Patience::wait);
+  return tally;
 }
 
 Result<Counted> FileStore::count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
                                        const Counted& before, Patience patience) {
-  std::optional<FileSnapshot> snapshot;
-  std::optional<std::vector<Replacements::One>> replaced;
-  Counted now;
-  now.from = from;
-  bool few = false;
-  {
-    const std::lock_guard lock(mutex_);
-    auto found = stream_of(id);
-    if (!found) return found.take_error();
-    Stream& stream = *found.value();
-    now.removals = stream.removals;
-    now.through = std::min(stream.committed_seq, stream.last_seq);
-    const bool goes_on = before.through > 0 && before.from <= from && from <= before.through + 1 &&
-                         before.through <= now.through && before.removals == now.removals;
-    const uint64_t most = patience == Patience::now ? kAtOnceMessages : kFewMessages;
-    const bool is_near = now.through < from || now.through - from < most;
-    few = is_near && is_short(filter, {from, now.through});
-    if (!few && goes_on && now.through - before.through <= most && from - before.from <= most)
-      replaced = stream.replacements.find(before.from, before.through, now.through);
-    if (filter.matches) stream.replacements.begin(stream.last_seq);
-    if (patience == Patience::now && !replaced) {
-      if (!is_near) return too_slow();
-      few = true;
-    }
-    const uint64_t moved = from > before.from ? before.from : before.through + 1;
-    snapshot.emplace(*this, stream, replaced ? moved : from);
+  std::unique_lock lock(mutex_);
+  auto found = stream_of(id);
+  if (!found) return found.take_error();
+  Stream& stream = *found.value();
+  Counted now{0, std::min(stream.committed_seq, stream.last_seq), from, stream.removals.count()};
+  if (from > now.through) return now;
+  if (now.through - from > kAlwaysTested && !is_unfiltered(filter))
+    stream.removals.begin(stream.messages);
+  const bool continues = before.through > 0 && std::max(from, before.from) <= before.through &&
+                         before.through <= now.through;
+  std::optional<CountBuilder::Ranges> removed;
+  uint64_t snapshot_from = from;
+  if (continues) {
+    removed = stream.removals.find(before.removals, {before.from, before.through},
+                                   patience == Patience::now
+                                       ? kAtOnceMessages
+                                       : kFewMessages + kTestsPerMatch * before.messages);
+    const bool only_grows = removed && removed->empty() && from == before.from;
+    snapshot_from = only_grows ? before.through : std::min(from, before.from);
   }
-  if (patience == Patience::now && !snapshot->is_live()) return too_slow();
-  if (few) {
-    auto taken = snapshot->count_change(filter, {from, now.through}, {});
-    if (!taken) return taken.take_error();
-    now.messages = static_cast<uint64_t>(taken.value().value_or(0));
-    return now;
-  }
-  if (replaced) {
-    auto since = snapshot->count_change(filter, {before.through + 1, now.through}, *replaced);
-    if (!since) return since.take_error();
-    // Messages in front of `from` do not count any more.
-    Result<std::optional<int64_t>> passed = std::optional<int64_t>(0);
-    if (from > before.from) passed = snapshot->count_change(filter, {before.from, from - 1}, {});
-    if (!passed) return passed.take_error();
-    if (since.value() && passed.value()) {
-      now.messages = before.messages + static_cast<uint64_t>(*since.value() - *passed.value());
-      return now;
-    }
-    return count_again(id, filter, from, {}, patience);
-  }
-  auto messages = snapshot->count(filter, from);
-  if (!messages) return messages.take_error();
-  now.messages = messages.value();
+  const FileSnapshot snapshot(*this, stream, snapshot_from);
+  lock.unlock();
+  CountBuilder builder(snapshot, filter, from, patience);
+  const auto build = [&]() -> Result<void> {
+    if (!continues) return builder.count({from, now.through});
+    if (from < before.from) PIPIT_TRY(builder.count({from, before.from - 1}));
+    PIPIT_TRY(builder.update(before, std::move(removed)));
+    if (before.through == now.through) return {};
+    return builder.count({before.through + 1, now.through});
+  };
+  if (auto built = build(); !built)
+    return patience == Patience::now ? too_slow() : built.take_error();
+  PIPIT_TRY(builder.finish(snapshot_from, now));
   return now;
 }
 

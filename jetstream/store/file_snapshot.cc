@@ -19,12 +19,12 @@ constexpr uint32_t kFewRows = 1024;         // of a part
 }  // namespace
 
 FileSnapshot::FileSnapshot(FileStore& store, const Stream& stream, uint64_t from)
-    : store_(store),
-      id_(stream.id),
-      through_(std::min(stream.committed_seq, stream.last_seq)),
-      subject_most_(stream.settings.max_msgs_per_subject > 0 && !stream.untrimmed
-                        ? static_cast<uint64_t>(stream.settings.max_msgs_per_subject)
-                        : ~uint64_t{0}) {
+    : store_(store), id_(stream.id), through_(std::min(stream.committed_seq, stream.last_seq)) {
+  const bool is_trimmed =
+      !stream.untrimmed &&
+      (store.pending_.empty() || store.pending_.front().first_ticket > stream.trimmed_ticket);
+  if (is_trimmed && stream.settings.max_msgs_per_subject > 0)
+    subject_most_ = static_cast<uint64_t>(stream.settings.max_msgs_per_subject);
   const size_t first = stream.part_at(from);
   parts_.reserve(stream.parts.size() - first);
   for (size_t i = first; i < stream.parts.size(); ++i) {
@@ -39,9 +39,9 @@ std::vector<FileSnapshot::Held>::const_iterator FileSnapshot::part_at(uint64_t s
                                   [](const Held& held) { return held.part.last_seq; });
 }
 
-Result<std::shared_ptr<Index>> FileSnapshot::index(const Part& part) const {
+Result<std::shared_ptr<Index>> FileSnapshot::index(const Part& part, Patience patience) const {
   if (part.live_index) return std::shared_ptr<Index>(part.live_index);
-  return store_.files_.index(part.segment, part.count, id_);
+  return store_.files_.index(part.segment, part.count, id_, patience);
 }
 
 // One part of the snapshot after the other, the newest first, as far as they reach into `range`.
@@ -93,7 +93,8 @@ class FileSnapshot::Survey {
       return true;
     }
     PIPIT_TRY(narrow_by_tokens(TokenIndexes::Make::no));
-    if (!has_rows_ && !filter_.prefix.empty()) PIPIT_TRY(narrow_by_prefix());
+    if (has_rows_) return true;
+    if (!filter_.prefix.empty()) PIPIT_TRY(narrow_by_prefix());
     if (rows_there_ > kFewRows) PIPIT_TRY(narrow_by_tokens(TokenIndexes::Make::yes));
     return true;
   }
@@ -128,6 +129,7 @@ class FileSnapshot::Survey {
       lock_.unlock();
     }
     PartScan scan(*part_, *index, filter_, {first_kept_, here_.last}, view_);
+    if (has_rows_ && !part_->live_index) scan.limit_to(rows_);
     for (;;) {
       auto more = scan.next();
       if (!more) return more.take_error();
@@ -136,8 +138,32 @@ class FileSnapshot::Survey {
     }
   }
 
-  // Every message of the part within the range.
-  Result<uint64_t> count_part() { return count_->of_all(); }
+  uint64_t last_of_part() const { return here_.last; }
+  // Counts the matching messages of the part within the range.
+  Result<uint64_t> count_part() {
+    if (takes_all()) return count_->of_all();
+    uint64_t messages = 0;
+    if (takes_many(true)) {
+      if (is_whole() && !part_->live_index) {
+        PartScan rows(*part_, *index_, filter_, here_, view_);
+        if (has_rows_) rows.limit_to(rows_);
+        return rows.sum_rows();
+      }
+      PIPIT_TRY(scan([&messages](PartScan&) -> Result<void> {
+        ++messages;
+        return {};
+      }));
+      return messages;
+    }
+    for (;;) {
+      auto row = next_row();
+      if (!row) return row.take_error();
+      if (!row.value()) return messages;
+      auto some = count_row();
+      if (!some) return some;
+      messages += some.value();
+    }
+  }
 
   // The next subject of the part that the filter takes. False: there is none.
   Result<bool> next_row() {
@@ -239,7 +265,7 @@ class FileSnapshot::Survey {
     }
     if (!candidates) return candidates.take_error();
     if (!candidates.value()) return {};
-    if (auto rows = candidates.value()->list(std::max(kFewRows, index_->subjects() / 16))) {
+    if (auto rows = candidates.value()->list(std::max(kFewRows, index_->subjects() / 2))) {
       rows_ = std::move(*rows);
       has_rows_ = true;
       rows_there_ = static_cast<uint32_t>(rows_.size());
@@ -341,33 +367,22 @@ Result<std::vector<uint64_t>> FileSnapshot::list_range(const SubjectFilter& filt
 }
 
 Result<uint64_t> FileSnapshot::count(const SubjectFilter& filter, uint64_t from) {
-  Survey survey(*this, filter, {from, through_});
+  return count_range(filter, {from, through_});
+}
+
+Result<uint64_t> FileSnapshot::count_range(const SubjectFilter& filter, SequenceRange range,
+                                           std::vector<Subtotal>* by_part) const {
+  if (range.first > range.last) return uint64_t{0};
+  Survey survey(*this, filter, range);
   for (uint64_t messages = 0;;) {
     if (!filter.literal.empty() && messages >= subject_most_) return messages;
     auto more = survey.next_part();
     if (!more) return more.take_error();
     if (!more.value()) return messages;
-    if (survey.takes_all()) {
-      auto entries = survey.count_part();
-      if (!entries) return entries;
-      messages += entries.value();
-      continue;
-    }
-    if (survey.takes_many(true)) {
-      PIPIT_TRY(survey.scan([&messages](PartScan&) -> Result<void> {
-        ++messages;
-        return {};
-      }));
-      continue;
-    }
-    for (;;) {
-      auto row = survey.next_row();
-      if (!row) return row.take_error();
-      if (!row.value()) break;
-      auto some = survey.count_row();
-      if (!some) return some;
-      messages += some.value();
-    }
+    auto some = survey.count_part();
+    if (!some) return some;
+    messages += some.value();
+    if (by_part != nullptr) by_part->push_back({survey.last_of_part(), some.value()});
   }
 }
 

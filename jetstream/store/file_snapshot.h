@@ -29,13 +29,20 @@ class FileSnapshot final : public Snapshot {
   Result<std::vector<uint64_t>> list_range(const SubjectFilter& filter, SequenceRange range,
                                            size_t most) override;
   Result<uint64_t> count(const SubjectFilter& filter, uint64_t from) override;
-  // How many messages of a short range the filter takes, without those that one of `replaced` names as the new message
-  // and that replaced a message which the filter takes as well. So this is how much a count of the messages before
-  // the range changes. Nothing: a message that `replaced` names is in no part any more.
-  Result<std::optional<int64_t>> count_change(const SubjectFilter& filter, SequenceRange range,
-                                              std::span<const Replacements::One> replaced) const;
-  // True if the indexes of all its parts are in memory.
-  bool is_live() const;
+  // Counts by the subject rows, at a cost that depends on the parts and not on the length of the range. `by_part`, if not
+  // null, receives the subtotals of the parts, the newest first.
+  Result<uint64_t> count_range(const SubjectFilter& filter, SequenceRange range,
+                               std::vector<Subtotal>* by_part = nullptr) const;
+  // Counts by testing each index entry of the range. A removed message keeps its entry until its part is rewritten or empty.
+  enum class Entries : uint8_t { live, all };
+  struct Tally {
+    uint64_t matching = 0, all = 0;
+  };
+  Result<Tally> count_entries(const SubjectFilter& filter, SequenceRange range, Entries which,
+                              Patience patience) const;
+  // The first sequence of the part that holds `seq`; `seq` if no part does.
+  uint64_t start_of_part(uint64_t seq) const;
+  size_t parts_in(SequenceRange range) const;
   Result<std::vector<uint64_t>> last_each(const SubjectFilter& filter, uint64_t through,
                                           size_t limit) override;
   Lookup<StoredMessage> last_match(const SubjectFilter& filter);
@@ -54,15 +61,15 @@ class FileSnapshot final : public Snapshot {
 
   // The first part that reaches up to `seq` or beyond it.
   std::vector<Held>::const_iterator part_at(uint64_t seq) const;
-  Result<std::shared_ptr<Index>> index(const Part& part) const;
+  Result<std::shared_ptr<Index>> index(const Part& part, Patience patience = Patience::wait) const;
   // Nothing: the filter may take many subjects of some part.
   Result<std::optional<SubjectCounts>> count_few_subjects(const SubjectFilter& filter) const;
 
   FileStore& store_;
   const StreamId id_;
   const uint64_t through_;
-  const uint64_t subject_most_;  // the upper limit of messages of one subject
-  std::vector<Held> parts_;      // by sequence
+  uint64_t subject_most_ = UINT64_MAX;  // the upper limit of messages of one subject
+  std::vector<Held> parts_;             // by sequence
 };
 
 }  // namespace pipit::js::store

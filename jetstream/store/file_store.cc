@@ -30,6 +30,16 @@ Record record_of(const Stream& stream, uint64_t seq, const NewMessage& message, 
   return record;
 }
 
+// The sequence and the time of the first message, as StreamState defines them.
+IndexEntry first_entry(State& state, Stream& stream, Patience patience) {
+  const auto first = state.first(stream, patience);
+  if (first)
+    return first.value().value_or(IndexEntry{.seq = stream.last_seq > 0 ? stream.last_seq + 1 : 0});
+  const Part& part =
+      **std::ranges::find_if(stream.parts, [](const auto& each) { return each->live > 0; });
+  return {.seq = part.gone.next_absent(part.first_seq)};
+}
+
 }  // namespace
 
 FileStore::FileStore(Vfs& vfs, Clock& clock, StoreListener& listener,
@@ -222,20 +232,31 @@ Result<StreamState> FileStore::state_of(StreamId id, Patience patience) {
   state.messages = stream.messages;
   state.bytes = stream.bytes;
   state.last_seq = stream.last_seq;
-  state.committed_seq = std::min(stream.committed_seq, stream.last_seq);
   state.last_ts_ns = stream.last_ts_ns;
   state.ticket = stream.last_ticket;
-  auto first = state_.first(stream, patience);
-  if (!first) {
-    const Part& part =
-        **std::ranges::find_if(stream.parts, [](const auto& each) { return each->live > 0; });
-    state.first_seq = part.gone.next_absent(part.first_seq);
-    return state;
+  const IndexEntry first = first_entry(state_, stream, patience);
+  state.first_seq = first.seq;
+  state.first_ts_ns = first.ts_ns;
+  return state;
+}
+
+Result<CommittedState> FileStore::committed(StreamId id, Patience patience) {
+  const std::lock_guard lock(mutex_);
+  auto found = stream_of(id);
+  if (!found) return found.take_error();
+  Stream& stream = *found.value();
+  const uint64_t first = first_entry(state_, stream, patience).seq;
+  CommittedState state;
+  state.last_seq = std::min(stream.committed_seq, stream.last_seq);
+  state.first_seq = first > state.last_seq ? state.last_seq + 1 : first;
+  state.gapless_from =
+      first + stream.messages == stream.last_seq + 1 ? state.first_seq : state.last_seq + 1;
+  state.removals = stream.removals.count();
+  if (pending_.empty()) return state;
+  for (const auto& part : stream.parts) {
+    if (part->first_seq >= state.first_seq) break;
+    state.first_seq = std::min(state.first_seq, part->leaving.next_present(0));
   }
-  state.first_seq = first.value()         ? first.value()->seq
-                    : stream.last_seq > 0 ? stream.last_seq + 1
-                                          : 0;
-  state.first_ts_ns = first.value() ? first.value()->ts_ns : 0;
   return state;
 }
 

@@ -93,7 +93,7 @@ struct FileStoreOptions {
   size_t pending_bytes = 256u << 20;  // under way; then Errc::slow_consumer, at_limit sooner
   size_t batch_bytes = 4u << 20;
   uint64_t quick_count_work = 1u << 17;  // rows and entries that subject_count() reads at most
-  bool sync_always = true;  // else every sync_interval_ns
+  bool sync_always = true;               // else every sync_interval_ns
   int64_t sync_interval_ns = 120'000'000'000;
   int64_t retry_ns = 250'000'000;  // how long publishes are refused after a failure
   // How long fault() reports a message that found no room, unless there is room for it earlier.
@@ -128,8 +128,8 @@ struct RecoveryReport {
   uint32_t damaged_checkpoints = 0;
   uint32_t repaired_definitions = 0;
   std::vector<std::string> set_aside;  // files that wait for a repair, also those of earlier starts
-  bool damaged_tail = false;  // sequences jump: some may have been given out already
-  bool cut_batch = false;     // the process died while it wrote; nothing of that was acknowledged
+  bool damaged_tail = false;           // sequences jump: some may have been given out already
+  bool cut_batch = false;  // the process died while it wrote; nothing of that was acknowledged
 };
 
 // For a store that is opened before its user is ready, or without one.
@@ -156,6 +156,7 @@ class FileStore final : public Store {
   Result<StreamSettings> settings(StreamId id) override;
   Result<StreamState> state(StreamId id) override { return state_of(id, Patience::wait); }
   Result<StreamState> state_now(StreamId id) override { return state_of(id, Patience::now); }
+  Result<CommittedState> committed(StreamId id, Patience patience = Patience::now) override;
   Result<void> count_bytes(StreamId id, std::atomic<uint64_t>* of_owner) override;
   bool holds_more(uint64_t bytes) override;
   Result<std::vector<SequenceRange>> lost(StreamId id) override;
@@ -186,12 +187,12 @@ class FileStore final : public Store {
   Lookup<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) override;
   Result<std::vector<uint64_t>> list(StreamId id, const SubjectFilter& filter, uint64_t seq,
                                      size_t most, Patience patience = Patience::wait) override;
+  Result<RemovedMessages> find_removed(StreamId id, std::span<const uint64_t> seqs) override;
   Lookup<StoredMessage> last(StreamId id, std::string_view subject) override;
   Lookup<StoredMessage> read_now(StreamId id, uint64_t seq) override;
   Lookup<StoredMessage> last_now(StreamId id, std::string_view subject) override;
   BlockRef read_ahead(StreamId id, uint64_t seq, size_t most, Patience patience) override;
   Lookup<StoredMessage> last_match(StreamId id, const SubjectFilter& filter) override;
-  Result<Counted> count(StreamId id, const SubjectFilter& filter, uint64_t from) override;
   Result<Counted> count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
                               const Counted& before, Patience patience) override;
   Result<std::vector<uint64_t>> last_each(StreamId id, const SubjectFilter& filter,
@@ -344,8 +345,7 @@ class FileStore final : public Store {
   using Look = std::function<Result<bool>(const Part& part, Index& index)>;
   // These take the lock.
   bool has_part(StreamId id, const std::shared_ptr<Part>& part);
-  Result<uint64_t> last_seq(StreamId id);
-  Result<uint64_t> committed(StreamId id);  // where readers see the stream end
+  Result<uint64_t> last_seq(StreamId id, View view);
   Result<void> look_through(StreamId id, uint64_t seq, Way way, const Look& look,
                             std::string_view subject = {}, Patience patience = Patience::wait);
   void remember(StreamId id, const SubjectFilter& filter, const Stream::LastMatch& match);

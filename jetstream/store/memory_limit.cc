@@ -72,7 +72,7 @@ void FileStore::report_indexes() {
     for (const auto& [id, index] : segment->live_parts) bytes += index->bytes() + 4 * kAroundObject;
   }
   for (const auto& [id, stream] : state_.streams) {
-    bytes += sizeof(Stream) + stream->settings.config.size() + stream->replacements.bytes() +
+    bytes += sizeof(Stream) + stream->settings.config.size() + stream->removals.bytes() +
              8 * kAroundObject;
   }
   indexes_tally_.set(bytes, kGaugeStep);

@@ -125,7 +125,7 @@ Result<StreamState> MemoryStore::state(StreamId id) {
   StreamState state;
   state.messages = stream->messages.size();
   state.bytes = stream->bytes;
-  state.last_seq = state.committed_seq = stream->last_seq;
+  state.last_seq = stream->last_seq;
   state.last_ts_ns = stream->last_ts_ns;
   if (!stream->messages.empty()) {
     state.first_seq = stream->messages.begin()->first;
@@ -134,6 +134,27 @@ Result<StreamState> MemoryStore::state(StreamId id) {
     state.first_seq = stream->last_seq + 1;
   }
   return state;
+}
+
+Result<CommittedState> MemoryStore::committed(StreamId id, Patience) {
+  auto held = hold(id);
+  if (!held) return held.take_error();
+  const Hold& stream = held.value();
+  const uint64_t end = stream->last_seq + 1;
+  const uint64_t first = stream->messages.empty() ? end : stream->messages.begin()->first;
+  return CommittedState{.first_seq = stream->last_seq > 0 ? first : 0,
+                        .last_seq = stream->last_seq,
+                        .gapless_from = first + stream->messages.size() == end ? first : end,
+                        .removals = stream->removals};
+}
+
+Result<RemovedMessages> MemoryStore::find_removed(StreamId id, std::span<const uint64_t> seqs) {
+  auto stream = hold(id);
+  if (!stream) return stream.take_error();
+  RemovedMessages found;
+  for (const uint64_t seq : seqs)
+    if (!stream.value()->messages.contains(seq)) found.removed.push_back(seq);
+  return found;
 }
 
 Result<void> MemoryStore::count_bytes(StreamId id, std::atomic<uint64_t>* of_owner) {
@@ -304,26 +325,25 @@ Lookup<StoredMessage> MemoryStore::last_match(StreamId id, const SubjectFilter& 
   }
 }
 
-Result<Counted> MemoryStore::count(StreamId id, const SubjectFilter& filter, uint64_t from) {
-  auto found = find(id);
-  if (!found) return found.take_error();
-  MemorySnapshot snapshot(std::move(found).value());
-  const auto messages = snapshot.count(filter, from);
-  if (!messages) return messages.error();
-  return Counted{messages.value(), snapshot.through(), from, snapshot.removals()};
-}
-
 Result<Counted> MemoryStore::count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
                                          const Counted& before, Patience patience) {
   std::optional<CountChanges> changes;
   Counted now;
+  bool is_cheap = false;  // a recount costs less than an update
   {
     auto held = hold(id);
     if (!held) return held.take_error();
     const Hold& stream = held.value();
-    changes = stream->changes_since(before, from);
     now = {before.messages, stream->last_seq, from, stream->removals};
-    if (filter.literal.empty()) stream->removed_lately.begin(stream->removals);
+    constexpr uint64_t kShortBacklog = 128;
+    const uint64_t messages = stream->messages.size();
+    is_cheap = messages <= kShortBacklog || from >= stream->last_seq - kShortBacklog ||
+               (stream->messages.begin()->first + messages > stream->last_seq &&
+                stream->is_all_taken_by(filter));
+    if (!is_cheap) {
+      changes = stream->changes_since(before, from, patience);
+      stream->removed_lately.begin(stream->removals, stream->messages.size());
+    }
   }
   if (changes) {
     now.messages += static_cast<uint64_t>(changes->sum([&filter](std::string_view subject) {
@@ -332,8 +352,13 @@ Result<Counted> MemoryStore::count_again(StreamId id, const SubjectFilter& filte
     }));
     return now;
   }
-  if (patience == Patience::now) return too_slow();
-  return count(id, filter, from);
+  if (patience == Patience::now && !is_cheap) return too_slow();
+  auto found = find(id);
+  if (!found) return found.take_error();
+  MemorySnapshot snapshot(std::move(found).value());
+  const auto messages = snapshot.count(filter, from);
+  if (!messages) return messages.error();
+  return Counted{messages.value(), snapshot.through(), from, snapshot.removals()};
 }
 
 Result<std::vector<uint64_t>> MemoryStore::last_each(StreamId id, const SubjectFilter& filter,

@@ -35,6 +35,7 @@ class MemoryStore final : public Store {
   std::vector<std::pair<StreamId, std::string>> streams() override;
   Result<StreamSettings> settings(StreamId id) override;
   Result<StreamState> state(StreamId id) override;
+  Result<CommittedState> committed(StreamId id, Patience patience = Patience::now) override;
   Result<void> count_bytes(StreamId id, std::atomic<uint64_t>* of_owner) override;
   bool holds_more(uint64_t bytes) override {
     return counted_bytes_.load(std::memory_order_relaxed) > bytes;
@@ -56,13 +57,13 @@ class MemoryStore final : public Store {
   Lookup<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) override;
   Result<std::vector<uint64_t>> list(StreamId id, const SubjectFilter& filter, uint64_t seq,
                                      size_t most, Patience patience = Patience::wait) override;
+  Result<RemovedMessages> find_removed(StreamId id, std::span<const uint64_t> seqs) override;
   Lookup<StoredMessage> last(StreamId id, std::string_view subject) override;
   Lookup<StoredMessage> read_now(StreamId id, uint64_t seq) override { return read(id, seq); }
   Lookup<StoredMessage> last_now(StreamId id, std::string_view subject) override {
     return last(id, subject);
   }
   Lookup<StoredMessage> last_match(StreamId id, const SubjectFilter& filter) override;
-  Result<Counted> count(StreamId id, const SubjectFilter& filter, uint64_t from) override;
   Result<Counted> count_again(StreamId id, const SubjectFilter& filter, uint64_t from,
                               const Counted& before, Patience patience) override;
   Result<std::vector<uint64_t>> last_each(StreamId id, const SubjectFilter& filter,

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstring>
 #include <deque>
+#include <optional>
+#include <utility>
 
 #include "jetstream/store/refusals.h"
 
@@ -20,24 +22,38 @@ bool is_wanted(const SubjectFilter& filter, std::string_view subject) {
 }
 
 // No subject between `subject` and the result matches `pattern`: after `chat.a.7`, `chat.*.pinned` can match `chat.a.pinned`,
-// and after that `chat.a/`, which follows all of `chat.a.`. Empty if the next subject may match, or if there are several patterns.
-std::string next_possible(std::string_view pattern, std::string_view subject) {
-  if (pattern.find('\n') != std::string_view::npos) return {};
+// and after that `chat.a/`, which follows all of `chat.a.`. Empty if `subject` may match. Nothing if no later subject can.
+std::optional<std::string> bound_of_pattern(std::string_view pattern, std::string_view subject) {
   for (size_t begin = 0; !pattern.empty();) {
     const std::string_view token = pattern.substr(0, pattern.find('.'));
     const std::string_view rest = subject.substr(begin);
     if (token == ">") break;
-    if (token != "*" && !rest.starts_with(token)) {
+    const bool is_longer =
+        rest.size() > token.size() && static_cast<unsigned char>(rest[token.size()]) > '.';
+    if (token != "*" && (is_longer || !rest.starts_with(token))) {
       std::string bound(subject.substr(0, begin));
       if (rest < token) return bound.append(token);
-      if (begin > 0) bound.back() = '.' + 1;
+      if (begin == 0) return std::nullopt;
+      bound.back() = '.' + 1;
       return bound;
     }
     begin = subject.find('.', begin) + 1;
     if (begin == 0) break;
     pattern.remove_prefix(std::min(token.size() + 1, pattern.size()));
   }
-  return {};
+  return std::string();
+}
+
+// The lowest bound of several patterns, one in each line. Empty if there is no pattern.
+std::optional<std::string> next_possible(std::string_view patterns, std::string_view subject) {
+  std::optional<std::string> lowest;
+  for (;;) {
+    const size_t end = patterns.find('\n');
+    std::optional<std::string> bound = bound_of_pattern(patterns.substr(0, end), subject);
+    if (bound && (!lowest || *bound < *lowest)) lowest = std::move(bound);
+    if (end == std::string_view::npos || (lowest && lowest->empty())) return lowest;
+    patterns.remove_prefix(end + 1);
+  }
 }
 
 }  // namespace
@@ -296,8 +312,10 @@ bool MemoryStream::list_more(const SubjectFilter& filter, Listing& listing) cons
   if (listing.found.size() > before || !filter.subjects.empty()) return true;
   // A search through the subjects can cost as much as this number of calls, so it begins only after them.
   constexpr size_t kPiecesBeforePattern = 32;
-  if (++listing.empty_pieces == 1 && !filter.prefix.empty())
-    return !list_by_subjects(filter, {}, listing);
+  // Several patterns have only a short prefix in common, so the first attempt needs their bounds.
+  const bool has_several = filter.patterns.find('\n') != std::string_view::npos;
+  if (++listing.empty_pieces == 1 && (has_several || !filter.prefix.empty()))
+    return !list_by_subjects(filter, has_several ? filter.patterns : std::string_view(), listing);
   if (listing.empty_pieces == kPiecesBeforePattern && !filter.patterns.empty())
     return !list_by_subjects(filter, filter.patterns, listing);
   return true;
@@ -319,10 +337,11 @@ bool MemoryStream::list_by_subjects(const SubjectFilter& filter, std::string_vie
     if (const Subject* const subject = find(each); subject != nullptr && !add(*subject))
       return false;
   for (auto at = filter.subjects.empty() ? subjects.lower_bound(filter.prefix) : subjects.end();
-       at != subjects.end() && at->first.starts_with(filter.prefix);
-       at = next_subject(patterns, at))
-    if (++looked > kSubjectsLookedAt || (is_wanted(filter, at->first) && !add(at->second)))
-      return false;
+       at != subjects.end() && at->first.starts_with(filter.prefix);) {
+    const auto& [text, subject] = *at;
+    if (++looked > kSubjectsLookedAt) return false;
+    if (pass_subject(patterns, at) && is_wanted(filter, text) && !add(subject)) return false;
+  }
   std::sort(found.begin(), found.end());
   found.resize(std::min(found.size(), listing.most - listing.found.size()));
   if (!found.empty()) listing.from = found.back() + 1;
@@ -330,13 +349,13 @@ bool MemoryStream::list_by_subjects(const SubjectFilter& filter, std::string_vie
   return true;
 }
 
-MemoryStream::Subjects::const_iterator MemoryStream::next_subject(
-    std::string_view patterns, Subjects::const_iterator at) const {
+bool MemoryStream::pass_subject(std::string_view patterns, Subjects::const_iterator& at) const {
   constexpr int kStepsBeforeSearch = 8;
-  const std::string bound = next_possible(patterns, at->first);
-  for (int step = 0; step < kStepsBeforeSearch; ++step)
-    if (++at == subjects.end() || at->first >= bound) return at;
-  return subjects.lower_bound(bound);
+  const std::optional<std::string> bound = next_possible(patterns, at->first);
+  for (int step = 0; bound && step < kStepsBeforeSearch; ++step)
+    if (++at == subjects.end() || at->first >= *bound) return bound->empty();
+  at = bound ? subjects.lower_bound(*bound) : subjects.end();
+  return false;
 }
 
 const MemoryStream::Subject* MemoryStream::find(std::string_view subject) const {
@@ -353,7 +372,7 @@ bool MemoryStream::is_all_taken_by(const SubjectFilter& filter) const {
 }
 
 bool MemoryStream::may_match(std::string_view patterns, std::string_view subject) {
-  return next_possible(patterns, subject).empty();
+  return next_possible(patterns, subject) == std::string();
 }
 
 std::optional<std::string> MemoryStream::visit_some(
@@ -373,10 +392,10 @@ std::optional<std::string> MemoryStream::visit_some(
     return {};
   }
   auto at = subjects.lower_bound(std::max(from, filter.prefix));
-  for (size_t looked = 0; at != subjects.end() && at->first.starts_with(filter.prefix);
-       at = next_subject(filter.patterns, at)) {
+  for (size_t looked = 0; at != subjects.end() && at->first.starts_with(filter.prefix);) {
     if (looked++ == kLookedAtOnce) return std::string(at->first);
-    if (is_wanted(filter, at->first)) visit(at->first, at->second);
+    const auto& [text, subject] = *at;
+    if (pass_subject(filter.patterns, at) && is_wanted(filter, text)) visit(text, subject);
   }
   return {};
 }
@@ -399,19 +418,25 @@ void MemoryStream::remember(const SubjectFilter& filter, const LastMatch& match)
   last_matches.insert_or_assign(std::string(filter.name), match);
 }
 
-std::optional<CountChanges> MemoryStream::changes_since(const Counted& before,
-                                                        uint64_t from) const {
-  if (before.through == 0 || from < before.from || from > before.through + 1) return {};
+std::optional<CountChanges> MemoryStream::changes_since(const Counted& before, uint64_t from,
+                                                        Patience patience) const {
+  if (before.through == 0 || std::max(from, before.from) > before.through + 1) return {};
+  const uint64_t most =
+      patience == Patience::now
+          ? kChangesMost
+          : std::clamp<uint64_t>(before.messages, kChangesMost, RecentRemovals::kMaxCapacity);
+  if (removals - before.removals > most) return {};
   CountChanges changes;
   bool are_few = true;
   const auto add = [&](Messages::const_iterator at, uint64_t end, bool came) {
     for (; are_few && at != messages.end() && at->first < end; ++at) {
       changes.add(at->second.subject->first, came);
-      are_few = changes.size() <= kChangesMost;
+      are_few = changes.size() <= most;
     }
   };
   add(messages.lower_bound(before.through + 1), ~uint64_t{0}, true);
   add(messages.lower_bound(before.from), from, false);
+  add(messages.lower_bound(from), before.from, true);
   if (!are_few) return {};
   const bool are_known =
       removals == before.removals ||

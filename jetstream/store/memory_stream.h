@@ -134,7 +134,8 @@ class MemoryStream {
 
   // The messages that were stored or deleted since `before` was counted, and those before `from`. nullopt: they are
   // too many, or the stream does not remember them all, so the caller has to count again.
-  std::optional<CountChanges> changes_since(const Counted& before, uint64_t from) const;
+  std::optional<CountChanges> changes_since(const Counted& before, uint64_t from,
+                                            Patience patience) const;
 
   uint64_t find_id(MessageId id, int64_t since_ns) const;
   // Forgets the ids of removed messages whose duplicate window is over. Returns when to call it again; 0: it has no ids.
@@ -164,9 +165,9 @@ class MemoryStream {
   // Lists the messages of the subjects that the filter takes. False: they are too many, and `listing` is unchanged.
   bool list_by_subjects(const SubjectFilter& filter, std::string_view patterns,
                         Listing& listing) const;
-  // The next subject after `at` that may match `patterns`, which are those of a filter, or empty.
-  Subjects::const_iterator next_subject(std::string_view patterns,
-                                        Subjects::const_iterator at) const;
+  // Moves `at` to the next subject that may match `patterns`, which are those of a filter, or empty. Returns false if the
+  // subject that it leaves cannot match.
+  bool pass_subject(std::string_view patterns, Subjects::const_iterator& at) const;
   void forget_oldest_id();
 
   using Id = std::pair<const MessageId, Remembered>;

@@ -5,7 +5,7 @@
 namespace pipit::js::store {
 
 Result<uint64_t> PartCount::entries_in(SequenceRange range) {
-  if (is_dense()) return range.last - range.first + 1;
+  if (part_.is_dense()) return range.last - range.first + 1;
   const auto first = index_.lower_bound(range.first), end = index_.lower_bound(range.last + 1);
   if (!first) return first.error();
   if (!end) return end.error();
@@ -31,7 +31,7 @@ Result<uint64_t> PartCount::of_all() {
   const uint64_t outside =
       range_.first - std::min(range_.first, first_kept) + (part_.last_seq - range_.last);
   // A failed write may have changed the entries after the range.
-  const bool knows_rest = is_dense() || range_.last == part_.last_seq;
+  const bool knows_rest = part_.is_dense() || range_.last == part_.last_seq;
   if (!knows_rest || outside + range_.first > range_.last) return messages_in(range_);
   uint64_t count = part_.live;
   for (uint64_t seq = 0; (seq = part_.leaving.next_present(seq)) <= part_.last_seq; step_()) {
@@ -54,7 +54,7 @@ uint64_t PartCount::work_for_row() const {
   constexpr uint64_t kStepsOfBisection = 16;
   if (excluded_) return 0;
   return (range_.first - part_.first_seq) +
-         uint64_t{part_.count - part_.live} * (is_dense() ? 2 : kStepsOfBisection);
+         uint64_t{part_.count - part_.live} * (part_.is_dense() ? 2 : kStepsOfBisection);
 }
 
 Result<void> PartCount::exclude(SequenceRange range) {

@@ -26,7 +26,6 @@ class PartCount {
   Result<uint64_t> of_row(uint32_t number, const SubjectRow& row);
 
  private:
-  bool is_dense() const { return part_.last_seq - part_.first_seq < part_.count; }
   Result<uint64_t> entries_in(SequenceRange range);
   Result<uint64_t> messages_in(SequenceRange range);
   Result<void> exclude(SequenceRange range);

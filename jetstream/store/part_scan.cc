@@ -52,6 +52,23 @@ PartScan::Verdict PartScan::judge() {
   return taken ? Verdict::yes : Verdict::no;
 }
 
+void PartScan::limit_to(std::span<const uint32_t> rows) {
+  verdicts_.assign(index_.subjects(), Verdict::no);
+  for (const uint32_t row : rows)
+    if (row < verdicts_.size()) verdicts_[row] = Verdict::unknown;
+}
+
+Result<uint64_t> PartScan::sum_rows() {
+  PIPIT_TRY(open());
+  uint64_t sum = 0;
+  for (entry_.subject = 0; entry_.subject < rows_.size(); ++entry_.subject) {
+    if (verdicts_[entry_.subject] == Verdict::no) continue;
+    if (rows_[entry_.subject].text_at > texts_.size()) return names_no_subject();
+    if (judge() == Verdict::yes) sum += rows_[entry_.subject].count;
+  }
+  return sum;
+}
+
 Result<bool> PartScan::next() {
   if (!is_open_) PIPIT_TRY(open());
   for (;;) {

@@ -7,6 +7,7 @@
 #include <pipit/result.h>
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,6 +21,11 @@ class PartScan {
   PartScan(const Part& part, Index& index, const SubjectFilter& filter, SequenceRange range,
            View view)
       : part_(part), index_(index), filter_(filter), range_(range), view_(view) {}
+
+  // Tests only the subjects of these rows against the filter. Call it first.
+  void limit_to(std::span<const uint32_t> rows);
+  // Counts the matching entries of the whole index, including deleted ones, without reading them.
+  Result<uint64_t> sum_rows();
 
   // Goes on to the next message. False: there is none.
   Result<bool> next();

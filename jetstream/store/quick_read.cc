@@ -12,7 +12,58 @@ namespace {
 
 constexpr uint32_t kReadAtOnceBytes = 64 * 1024;
 
+// True if the index has an entry for `seq`. It tries the entry `next` first, and moves it past `seq`.
+Result<bool> has_entry(Index& index, uint64_t seq, uint32_t& next) {
+  for (bool has_searched = false; next < index.size(); has_searched = true) {
+    const auto entry = index.entry(next);
+    if (!entry) return entry.error();
+    if (entry.value().seq == seq) return ++next, true;
+    if (entry.value().seq > seq || has_searched) break;
+    const auto number = index.lower_bound(seq);
+    if (!number) return number.error();
+    next = number.value();
+  }
+  return false;
+}
+
+// Checks sequences that are not after the part's last one.
+void find_removed_in(State& state, StreamId id, const Part& part, std::span<const uint64_t> seqs,
+                     RemovedMessages& found) {
+  std::shared_ptr<Index> index;
+  if (!part.is_dense()) index = state.index(part, id, Patience::now).value_or(nullptr);
+  uint32_t next = 0;
+  for (const uint64_t seq : seqs) {
+    if (seq < part.first_seq || part.is_gone(seq, View::committed)) {
+      found.removed.push_back(seq);
+    } else if (!part.is_dense()) {
+      const Result<bool> exists = index ? has_entry(*index, seq, next) : Result<bool>(too_slow());
+      if (!exists) index.reset();
+      if (!exists || !exists.value()) (exists ? found.removed : found.unknown).push_back(seq);
+    }
+  }
+}
+
 }  // namespace
+
+Result<RemovedMessages> FileStore::find_removed(StreamId id, std::span<const uint64_t> seqs) {
+  constexpr size_t kPerLock = 1024;
+  RemovedMessages found;
+  while (!seqs.empty()) {
+    const std::lock_guard lock(mutex_);
+    auto stream = stream_of(id);
+    if (!stream) return stream.take_error();
+    const size_t i = stream.value()->part_at(seqs.front());
+    if (i == stream.value()->parts.size()) break;
+    const Part& part = *stream.value()->parts[i];
+    const size_t count =
+        std::min(kPerLock,
+                 static_cast<size_t>(std::ranges::upper_bound(seqs, part.last_seq) - seqs.begin()));
+    find_removed_in(state_, id, part, seqs.first(count), found);
+    seqs = seqs.subspan(count);
+  }
+  found.removed.insert(found.removed.end(), seqs.begin(), seqs.end());
+  return found;
+}
 
 Lookup<StoredMessage> FileStore::quick_read(StreamId id, const FindPlace& find) {
   std::unique_lock lock(mutex_);

@@ -174,7 +174,7 @@ Lookup<StoredMessage> FileStore::read(StreamId id, uint64_t seq) {
 
 Lookup<StoredMessage> FileStore::next(StreamId id, const SubjectFilter& filter, uint64_t seq) {
   for (uint64_t from = seq;;) {
-    auto through = committed(id);
+    auto through = last_seq(id, View::committed);
     if (!through) return through.take_error();
     // What was replaced while it was looked for has its successor behind what was looked at.
     if (from > through.value()) return no_such_message();
@@ -198,7 +198,7 @@ Lookup<StoredMessage> FileStore::next(StreamId id, const SubjectFilter& filter, 
 
 Result<std::vector<uint64_t>> FileStore::list(StreamId id, const SubjectFilter& filter,
                                               uint64_t seq, size_t most, Patience patience) {
-  auto through = committed(id);
+  auto through = last_seq(id, View::committed);
   if (!through) return through.take_error();
   std::vector<IndexEntry> found;
   auto resume = search(id, filter, {seq, through.value()}, most, found, View::committed, patience);
@@ -266,7 +266,7 @@ Result<uint64_t> FileStore::newest(StreamId id, std::string_view subject, uint64
 
 // Reads one block of the index, and the record.
 Lookup<StoredMessage> FileStore::last(StreamId id, std::string_view subject) {
-  auto through = committed(id);
+  auto through = last_seq(id, View::committed);
   if (!through) return through.take_error();
   std::shared_ptr<Segment> segment;
   std::optional<IndexEntry> entry;
@@ -294,7 +294,7 @@ Lookup<StoredMessage> FileStore::last(StreamId id, std::string_view subject) {
 // For a record that was moved, erased or damaged, and for subjects with equal hashes.
 Lookup<StoredMessage> FileStore::last_by_sequence(StreamId id, std::string_view subject) {
   for (uint64_t tried = 0;;) {
-    auto through = committed(id);
+    auto through = last_seq(id, View::committed);
     if (!through) return through.take_error();
     auto seq = newest(id, subject, through.value(), View::committed);
     if (!seq) return seq.take_error();
@@ -411,7 +411,7 @@ Result<uint64_t> FileStore::find_last_match(StreamId id, const SubjectFilter& fi
   const uint64_t committed = snapshot.value().through();
   auto newest = snapshot.value().newest_match(filter, committed, View::under_way);
   if (!newest) return newest;
-  auto end = last_seq(id);
+  auto end = last_seq(id, View::under_way);
   if (!end) return end;
   auto since = look_back(id, filter, {committed + 1, end.value()}, ~size_t{0}, Patience::wait);
   if (!since) return since.take_error();
@@ -462,18 +462,11 @@ Result<uint64_t> FileStore::look_up_id(StreamId id, std::string_view message_id,
   return uint64_t{0};
 }
 
-Result<uint64_t> FileStore::last_seq(StreamId id) {
+Result<uint64_t> FileStore::last_seq(StreamId id, View view) {
   const std::lock_guard lock(mutex_);
   auto stream = stream_of(id);
   if (!stream) return stream.take_error();
-  return stream.value()->last_seq;
-}
-
-Result<uint64_t> FileStore::committed(StreamId id) {
-  const std::lock_guard lock(mutex_);
-  auto stream = stream_of(id);
-  if (!stream) return stream.take_error();
-  return stream.value()->committed_seq;
+  return view == View::committed ? stream.value()->committed_seq : stream.value()->last_seq;
 }
 
 Result<uint64_t> FileStore::first_since(StreamId id, int64_t ts_ns) {
@@ -482,7 +475,7 @@ Result<uint64_t> FileStore::first_since(StreamId id, int64_t ts_ns) {
     const std::lock_guard lock(mutex_);
     auto stream = stream_of(id);
     if (!stream) return stream.take_error();
-    end = stream.value()->last_seq;
+    end = stream.value()->committed_seq;
     // The search need not open the indexes of older parts.
     for (const auto& part : stream.value()->parts) {
       from = part->first_seq;
@@ -491,16 +484,16 @@ Result<uint64_t> FileStore::first_since(StreamId id, int64_t ts_ns) {
   }
   PIPIT_TRY(
       look_through(id, from, Way::forwards, [&](const Part& part, Index& index) -> Result<bool> {
-        if (part.live == 0 || part.newest_ns < ts_ns) return true;
+        if (part.is_bare(View::committed) || part.newest_ns < ts_ns) return true;
         auto number = index.lower_bound_of_time(ts_ns);
         if (!number) return number.take_error();
         IndexEntry entry;
-        auto next = part.next_live(index, number.value(), entry);
+        auto next = part.next_live(index, number.value(), entry, View::committed);
         if (!next) return next.take_error();
         if (next.value() < index.size()) first = entry.seq;
         return first == 0;
       }));
-  return first != 0 ? first : end + 1;
+  return first != 0 && first <= end ? first : end + 1;
 }
 
 // Reactors ask what is due. Where the disk has to be read for it, that is done first by asking a
@@ -539,7 +532,7 @@ Result<int64_t> FileStore::next_due(StreamId id) {
 }
 
 Result<std::vector<SequenceRange>> FileStore::deleted(StreamId id, size_t limit) {
-  auto end = last_seq(id);
+  auto end = last_seq(id, View::under_way);
   if (!end) return end.take_error();
   std::vector<SequenceRange> gaps;
   uint64_t before = 0;  // the message before; 0: there was none yet

@@ -1,7 +1,7 @@
 // RecentRemovals: the messages that a stream in memory has lost lately. With them a count of messages can be brought up to
 // date, without a look at every subject.
 //
-// It records nothing before the first count, and stops after kMost removals without another count. Not thread-safe: the
+// It records nothing before the first count, and stops when it has filled up without another count. Not thread-safe: the
 // stream's lock guards it.
 #pragma once
 #include <algorithm>
@@ -44,24 +44,26 @@ class CountChanges {
 
 class RecentRemovals {
  public:
-  static constexpr size_t kMost = 4096;
+  static constexpr size_t kMinCapacity = 4096, kMaxCapacity = 32768;
   static constexpr size_t kMostBytes = 1 << 20;  // of subjects
 
-  // Keeps the removals after the first `removals` ones, which are all that there were.
-  void begin(uint64_t removals) {
+  // Keeps the removals after the first `removals` ones, which are all that there were. The capacity grows with the
+  // stream, because the cost of a recount does.
+  void begin(uint64_t removals, size_t messages) {
+    capacity_ = std::clamp(messages / 8, kMinCapacity, kMaxCapacity);
     if (!is_kept_) since_ = removals;
     is_kept_ = true;
     not_asked_for_ = 0;
   }
   void add(uint64_t number, uint64_t seq, std::string_view subject) {
     if (!is_kept_) return;
-    if (++not_asked_for_ > kMost) {
+    if (++not_asked_for_ > capacity_) {
       *this = {};
       return;
     }
     all_.push_back({number, seq, std::string(subject)});
     bytes_ += subject.size();
-    while (all_.size() > kMost || bytes_ > kMostBytes) {
+    while (all_.size() > capacity_ || bytes_ > kMostBytes) {
       since_ = all_.front().number;
       bytes_ -= all_.front().subject.size();
       all_.pop_front();
@@ -84,7 +86,7 @@ class RecentRemovals {
   };
   bool is_kept_ = false;
   uint64_t since_ = 0;  // all later ones are here
-  size_t not_asked_for_ = 0, bytes_ = 0;
+  size_t capacity_ = 0, not_asked_for_ = 0, bytes_ = 0;
   std::deque<One> all_;  // `number` rises by one
 };
 

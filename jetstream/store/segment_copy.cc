@@ -161,7 +161,7 @@ Result<void> SegmentCopy::make_parts() {
       for (const IndexEntry& entry : entries) {
         while (from->part->last_seq < entry.seq && from + 1 != target.sources.end()) ++from;
         if (from->part->gone.contains(entry.seq)) {
-          part.gone.insert({entry.seq, entry.seq});
+          part.take({entry.seq, entry.seq}, from->part->leaving.contains(entry.seq));
           continue;
         }
         ++part.live;

@@ -9,7 +9,7 @@ namespace {
 // deleted, too. Otherwise deleted messages of a rewritten part would not form a run, and each search would visit them all.
 // `number` is the entry number of `seq`, or 0 if no live message precedes it.
 uint64_t start_of_gap(const Part& part, Index& index, uint32_t number, uint64_t seq) {
-  if (part.last_seq - part.first_seq < part.count) return seq;
+  if (part.is_dense()) return seq;
   if (number == 0) return part.first_seq;
   const auto previous = index.entry(number - 1);
   return previous ? previous.value().seq + 1 : seq;
@@ -199,7 +199,7 @@ Result<uint64_t> State::remove_front(Stream& stream, const std::shared_ptr<Part>
 Result<uint64_t> State::remove(Stream& stream, SequenceRange range, Undo* undo, Patience patience,
                                std::string_view replaced_subject) {
   uint64_t removed = 0;
-  if (!undo) ++stream.removals;  // else let_go() counts it
+  if (!undo) stream.removals.lose_track();  // else let_go() records it
   if (range.first == 0 && range.last >= stream.last_seq) forget_subjects(stream);
   const uint64_t first_seq = stream.first ? stream.first->seq : 0;
   if (stream.first && range.first <= stream.first->seq && stream.first->seq <= range.last)
@@ -275,7 +275,7 @@ Result<std::vector<SequenceRange>> State::recount(Stream& stream, Part& part, In
   part.count = index.size();
   forget_subjects(stream);
   count_removed(stream, part, part.live - messages, part.live_bytes - bytes);
-  ++stream.removals;
+  stream.removals.lose_track();
   stream.first.reset();
   part.forget_cursors();
   std::vector<SequenceRange> lost;
@@ -357,11 +357,6 @@ Result<void> State::apply(const Record& record, uint64_t offset, bool body_good,
         auto removed = remove(stream, {record.evicts, record.evicts}, undo, patience,
                               again ? record.subject : std::string_view());
         if (!removed) return removed.take_error();
-        // Else it was the only message of its part, and the whole part has gone.
-        if (again && undo && removed.value() > 0 && undo->back().kind == UndoStep::Kind::remove) {
-          undo->back().kind = UndoStep::Kind::replace;
-          stream.replacements.add({record.evicts, record.seq});
-        }
       }
       return {};
     }
@@ -444,14 +439,24 @@ void State::restore(Stream& stream, Part& part, const UndoStep& step) {
 void State::let_go(const Undo& undo) {
   for (const UndoStep& step : undo) {
     const bool removes_part = step.kind == UndoStep::Kind::remove_part;
-    if (removes_part) step.whole->part->leaving.erase_through(step.seq);
     if (step.kind == UndoStep::Kind::drop) dropping.erase(step.stream);
     if (!removes_part && !step.removes_one()) continue;
     const auto found = streams.find(step.stream), dropped = dropping.find(step.stream);
     if (found == streams.end() && dropped == dropping.end()) continue;
     Stream& stream = found != streams.end() ? *found->second : *dropped->second;
-    stream.removals += step.kind != UndoStep::Kind::replace;
-    if (removes_part) continue;
+    if (removes_part) {
+      SequenceSet& leaving = step.whole->part->leaving;
+      for (uint64_t seq = 0;
+           (seq = leaving.next_present(seq)) <= step.seq && leaving.contains(seq);) {
+        const uint64_t last = std::min(leaving.next_absent(seq) - 1, step.seq);
+        stream.removals.add({seq, last});
+        if (last == step.seq) break;
+        seq = last + 1;
+      }
+      leaving.erase_through(step.seq);
+      continue;
+    }
+    stream.removals.add({step.seq, step.seq});
     const size_t i = stream.part_at(step.seq);
     if (i < stream.parts.size()) stream.parts[i]->leaving.erase(step.seq);
   }
@@ -480,7 +485,6 @@ void State::take_back(Undo& undo) {
         stream.last_ts_ns = step.ts_ns;
         stream.first.reset();
         stream.subjects.lose_track();
-        stream.replacements.take_back(stream.last_seq);
         Part& part = *stream.parts.back();
         const IndexEntry entry = part.live_index->entries().back();
         update_tails(stream, part, {entry.seq, entry.seq}, &SubjectTail::remove);
@@ -500,8 +504,7 @@ void State::take_back(Undo& undo) {
         }
         break;
       }
-      case UndoStep::Kind::remove:
-      case UndoStep::Kind::replace: {
+      case UndoStep::Kind::remove: {
         Part& part = *stream.parts[stream.part_at(step.seq)];
         part.gone.erase(step.seq);
         part.leaving.erase(step.seq);

@@ -16,7 +16,7 @@
 #include "jetstream/store/byte_count.h"
 #include "jetstream/store/index.h"
 #include "jetstream/store/record.h"
-#include "jetstream/store/replacements.h"
+#include "jetstream/store/removal_log.h"
 #include "jetstream/store/sequence_set.h"
 #include "jetstream/store/store.h"
 #include "jetstream/store/subject_count.h"
@@ -91,6 +91,8 @@ struct Part {
   bool lacks(uint64_t subject_hash) const {
     return subject_filter && !subject_filter->may_have_subject(subject_hash);
   }
+  // True if each sequence of its range has an index entry. Rewrites and skipped sequences leave gaps.
+  bool is_dense() const { return last_seq - first_seq < count; }
   bool is_gone(uint64_t seq, View view) const {
     return gone.contains(seq) && (view == View::under_way || !leaving.contains(seq));
   }
@@ -142,6 +144,7 @@ struct Stream {
   // stand behind a checkpoint that has the new limits, and be lost with the power.
   bool untrimmed = false;
   bool being_trimmed = false;  // whoever lowered them is about it
+  Ticket trimmed_ticket = 0;   // until it is committed, readers may see more than the limits allow
   std::vector<SequenceRange> lost;
   std::vector<std::shared_ptr<Part>> parts;  // by sequence
   // What was found out and is still so.
@@ -153,9 +156,7 @@ struct Stream {
     uint64_t taken_back = 0;  // how often all that was under way had been
   };
   std::map<std::string, LastMatch, std::less<>> last_matches;
-  Replacements replacements;
-  // How often messages went for readers, except for those that `replacements` may know.
-  uint64_t removals = 0;
+  RemovalLog removals;
   // In front of this sequence nothing is as young as that: who looks for a younger id ends there.
   uint64_t ids_from = 0;
   int64_t ids_since_ns = kUnknown;
@@ -182,7 +183,6 @@ struct UndoStep {
     append,
     skip,
     remove,
-    replace,      // the same, in favour of a newer message of that subject
     remove_part,  // all of a part up to `seq`
     found,
     create,
@@ -193,7 +193,7 @@ struct UndoStep {
   };
   Kind kind;
   StreamId stream = 0;
-  // append, skip, update: the last sequence before. remove, replace: what was removed; remove_part: the
+  // append, skip, update: the last sequence before. remove: what was removed; remove_part: the
   // last of it
   uint64_t seq = 0;
   int64_t ts_ns = 0;                 // append, skip: the last time before
@@ -206,7 +206,7 @@ struct UndoStep {
   };
   std::unique_ptr<WholePart> whole;  // remove_part
 
-  bool removes_one() const { return kind == Kind::remove || kind == Kind::replace; }
+  bool removes_one() const { return kind == Kind::remove; }
 };
 using Undo = LargeVector<UndoStep>;
 

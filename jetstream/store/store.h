@@ -8,10 +8,10 @@
 //          the calls, and returns a ticket. Ticket 0 is safe already. Tickets rise. StoreListener
 //          says which tickets are safe: what is acknowledged before durable() has named its ticket
 //          may be lost by a power cut.
-// Reading. read(), next(), last() and what is like them, last_each() and count() know only what is
-//          committed: what its stream's policy promises before an acknowledgement; what a limit or
-//          a call takes away stays until that is committed, too. All other questions see also what
-//          is under way.
+// Reading. read(), next(), last() and what is like them, last_each(), first_since() and count() know
+//          only what is committed: what its stream's policy promises before an acknowledgement; what
+//          a limit or a call takes away stays until that is committed, too. Their callers take
+//          positions from committed(). All other questions see also what is under way.
 // Threads. Any thread may call anything. The listener is called by the store's thread, or inside
 //          write_out(), one call at a time; inside no other call.
 // Errors.  Errc::io with the errno of the disk (ENOSPC: full), Errc::exhausted for a limit,
@@ -64,15 +64,31 @@ struct StreamSettings {
   std::string config;
 };
 
+// A stream as its writers see it, including uncommitted appends and removals. Readers use CommittedState.
 struct StreamState {
   uint64_t messages = 0;
   uint64_t bytes = 0;      // as nats-server counts them: counted_bytes(), counted_memory()
   uint64_t first_seq = 0;  // last_seq + 1 if there is no message
   uint64_t last_seq = 0;
-  uint64_t committed_seq = 0;  // what is read ends here
-  int64_t first_ts_ns = 0;     // 0 if there is no message
+  int64_t first_ts_ns = 0;  // 0 if there is no message
   int64_t last_ts_ns = 0;
   Ticket ticket = 0;  // of the latest change; once it is committed, reads see exactly this state
+};
+
+// A stream as its readers see it. It is a separate type, because a reader that combines an uncommitted first sequence with the
+// committed end misses both a value and its replacement.
+struct CommittedState {
+  // No message precedes it. It is at most last_seq + 1, and may be too low by sequences that have no message.
+  uint64_t first_seq = 0;
+  uint64_t last_seq = 0;
+  uint64_t gapless_from = 0;  // each sequence from here to last_seq has a message
+  uint64_t removals = 0;      // rises whenever readers lose a message
+};
+
+// The result of Store::find_removed(). Both lists are sorted.
+struct RemovedMessages {
+  std::vector<uint64_t> removed;
+  std::vector<uint64_t> unknown;  // their index is not in memory
 };
 
 constexpr int64_t kNeverExpires = std::numeric_limits<int64_t>::max();
@@ -131,11 +147,18 @@ struct Receipt {
   Ticket through = 0;  // of what a limit removed because of it; `ticket` if nothing
 };
 
+// The share of a count that lies after the previous subtotal, up to the sequence `last`.
+struct Subtotal {
+  uint64_t last = 0, matching = 0;
+  std::optional<uint64_t> all = {};  // the messages of all subjects
+};
+
 // How many messages of a stream, up to this sequence.
 struct Counted {
   uint64_t messages = 0, through = 0;
   // For count_again(): where the count began, and how often messages had been removed then.
   uint64_t from = 0, removals = 0;
+  std::shared_ptr<const std::vector<Subtotal>> subtotals = {};  // only of large counts in files
 };
 
 // Which subjects a reader wants. The reader brings the verdict, and hints that shorten the search.
@@ -223,6 +246,8 @@ class Store {
   // state() without a wait. If only the disk knows the first message, `first_ts_ns` is 0, and `first_seq` may be too low by
   // sequences that have no message.
   virtual Result<StreamState> state_now(StreamId id) { return state(id); }
+  // With Patience::wait it may read the disk to find the first message.
+  virtual Result<CommittedState> committed(StreamId id, Patience patience = Patience::now) = 0;
   // The stream's bytes count for holds_more() from now on, until it is gone, and in `of_owner`, which is
   // not null only if it outlives the store.
   virtual Result<void> count_bytes(StreamId id, std::atomic<uint64_t>* of_owner) = 0;
@@ -293,10 +318,12 @@ class Store {
   virtual Lookup<StoredMessage> next(StreamId id, const SubjectFilter& filter, uint64_t seq) = 0;
   // The sequences of the first messages from `seq` on that the filter takes, at most `most`: whoever
   // reads many has the subjects looked through once for all of them. What is replaced during the call
-  // may be missing; its successor lies behind the `committed_seq` that state() told before.
+  // may be missing; its successor lies behind the `last_seq` that committed() returned before.
   // With Patience::now it fails where it would have to wait for an index.
   virtual Result<std::vector<uint64_t>> list(StreamId id, const SubjectFilter& filter, uint64_t seq,
                                              size_t most, Patience patience = Patience::wait) = 0;
+  // Returns which of these sorted, committed sequences have no message. It reads no record, and does not wait for the disk.
+  virtual Result<RemovedMessages> find_removed(StreamId id, std::span<const uint64_t> seqs) = 0;
   // The newest message of a subject.
   virtual Lookup<StoredMessage> last(StreamId id, std::string_view subject) = 0;
   // read() and last() for whoever must not wait: Errc::timeout where the disk or much reading would
@@ -314,7 +341,9 @@ class Store {
   // the stream has.
   virtual Lookup<StoredMessage> last_match(StreamId id, const SubjectFilter& filter) = 0;
   // How many messages the filter takes from `from` on.
-  virtual Result<Counted> count(StreamId id, const SubjectFilter& filter, uint64_t from) = 0;
+  virtual Result<Counted> count(StreamId id, const SubjectFilter& filter, uint64_t from) {
+    return count_again(id, filter, from, {}, Patience::wait);
+  }
   // The same answer, for callers that have counted before with the same filter: `before` is what this or count() returned
   // then. Looks only at what has changed since, if that is little. With Patience::now it returns Errc::timeout where it
   // would have to read the disk, or to look at more than some thousand messages.

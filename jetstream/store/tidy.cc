@@ -221,9 +221,9 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   if (!state_.dropping.empty()) return {};
   struct Contents {
     uint64_t entries = 0, ids = 0;
-    uint32_t of_one_stream = 0;  // the most messages
+    uint32_t of_one_stream = 0;        // the most messages
     uint64_t bytes_of_one_stream = 0;  // the most bytes
-    uint64_t older_bytes = 0;    // of the messages in all earlier segments
+    uint64_t older_bytes = 0;          // of the messages in all earlier segments
   };
   std::map<const Segment*, Contents> contents;
   for (const auto& [id, stream] : state_.streams) {
@@ -436,7 +436,7 @@ bool FileStore::adopt(SegmentCopy& rewrite) {
     rewrite.segment->counted += target.counted;
     Stream* const stream = state_.find(id);
     if (!stream) continue;  // deleted meanwhile
-    if (!rewrite.damaged.empty()) state_.forget_subjects(*stream), ++stream->removals;
+    if (!rewrite.damaged.empty()) state_.forget_subjects(*stream), stream->removals.lose_track();
     stream->first.reset();
     Part& part = *target.part;
     rewrite.segment->live += part.live;

@@ -123,6 +123,7 @@ std::optional<std::vector<uint32_t>> Candidates::list(size_t most) const {
       found.push_back(row);
     }
   }
+  if (patterns_.size() == 1) return found;
   std::ranges::sort(found);
   found.erase(std::unique(found.begin(), found.end()), found.end());
   return found;

@@ -72,6 +72,7 @@ Result<uint64_t> FileStore::over_limits(Stream& stream, size_t most, Patience pa
 // Unless the deletions fail.
 void FileStore::is_trimmed(Stream& stream) {
   stream.untrimmed = false;
+  stream.trimmed_ticket = stream.last_ticket;
   if (!pending_.empty()) pending_.back().undo.push_back({UndoStep::Kind::trimmed, stream.id});
 }
 

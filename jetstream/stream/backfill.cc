@@ -34,7 +34,7 @@ struct Backfill::Piece {
   void read(const StreamSetup& setup, uint64_t from, uint64_t through) {
     constexpr size_t kMessagesMost = 512, kBytesMost = size_t{1} << 20;
     next = from;
-    const auto state = setup.store->state(setup.id);
+    const auto state = setup.store->committed(setup.id);
     const auto listed = setup.store->list(setup.id, {}, from, kMessagesMost);
     if (!state || !listed) return;
     size_t bytes = 0;
@@ -52,8 +52,7 @@ struct Backfill::Piece {
       bytes += each.subject.size() + each.headers.size() + each.payload.size();
       messages.push_back({seq, each.ts_ns, std::move(each.subject), std::move(each.headers), {}});
     }
-    if (listed.value().size() < kMessagesMost)
-      next = std::max(next, state.value().committed_seq + 1);
+    if (listed.value().size() < kMessagesMost) next = std::max(next, state.value().last_seq + 1);
   }
 
   std::vector<store::StoredMessage> messages;  // without payloads
@@ -184,11 +183,11 @@ int64_t Backfill::expire(const StreamSetup& setup, int64_t now_ns,
                          const Expiry::Append& append) const {
   constexpr size_t kDueAtOnce = 64;
   const int64_t later_ns = now_ns + kBackfillRestNs;
-  const auto state = setup.store->state(entries_);
+  const auto state = setup.store->committed(entries_);
   const auto due = setup.store->due(entries_, now_ns, kDueAtOnce);
   if (!state || !due) return later_ns;
   for (const store::Due& each : due.value()) {
-    if (each.seq > state.value().committed_seq) return later_ns;
+    if (each.seq > state.value().last_seq) return later_ns;
     const auto entry = setup.store->read(entries_, each.seq);
     if (entry.has_failed()) return later_ns;
     if (entry.is_found()) {

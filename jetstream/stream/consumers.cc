@@ -296,6 +296,7 @@ Result<store::Ticket> Consumers::save(Consumer& consumer, Consumer::Save what) {
 
 Result<store::Ticket> Consumers::add(ConsumerRef consumer, const ConsumerStart& start) {
   if (is_unread_) return Error{Errc::io, 0, "consumer", stream().consumers->fault()};
+  if (start.lasts.empty()) consumer->filter().remember(start.pending);
   DeliveryState state(consumer->rules().ack_policy, start.told_seq);
   auto one =
       std::make_shared<Consumer>(*this, std::move(consumer), std::move(state), MessageFeed(start));
@@ -431,10 +432,10 @@ void Consumers::messages_went() {
   shard_.deliver_soon(stream_);
 }
 
-void Consumers::have_gone(const store::StreamState& state, bool all) {
-  const uint64_t gone = state.last_seq - state.messages;
-  if (gone == gone_) return;
-  if (all) gone_ = gone;
+void Consumers::have_gone() {
+  const auto state = stream().store->committed(stream().id);
+  if (!state || state.value().removals == removals_) return;
+  removals_ = state.value().removals;
   messages_went();
 }
 
@@ -455,6 +456,7 @@ std::optional<std::string> Consumers::state_of(std::string_view name) {
 }
 
 std::optional<ConsumerReport> Consumers::report(std::string_view name) {
+  if (remember_messages()) have_gone();
   if (look_at_) look_for_gone();
   // Who has asked for a message, and then for this, finds it delivered.
   if ((!awake_.empty() || has_arrived_) && !stream_.rolls_up() && run())
@@ -542,9 +544,9 @@ void Consumers::wake_matching() {
   constexpr uint64_t kReadCost = 4, kRunCost = 64;
   // Limits the memory of the messages that are handed over. Consumers read further ones themselves.
   constexpr size_t kHandedBytesMost = 1u << 20;
-  const auto state = stream().store->state_now(stream().id);
+  const auto state = stream().store->committed(stream().id);
   if (!state) return;
-  const uint64_t committed = state.value().committed_seq;
+  const uint64_t committed = state.value().last_seq;
   if (committed <= examined_) return;
   const uint64_t cost_of_all = kRunCost * selective_.size();
   uint64_t cost = kReadCost * (committed - examined_);

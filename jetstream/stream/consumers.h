@@ -73,9 +73,8 @@ class Consumers final : public Receiver, public Consumer::World {
   bool unpin(std::string_view name, std::string_view group);
   // Some were deleted.
   void messages_went();
-  // Called after a commit with the new state of the stream. If messages were removed, schedules a
-  // check of the unacknowledged ones. `all`: no further change of the stream is uncommitted.
-  void have_gone(const store::StreamState& state, bool all);
+  // Called after a commit. If messages were removed, schedules a check of the unacknowledged ones.
+  void have_gone();
   // A client has deleted this message.
   void deleted(uint64_t seq);
   // A purge took some messages: all before `below`, and all before `matching_below` that match `pattern`.
@@ -206,7 +205,7 @@ class Consumers final : public Receiver, public Consumer::World {
   TimerQueue<Consumer> timers_;
   Instant look_at_;    // when to look which of their messages have gone; none: none has
   Instant looked_at_;  // not before this, as others have work, too
-  uint64_t gone_ = 0;  // sequences without a message when that was known last
+  uint64_t removals_ = UINT64_MAX;  // of the stream, as have_gone() last saw them
   // The search for deleted messages in the middle of the stream, among those that consumers remember. It runs on
   // another thread, for some thousand messages at a time.
   struct Gaps {

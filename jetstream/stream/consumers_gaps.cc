@@ -50,9 +50,8 @@ void Consumers::after_clean_up(std::function<void()> then) {
 
 // Those before the stream's first message need no search.
 void Consumers::want_gaps() {
-  const auto state = stream().store->state_now(stream().id);
-  if (!state || state.value().messages == state.value().last_seq + 1 - state.value().first_seq)
-    return;
+  const auto state = stream().store->committed(stream().id);
+  if (!state || state.value().gapless_from <= state.value().first_seq) return;
   gaps_.wanted = true;
   if (!gaps_.next_at && !gaps_.began_at) gaps_.next_at = now();
 }
@@ -76,10 +75,10 @@ void Consumers::look_for_gaps() {
   shard_.reader().read(shard_.home(), [&shard = shard_, stream = stream_.setup_ref(), from] {
     std::vector<uint64_t> there;
     uint64_t through = 0;  // 0: it could not be found out
-    const auto state = stream->store->state(stream->id);
+    const auto state = stream->store->committed(stream->id);
     if (auto listed = stream->store->list(stream->id, {}, from, kSearchedAtOnce); state && listed) {
       there = std::move(listed).value();
-      through = there.size() < kSearchedAtOnce ? state.value().committed_seq : there.back();
+      through = there.size() < kSearchedAtOnce ? state.value().last_seq : there.back();
     }
     return [&shard, stream, from, through, there = std::move(there)] {
       if (Stream* const same = shard.find_same(*stream))

@@ -92,12 +92,13 @@ void Consumers::take_recovered(Recovered& recovered) {
     settings().damage->add({DamageLog::Kind::consumer, recovered.notes, settings().account,
                             stream.name(), 0, std::move(damage.fault)});
   const auto state = stream.store->state(stream.id);
+  const uint64_t first_seq = stream.store->committed(stream.id).value_or({}).first_seq;
   uint64_t farthest = 0;
   uint64_t needed_from = UINT64_MAX;  // one consumer waits for all messages from here on
   for (ConsumerLog::Remembered& each : recovered.all) {
     // Damage may have taken the end of the stream.
     if (state && each.state.delivered().consumer > 0) each.state.roll_back(state.value().last_seq);
-    if (state && state.value().first_seq > 0) each.state.forget({0, state.value().first_seq - 1});
+    if (first_seq > 0) each.state.forget({0, first_seq - 1});
     // If the clock was set back since the last run, waits continue from the latest note.
     const int64_t ahead_ns = std::max<int64_t>(each.written_ns - date_ns(), 0);
     each.state.use_clock(clock(), ahead_ns);

@@ -74,13 +74,13 @@ Result<bool> wants_marker(const StreamSetup& setup, const store::Due& due) {
 Outcome replace_due(const StreamSetup& setup, int64_t now_ns, const Expiry::Append& append) {
   const auto due = setup.store->due(setup.id, now_ns, kPerTurnRead);
   if (!due) return {false, false};
-  const auto state = setup.store->state_now(setup.id);
+  const auto state = setup.store->committed(setup.id);
   if (!state) return {false, false};
   bool early = false;  // some cannot be read yet
   std::vector<std::string_view>
       held;  // subjects with a message that has to stay, and with it the newer ones
   for (const store::Due& each : due.value()) {
-    if (each.seq > state.value().committed_seq) {
+    if (each.seq > state.value().last_seq) {
       early = true;
       continue;
     }

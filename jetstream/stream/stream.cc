@@ -423,8 +423,9 @@ void Stream::expect_messages() {
 store::Ticket Stream::under_way() {
   if (last_ticket_ <= readable_ticket_) return 0;
   const auto state = setup_->store->state_now(setup_->id);
-  if (!state) return 0;
-  if (state.value().last_seq > state.value().committed_seq) return state.value().ticket;
+  const auto committed = setup_->store->committed(setup_->id);
+  if (!state || !committed) return 0;
+  if (state.value().last_seq > committed.value().last_seq) return state.value().ticket;
   readable_ticket_ = std::max(last_ticket_, state.value().ticket);
   return 0;
 }
@@ -460,9 +461,8 @@ void Stream::have_arrived(store::Ticket ticket) {
   if (!consumers_.remember_messages()) return;
   const auto state = setup_->store->state_now(setup_->id);
   if (!state) return;
-  const bool all = state.value().ticket <= ticket;
-  consumers_.have_gone(state.value(), all);
-  if (!all) expect_messages(state.value().ticket);
+  consumers_.have_gone();
+  if (state.value().ticket > ticket) expect_messages(state.value().ticket);
 }
 
 void Stream::answer_when_safe(store::Ticket ticket, std::string_view reply) {

@@ -345,9 +345,9 @@ class Outage {
   }
 
   void look_at_letters(const StreamSetup& receiver) {
-    const store::StreamState state = receiver.store->state(receiver.id).value();
-    if (state.committed_seq == last_letter_) return;
-    uint64_t unseen = state.committed_seq - last_letter_, first_letters = 0;
+    const store::CommittedState state = receiver.store->committed(receiver.id).value();
+    if (state.last_seq == last_letter_) return;
+    uint64_t unseen = state.last_seq - last_letter_, first_letters = 0;
     for (;;) {
       const auto message = receiver.store->next(receiver.id, {}, last_letter_ + 1);
       if (!message.is_found()) break;
@@ -360,7 +360,7 @@ class Outage {
       last_letter_ = message.value().seq;
       --unseen;
     }
-    last_letter_ = state.committed_seq;
+    last_letter_ = state.last_seq;
     const Names before = std::exchange(letters_, names_in(server_->receiver));
     if (receiver.config.max_msgs < 0 || receiver.config.discard != Discard::oldest) return;
     // The limit has removed these as soon as they came.

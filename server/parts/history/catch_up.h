@@ -12,9 +12,9 @@ namespace pipit::history {
 class CatchUp {
  public:
   // `position`: the reader has all matching messages up to this sequence. `now`: the current state, always of the same stream.
-  bool is_complete(uint64_t position, const js::store::StreamState& now) {
-    if (const uint64_t removed = now.last_seq - now.messages; removed != removed_) {
-      removed_ = removed;
+  bool is_complete(uint64_t position, const js::store::CommittedState& now) {
+    if (now.removals != removals_) {
+      removals_ = now.removals;
       target_ = now.last_seq;
     }
     return position >= target_;
@@ -22,7 +22,7 @@ class CatchUp {
 
  private:
   uint64_t target_ = UINT64_MAX;
-  uint64_t removed_ = UINT64_MAX;  // the number of sequences without a message when target_ was set
+  uint64_t removals_ = UINT64_MAX;  // of the stream, when target_ was set
 };
 
 }  // namespace pipit::history

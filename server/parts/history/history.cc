@@ -116,9 +116,9 @@ class History final : public HistoryService {
  private:
   using Key = std::pair<uint32_t, uint32_t>;  // the slots of the client and of the subscription
 
-  static js::store::StreamState state_of(const js::StreamSetup& stream) {
-    const auto state = stream.store->state(stream.id);
-    return state ? state.value() : js::store::StreamState();
+  static js::store::CommittedState state_of(const js::StreamSetup& stream) {
+    const auto state = stream.store->committed(stream.id);
+    return state ? state.value() : js::store::CommittedState();
   }
 
   void end_with(const Key& key, const std::string& why) {
@@ -155,13 +155,13 @@ class History final : public HistoryService {
     const bool was_ahead = std::exchange(reader.ahead_of, nullptr) != nullptr;
     if (source == nullptr) return;
     const uint64_t id = identity_of_stream(account, *choice.stream);
-    const js::store::StreamState state = state_of(*choice.stream);
+    const js::store::CommittedState state = state_of(*choice.stream);
     const bool is_rewound =
         reader.has_start && reader.position > 0 &&
         condition_of_copy(reactor_.broker(), account, choice.stream->name()).rewound_ns >
             reader.placed_ns;
     if (!std::exchange(reader.has_start, true)) {
-      reader.position = state.committed_seq;
+      reader.position = state.last_seq;
       reader.count = static_cast<uint32_t>(asked.count);
     }
     const bool is_other = reader.stream_id != 0 && reader.stream_id != id;
@@ -176,7 +176,7 @@ class History final : public HistoryService {
     if (is_other || is_beyond_end) {
       // All messages of another stream are new to the reader. Beyond the end, a page needs a message to learn of it.
       const bool from_start = is_other || (has_waited && !of_copy);
-      reader.position = from_start ? 0 : state.committed_seq;
+      reader.position = from_start ? 0 : state.last_seq;
       reader.count = from_start || is_event_stream(asked) ? 0 : 1;
       reader.gap = Gap::reset;
       reader.knows_previous = false;

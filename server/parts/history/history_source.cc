@@ -361,7 +361,7 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
 
 void HistorySource::mark_if_caught_up(HistoryReader& reader, const js::HistoryBatch& batch) {
   if (!batch.is_at_end) {
-    const auto state = stream()->store->state_now(stream()->id);
+    const auto state = stream()->store->committed(stream()->id);
     if (!state || !reader.catch_up.is_complete(reader.position, state.value())) return;
   }
   reader.wants_mark = false;

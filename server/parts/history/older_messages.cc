@@ -103,8 +103,8 @@ void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::s
     return refuse_requester(client, reply, 404,
                             choice.awaited.empty() ? choice.refusal : "there is no such stream");
   if (condition_of_copy(reactor_.broker(), client.account(), choice.stream->name()).is_blocked)
-    if (const auto state = choice.stream->store->state(choice.stream->id);
-        state && asked.sequence > state.value().committed_seq + 1)
+    if (const auto state = choice.stream->store->committed(choice.stream->id);
+        state && asked.sequence > state.value().last_seq + 1)
       return refuse_for_copy(client, reply, choice.stream->name(),
                              "the copy of this server gets no new messages");
   start_reads();

@@ -133,8 +133,8 @@ CopyReach reach_of_copy(const Broker& broker, const Account& account, const js::
                         uint64_t stream_id, uint64_t position, int64_t since_ns) {
   const uint64_t own_id = identity_of_stream(account, copy);
   if (stream_id != 0 && stream_id < own_id) return CopyReach::nowhere;
-  const auto state = copy.store->state(copy.id);
-  const uint64_t last_seq = state ? state.value().committed_seq : 0;
+  const auto state = copy.store->committed(copy.id);
+  const uint64_t last_seq = state ? state.value().last_seq : 0;
   if (stream_id <= own_id && position <= last_seq) return CopyReach::reached;
   const fronts::OriginState hub = broker.fronts->origins().get(account, copy.name(), since_ns);
   if (hub.asked_ns < since_ns || static_cast<uint64_t>(hub.created_ns) != own_id ||

@@ -49,8 +49,8 @@ StreamTail::StreamTail(Reactor& reactor, const Account& account, std::string nam
 
 void StreamTail::start() {
   if (stream_ != nullptr)
-    if (const auto state = stream_->store->state_now(stream_->id))
-      position_ = state.value().committed_seq;
+    if (const auto state = stream_->store->committed(stream_->id))
+      position_ = state.value().last_seq;
   wait();
 }
 
@@ -88,8 +88,8 @@ void StreamTail::on_woken(bool ended) {
 }
 
 void StreamTail::read_new() {
-  const auto state = stream_->store->state_now(stream_->id);
-  const uint64_t committed = state ? state.value().committed_seq : 0;
+  const auto state = stream_->store->committed(stream_->id);
+  const uint64_t committed = state ? state.value().last_seq : 0;
   if (committed > position_ + kMaxLag) return skip_to(committed);
   size_t bytes = 0;
   for (size_t left = kReadAtOnce; left > 0 && position_ < committed && bytes < 4 * batch_bytes();

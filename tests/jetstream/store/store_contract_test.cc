@@ -283,7 +283,7 @@ TEST_CASE_TEMPLATE("a copy keeps its sequence, and the gap before it holds nothi
   f.settle();
   CHECK(f.there() == Sequences{3, 7});
   CHECK(f.state().first_seq == 3);
-  CHECK(f.state().committed_seq == 7);
+  CHECK(f.store->committed(f.id).value().last_seq == 7);
   CHECK(f.store->read(f.id, 7).value().ts_ns == 9);
   CHECK(f.store->deleted(f.id, 10).value() == std::vector<SequenceRange>{{4, 6}});
   CHECK(f.store->append_at(f.id, 7, 20, {"a", {}, "twenty", 11}).ok());
@@ -367,6 +367,7 @@ TEST_CASE_TEMPLATE("the first message since a time", Kind, KINDS) {
   CHECK(f.store->first_since(f.id, 301).value() == 4);
   CHECK(f.store->first_since(f.id, 1001).value() == 11);
   REQUIRE(f.store->remove(f.id, {4, 5}, false).ok());
+  f.settle();
   CHECK(f.store->first_since(f.id, 301).value() == 6);
 }
 

@@ -112,8 +112,8 @@ AuditSearch CopyAudit::next_for_resumption(const Facts& facts, SequenceRange pla
 AuditSearch CopyAudit::next(const Facts& facts) {
   const OriginInfo::Counts& counts = facts.origin.counts;
   const CopyState& copy = facts.copy;
-  const uint64_t end = std::min(copy.stream.committed_seq, counts.last_seq);
-  const Figures figures{counts, copy.messages, copy.stream.committed_seq};
+  const uint64_t end = std::min(copy.committed_seq, counts.last_seq);
+  const Figures figures{counts, copy.messages, copy.committed_seq};
   if (counts.messages == 0) missing_ = 0;
   if (counts.messages == 0 || end < counts.first_seq || figures == concluded_) return {};
   if (sweep_.is_complete(counts)) {
@@ -163,7 +163,7 @@ AuditSearch CopyAudit::next_for_doubts(const Facts& facts, const Figures& figure
     is_equal_ = true;
     return conclude(figures);
   }
-  const SequenceRange all{counts.first_seq, std::min(own.committed_seq, counts.last_seq)};
+  const SequenceRange all{counts.first_seq, std::min(facts.copy.committed_seq, counts.last_seq)};
   if (lacks && !facts.may_scan) return {};
   const Search search = lacks ? Search{Search::Kind::scan, all} : list_or_scan(facts, all);
   const bool is_sign = heeds_signs && (lacks || has_other_bytes);

@@ -145,13 +145,15 @@ Result<CopyState> settle_copy(js::Manager& manager, const OriginInfo& origin,
   if (state.value().messages > 0 && state.value().first_ts_ns == 0)
     return Error{Errc::io, 0, "copy", "the disk cannot read the first message"};
   copy.stream = state.value();
+  copy.committed_seq =
+      std::min(copy.stream.last_seq, stream->store->committed(stream->id).value_or({}).last_seq);
   const auto count = count_through(*stream, copy.stream, origin.counts.last_seq);
   if (!count) return count.error();
   copy.messages = count.value();
   const auto resumed = js::Resumptions(*stream).unchecked();
   if (!resumed) return resumed.error();
   copy.resumed = resumed.value();
-  if (!copy.is_complete && copy.stream.committed_seq >= complete_at) {
+  if (!copy.is_complete && copy.committed_seq >= complete_at) {
     if (const auto marked = configure_copy(manager, config(true)); !marked) return marked.error();
     copy.is_complete = true;
   }
@@ -163,7 +165,7 @@ Result<PieceFindings> apply_piece(js::Manager& manager, const OriginInfo& origin
   PieceFindings found;
   const js::SetupRef stream = manager.catalogue().find(origin.config.name);
   if (stream == nullptr || origin_created_ns(stream->config) != origin.created_ns) return found;
-  const auto state = stream->store->state(stream->id);
+  const auto state = stream->store->committed(stream->id);
   if (!state) return state.error();
   if (piece.undelivered) {
     const auto count = count_in(*stream, *piece.undelivered);
@@ -176,7 +178,7 @@ Result<PieceFindings> apply_piece(js::Manager& manager, const OriginInfo& origin
       stream->store->list(stream->id, {}, piece.messages.front().seq, piece.messages.size());
   if (!own) return own.error();
   for (const OriginPiece::Message& message : piece.messages) {
-    if (message.seq > state.value().committed_seq) break;
+    if (message.seq > state.value().last_seq) break;
     if (!std::ranges::binary_search(own.value(), message.seq)) {
       // The list ends early if it has a message whose removal is not committed yet.
       if (has_just_left(*stream, origin, message, rules)) continue;

@@ -13,6 +13,7 @@ namespace pipit::fronts {
 
 struct CopyState {
   js::store::StreamState stream;
+  uint64_t committed_seq = 0;
   uint64_t messages = 0;  // up to the origin's last sequence
   bool is_complete = false;
   bool was_updated = false;  // it has followed other settings of the origin until now

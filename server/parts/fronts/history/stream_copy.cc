@@ -65,11 +65,11 @@ js::SetupRef StreamCopy::stream() const {
   return found != nullptr && origin_created_ns(found->config) != 0 ? found : nullptr;
 }
 
-js::store::StreamState StreamCopy::state() const {
+js::store::CommittedState StreamCopy::state() const {
   const js::SetupRef copy = stream();
   if (copy == nullptr) return {};
-  const auto found = copy->store->state(copy->id);
-  return found ? found.value() : js::store::StreamState();
+  const auto found = copy->store->committed(copy->id, js::store::Patience::wait);
+  return found ? found.value() : js::store::CommittedState();
 }
 
 // ---- A round.
@@ -157,9 +157,8 @@ void StreamCopy::on_origin(OriginInfo origin, int64_t asked_ns) {
   const bool is_same = copy != nullptr && origin_created_ns(copy->config) == origin.created_ns;
   if (!is_same) round_->before = {};
   // The origin was deleted, or restored from an older backup.
-  const bool has_lost = origin.created_ns == 0
-                            ? copy != nullptr
-                            : origin.counts.last_seq < round_->before.committed_seq;
+  const bool has_lost =
+      origin.created_ns == 0 ? copy != nullptr : origin.counts.last_seq < round_->before.last_seq;
   // Without a leader any replica answers, also one that is behind.
   doubts_ = has_lost && origin.has_leader ? doubts_ + 1 : 0;
   if (has_lost && doubts_ < kAnswersToBelieve) return end_round({});
@@ -219,7 +218,7 @@ void StreamCopy::on_settled(const CopyState& copy) {
     is_rewinding_ = false;
   }
   if (copy.was_updated) audit_.on_new_settings();
-  const uint64_t newest = newest_seq(counts), last_seq = copy.stream.committed_seq;
+  const uint64_t newest = newest_seq(counts), last_seq = copy.committed_seq;
   const bool is_behind = last_seq < newest;
   if (is_behind && ++round.waits <= kMaxWaits)
     return front_.reactor().timers().arm(wait_timer_, front_.reactor().after(kWaitNs));
@@ -230,7 +229,7 @@ void StreamCopy::on_settled(const CopyState& copy) {
                                copy,
                                round.rules.now_ns,
                                is_behind,
-                               is_behind && last_seq == round.before.committed_seq,
+                               is_behind && last_seq == round.before.last_seq,
                                round.origin.may_list_deleted(front_.max_payload()),
                                round.scan_fault.empty()};
   if (!std::exchange(round.has_read_resumptions, true)) round.resumed = copy.resumed;
@@ -350,7 +349,7 @@ void StreamCopy::check_rights() {
 
 // Time counts only while the hub answers. A front that is merely cut off goes on serving its copy.
 void StreamCopy::watch_progress() {
-  const uint64_t last_seq = state().committed_seq;
+  const uint64_t last_seq = state().last_seq;
   if (std::exchange(ticked_seq_, last_seq) != last_seq || lag_ == 0 ||
       last_seq >= origin_.newest_seq)  // lag_ is not renewed during a scan
     stalled_ns_ = 0;

@@ -41,8 +41,8 @@ class StreamCopy {
   // What it waits for ends with it.
   struct Round {
     OriginInfo origin;
-    js::store::StreamState before;  // of the copy, when the hub was asked
-    int waits = 0;                  // for the copy to reach the origin's end
+    js::store::CommittedState before;  // of the copy, when the hub was asked
+    int waits = 0;                     // for the copy to reach the origin's end
     int64_t active_ns = 0;
     std::optional<js::Resumptions::Unchecked> resumed;  // until it is checked
     bool has_read_resumptions = false;
@@ -70,7 +70,7 @@ class StreamCopy {
   void set_condition();
   uint64_t newest_seq(const OriginInfo::Counts& counts) const;
   js::SetupRef stream() const;
-  js::store::StreamState state() const;
+  js::store::CommittedState state() const;
 
   Front& front_;
   Origins& origins_;
