@@ -76,6 +76,8 @@ endif
 if not sanitized
   metered_broker = executable('pipit_metered', 'metered_broker.cc', long_limits,
     include_directories: build_root, dependencies: server, override_options: light)
+  test('JetStream costs beside a backlog', python, args: [files('pending_cost_test.py'), metered_broker],
+    env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 300)
   test('JetStream aging', python, args: [files('aging_test.py'), metered_broker], env: api_test_env,
     suite: 'jetstream', protocol: 'tap', timeout: 300)
 endif

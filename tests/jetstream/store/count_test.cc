@@ -1,8 +1,12 @@
 // Proves that a count which is brought up to date equals a new one, whatever happened to the stream in between.
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <random>
+#include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "tests/jetstream/store/store_kinds.h"
 
@@ -83,6 +87,145 @@ TEST_CASE_FIXTURE(Fixture<InMemory>,
     CHECK(asked < (round == 0 ? 2 * kSubjects : 100));
     before = now.value();
   }
+}
+
+// Two of three subjects match.
+std::string job_subject(uint64_t number) {
+  return (number % 3 == 0 ? "b." : "a.") + std::to_string(number % 1500);
+}
+
+SubjectFilter jobs_of_a(uint64_t& tested) {
+  SubjectFilter filter;
+  filter.matches = [&tested](std::string_view subject) {
+    return ++tested, subject.starts_with("a.");
+  };
+  filter.prefix = "a.";
+  filter.patterns = "a.*";
+  return filter;
+}
+
+template <class Kind>
+void add_jobs(Fixture<Kind>& f, uint64_t count) {
+  for (uint64_t i = 0, last = f.state().last_seq; i < count; ++i) f.add(job_subject(++last));
+}
+
+TEST_CASE_TEMPLATE("a running count equals a recount after each kind of removal", Kind, KINDS) {
+  Fixture<Kind> f;
+  f.make({.max_msgs = 7000});
+  add_jobs(f, 7000);
+  f.settle();
+  uint64_t tested = 0, from = 1;
+  std::vector<std::pair<SubjectFilter, Counted>> readers{
+      {jobs_of_a(tested), {}}, {SubjectFilter{"a.1000", {}}, {}}, {SubjectFilter(), {}}};
+  const auto compare = [&] {
+    for (auto& [filter, counted] : readers) {
+      const uint64_t expected = f.store->list(f.id, filter, from, SIZE_MAX).value().size();
+      const auto at_once = f.store->count_again(f.id, filter, from, counted, Patience::now);
+      CHECK(
+          (at_once ? at_once.value().messages == expected : at_once.error().code == Errc::timeout));
+      counted = f.store->count_again(f.id, filter, from, counted, Patience::wait).value();
+      CHECK(counted.messages == expected);
+      CHECK(f.store->count(f.id, filter, from).value().messages == expected);
+    }
+  };
+  const auto done = [](const Result<Receipt>& receipt) { REQUIRE(receipt.ok()); };
+  const auto remove_every = [&](uint64_t step, SequenceRange range) {
+    for (uint64_t seq = range.first; seq <= range.last; seq += step)
+      (void)f.store->remove(f.id, {seq, seq}, false).ok();  // it may be gone already
+  };
+  const std::vector<std::pair<std::string, std::function<void()>>> changes{
+      {"max_msgs overtakes the reader", [&] { add_jobs(f, 30); }},
+      {"max_msgs behind the reader", [&] { from = 200, add_jobs(f, 30); }},
+      {"acknowledgements",
+       [&] {
+         from = 260, remove_every(3, {200, 400});
+       }},
+      {"the reader goes back", [&] { from = 150; }},
+      {"a range",
+       [&] {
+         done(f.store->remove(f.id, {3000, 3050}, false));
+       }},
+      {"an erasure",
+       [&] {
+         done(f.store->remove(f.id, {4000, 4000}, true));
+       }},
+      {"a purge of a subject",
+       [&] {
+         done(f.store->purge(f.id, {"a.7", {}}, 0, 0));
+       }},
+      {"a rollup",
+       [&] {
+         done(f.store->roll_up(f.id, {"a.8", {}}, f.add("a.8")));
+       }},
+      {"skipped sequences", [&] { done(f.store->skip(f.id, 7100, 0)), add_jobs(f, 20); }},
+      {"more than the log holds",
+       [&] {
+         remove_every(2, {4100, 6500});
+       }},
+      {"a purge of the front", [&] { done(f.store->purge(f.id, {}, 900, 0)); }},
+      {"a lower limit per subject",
+       [&] { done(f.store->update_stream(f.id, {.max_msgs_per_subject = 2})); }},
+      {"replacements", [&] { add_jobs(f, 100); }},
+      {"max_bytes",
+       [&] { done(f.store->update_stream(f.id, {.max_bytes = 90'000})), add_jobs(f, 9); }},
+      {"a purge that keeps some", [&] { done(f.store->purge(f.id, {}, 0, 500)); }},
+      {"a purge of all", [&] { done(f.store->purge(f.id, {}, 0, 0)), add_jobs(f, 3); }}};
+  compare();
+  for (const auto& change : changes) {
+    CAPTURE(change.first);
+    change.second();
+    compare();  // before the commit
+    f.settle();
+    compare();
+  }
+}
+
+// Returns how many subjects the update of a count tests after the removal of two in three messages, up to `last`.
+template <class Kind>
+uint64_t cost_of_update(uint64_t backlog, uint64_t last) {
+  Fixture<Kind> f;
+  f.make();
+  add_jobs(f, backlog);
+  f.settle();
+  uint64_t tested = 0;
+  const SubjectFilter filter = jobs_of_a(tested);
+  const Counted before = f.store->count(f.id, filter, 1).value();
+  for (uint64_t seq = 2; seq < last; seq += 3)
+    REQUIRE(f.store->remove(f.id, {seq, seq + 1}, false).ok());
+  add_jobs(f, 30);
+  f.settle();
+  tested = 0;
+  CHECK(f.store->count_again(f.id, filter, 2, before, Patience::wait).value().messages ==
+        before.messages - last / 3 - 1 + 20);
+  return tested;
+}
+
+TEST_CASE_TEMPLATE("an update of a count costs no more at ten times the backlog", Kind, KINDS) {
+  CHECK(cost_of_update<Kind>(12'000, 30) <= cost_of_update<Kind>(1200, 30) + 30);
+}
+
+TEST_CASE(
+    "after a rewrite or an overflow of the log, only the changed segments are counted again") {
+  constexpr uint64_t kBacklog = 21'000, kMatching = kBacklog / 3 * 2;
+  CHECK(cost_of_update<InSealedFile>(kBacklog, 1500) < kMatching / 5);
+  CHECK(cost_of_update<InFile>(kBacklog, 8100) < kMatching / 2);
+}
+
+TEST_CASE_FIXTURE(Fixture<InMemory>, "a search for two patterns skips the subjects between them") {
+  make();
+  for (int i = 0; i < 10'000; ++i) add("k.user." + std::to_string(i) + ".name");
+  add("k.settings.theme");
+  add("z");
+  int tested = 0;
+  SubjectFilter two;
+  two.matches = [&tested](std::string_view subject) {
+    return ++tested, subject.starts_with("k.user.7.") || subject.starts_with("k.settings.");
+  };
+  two.patterns = "k.user.7.>\nk.settings.>";
+  CHECK(store->count(id, two, 1).value().messages == 2);
+  CHECK(tested == 2);
+  CHECK(store->list(id, two, 1, 9).value() == Sequences{8, 10'001});
+  CHECK(tested < 3000);
 }
 
 }  // namespace

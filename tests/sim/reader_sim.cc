@@ -1,0 +1,255 @@
+// reader_sim: key lists and watches beside a writer whose commits lag behind. A commit or a rewrite may happen between any two
+// of a reader's calls to the store. The model is the list of all writes, and no key is ever deleted. It checks that:
+//
+// - a key list ends, and has every key, with a value at least as new as at its start;
+// - no reader receives an uncommitted value;
+// - a watch receives each committed latest value while later commits are still pending;
+// - a consumer's unacknowledged messages exclude the removed ones, also if their index is not in memory.
+//
+//   reader_sim [first seed] [seeds]
+#include <algorithm>
+#include <cstdio>
+#include <cstdlib>
+#include <functional>
+#include <map>
+#include <memory>
+#include <random>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "protocol/jetstream/ack_subject.h"
+#include "tests/sim/sim_life.h"
+#include "tests/sim/sim_vfs.h"
+#include "tests/sim/store_proxy.h"
+
+namespace pipit::sim {
+namespace {
+
+// Lets the store's threads work before each read.
+class RacingStore final : public store::StoreProxy {
+ public:
+  using Patience = store::Patience;
+  RacingStore(Store& real, std::function<void()> race) : StoreProxy(real), race_(std::move(race)) {}
+
+  Result<store::CommittedState> committed(Id id, Patience patience) override {
+    return race_(), StoreProxy::committed(id, patience);
+  }
+  Result<std::unique_ptr<store::Snapshot>> snapshot(Id id) override {
+    return race_(), StoreProxy::snapshot(id);
+  }
+  store::Lookup<store::StoredMessage> read(Id id, uint64_t seq) override {
+    return race_(), StoreProxy::read(id, seq);
+  }
+  store::Lookup<store::StoredMessage> read_now(Id id, uint64_t seq) override {
+    return race_(), StoreProxy::read_now(id, seq);
+  }
+  store::BlockRef read_ahead(Id id, uint64_t seq, size_t most, Patience patience) override {
+    return race_(), StoreProxy::read_ahead(id, seq, most, patience);
+  }
+  Result<Seqs> list(Id id, Filter filter, uint64_t seq, size_t most, Patience patience) override {
+    return race_(), StoreProxy::list(id, filter, seq, most, patience);
+  }
+  Result<store::Counted> count(Id id, Filter filter, uint64_t from) override {
+    return race_(), StoreProxy::count(id, filter, from);
+  }
+  Result<store::Counted> count_again(Id id, Filter filter, uint64_t from,
+                                     const store::Counted& before, Patience patience) override {
+    return race_(), StoreProxy::count_again(id, filter, from, before, patience);
+  }
+
+ private:
+  const std::function<void()> race_;
+};
+
+class ReaderSimulation {
+ public:
+  explicit ReaderSimulation(uint64_t seed)
+      : random_(seed), vfs_(seed), kind_(static_cast<Kind>(seed % 4)) {}
+
+  // Returns the first violation, or nothing.
+  std::string run() {
+    open();
+    for (int step = 0; step < 120 && fault_.empty(); ++step) {
+      const uint64_t what = below(100);
+      if (what < 30)
+        write(1 + below(below(8) == 0 ? 150 : 6));
+      else if (what < 45)
+        run_store();
+      else if (what < 60)
+        start_reader();
+      else if (what < 95)
+        run_readers();
+      else
+        check_readers();
+    }
+    if (fault_.empty()) check_readers();
+    return fault_;
+  }
+
+ private:
+  enum class Kind : uint8_t { one_value, history, rollup, ring };  // how old values leave
+  using Values = std::map<std::string, uint64_t>;                  // the sequence of each key
+  struct Reader {
+    ConsumerRef setup;
+    Values at_start, received;
+    std::vector<uint64_t> deliveries;
+    bool has_list = false;
+  };
+
+  uint64_t below(uint64_t n) { return random_() % n; }
+  void expect(bool holds, const std::string& name, const char* what) {
+    if (!holds && fault_.empty()) fault_ = "consumer " + name + ": " + what;
+  }
+  uint64_t committed_seq() { return life_.files->committed(life_.setup->id).value().last_seq; }
+  Consumers& consumers() { return life_.stream().consumers(); }
+
+  void open() {
+    keys_ = 1 + below(below(3) == 0 ? 150 : 8);
+    is_in_turn_ = kind_ == Kind::ring || below(2) == 0;
+    vfs_.cold = below(3) == 0;
+    life_.options.segment_bytes = 8U << 10;
+    life_.options.batch_bytes = size_t{300} << below(6);
+    if (below(2) == 0) life_.options.cache_bytes = 0;
+    if (kind_ == Kind::one_value) life_.limits.max_msgs_per_subject = 1;
+    if (kind_ == Kind::history) life_.limits.max_msgs_per_subject = 2;
+    if (kind_ == Kind::ring) life_.limits.max_msgs = static_cast<int64_t>(keys_);
+    life_.setup->config.max_msgs_per_subject = life_.limits.max_msgs_per_subject;
+    life_.setup->config.allow_rollup_hdrs = kind_ == Kind::rollup;
+    fault_ = life_.open(vfs_, Retention::limits);
+    if (!fault_.empty()) return;
+    store_ = std::make_unique<RacingStore>(*life_.files, [this, odds = 2 + below(30)] {
+      if (races_ && below(odds) == 0) run_store();
+    });
+    life_.setup->store = store_.get();
+    write(keys_);
+    while (committed_seq() < keys_) (void)life_.turns();
+  }
+
+  void write(uint64_t count) {
+    for (; count > 0; --count) {
+      const uint64_t key =
+          is_in_turn_ || writes_.size() < keys_ ? writes_.size() % keys_ : below(1 + below(keys_));
+      writes_.push_back((key % 3 == 0 ? "a." : "b.") + std::to_string(key));
+      const char* const headers =
+          kind_ == Kind::rollup ? "NATS/1.0\r\nNats-Rollup: sub\r\n\r\n" : "";
+      life_.stream().receive({writes_.back(), {}, headers, writes_.back()});
+    }
+  }
+
+  Values committed_values(const ConsumerFilter& filter) {
+    Values values;
+    for (uint64_t seq = committed_seq(); seq > 0; --seq)
+      if (filter.takes(writes_[seq - 1])) values.emplace(writes_[seq - 1], seq);
+    return values;
+  }
+
+  void start_reader() {
+    static constexpr const char* kFilters[] = {"", "*.*", "a.>", "a.0"};
+    ConsumerConfig config;
+    config.name = config.deliver_subject = std::to_string(++started_);
+    config.filter_subject = kFilters[below(std::size(kFilters))];
+    config.deliver_policy = below(4) == 0 ? DeliverPolicy::all : DeliverPolicy::last_per_subject;
+    if (config.filter_subject == "a.0" && below(2) == 0)
+      config.deliver_policy = DeliverPolicy::last;
+    config.ack_policy = below(3) == 0 ? AckPolicy::explicitly : AckPolicy::none;
+    config.ack_wait_ns = 3600'000'000'000;
+    config.max_deliver = -1;
+    config.max_ack_pending = -1;
+    Reader& reader = readers_[config.name];
+    reader.setup = life_.setup->consumers->make(config, 0, 0);
+    reader.at_start = committed_values(reader.setup->filter());
+    const ConsumerStart start = find_start(*life_.setup, config).value();
+    expect(start.pending.messages >= reader.at_start.size(), config.name,
+           "it announces too few values");
+    (void)consumers().add(reader.setup, start).value();
+    consumers().begin(config.name);
+  }
+
+  void run_store() { (void)(below(4) == 0 ? life_.files->tidy() : life_.files->turn()); }
+
+  // Returns true if anything happened.
+  bool run_readers() {
+    constexpr int64_t kTurnNs = 10'000'000;
+    clock_.wall += kTurnNs;
+    clock_.monotonic += kTurnNs;
+    life_.shard.alarm();
+    life_.shard.turn();
+    const std::vector<Heard> heard = std::exchange(life_.host.heard, {});
+    for (const Heard& each : heard) receive(each);
+    return life_.reader.turn() || !heard.empty();
+  }
+
+  void receive(const Heard& heard) {
+    const auto place = parse_ack_subject(heard.reply);
+    if (!place) return;
+    Reader& reader = readers_.at(heard.to);
+    const uint64_t seq = place->stream_seq;
+    expect(seq <= committed_seq(), heard.to, "it delivers an uncommitted value");
+    expect(heard.payload == writes_.at(seq - 1), heard.to, "it delivers a wrong value");
+    reader.received[heard.payload] = seq;
+    reader.deliveries.push_back(seq);
+    if (!heard.reply.ends_with(".0") || std::exchange(reader.has_list, true)) return;
+    for (const auto& [key, first] : reader.at_start)
+      expect(reader.received[key] >= first, heard.to, "its list lacks a key");
+  }
+
+  void settle_readers() {
+    for (int quiet = 0; quiet < 5;) quiet = run_readers() ? 0 : quiet + 1;
+  }
+
+  // Lets the readers catch up while the next values wait for their commit. Then deletes half of the readers.
+  void check_readers() {
+    races_ = false;
+    while (life_.files->turn()) {
+    }
+    write(below(2 * keys_));
+    settle_readers();
+    const std::vector<uint64_t> live =
+        store_->list(life_.setup->id, {}, 0, SIZE_MAX, store::Patience::wait).value();
+    const auto is_live = [&live](uint64_t seq) { return std::ranges::binary_search(live, seq); };
+    for (const auto& [name, reader] : readers_) {
+      expect(reader.has_list, name, "its list does not end");
+      expect(reader.received == committed_values(reader.setup->filter()), name,
+             "it lacks a latest value");
+      if (reader.setup->rules().ack_policy == AckPolicy::none) continue;
+      const auto report = consumers().report(name);
+      expect(report && std::cmp_equal(report->ack_pending,
+                                      std::ranges::count_if(reader.deliveries, is_live)),
+             name, "its number of unacknowledged messages is wrong");
+    }
+    std::erase_if(readers_, [this](const auto& each) {
+      return below(2) == 0 && consumers().remove(each.first).has_value();
+    });
+    races_ = true;
+  }
+
+  std::mt19937_64 random_;
+  SimClock clock_;
+  SimVfs vfs_;
+  const Kind kind_;
+  std::unique_ptr<RacingStore> store_;
+  Life life_{clock_};
+  uint64_t keys_ = 0, started_ = 0;
+  bool is_in_turn_ = false;  // the oldest value is replaced next
+  bool races_ = true;
+  std::vector<std::string> writes_;  // the key of each sequence
+  std::map<std::string, Reader> readers_;
+  std::string fault_;
+};
+
+}  // namespace
+}  // namespace pipit::sim
+
+int main(int argc, char** argv) {
+  const unsigned long long first = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 1;
+  const unsigned long long seeds = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 100;
+  int status = 0;
+  for (unsigned long long seed = first; seed < first + seeds; ++seed) {
+    const std::string fault = pipit::sim::ReaderSimulation(seed).run();
+    if (fault.empty()) continue;
+    std::printf("%s; replay: %s %llu 1\n", fault.c_str(), argv[0], seed);
+    status = 1;
+  }
+  return status;
+}
