@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "jetstream/api/active_requests.h"
 #include "jetstream/api/requester.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/to_size.h"
@@ -111,8 +112,17 @@ void Manager::assemble() {
   api_->set_backups(*backups_);
   worker_ = std::make_unique<Worker>(
       to_size(settings_.request_queue_limit),
-      [this](const ApiRequest& request) { execute(request); }, settings_.memory.get());
+      [this](const ApiRequest& request) { requests_->submit(request); }, settings_.memory.get());
   api_->set_worker(*worker_);
+  // Advisories follow the step that builds the response, because the reported stream may be the one that stores them.
+  requests_ = std::make_unique<ActiveRequests>(
+      *api_, commits_, *worker_, *settings_.memory, [this] { tell_changes(); },
+      [this](RequestState& state) {
+        answer(state.request, std::move(state.response), std::move(state.headers));
+        if (state.follow_up) state.follow_up();
+      });
+  worker_->on_resume([this] { requests_->resume(); });
+  commits_.on_progress([this] { worker_->resume(); });
   quick_info_ = std::make_unique<QuickInfo>(
       *api_, *catalogue_, *worker_, [this](const ApiRequest& request, std::string response) {
         answer(request, std::move(response), {});
@@ -171,6 +181,7 @@ void Manager::stop_waiting() {
 void Manager::begin_stop() {
   stop_waiting();
   worker_->stop();
+  requests_->abort();
   if (transfers_) transfers_->stop();
   reader_.stop();
   if (followers_) followers_->stop();
@@ -197,22 +208,11 @@ void Manager::forget_streams() { catalogue_->forget(); }
 
 std::string Manager::execute_here(const api::Request& request) {
   std::string response = api_->execute({request.subject(), {}, {}, request.body});
-  (void)api_->take_headers();
-  (void)api_->take_follow_up();
   if (started_)
     tell_changes();
   else
     changes_.clear();  // nobody listens yet
   return response;
-}
-
-void Manager::execute(const ApiRequest& request) {
-  std::string response = api_->execute(request);
-  std::string headers = api_->take_headers();
-  // Told first, but behind what the response says of a stream: it may be the one that takes them.
-  tell_changes();
-  answer(request, std::move(response), std::move(headers));
-  if (const auto then = api_->take_follow_up()) then();
 }
 
 // [any thread]
@@ -262,7 +262,10 @@ Result<void> Manager::remove_messages(const SetupRef& stream,
 
 void Manager::run_on_worker(std::function<void()> task) { worker_->push(std::move(task)); }
 
-void Manager::run_waiting_requests() { worker_->run_waiting_requests(); }
+void Manager::run_waiting_requests() {
+  worker_->run_waiting_requests();
+  requests_->start_all();
+}
 
 void Manager::survey_consumers(std::function<void(ConsumerSurvey)> then) {
   worker_->push([this, then = std::move(then)] {

@@ -33,6 +33,8 @@
 
 namespace pipit::js {
 
+class ActiveRequests;
+
 class Manager final : public StorageUser {
  public:
   // `settings` are those of `storage`, for one account. `storage` outlives this.
@@ -52,7 +54,7 @@ class Manager final : public StorageUser {
   void finish_requests();
   // [any thread] Whoever waits for a reactor or a commit gives up, and requests that wait are dropped.
   void stop_waiting();
-  // [any thread] Nothing new: the worker ends.
+  // [any thread] The worker ends, and parked requests get an error.
   void begin_stop();
   // After begin_stop(), when no reactor has them any more: streams count for nobody, and what was in
   // memory is gone.
@@ -107,7 +109,6 @@ class Manager final : public StorageUser {
   void assemble();
   Shard& make_shard(size_t home);
   void expect_commit();
-  void execute(const ApiRequest& request);
   void answer(const ApiRequest& request, std::string response, std::string headers);
   void advise(Advisory advisory);
   void tell_changes();
@@ -129,6 +130,7 @@ class Manager final : public StorageUser {
   std::unique_ptr<Transfers> transfers_;
   std::unique_ptr<BackupApi> backups_;
   std::unique_ptr<Api> api_;
+  std::unique_ptr<ActiveRequests> requests_;
   std::unique_ptr<Worker> worker_;
   std::unique_ptr<QuickInfo> quick_info_;
   std::unique_ptr<Inlet> inlet_;

@@ -1,5 +1,6 @@
 #include "jetstream/api/api.h"
 
+#include <cerrno>
 #include <iterator>
 #include <map>
 #include <string>
@@ -12,10 +13,8 @@
 
 namespace pipit::js {
 
-namespace {
-
 // A request, by its subject behind "$JS.API.": '*' is one token, '>' one or more.
-struct Endpoint {
+struct ApiEndpoint {
   std::string_view subject;
   std::string_view type;  // of the response, behind kTypePrefix unless it has a dot
   ApiOutcome (Api::*handle)(ApiCall&);
@@ -23,19 +22,25 @@ struct Endpoint {
   bool minds_level = false;  // looks itself at the API level that the request wants, or does not
 };
 
+namespace {
+
 constexpr std::string_view kTypePrefix = "io.nats.jetstream.api.v1.";
 constexpr std::string_view kConsumerInfoType = "consumer_info_response";
 
-std::string type_of(const Endpoint& endpoint) {
+std::string type_of(const ApiEndpoint& endpoint) {
   const bool is_whole = endpoint.type.find('.') != std::string_view::npos;
   return std::string(is_whole ? "" : kTypePrefix).append(endpoint.type);
+}
+
+std::string_view endpoint_of(const RequestState& state) {
+  return std::string_view(state.request.subject).substr(api::kPrefix.size());
 }
 
 }  // namespace
 
 struct ApiEndpoints {
   static constexpr std::string_view kPage = R"(,"total":0,"offset":0,"limit":0)";
-  static constexpr Endpoint kAll[] = {
+  static constexpr ApiEndpoint kAll[] = {
       {"INFO", "account_info_response", &Api::account_info},
       {"STREAM.CREATE.*", "stream_create_response", &Api::stream_create},
       {"STREAM.UPDATE.*", "stream_update_response", &Api::stream_update},
@@ -75,8 +80,8 @@ struct ApiEndpoints {
       {"PIPIT.REPLAY.*.*.*", "io.pipit.v1.replay_response", &Api::replay},
       {">", "system_response", &Api::unknown},
   };
-  static const Endpoint& find(std::string_view endpoint);
-  static std::string refuse(const Endpoint& endpoint, const ApiError& error);
+  static const ApiEndpoint& find(std::string_view endpoint);
+  static std::string refuse(const ApiEndpoint& endpoint, const ApiError& error);
 };
 
 bool Api::answers(std::string_view endpoint) {
@@ -89,13 +94,13 @@ bool Api::is_audited(const ApiRequest& request, std::string_view response) {
          response.find("\"error\":{") != std::string_view::npos;
 }
 
-const Endpoint& ApiEndpoints::find(std::string_view endpoint) {
-  for (const Endpoint& each : kAll)
+const ApiEndpoint& ApiEndpoints::find(std::string_view endpoint) {
+  for (const ApiEndpoint& each : kAll)
     if (each.subject != ">" && proto::matches(each.subject, endpoint)) return each;
   return *std::rbegin(kAll);
 }
 
-std::string ApiEndpoints::refuse(const Endpoint& endpoint, const ApiError& error) {
+std::string ApiEndpoints::refuse(const ApiEndpoint& endpoint, const ApiError& error) {
   std::string text;
   proto::JsonWriter json(text);
   json.begin_object().field("type", type_of(endpoint));
@@ -108,32 +113,127 @@ std::string Api::refuse(std::string_view endpoint, const ApiError& error) {
   return ApiEndpoints::refuse(ApiEndpoints::find(endpoint), error);
 }
 
-std::string Api::execute(const ApiRequest& request) {
-  const std::string_view endpoint = std::string_view(request.subject).substr(api::kPrefix.size());
-  const Endpoint* const found = &ApiEndpoints::find(endpoint);
-  total_.fetch_add(1, std::memory_order_relaxed);
-  std::string text;
-  proto::JsonWriter json(text);
-  json.begin_object().field("type", type_of(*found));
-  ApiCall call{{},          {},       request.body,  request.headers,
-               json,        endpoint, request.reply, request.by_server,
-               request.from};
+void Api::arrive(RequestState& state) {
+  const std::string_view endpoint = endpoint_of(state);
+  state.endpoint = &ApiEndpoints::find(endpoint);
+  const auto handler = state.endpoint->handle;
   proto::Tokens wanted, given;
-  if (found->subject != ">" && wanted.split(found->subject) && given.split(endpoint))
+  if (state.endpoint->subject != ">" && wanted.split(state.endpoint->subject) &&
+      given.split(endpoint)) {
     for (size_t i = 0; i < wanted.size(); ++i)
-      if (wanted[i] == "*" || wanted[i] == ">") {
-        (call.stream.empty() ? call.stream : call.consumer) = given[i];
-      }
-  ApiOutcome outcome;
-  if (!found->minds_level && requires_higher_level(request.headers))
-    outcome = api_error(JsErr::required_api_level);
-  if (!outcome) outcome = (this->*found->handle)(call);
-  if (!outcome) {
-    json.end_object();
-    return text;
+      if (wanted[i] == "*" || wanted[i] == ">")
+        (state.stream.empty() ? state.stream : state.consumer) = given[i];
+    if (handler == &Api::replay) state.stream = given[3];
   }
-  errors_.fetch_add(1, std::memory_order_relaxed);
-  return ApiEndpoints::refuse(*found, *outcome);
+  // Removals see the earlier removals before their commit, and different consumers do not depend on each other.
+  const bool starts_consumer = handler == &Api::consumer_create || handler == &Api::consumer_reset;
+  if (handler == &Api::stream_purge || handler == &Api::message_delete)
+    state.follows = kReleasesBacklog;
+  else if (starts_consumer || !state.consumer.empty())
+    state.follows = kRemovesMessages;
+  else
+    state.follows = kAnyChange;
+
+  const bool reads_stream = handler == &Api::stream_info || handler == &Api::message_get;
+  if (!reads_stream && !starts_consumer && handler != &Api::consumer_info &&
+      handler != &Api::consumer_list && handler != &Api::stream_snapshot)
+    return;
+  const SetupRef stream = catalogue_.find(state.stream);
+  if (stream == nullptr) return;
+  if (reads_stream)
+    catalogue_.homes().catch_up_with_acks(*stream);
+  else
+    catalogue_.homes().catch_up(stream->name());
+  state.earlier_writes.add_writes_of(*stream);
+}
+
+bool Api::is_ready(RequestState& state) {
+  using enum RequestState::Phase;
+  if (state.phase == running || state.phase == finished) return false;
+  if (!purging_.empty() && (state.stream.empty() || state.stream == purging_)) return false;
+  return state.awaited.is_over(commits_) && (state.phase == parked || !pending_.blocks(state));
+}
+
+void Api::execute(RequestState& state) {
+  using enum RequestState::Phase;
+  const Result<void> committed = std::exchange(state.awaited, {}).result();
+  const RequestState::Continuation then = std::exchange(state.then, nullptr);
+  if (!committed && committed.error().code == Errc::closed) return abort(state);
+  if (std::exchange(state.phase, running) == parked) {
+    if (committed && !then) return finish(state);
+    const bool retries = std::exchange(state.awaits_deletion, false) && !committed &&
+                         committed.error().sys_errno == ENOSPC &&
+                         !std::exchange(state.has_retried, true);
+    if (!then || retries) {
+      pending_.set(state, 0);
+      state.phase = deferred;
+      return;
+    }
+  }
+  const ApiEndpoint& endpoint = *state.endpoint;
+  const ApiRequest& request = state.request;
+  state.response.clear();
+  proto::JsonWriter json(state.response);
+  json.begin_object().field("type", type_of(endpoint));
+  ApiCall call{state.stream, state.consumer,     request.body, request.headers,
+               json,         endpoint_of(state), state};
+  ApiOutcome outcome;
+  if (then)
+    outcome = then(call, committed);
+  else if (!endpoint.minds_level && requires_higher_level(request.headers))
+    outcome = api_error(JsErr::required_api_level);
+  else
+    outcome = (this->*endpoint.handle)(call);
+  if (state.phase == deferred) return;
+  state.phase = parked;
+  state.has_failed = outcome.has_value();
+  if (outcome)
+    state.response = ApiEndpoints::refuse(endpoint, *outcome);
+  else
+    json.end_object();
+  if (!state.then && state.awaited.is_over(commits_) && state.awaited.result()) finish(state);
+}
+
+void Api::abort(RequestState& state) {
+  state.has_failed = true;
+  state.response =
+      ApiEndpoints::refuse(*state.endpoint, api_error(JsErr::store_failed, "the server stops"));
+  finish(state);
+}
+
+void Api::finish(RequestState& state) {
+  pending_.set(state, 0);
+  state.phase = RequestState::Phase::finished;
+  total_.fetch_add(1, std::memory_order_relaxed);
+  if (state.has_failed) errors_.fetch_add(1, std::memory_order_relaxed);
+}
+
+std::string Api::execute(const ApiRequest& request) {
+  RequestState state;
+  state.request = request;
+  arrive(state);
+  state.follows = 0;
+  while (state.phase != RequestState::Phase::finished) {
+    state.awaited.block(commits_);
+    execute(state);
+  }
+  if (state.follow_up) state.follow_up();
+  return std::move(state.response);
+}
+
+bool Api::defers(ApiCall& call) {
+  RequestState& state = call.state;
+  if (state.awaited.is_over(commits_) && !pending_.blocks(state)) {
+    state.awaited = {};  // the store has taken failed writes back, so the handler does not see them
+    return false;
+  }
+  state.phase = RequestState::Phase::deferred;
+  return true;
+}
+
+bool Api::defers_for_writes(ApiCall& call) {
+  call.state.awaited = std::exchange(call.state.earlier_writes, {});
+  return defers(call);
 }
 
 std::string Api::consumer_info_now(Stream& there, const StreamSetup& stream,
@@ -163,15 +263,9 @@ ApiOutcome Api::find(const ApiCall& call, SetupRef& out) const {
   return api_error(JsErr::stream_not_found);
 }
 
-void Api::settle(const StreamSetup& stream) {
-  commits_.begin();
-  // What fails is taken back; then that is its state.
-  if (const auto state = stream.store->state(stream.id))
-    (void)commits_.wait(state.value().ticket, stream.ack_when);
-}
-
 ApiOutcome Api::account_info(ApiCall& call) {
   const Usage usage = catalogue_.totals();
+  consumers_.await_changes(nullptr, call.state.awaited);
   proto::JsonWriter& json = call.json;
   const auto write = [&json](const Usage& used, const AccountLimits& limits) {
     write_usage(json, used);
@@ -190,7 +284,7 @@ ApiOutcome Api::account_info(ApiCall& call) {
   if (!settings_.domain.empty()) json.field("domain", settings_.domain);
   // This request is counted when it has been answered.
   json.key("api").begin_object().field("level", kApiLevel);
-  json.field("total", total() - 1).field("errors", errors()).end_object();
+  json.field("total", total()).field("errors", errors()).end_object();
   if (tiers.empty()) return {};
   json.key("tiers").begin_object();
   for (const auto& [name, limits] : tiers) {

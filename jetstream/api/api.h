@@ -1,5 +1,5 @@
-// Api: what the requests to $JS.API do, and what they are answered. Executed one after the other by
-// the worker, which may wait for the disk. Which requests there are: the table in api.cc.
+// Api: what the requests to $JS.API do, and what they are answered. The worker executes them in steps (api_call.h). Only the
+// creation, update, deletion and restore of a stream block it until a commit. The table in api.cc lists the requests.
 #pragma once
 #include <atomic>
 #include <functional>
@@ -8,8 +8,10 @@
 #include <string_view>
 #include <utility>
 
+#include "jetstream/api/api_call.h"
 #include "jetstream/api/catalogue.h"
 #include "jetstream/api/consumer_api.h"
+#include "jetstream/api/pending_changes.h"
 #include "jetstream/api/worker.h"
 #include "jetstream/config/settings.h"
 #include "jetstream/config/stream_config_json.h"
@@ -20,20 +22,6 @@
 namespace pipit::js {
 
 class BackupApi;
-
-// One request at work, with its subject in tokens.
-struct ApiCall {
-  std::string_view stream, consumer;  // as the subject names them
-  std::string_view body, headers;
-  proto::JsonWriter& json;    // inside the response's object, behind its type
-  std::string_view endpoint;  // the subject behind api::kPrefix
-  std::string_view reply;
-  bool by_server = false;  // as in HostMessage
-  uint64_t from = 0;       // as in HostMessage
-};
-
-// Nothing: it went well and the response is written.
-using ApiOutcome = std::optional<ApiError>;
 
 class Api {
  public:
@@ -60,15 +48,20 @@ class Api {
   // [start] Between two steps of a request that takes long, this worker executes other requests. Outlives the requests.
   void set_worker(Worker& worker) { worker_ = &worker; }
 
-  // [worker] The response; empty: none is due.
+  // [worker] Call it once for a new request, before the next three functions.
+  void arrive(RequestState& state);
+  // [worker] True if the request's next step can run now.
+  bool is_ready(RequestState& state);
+  // [worker] Runs that step.
+  void execute(RequestState& state);
+  // [worker] Finishes the request with an error, because the server stops.
+  void abort(RequestState& state);
+  // [worker] Runs all steps of a request and its follow-up, blocks in between, and returns the response. It does not wait for parked
+  // requests, so a running server uses it only for requests about whole streams.
   std::string execute(const ApiRequest& request);
   // [the reactor of `there`] The response to CONSUMER.INFO; empty: only execute() can give it.
   std::string consumer_info_now(Stream& there, const StreamSetup& stream,
                                 const ConsumerRef& consumer);
-  // [worker] The headers that go with it; mostly none.
-  std::string take_headers() { return std::exchange(headers_, {}); }
-  // [worker] What follows when that has been sent; may be nothing.
-  std::function<void()> take_follow_up() { return std::exchange(then_, {}); }
 
   // [any thread] Since the start.
   uint64_t total() const { return total_.load(std::memory_order_relaxed); }
@@ -86,6 +79,8 @@ class Api {
   ApiOutcome stream_names(ApiCall& call);
   ApiOutcome stream_list(ApiCall& call);
   ApiOutcome stream_purge(ApiCall& call);
+  void report(ApiCall& call, const StreamSetup& stream, WithServer server,
+              const StateDetails* details = nullptr);
   // api_backups.cc
   ApiOutcome stream_snapshot(ApiCall& call);
   ApiOutcome stream_restore(ApiCall& call);
@@ -102,6 +97,9 @@ class Api {
   ApiOutcome consumer_unpin(ApiCall& call);
   ApiOutcome consumer_reset(ApiCall& call);
   ApiOutcome find(const ApiCall& call, SetupRef& stream, ConsumerRef& consumer) const;
+  // Parks the request until the change is committed. Then `respond` writes the response.
+  using Respond = std::function<ApiOutcome(ApiCall&, ConsumerChange&)>;
+  ApiOutcome after_commit(ApiCall& call, ConsumerChange change, Respond respond);
   // api_replay.cc
   ApiOutcome replay(ApiCall& call);
   // What is not there.
@@ -110,8 +108,11 @@ class Api {
   ApiOutcome unknown(ApiCall& call);
 
   ApiOutcome find(const ApiCall& call, SetupRef& out) const;
-  // Waits until what is under way of the stream is committed: who is told its state finds it.
-  void settle(const StreamSetup& stream);
+  // True: the request has to wait, and its handler must return without an effect. The handler runs again later.
+  bool defers(ApiCall& call);
+  // The same, and the request also waits for the commit of the stream's writes that preceded its arrival.
+  bool defers_for_writes(ApiCall& call);
+  void finish(RequestState& state);
   // admission.cc: checked, and then done.
   ApiOutcome create_checked(std::string_view name, StreamConfigRequest& request, SetupRef& out);
   ApiOutcome update_checked(std::string_view name, StreamConfigRequest& request, SetupRef& out);
@@ -123,9 +124,9 @@ class Api {
   CommitWait& commits_;
   store::Clock& clock_;
   BackupApi* backups_ = nullptr;
-  std::string headers_;
   Worker* worker_ = nullptr;
-  std::function<void()> then_;
+  PendingChanges pending_;
+  std::string_view purging_;  // the stream whose long purge lets other requests run
   std::atomic<uint64_t> total_{0}, errors_{0};
 };
 

@@ -22,7 +22,7 @@ ApiOutcome Api::stream_snapshot(ApiCall& call) {
     return api_error(JsErr::snapshot_deliver_subject_invalid);
   if (ApiOutcome refused = check_destination(call.headers, request.deliver_subject)) return refused;
   if (backups_ == nullptr) return not_built(call);
-  settle(*stream);
+  if (defers_for_writes(call)) return {};
   BackupApi::Snapshot snapshot;
   if (ApiOutcome failed = backups_->snapshot(
           stream, {request.deliver_subject, request.chunk_size, request.window_size},
@@ -30,7 +30,7 @@ ApiOutcome Api::stream_snapshot(ApiCall& call) {
     return failed;
   write_stream_config(call.json.key("config"), stream->config);
   write_archived_state(call.json.key("state"), snapshot.state);
-  then_ = std::move(snapshot.begin);
+  call.state.follow_up = std::move(snapshot.begin);
   return {};
 }
 

@@ -155,6 +155,19 @@ std::vector<ConsumerRef> page_of(std::vector<ConsumerRef> all, uint64_t offset, 
 
 }  // namespace
 
+ApiOutcome Api::after_commit(ApiCall& call, ConsumerChange change, Respond respond) {
+  RequestState& state = call.state;
+  call.consumer = state.consumer = change.state.consumer->name();
+  state.awaited.add(change.ticket, change.stream->ack_when);
+  if (change.ticket != 0) pending_.set(state, kChangesConsumer);
+  state.then = [this, change = std::move(change), respond = std::move(respond)](
+                   ApiCall& next, const Result<void>& committed) mutable {
+    const ApiOutcome failed = consumers_.complete(change, committed);
+    return failed ? failed : respond(next, change);
+  };
+  return {};
+}
+
 ApiOutcome Api::consumer_create(ApiCall& call) {
   ConsumerConfigRequest request;
   if (const std::string fault = read_consumer_request(call.body, settings_.strict, request);
@@ -166,29 +179,52 @@ ApiOutcome Api::consumer_create(ApiCall& call) {
   if (request.config.num_replicas > 1) return api_error(JsErr::replicas_not_supported);
   SetupRef stream;
   if (ApiOutcome missing = find(call, stream)) return missing;
+  call.consumer = call.state.consumer = request.config.name;
+  if (defers_for_writes(call)) return {};
+  // Limits and the filters of a work queue count pending creations and deletions. So a refusal is final only after the connection's
+  // own changes have finished, and is held until the changes of others are committed.
+  const auto refuse_later = [&](const ApiOutcome& refusal) {
+    call.state.follows = kAnyChange;
+    if (!defers(call)) consumers_.await_changes(stream.get(), call.state.awaited);
+    return refusal;
+  };
   if (ApiOutcome fault = bound_consumer(call.headers, settings_.server_id, catalogue_, consumers_,
                                         *stream, request.config))
-    return fault;
+    return refuse_later(fault);
   // A server that copies the stream compares its identity. Other readers get it if they send the header.
   const bool copies = !request.config.is_counted();
   const auto expected = proto::header_value(call.headers, kStreamIdentity);
-  const std::string identity =
-      copies || expected ? stream_identity(stream->life_ns()) : std::string();
+  std::string identity = copies || expected ? stream_identity(stream->life_ns()) : std::string();
   if (copies && expected && !expected->empty() && *expected != identity)
     return api_error(JsErr::consumer_identity_mismatch, identity);
   const bool continues = adapt_to_copier(*stream, settings_, request.config);
-  ConsumerState state;
-  if (ApiOutcome fault = consumers_.create(stream, std::move(request), call.by_server, state))
-    return fault;
+  ConsumerChange change(stream, stream->consumers->find(request.config.name));
+  if (ApiOutcome fault =
+          consumers_.create(change, std::move(request), call.state.request.by_server))
+    return refuse_later(fault);
+  const bool resets = continues && change.before != nullptr;
   uint64_t behind_acknowledged = 0;
-  if (continues)
-    if (ApiOutcome fault = consumers_.reset(stream, state.consumer, behind_acknowledged, state))
-      return fault;
-  write_consumer(call.json, settings_, *stream, state, clock_.wall_ns());
-  if (!identity.empty()) headers_ = identity_block(identity);
-  if (state.consumer->rules().is_push())
-    then_ = [this, stream, consumer = state.consumer] { consumers_.begin(stream, consumer); };
-  return {};
+  if (resets)
+    if (ApiOutcome fault = consumers_.reset(change, behind_acknowledged)) return fault;
+  return after_commit(
+      call, std::move(change),
+      [this, resets, identity = std::move(identity)](ApiCall& next,
+                                                     ConsumerChange& done) -> ApiOutcome {
+        ConsumerRef consumer = done.state.consumer;
+        if (done.before != nullptr && !resets) {
+          if (!consumers_.look(done.stream, consumer, done.state))
+            return api_error(JsErr::consumer_does_not_exist);
+          if (const auto& fault = done.state.fault)
+            return api_error(JsErr::consumer_store_failed, fault->text);
+        }
+        write_consumer(next.json, settings_, *done.stream, done.state, clock_.wall_ns());
+        if (!identity.empty()) next.state.headers = identity_block(identity);
+        if (consumer->rules().is_push())
+          next.state.follow_up = [this, setup = done.stream, push = std::move(consumer)] {
+            consumers_.begin(setup, push);
+          };
+        return {};
+      });
 }
 
 ApiOutcome Api::find(const ApiCall& call, SetupRef& stream, ConsumerRef& consumer) const {
@@ -205,6 +241,7 @@ ApiOutcome Api::consumer_names(ApiCall& call) {
       return api_error(JsErr::invalid_json, fault);
   SetupRef stream;
   if (ApiOutcome missing = find(call, stream)) return missing;
+  consumers_.await_changes(stream.get(), call.state.awaited);
   std::vector<ConsumerRef> all = listed(*stream);
   const uint64_t total = all.size();
   const uint64_t offset =
@@ -224,6 +261,8 @@ ApiOutcome Api::consumer_list(ApiCall& call) {
       return api_error(JsErr::invalid_json, fault);
   SetupRef stream;
   if (ApiOutcome missing = find(call, stream)) return missing;
+  if (defers_for_writes(call)) return {};
+  consumers_.await_changes(stream.get(), call.state.awaited);
   std::vector<ConsumerRef> all = listed(*stream);
   const uint64_t total = all.size();
   const uint64_t offset =
@@ -248,6 +287,7 @@ ApiOutcome Api::consumer_info(ApiCall& call) {
   SetupRef stream;
   ConsumerRef consumer;
   if (ApiOutcome missing = find(call, stream, consumer)) return missing;
+  if (defers_for_writes(call)) return {};
   ConsumerState state;
   if (!consumers_.look(stream, consumer, state)) return api_error(JsErr::consumer_not_found);
   if (state.fault) return stream_error(JsErr::stream_general, *state.fault);
@@ -260,13 +300,26 @@ ApiOutcome Api::consumer_delete(ApiCall& call) {
   SetupRef stream;
   ConsumerRef consumer;
   if (ApiOutcome missing = find(call, stream, consumer)) return missing;
-  if (settings_.consumer_guard && !call.by_server) {
+  if (settings_.consumer_guard && !call.state.request.by_server) {
     ApiError refusal = api_error(JsErr::bad_request);
     refusal.description = settings_.consumer_guard(settings_.account, call.stream, call.consumer);
     if (!refusal.description.empty()) return refusal;
   }
-  if (ApiOutcome fault = consumers_.remove(stream, consumer)) return fault;
-  call.json.field("success", true);
+  // The store comes first, so that a deletion that fails changes nothing.
+  ConsumerChange change(stream, consumer);
+  call.state.awaited.add(ConsumerApi::forget(change), stream->ack_when);
+  pending_.set(call.state, kChangesConsumer);
+  call.state.awaits_deletion = true;
+  call.state.then = [this, change = std::move(change)](
+                        ApiCall& next, const Result<void>& committed) mutable -> ApiOutcome {
+    if (!committed) return api_error(JsErr::consumer_store_failed, committed.error().text);
+    // The deletion is committed, even if the notes that the consumer has written since cannot be removed.
+    if (ApiOutcome fault = consumers_.remove(change, true); fault && change.before->notes() == 0)
+      return fault;
+    next.state.awaited.add_optional(change.ticket, change.stream->ack_when);
+    next.json.field("success", true);
+    return {};
+  };
   return {};
 }
 
@@ -283,14 +336,17 @@ ApiOutcome Api::consumer_pause(ApiCall& call) {
     request.until->utc_offset_s = 0;
     if (proto::format_rfc3339(*request.until) == proto::kZeroTime) request.until.reset();
   }
-  if (ApiOutcome fault = consumers_.pause(stream, consumer, request.until)) return fault;
-  const int64_t now = clock_.wall_ns();
-  const int64_t left = request.until ? request.until->unix_ns() - now : 0;
-  call.json.field("paused", left > 0);
-  call.json.field("pause_until", request.until ? proto::format_rfc3339(*request.until)
-                                               : std::string(proto::kZeroTime));
-  if (left > 0) call.json.field("pause_remaining", left);
-  return {};
+  ConsumerChange change(stream, consumer);
+  if (ApiOutcome fault = consumers_.pause(change, request.until)) return fault;
+  return after_commit(
+      call, std::move(change), [this, until = request.until](ApiCall& next, ConsumerChange&) {
+        const int64_t left = until ? until->unix_ns() - clock_.wall_ns() : 0;
+        next.json.field("paused", left > 0);
+        next.json.field("pause_until",
+                        until ? proto::format_rfc3339(*until) : std::string(proto::kZeroTime));
+        if (left > 0) next.json.field("pause_remaining", left);
+        return ApiOutcome();
+      });
 }
 
 ApiOutcome Api::consumer_reset(ApiCall& call) {
@@ -301,13 +357,17 @@ ApiOutcome Api::consumer_reset(ApiCall& call) {
   SetupRef stream;
   ConsumerRef consumer;
   if (ApiOutcome missing = find(call, stream, consumer)) return missing;
-  ConsumerState state;
-  if (ApiOutcome fault = consumers_.reset(stream, consumer, request.seq, state)) return fault;
-  write_consumer(call.json, settings_, *stream, state, clock_.wall_ns());
-  call.json.field("reset_seq", request.seq);
-  if (proto::header_value(call.headers, kStreamIdentity))
-    headers_ = identity_block(stream_identity(stream->life_ns()));
-  return {};
+  if (defers_for_writes(call)) return {};
+  ConsumerChange change(stream, consumer);
+  if (ApiOutcome fault = consumers_.reset(change, request.seq)) return fault;
+  return after_commit(
+      call, std::move(change), [this, seq = request.seq](ApiCall& next, ConsumerChange& done) {
+        write_consumer(next.json, settings_, *done.stream, done.state, clock_.wall_ns());
+        next.json.field("reset_seq", seq);
+        if (proto::header_value(next.headers, kStreamIdentity))
+          next.state.headers = identity_block(stream_identity(done.stream->life_ns()));
+        return ApiOutcome();
+      });
 }
 
 ApiOutcome Api::consumer_unpin(ApiCall& call) {

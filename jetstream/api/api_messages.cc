@@ -16,10 +16,10 @@ ApiOutcome Api::message_get(ApiCall& call) {
     return api_error(JsErr::bad_request);
   SetupRef stream;
   if (ApiOutcome missing = find(call, stream)) return missing;
-  catalogue_.homes().catch_up_with_acks(*stream);
+  const bool is_settled = call.state.earlier_writes.is_over(commits_);
   auto found = look_up(*stream, request);
-  if (!is_latest(*stream, request, found)) {
-    settle(*stream);
+  if (!is_settled && !is_latest(*stream, request, found)) {
+    if (defers_for_writes(call)) return {};
     found = look_up(*stream, request);
   }
   if (found.is_absent()) return api_error(JsErr::no_message_found);
@@ -45,25 +45,36 @@ ApiOutcome Api::message_delete(ApiCall& call) {
   if (stream->config.deny_delete) return api_error(JsErr::msg_delete_failed, kDenyDeleteText);
   const auto state = stream->store->state(stream->id);
   if (!state) return stream_error(JsErr::msg_delete_failed, state.error());
+  // "Not found" may depend on an uncommitted removal.
+  Awaited& awaited = call.state.awaited;
+  awaited.add(state.value().ticket, stream->ack_when);
   // nats-server's memory store does not look where a sequence would be.
   const bool memory = stream->config.storage == StorageKind::memory;
   if (request.seq > state.value().last_seq && !memory)
     return api_error(JsErr::msg_delete_failed, kBeyondEndText);
   if ((request.seq < state.value().first_seq || state.value().messages == 0) && !memory)
     return api_error(JsErr::msg_delete_failed, kNoMessageText);
-  const auto remove = [&] {
-    return stream->store->remove(stream->id, {request.seq, request.seq}, !request.no_erase)
-        .transform(&store::Receipt::ticket);
-  };
-  const auto safe = commits_.delete_and_wait(remove, stream->ack_when);
-  if (!safe && safe.error().code == Errc::invalid_argument)
+  const auto ticket =
+      stream->store->remove(stream->id, {request.seq, request.seq}, !request.no_erase)
+          .transform(&store::Receipt::ticket);
+  if (!ticket && ticket.error().code == Errc::invalid_argument) {
+    awaited.add_writes_of(*stream);
     return api_error(JsErr::sequence_not_found, std::to_string(request.seq));
-  if (!safe) return stream_error(JsErr::msg_delete_failed, safe.error());
-  consumers_.messages_went(stream, request.seq);
-  if (const auto fault = request.no_erase ? std::nullopt : stream->store->erase_fault())
-    return api_error(JsErr::msg_delete_failed,
-                     "the message is deleted, but not overwritten yet: " + fault->text);
-  call.json.field("success", true);
+  }
+  awaited = {};
+  awaited.add(ticket, stream->ack_when);
+  pending_.set(call.state, kRemovesMessages);
+  call.state.awaits_deletion = true;
+  call.state.then = [this, stream, request](ApiCall& next,
+                                            const Result<void>& committed) -> ApiOutcome {
+    if (!committed) return stream_error(JsErr::msg_delete_failed, committed.error());
+    consumers_.messages_went(stream, request.seq);
+    if (const auto fault = request.no_erase ? std::nullopt : stream->store->erase_fault())
+      return api_error(JsErr::msg_delete_failed,
+                       "the message is deleted, but not overwritten yet: " + fault->text);
+    next.json.field("success", true);
+    return {};
+  };
   return {};
 }
 

@@ -17,6 +17,21 @@ ApiError bad_replay(const std::string& why) {
   return error;
 }
 
+void write_replay_result(proto::JsonWriter& json, const ReplayOrder& order) {
+  const auto& [missing, foreign, replaying, queued] = order.skipped;
+  const uint64_t skipped = missing + foreign + replaying + queued;
+  json.field("replayed", order.replayed).field("skipped", skipped);
+  if (skipped > 0) {
+    json.key("skipped_because").begin_object();
+    for (const auto& [why, count] :
+         {std::pair("no_such_letter", missing), std::pair("not_of_this_consumer", foreign),
+          std::pair("already_replaying", replaying), std::pair("job_still_queued", queued)})
+      if (count > 0) json.field(why, count);
+    json.end_object();
+  }
+  json.field("next_seq", order.next_seq);
+}
+
 }  // namespace
 
 // PIPIT.REPLAY.<receiver>.<stream>.<consumer>
@@ -27,9 +42,10 @@ ApiOutcome Api::replay(ApiCall& call) {
     return bad_replay(fault);
   SetupRef receiver, origin;
   ConsumerRef consumer;
-  if (ApiOutcome missing = find(call, receiver)) return missing;
   proto::Tokens tokens;
   tokens.split(call.endpoint);
+  call.stream = tokens[2];
+  if (ApiOutcome missing = find(call, receiver)) return missing;
   call.stream = tokens[3];
   if (ApiOutcome missing = find(call, origin, consumer)) return missing;
   const LetterStreams listing = catalogue_.job_streams().receivers.find(*origin, *consumer);
@@ -39,20 +55,13 @@ ApiOutcome Api::replay(ApiCall& call) {
   auto order = choose_letters(*receiver, *origin, consumer->name(), request);
   if (!order && order.error().code == Errc::invalid_argument) return bad_replay(order.error().text);
   if (!order) return stream_error(JsErr::stream_general, order.error());
-  if (ApiOutcome failed = consumers_.replay(origin, consumer, order.value())) return failed;
-  const auto& [missing, foreign, replaying, queued] = order.value().skipped;
-  const uint64_t skipped = missing + foreign + replaying + queued;
-  call.json.field("replayed", order.value().replayed).field("skipped", skipped);
-  if (skipped > 0) {
-    call.json.key("skipped_because").begin_object();
-    for (const auto& [why, count] :
-         {std::pair("no_such_letter", missing), std::pair("not_of_this_consumer", foreign),
-          std::pair("already_replaying", replaying), std::pair("job_still_queued", queued)})
-      if (count > 0) call.json.field(why, count);
-    call.json.end_object();
-  }
-  call.json.field("next_seq", order.value().next_seq);
-  return {};
+  ConsumerChange change(origin, consumer);
+  if (ApiOutcome failed = consumers_.replay(change, order.value())) return failed;
+  return after_commit(call, std::move(change),
+                      [done = std::move(order).value()](ApiCall& next, ConsumerChange&) {
+                        write_replay_result(next.json, done);
+                        return ApiOutcome();
+                      });
 }
 
 }  // namespace pipit::js

@@ -52,6 +52,16 @@ ApiOutcome invalid_json(const std::string& fault) { return api_error(JsErr::inva
 
 }  // namespace
 
+// The state includes uncommitted writes, so the response is held until they are committed.
+void Api::report(ApiCall& call, const StreamSetup& stream, WithServer server,
+                 const StateDetails* details) {
+  Awaited& awaited = call.state.awaited;
+  awaited.add(write_config_and_state(call.json, settings_, stream, server, details),
+              stream.ack_when);
+  awaited.add_writes_of(stream);  // the number of subjects is read after the state
+  consumers_.await_changes(&stream, awaited);
+}
+
 ApiOutcome Api::stream_create(ApiCall& call) {
   StreamConfigRequest request;
   if (const std::string fault = read_stream_request(call.body, settings_.strict, request);
@@ -61,7 +71,7 @@ ApiOutcome Api::stream_create(ApiCall& call) {
   SetupRef stream;
   if (auto refused = create_checked(call.stream, request, stream)) return refused;
   const int64_t now = clock_.wall_ns();
-  write_config_and_state(call.json, settings_, *stream, WithServer::yes);
+  report(call, *stream, WithServer::yes);
   catalogue_.followers().write(call.json, *stream);
   call.json.field("ts", proto::format_unix_ns(now)).field("did_create", true);
   catalogue_.start_followers(*stream);
@@ -76,7 +86,7 @@ ApiOutcome Api::stream_update(ApiCall& call) {
   if (auto refused = check_destinations(call.headers, request.config)) return refused;
   SetupRef stream;
   if (auto refused = update_checked(call.stream, request, stream)) return refused;
-  write_config_and_state(call.json, settings_, *stream, WithServer::yes);
+  report(call, *stream, WithServer::yes);
   if (!settings_.domain.empty()) call.json.field("domain", settings_.domain);
   catalogue_.followers().write(call.json, *stream);
   call.json.field("ts", proto::format_unix_ns(clock_.wall_ns()));
@@ -103,8 +113,8 @@ ApiOutcome Api::stream_info(ApiCall& call) {
       return invalid_json(fault);
   SetupRef stream;
   if (ApiOutcome missing = find(call, stream)) return missing;
-  catalogue_.homes().catch_up_with_acks(*stream);
-  settle(*stream);
+  if ((!request.subjects_filter.empty() || request.deleted_details) && defers_for_writes(call))
+    return {};
   StateDetails details;
   uint64_t total = 0, offset = 0, limit = 0;
   if (!request.subjects_filter.empty()) {
@@ -113,7 +123,8 @@ ApiOutcome Api::stream_info(ApiCall& call) {
     };
     const auto asked = static_cast<uint64_t>(std::max<int64_t>(request.offset, 0));
     auto page =
-        find_subject_page(list, asked, kSubjectsLimit, room_in_transit(*settings_.memory), [this] {
+        find_subject_page(list, asked, kSubjectsLimit, room_in_transit(*settings_.memory), [&] {
+          call.state.may_be_overtaken = true;
           if (worker_ != nullptr) worker_->let_others();
         });
     if (!page) return stream_error(JsErr::stream_general, page.error());
@@ -136,12 +147,11 @@ ApiOutcome Api::stream_info(ApiCall& call) {
     details.deleted = std::move(deleted).value();
   }
   call.json.field("total", total).field("offset", offset).field("limit", limit);
-  write_config_and_state(call.json, settings_, *stream, WithServer::yes, &details);
+  report(call, *stream, WithServer::yes, &details);
   if (!settings_.domain.empty()) call.json.field("domain", settings_.domain);
   call.json.key("cluster").begin_object().field("leader", settings_.server_name).end_object();
   catalogue_.followers().write(call.json, *stream);
   call.json.field("ts", proto::format_unix_ns(clock_.wall_ns()));
-  settle(*stream);  // what came meanwhile is counted, too
   return {};
 }
 
@@ -177,15 +187,12 @@ ApiOutcome Api::stream_list(ApiCall& call) {
   for (const SetupRef& stream : selection.streams) {
     Homes& homes = catalogue_.homes();
     if (homes.shard(homes.of(stream->name())).defers()) homes.catch_up(stream->name());
-    settle(*stream);
     json.begin_object();
-    write_config_and_state(json, settings_, *stream, WithServer::no);
+    report(call, *stream, WithServer::no);
     if (!settings_.domain.empty()) json.field("domain", settings_.domain);
     catalogue_.followers().write(json, *stream);
     json.field("ts", proto::format_unix_ns(clock_.wall_ns())).end_object();
   }
-  // What came meanwhile is counted, too. One sync is for all streams, so this seldom waits twice.
-  for (const SetupRef& stream : selection.streams) settle(*stream);
   json.end_array();
   return {};
 }
@@ -202,13 +209,15 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
   if (stream->config.deny_purge)
     return api_error(JsErr::purge_failed, "stream purge not permitted");
   store::SubjectFilter filter = filter_of(request.filter);
-  // Other requests use `commits_`, too. The store itself ends the purge if a write has failed meanwhile.
+  // The store itself ends the purge if a write has failed meanwhile.
   const std::function<void()> pause = [&] {
-    worker_->let_unrelated(stream->name(), call.from);
-    commits_.begin();
+    if (!purging_.empty()) return;
+    purging_ = stream->name();
+    worker_->let_unrelated(stream->name(), call.state.request.from);
+    purging_ = {};
   };
   // Manager::execute_here() has no reply subject, and is part of a task that must not be interrupted.
-  if (worker_ != nullptr && !call.reply.empty()) filter.pause = &pause;
+  if (worker_ != nullptr && !call.state.request.reply.empty()) filter.pause = &pause;
   catalogue_.homes().catch_up(stream->name());
   const auto before = stream->store->committed(stream->id);
   uint64_t count = 0;
@@ -226,10 +235,17 @@ ApiOutcome Api::stream_purge(ApiCall& call) {
     // If the purge removed nothing, an uncommitted write of this stream may have done so first.
     return count > 0 ? purged.value().ticket : state ? state.value().ticket : 0;
   };
-  if (auto safe = commits_.delete_and_wait(purge, stream->ack_when); !safe)
-    return stream_error(JsErr::purge_failed, safe.error());
-  consumers_.purged(stream, request.filter, before ? before.value().last_seq : 0);
-  call.json.field("success", true).field("purged", count);
+  call.state.awaited.add(purge(), stream->ack_when);
+  pending_.set(call.state, kRemovesMessages);
+  call.state.awaits_deletion = true;
+  call.state.then = [this, stream, count, pattern = request.filter,
+                     committed_seq = before ? before.value().last_seq : 0](
+                        ApiCall& next, const Result<void>& committed) -> ApiOutcome {
+    if (!committed) return stream_error(JsErr::purge_failed, committed.error());
+    consumers_.purged(stream, pattern, committed_seq);
+    next.json.field("success", true).field("purged", count);
+    return {};
+  };
   return {};
 }
 

@@ -37,8 +37,11 @@ bool remove_abandoned(std::string_view owner, const Catalogue& catalogue, Consum
         continue;
       // One that has delivered nothing may still wait for its subscriber.
       if (state.report.delivered.consumer > 0 && !state.report.push_bound &&
-          state.report.ack_pending == 0)
-        return !consumers.remove(stream, each);
+          state.report.ack_pending == 0) {
+        // Like an expiry, this deletion is confirmed to nobody, so nobody waits for its commit.
+        ConsumerChange change(stream, each);
+        return !consumers.remove(change, false);
+      }
     }
   }
   return false;

@@ -1,10 +1,11 @@
-// CommitWait: how the worker of the API waits until what it did to the store is safe, before it
-// says so. One worker; the store's thread reports.
+// CommitWait: tells the API worker which tickets have committed or failed. The worker either blocks in wait(), or parks its request
+// and calls watch(). One worker; the store's thread reports.
 #pragma once
 #include <atomic>
 #include <condition_variable>
 #include <functional>
 #include <mutex>
+#include <optional>
 #include <vector>
 
 #include "jetstream/setup/stream_setup.h"
@@ -19,7 +20,9 @@ class CommitWait {
     commits_ = &commits;
     on_wait_ = std::move(on_wait);
   }
-  // [store thread] There is news. False: nobody waits for more.
+  // [start] Sets the function that watch() arms. Any thread may call it.
+  void on_progress(std::function<void()> resume) { resume_ = std::move(resume); }
+  // [any thread] Reports progress. False: nobody waits for more.
   bool wake();
   void written(store::Ticket through) {
     own_.written = through;
@@ -45,17 +48,26 @@ class CommitWait {
     return when == AckWhen::at_once ||
            (when == AckWhen::durable ? commits_->durable : commits_->written) >= ticket;
   }
+  // [worker] What wait() would return for this ticket; nothing if it would block.
+  std::optional<Result<void>> outcome(store::Ticket ticket, AckWhen when) const;
+  // [worker] The next commit, failure or wake() calls the function of on_progress(), once. Call this before outcome().
+  void watch();
+  void unwatch() { is_watched_ = false; }
+  // [worker] Blocks until the event that watch() has asked for. False: the server stops.
+  bool await_progress();
   // [any thread] Nobody waits any more.
   void stop();
 
  private:
+  const FailedTickets* find_failure(store::Ticket ticket, AckWhen when) const;  // with the lock
+
   Commits own_;
   const Commits* commits_ = &own_;
-  std::function<void()> on_wait_;
-  std::atomic<bool> active_{false};
-  std::mutex mutex_;  // of what follows
+  std::function<void()> on_wait_, resume_;
+  std::atomic<bool> active_{false}, is_watched_{false};
+  mutable std::mutex mutex_;  // of what follows
   std::condition_variable changed_;
-  std::vector<FailedTickets> failed_;
+  std::vector<FailedTickets> failed_;  // oldest first
   bool stopped_ = false;
 };
 

@@ -10,6 +10,7 @@
 #include "jetstream/consumer/consumer_memory.h"
 #include "jetstream/consumer/message_search.h"
 #include "jetstream/consumer/replays.h"
+#include "jetstream/formats/consumer_advisory.h"
 #include "jetstream/setup/pattern_set.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/subject.h"
@@ -50,15 +51,32 @@ std::optional<ApiError> check_workqueue(const StreamSetup& stream, const Consume
   return check_partition(stream, config);
 }
 
-}  // namespace
-
-// Who is told of messages finds those that were published before.
-void ConsumerApi::settle(const StreamSetup& stream) {
-  homes_.catch_up(stream.name());
-  commits_.begin();
-  if (const auto state = stream.store->state(stream.id))
-    (void)commits_.wait(state.value().ticket, stream.ack_when);
+bool needs_announcement(const ConsumerChange& change) {
+  return change.before == nullptr ||
+         change.before->rules().pause_until != change.state.consumer->rules().pause_until;
 }
+
+// [the stream's reactor] Publishes the advisories of a committed change, and lets a new pull consumer deliver.
+void announce_change(Shard& shard, const ConsumerChange& change) {
+  Stream* const there = shard.find_same(*change.stream);
+  Host* const host = shard.host();
+  if (there == nullptr || host == nullptr || !needs_announcement(change)) return;
+  const ConsumerSetup& consumer = *change.state.consumer;
+  const ConsumerPlace place{shard.settings(), change.stream->name(), consumer.name()};
+  const int64_t now_ns = shard.clock().wall_ns();
+  const auto publish = [host](const Advisory& advisory) {
+    if (host->has_interest(advisory.subject))
+      host->publish({advisory.subject, {}, {}, advisory.json});
+  };
+  const bool is_new = change.before == nullptr;
+  if (is_new) publish(consumer_advisory(place, now_ns, "create"));
+  const auto& until = consumer.rules().pause_until;
+  if (!is_new || (until && until->unix_ns() > now_ns))
+    publish(pause_advisory(place, now_ns, until));
+  if (is_new && !consumer.rules().is_push()) there->consumers().begin(consumer.name());
+}
+
+}  // namespace
 
 std::string ConsumerApi::new_name(const StreamSetup& stream) const {
   for (;;) {
@@ -68,22 +86,70 @@ std::string ConsumerApi::new_name(const StreamSetup& stream) const {
   }
 }
 
-// Runs `change` on the stream's reactor, and waits until its ticket is safe.
-template <class Change>
-std::optional<ApiError> ConsumerApi::change(const SetupRef& stream, const Change& change) {
-  const auto result = std::make_shared<Result<store::Ticket>>(
-      Error{Errc::closed, 0, "consumer", "the server stops"});
-  commits_.begin();
-  homes_.run(homes_.of(stream->name()), [result, stream, change](Shard& shard) {
-    if (Stream* const there = shard.find(stream->name())) *result = change(there->consumers());
+// Runs `action` on the stream's reactor, and stores its ticket in `change`.
+std::optional<ApiError> ConsumerApi::apply(
+    ConsumerChange& change, std::function<Result<store::Ticket>(Consumers&)> action) {
+  const StreamSetup& stream = *change.stream;
+  // Shared, because the reactor may still write to it after this thread has given up.
+  struct Applied {
+    ConsumerChange change;
+    Result<store::Ticket> ticket;
+  };
+  const auto applied = std::make_shared<Applied>(
+      Applied{change, Error{Errc::invalid_argument, 0, "consumer", "its stream was deleted"}});
+  if (!homes_.run(homes_.of(stream.name()), [applied, action = std::move(action)](Shard& shard) {
+        Stream* const there = shard.find_same(*applied->change.stream);
+        if (there == nullptr) return;
+        applied->ticket = action(there->consumers());
+        if (applied->ticket && applied->ticket.value() == 0)
+          announce_change(shard, applied->change);
+      }))
+    return api_error(JsErr::consumer_store_failed, "the server stops");
+  if (!applied->ticket) {
+    const Error& error = applied->ticket.error();
+    mark_unsaved(change.state.consumer);
+    return api_error(
+        error.code == Errc::conflict ? JsErr::consumer_create : JsErr::consumer_store_failed,
+        error.text);
+  }
+  if (applied->ticket.value() == 0) return {};
+  change.ticket = applied->ticket.value();
+  std::erase_if(uncommitted_, [&](const Uncommitted& each) {
+    return each.stream == stream.id || commits_.is_over(each.ticket, each.when);
   });
-  if (!*result && result->error().code == Errc::conflict)
-    return api_error(JsErr::consumer_create, result->error().text);
-  if (!*result) return api_error(JsErr::consumer_store_failed, result->error().text);
-  const AckWhen when = result->value() == 0 ? AckWhen::at_once : stream->ack_when;
-  if (auto safe = commits_.wait(result->value(), when); !safe)
-    return api_error(JsErr::consumer_store_failed, safe.error().text);
+  uncommitted_.push_back({stream.id, change.ticket, stream.ack_when});
   return {};
+}
+
+std::optional<ApiError> ConsumerApi::complete(const ConsumerChange& change,
+                                              const Result<void>& committed) {
+  if (change.ticket == 0) return {};
+  if (committed) {
+    if (needs_announcement(change))
+      homes_.run(homes_.of(change.stream->name()),
+                 [copy = change](Shard& shard) { announce_change(shard, copy); });
+    return {};
+  }
+  if (change.before == nullptr) {
+    ConsumerChange undo(change.stream, change.state.consumer);
+    (void)remove(undo, false);
+  } else {
+    mark_unsaved(change.state.consumer);
+  }
+  return api_error(JsErr::consumer_store_failed, committed.error().text);
+}
+
+void ConsumerApi::mark_unsaved(const ConsumerRef& consumer) {
+  std::erase_if(unsaved_,
+                [&](const auto& each) { return each.expired() || each.lock() == consumer; });
+  unsaved_.emplace_back(consumer);
+}
+
+void ConsumerApi::await_changes(const StreamSetup* stream, Awaited& awaited) {
+  for (const Uncommitted& each : uncommitted_)
+    if ((stream == nullptr || (stream->memory_store == nullptr && stream->id == each.stream)) &&
+        !commits_.outcome(each.ticket, each.when))
+      awaited.add(each.ticket, each.when);
 }
 
 std::optional<ApiError> ConsumerApi::check_room(const ConsumerContext& context,
@@ -98,12 +164,13 @@ std::optional<ApiError> ConsumerApi::check_room(const ConsumerContext& context,
   return {};
 }
 
-std::optional<ApiError> ConsumerApi::create(const SetupRef& stream, ConsumerConfigRequest request,
-                                            bool by_server, ConsumerState& out) {
+std::optional<ApiError> ConsumerApi::create(ConsumerChange& change, ConsumerConfigRequest request,
+                                            bool by_server) {
+  const SetupRef& stream = change.stream;
   ConsumerConfig& config = request.config;
   const ConsumerContext context{stream->config, settings_.account_limits(),
                                 settings_.consumer_limits(), request.pedantic};
-  const ConsumerRef old = config.name.empty() ? nullptr : stream->consumers->find(config.name);
+  const ConsumerRef& old = change.before;
   // Of one that is there only PAUSE changes this.
   if (old != nullptr) config.pause_until = old->rules().pause_until;
   set_static_metadata(config);
@@ -114,11 +181,7 @@ std::optional<ApiError> ConsumerApi::create(const SetupRef& stream, ConsumerConf
         !same_consumer(without_permit(old->config()), without_permit(config)))
       return api_error(JsErr::consumer_already_exists);
     if (auto fault = check_partition(*stream, config)) return fault;
-    if (auto fault = update(stream, old, std::move(config))) return fault;
-    const ConsumerRef now = stream->consumers->find(old->name());
-    if (now == nullptr || !look(stream, now, out)) return api_error(JsErr::consumer_does_not_exist);
-    if (out.fault) return api_error(JsErr::consumer_store_failed, out.fault->text);
-    return {};
+    return update(change, std::move(config));
   }
   if (request.action == ConsumerAction::update) return api_error(JsErr::consumer_does_not_exist);
   // MQTT reads its sessions with such a consumer. Without them no device could connect and acknowledge.
@@ -131,11 +194,11 @@ std::optional<ApiError> ConsumerApi::create(const SetupRef& stream, ConsumerConf
   if (const auto owner = new_consumer_owner(settings_, stream->name(), config.name);
       !is_own_reader && !owner->may_start(kMemoryOfConsumer))
     return insufficient_memory(owner->refuse(kMemoryOfConsumer));
-  return add(stream, std::move(config), out);
+  return add(change, std::move(config));
 }
 
-std::optional<ApiError> ConsumerApi::add(const SetupRef& stream, ConsumerConfig config,
-                                         ConsumerState& out) {
+std::optional<ApiError> ConsumerApi::add(ConsumerChange& change, ConsumerConfig config) {
+  const SetupRef& stream = change.stream;
   if (!config.is_durable() && config.inactive_threshold_ns <= 0)
     config.inactive_threshold_ns = kUnusedNs;
   const int64_t created_ns = clock_.wall_ns();
@@ -143,18 +206,19 @@ std::optional<ApiError> ConsumerApi::add(const SetupRef& stream, ConsumerConfig 
   if (!config.mem_storage && !config.direct) notes = ConsumerLog::open(*stream);
   if (!notes) return api_error(JsErr::consumer_store_failed, notes.error().text);
   const ConsumerRef consumer = stream->consumers->make(config, created_ns, notes.value());
-  settle(*stream);
   auto found = find_start(*stream, config);
   if (!found) return api_error(JsErr::consumer_store_failed, found.error().text);
   const auto start = std::make_shared<const ConsumerStart>(std::move(found).value());
-  if (auto failed = change(stream, [consumer, start](Consumers& consumers) {
-        return consumers.add(consumer, *start);
+  ConsumerState& out = change.state;
+  out.consumer = consumer;
+  const auto is_bound = std::make_shared<bool>(false);
+  if (auto failed = apply(change, [consumer, start, is_bound](Consumers& consumers) {
+        *is_bound = consumer->rules().is_push() && consumers.is_bound(consumer->rules());
+        return consumers.add(consumer, *start, true);
       }))
     return failed;
-  // As it was when it was made: it may have delivered since.
-  out.consumer = consumer;
   out.report.delivered.stream = out.report.ack_floor.stream = start->told_seq - 1;
-  out.report.push_bound = consumer->rules().is_push() && is_heard(stream, consumer);
+  out.report.push_bound = *is_bound;
   out.pending = start->pending.messages;
   return {};
 }
@@ -163,7 +227,10 @@ void ConsumerApi::begin(const SetupRef& stream, const ConsumerRef& consumer) {
   const size_t home = homes_.of(stream->name());
   const auto deliver = [&homes = homes_, home, stream, consumer] {
     homes.post(home, [&shard = homes.shard(home), stream, consumer] {
-      if (Stream* const there = shard.find(stream->name()))
+      // Another consumer of this name may be waiting for its commit by now.
+      const ConsumerRef now = stream->consumers->find(consumer->name());
+      if (now == nullptr || now->created_ns() != consumer->created_ns()) return;
+      if (Stream* const there = shard.find_same(*stream))
         there->consumers().begin(consumer->name());
     });
   };
@@ -175,14 +242,15 @@ void ConsumerApi::begin(const SetupRef& stream, const ConsumerRef& consumer) {
 bool ConsumerApi::is_heard(const SetupRef& stream, const ConsumerRef& consumer) {
   const auto heard = std::make_shared<bool>(false);
   homes_.run(homes_.of(stream->name()), [heard, stream, consumer](Shard& shard) {
-    if (Stream* const there = shard.find(stream->name()))
+    if (Stream* const there = shard.find_same(*stream))
       *heard = there->consumers().is_bound(consumer->rules());
   });
   return *heard;
 }
 
-std::optional<ApiError> ConsumerApi::update(const SetupRef& stream, const ConsumerRef& old,
-                                            ConsumerConfig config) {
+std::optional<ApiError> ConsumerApi::update(ConsumerChange& change, ConsumerConfig config) {
+  const SetupRef& stream = change.stream;
+  const ConsumerRef& old = change.before;
   if (!config.is_durable() && config.inactive_threshold_ns <= 0)
     config.inactive_threshold_ns = kUnusedNs;
   const bool moves =
@@ -190,38 +258,42 @@ std::optional<ApiError> ConsumerApi::update(const SetupRef& stream, const Consum
   const bool heard = moves && is_heard(stream, old);
   if (auto fault = check_consumer_update(old->config(), config, heard)) return fault;
   const ConsumerRef now = stream->consumers->make(config, old->created_ns(), old->notes());
-  return change(stream, [now](Consumers& consumers) { return consumers.update(now); });
+  change.state.consumer = now;
+  const bool is_stored =
+      now->config() == old->config() && !old->filter().is_narrowed() &&
+      std::ranges::none_of(unsaved_, [&](const auto& each) { return each.lock() == old; });
+  return apply(change,
+               [now, is_stored](Consumers& consumers) { return consumers.update(now, is_stored); });
 }
 
-std::optional<ApiError> ConsumerApi::pause(const SetupRef& stream, const ConsumerRef& consumer,
+std::optional<ApiError> ConsumerApi::pause(ConsumerChange& change,
                                            std::optional<proto::Timestamp> until) {
-  ConsumerConfig config = consumer->config();
+  ConsumerConfig config = change.before->config();
   config.pause_until = until;
   set_static_metadata(config);
-  return update(stream, consumer, std::move(config));
+  return update(change, std::move(config));
 }
 
-std::optional<ApiError> ConsumerApi::remove(const SetupRef& stream, const ConsumerRef& consumer) {
-  // The store comes first, so that a deletion that fails changes nothing.
-  if (consumer->notes() != 0) {
-    const auto forget = [&] {
-      auto ticket = ConsumerLog(*stream->store, consumer->notes()).forget(consumer->name());
-      stream->store->write_out();
-      return ticket;
-    };
-    const auto safe = commits_.delete_and_wait(forget, stream->ack_when);
-    if (!safe) return api_error(JsErr::consumer_store_failed, safe.error().text);
-  }
-  const auto fault = change(stream, [consumer](Consumers& consumers) {
-    const auto gone = consumers.remove(consumer->name(), true);
+Result<store::Ticket> ConsumerApi::forget(ConsumerChange& change) {
+  const ConsumerSetup& consumer = *change.before;
+  if (consumer.notes() == 0) return store::Ticket{0};
+  ConsumerLog notes(*change.stream->store, consumer.notes());
+  auto ticket = notes.forget(consumer.name());
+  change.stream->store->write_out();
+  return ticket;
+}
+
+std::optional<ApiError> ConsumerApi::remove(ConsumerChange& change, bool is_forgotten) {
+  return apply(change, [consumer = change.before, is_forgotten](Consumers& consumers) {
+    const auto gone = consumers.remove(consumer->name(), is_forgotten);
     return gone ? *gone : Result<store::Ticket>(0);
   });
-  // The deletion is committed, even if the notes that the consumer has written since could not be removed.
-  return consumer->notes() != 0 ? std::nullopt : fault;
 }
 
-std::optional<ApiError> ConsumerApi::reset(const SetupRef& stream, const ConsumerRef& consumer,
-                                           uint64_t& seq, ConsumerState& out) {
+std::optional<ApiError> ConsumerApi::reset(ConsumerChange& change, uint64_t& seq) {
+  const SetupRef& stream = change.stream;
+  ConsumerState& out = change.state;
+  const ConsumerRef& consumer = out.consumer;
   const ConsumerConfig config = consumer->config();
   ConsumerState before;
   if (!look(stream, consumer, before)) return api_error(JsErr::consumer_invalid_reset, "closed");
@@ -239,11 +311,10 @@ std::optional<ApiError> ConsumerApi::reset(const SetupRef& stream, const Consume
   }
   const auto start = start_again(*stream, config, seq);
   if (!start) return api_error(JsErr::consumer_invalid_reset, start.error().text);
-  if (auto failed = change(stream, [consumer, seq, start = start.value()](Consumers& consumers) {
+  if (auto failed = apply(change, [consumer, seq, start = start.value()](Consumers& consumers) {
         return consumers.reset(consumer->name(), seq, start);
       }))
     return failed;
-  out.consumer = consumer;
   out.report.delivered.stream = out.report.ack_floor.stream = seq - 1;
   out.report.waiting = before.report.waiting;
   out.report.push_bound = before.report.push_bound;
@@ -253,11 +324,10 @@ std::optional<ApiError> ConsumerApi::reset(const SetupRef& stream, const Consume
   return {};
 }
 
-std::optional<ApiError> ConsumerApi::replay(const SetupRef& stream, const ConsumerRef& consumer,
-                                            ReplayOrder& order) {
-  homes_.catch_up(stream->name());  // with the acknowledgements that were sent before
+std::optional<ApiError> ConsumerApi::replay(ConsumerChange& change, ReplayOrder& order) {
+  homes_.catch_up(change.stream->name());  // with the acknowledgements that were sent before
   const auto shared = std::make_shared<ReplayOrder>(std::move(order));
-  if (auto failed = change(stream, [consumer, shared](Consumers& consumers) {
+  if (auto failed = apply(change, [consumer = change.before, shared](Consumers& consumers) {
         return consumers.replay(consumer->name(), *shared);
       }))
     return failed;
@@ -268,7 +338,7 @@ std::optional<ApiError> ConsumerApi::replay(const SetupRef& stream, const Consum
 void ConsumerApi::messages_went(const SetupRef& stream, uint64_t seq) {
   if (stream->consumers->count() == 0) return;
   homes_.run(homes_.of(stream->name()), [stream, seq](Shard& shard) {
-    Stream* const there = shard.find(stream->name());
+    Stream* const there = shard.find_same(*stream);
     if (there == nullptr) return;
     if (seq != 0) there->consumers().deleted(seq);
     there->consumers().messages_went();
@@ -287,7 +357,7 @@ void ConsumerApi::purged(const SetupRef& stream, const std::string& pattern,
       matching_below = left.value().empty() ? committed_seq + 1
                                             : std::min(left.value().front(), committed_seq + 1);
   homes_.run(homes_.of(stream->name()), [stream, below, pattern, matching_below](Shard& shard) {
-    if (Stream* const there = shard.find(stream->name()); there != nullptr && below > 0)
+    if (Stream* const there = shard.find_same(*stream); there != nullptr && below > 0)
       there->consumers().purged(below, pattern, matching_below);
   });
 }
@@ -298,17 +368,16 @@ std::optional<ApiError> ConsumerApi::unpin(const SetupRef& stream, const Consume
   if (std::find(groups.begin(), groups.end(), group) == groups.end())
     return api_error(JsErr::consumer_invalid_group);
   homes_.run(homes_.of(stream->name()), [stream, consumer, group](Shard& shard) {
-    if (Stream* const there = shard.find(stream->name()))
+    if (Stream* const there = shard.find_same(*stream))
       there->consumers().unpin(consumer->name(), group);
   });
   return {};
 }
 
 bool ConsumerApi::look(const SetupRef& stream, const ConsumerRef& consumer, ConsumerState& out) {
-  settle(*stream);
   const auto report = std::make_shared<std::optional<ConsumerReport>>();
   homes_.run(homes_.of(stream->name()), [report, stream, consumer](Shard& shard) {
-    if (Stream* const there = shard.find(stream->name()))
+    if (Stream* const there = shard.find_same(*stream))
       *report = there->consumers().report(consumer->name());
   });
   if (!*report) return false;

@@ -1,16 +1,18 @@
 // ConsumerApi: makes, changes, deletes and looks at the consumers of one account, on their streams'
-// reactors, and waits until that is on the disk.
+// reactors. It does not wait for the disk: the caller waits for the ticket of a ConsumerChange, and then calls complete().
 //
 // One thread, the worker of the API, except for look_now(), look_at_all() and stats().
 #pragma once
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "jetstream/api/awaited.h"
 #include "jetstream/api/commit_wait.h"
 #include "jetstream/config/consumer_config_check.h"
 #include "jetstream/config/consumer_config_json.h"
@@ -31,6 +33,19 @@ struct ConsumerState {
   std::optional<Error> fault = {};  // why ConsumerApi::look() could not count them
 };
 
+// A change of one consumer, from its request until its commit.
+struct ConsumerChange {
+  ConsumerChange(SetupRef of, ConsumerRef consumer)
+      : stream(std::move(of)), before(std::move(consumer)) {
+    state.consumer = before;
+  }
+
+  SetupRef stream;
+  ConsumerRef before;        // null for a creation
+  ConsumerState state;       // after the change; only a creation and a reset fill in the figures
+  store::Ticket ticket = 0;  // 0: nothing was written
+};
+
 struct StreamStats {
   SetupRef stream;
   std::vector<ConsumerStats> consumers;
@@ -39,14 +54,21 @@ struct StreamStats {
 // How many messages a consumer has still to deliver. Asks the store; any thread.
 Result<uint64_t> count_pending(const StreamSetup& stream, const ConsumerReport& report);
 
+class Consumers;
+
 class ConsumerApi {
  public:
   ConsumerApi(const Settings& settings, CommitWait& commits, Homes& homes, store::Clock& clock)
       : settings_(settings), commits_(commits), homes_(homes), clock_(clock) {}
 
   // `request.config.name` is what it is to be called, or empty. Nothing: done. `by_server`: as in HostMessage.
-  std::optional<ApiError> create(const SetupRef& stream, ConsumerConfigRequest request,
-                                 bool by_server, ConsumerState& out);
+  std::optional<ApiError> create(ConsumerChange& change, ConsumerConfigRequest request,
+                                 bool by_server);
+  // Call it when the ticket of a change other than remove() has committed or failed. Publishes the advisories and lets a new pull
+  // consumer deliver, or removes a new consumer whose write has failed.
+  std::optional<ApiError> complete(const ConsumerChange& change, const Result<void>& committed);
+  // Adds the uncommitted consumer changes of `stream` to `awaited`; null: those of all streams.
+  void await_changes(const StreamSetup* stream, Awaited& awaited);
   // Lets a new push consumer deliver, behind what was posted to the first reactor before: a program
   // expects the answer to its request before the first message.
   void begin(const SetupRef& stream, const ConsumerRef& consumer);
@@ -56,9 +78,9 @@ class ConsumerApi {
   void purged(const SetupRef& stream, const std::string& pattern, uint64_t committed_seq);
   std::optional<ApiError> unpin(const SetupRef& stream, const ConsumerRef& consumer,
                                 const std::string& group);
-  // False: it has gone.
+  // Counts committed messages only. False: the consumer has gone.
   bool look(const SetupRef& stream, const ConsumerRef& consumer, ConsumerState& out);
-  // [the reactor of `there`] The same without a wait. False also if look() would have to wait for anything.
+  // [the reactor of `there`] The same without a wait. False also if the request would have to wait for anything.
   bool look_now(Stream& there, const StreamSetup& stream, const ConsumerRef& consumer,
                 ConsumerState& out) const;
   // All of these streams, by the name of the stream, then by their own.
@@ -68,33 +90,41 @@ class ConsumerApi {
   void settle_all(const std::vector<SetupRef>& streams);
   // [a thread that may wait for reactors] Cheaper than look_at_all(): it does not ask the store.
   std::vector<StreamStats> stats(const std::vector<SetupRef>& streams) const;
-  std::optional<ApiError> remove(const SetupRef& stream, const ConsumerRef& consumer);
+  // Deletes the consumer in the store only, and returns the ticket. It keeps running until remove().
+  static Result<store::Ticket> forget(ConsumerChange& change);
+  // `is_forgotten`: the ticket of forget() has committed.
+  std::optional<ApiError> remove(ConsumerChange& change, bool is_forgotten);
   // It begins anew with the message `seq`; 0: behind its ack floor, and `seq` says where that is.
-  std::optional<ApiError> reset(const SetupRef& stream, const ConsumerRef& consumer, uint64_t& seq,
-                                ConsumerState& out);
+  std::optional<ApiError> reset(ConsumerChange& change, uint64_t& seq);
   // Updates the figures of `order`.
-  std::optional<ApiError> replay(const SetupRef& stream, const ConsumerRef& consumer,
-                                 ReplayOrder& order);
+  std::optional<ApiError> replay(ConsumerChange& change, ReplayOrder& order);
   // Nothing: no pause any more.
-  std::optional<ApiError> pause(const SetupRef& stream, const ConsumerRef& consumer,
-                                std::optional<proto::Timestamp> until);
+  std::optional<ApiError> pause(ConsumerChange& change, std::optional<proto::Timestamp> until);
 
  private:
-  std::optional<ApiError> add(const SetupRef& stream, ConsumerConfig config, ConsumerState& out);
-  std::optional<ApiError> update(const SetupRef& stream, const ConsumerRef& old,
-                                 ConsumerConfig config);
+  struct Uncommitted {
+    store::StreamId stream = 0;
+    store::Ticket ticket = 0;
+    AckWhen when = AckWhen::durable;
+  };
+
+  std::optional<ApiError> add(ConsumerChange& change, ConsumerConfig config);
+  std::optional<ApiError> update(ConsumerChange& change, ConsumerConfig config);
   std::optional<ApiError> check_room(const ConsumerContext& context, const StreamSetup& stream,
                                      const ConsumerConfig& config) const;
   bool is_heard(const SetupRef& stream, const ConsumerRef& consumer);
   std::string new_name(const StreamSetup& stream) const;
-  void settle(const StreamSetup& stream);
-  template <class Change>
-  std::optional<ApiError> change(const SetupRef& stream, const Change& change);
+  std::optional<ApiError> apply(ConsumerChange& change,
+                                std::function<Result<store::Ticket>(Consumers&)> action);
+  void mark_unsaved(const ConsumerRef& consumer);
 
   const Settings& settings_;
   CommitWait& commits_;
   Homes& homes_;
   store::Clock& clock_;
+  std::vector<Uncommitted> uncommitted_;  // the latest consumer change of each stream
+  // These configurations are in effect although their write has failed, so a repeated request must write again.
+  std::vector<std::weak_ptr<const ConsumerSetup>> unsaved_;
 };
 
 }  // namespace pipit::js

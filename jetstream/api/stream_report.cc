@@ -55,7 +55,8 @@ Result<std::vector<store::SequenceRange>> list_deleted(const StreamSetup& stream
   return stream.store->deleted(stream.id, kMostListed);
 }
 
-void write_state(proto::JsonWriter& json, const StreamSetup& stream, const StateDetails* details) {
+store::Ticket write_state(proto::JsonWriter& json, const StreamSetup& stream,
+                          const StateDetails* details) {
   const auto found = stream.store->state(stream.id);
   const store::StreamState state = found ? found.value() : store::StreamState{};
   json.key("state").begin_object();
@@ -78,6 +79,7 @@ void write_state(proto::JsonWriter& json, const StreamSetup& stream, const State
   write_lost(json, stream);
   json.field("consumer_count", stream.consumers->count());
   json.end_object();
+  return state.ticket;
 }
 
 void write_usage(proto::DocumentWriter& json, const Usage& usage) {
@@ -86,14 +88,14 @@ void write_usage(proto::DocumentWriter& json, const Usage& usage) {
   json.field("reserved_storage", usage.reserved_storage);
 }
 
-void write_config_and_state(proto::JsonWriter& json, const Settings& settings,
-                            const StreamSetup& stream, WithServer server,
-                            const StateDetails* details) {
+store::Ticket write_config_and_state(proto::JsonWriter& json, const Settings& settings,
+                                     const StreamSetup& stream, WithServer server,
+                                     const StateDetails* details) {
   const ServerIdentity identity{settings.server_version, kApiLevel};
   json.key("config");
   write_stream_config(json, stream.config, server == WithServer::yes ? &identity : nullptr);
   json.field("created", proto::format_unix_ns(stream.created_ns));
-  write_state(json, stream, details);
+  return write_state(json, stream, details);
 }
 
 }  // namespace pipit::js

@@ -32,13 +32,14 @@ struct StateDetails {
 std::string check_room_for_deleted(const StreamSetup& stream);
 Result<std::vector<store::SequenceRange>> list_deleted(const StreamSetup& stream);
 
-// "state"
-void write_state(proto::JsonWriter& json, const StreamSetup& stream, const StateDetails* details);
+// "state". Returns the ticket of that state.
+store::Ticket write_state(proto::JsonWriter& json, const StreamSetup& stream,
+                          const StateDetails* details);
 // "config", "created", "state". `details` may be null; `server`: what responses about one stream
 // add to its metadata.
 enum class WithServer : bool { no, yes };
-void write_config_and_state(proto::JsonWriter& json, const Settings& settings,
-                            const StreamSetup& stream, WithServer server,
-                            const StateDetails* details = nullptr);
+store::Ticket write_config_and_state(proto::JsonWriter& json, const Settings& settings,
+                                     const StreamSetup& stream, WithServer server,
+                                     const StateDetails* details = nullptr);
 
 }  // namespace pipit::js

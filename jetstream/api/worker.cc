@@ -42,7 +42,7 @@ size_t Worker::push(ApiRequest request) {
   {
     const std::lock_guard lock(mutex_);
     if (stop_) return 0;
-    if (queue_.size() >= limit_ ||
+    if (queue_.size() + parked_ >= limit_ ||
         (memory_ != nullptr && queued_bytes_ > room_in_transit(*memory_))) {
       const size_t dropped = queue_.size() + 1;
       queue_.clear();
@@ -63,6 +63,27 @@ void Worker::push(std::function<void()> task) {
     tasks_.push_back(std::move(task));
   }
   job_.wake();
+}
+
+void Worker::resume() {
+  {
+    const std::lock_guard lock(mutex_);
+    resumes_ = true;
+  }
+  job_.wake();
+}
+
+void Worker::set_parked(size_t count, bool is_full) {
+  const std::lock_guard lock(mutex_);
+  parked_ = count;
+  is_full_ = is_full;
+}
+
+void Worker::run_parked(std::unique_lock<std::mutex>& lock) {
+  if (!std::exchange(resumes_, false)) return;
+  lock.unlock();
+  resume_();
+  lock.lock();
 }
 
 bool Worker::claim() {
@@ -93,17 +114,18 @@ WorkerPool::Next Worker::step() {
 }
 
 void Worker::run_one(std::unique_lock<std::mutex>& lock) {
-  PIPIT_ASSERT(!tasks_.empty() || !queue_.empty());
+  PIPIT_ASSERT(is_due());
   ++executing_;
+  run_parked(lock);
   if (!tasks_.empty()) {
     const std::function<void()> task = std::move(tasks_.front());
     tasks_.pop_front();
     lock.unlock();
     task();
-  } else {
+  } else if (has_request()) {
     run_request(lock, 0);
   }
-  lock.lock();
+  if (!lock.owns_lock()) lock.lock();
   if (--executing_ == 0) idle_.notify_all();
 }
 
@@ -139,7 +161,9 @@ void Worker::let_unrelated(std::string_view stream, uint64_t from) {
       std::exchange(level_, kLevelsMost);  // a nested request would not know of `stream`
   std::vector<uint64_t> waiting;           // the connections of the requests that are passed over
   std::unique_lock lock(mutex_);
-  for (int looked = 0; looked < kLookedAtMost && waiting.size() < queue_.size(); ++looked) {
+  run_parked(lock);
+  for (int looked = 0; looked < kLookedAtMost && !is_full_ && waiting.size() < queue_.size();
+       ++looked) {
     const ApiRequest& next = queue_[waiting.size()];
     if (next.from == from || std::ranges::find(waiting, next.from) != waiting.end() ||
         request_concerns(next.subject, stream)) {

@@ -1,6 +1,7 @@
 // Worker: executes the requests of the API of one account, one after the other, on a thread of a pool, so that no
 // reactor waits for a disk. When too many wait, all of them are dropped, as on nats-server: their clients
-// time out and ask again, and the queue cannot grow without end.
+// time out and ask again, and the queue cannot grow without end. A request that waits for a commit leaves the queue, and is parked in
+// ActiveRequests.
 //
 // Before it reads a stream, it lets the stream's reactor take its mail (Homes::catch_up), so it finds all earlier
 // publishes. It changes a running stream by posting a new immutable StreamSetup to that reactor.
@@ -42,6 +43,13 @@ class Worker {
   // [any thread] Something else to do, before the next request. Never dropped, but by
   // stop(): whoever asks limits how much that is.
   void push(std::function<void()> task);
+  // [start] Sets the function that continues parked requests.
+  void on_resume(std::function<void()> resume) { resume_ = std::move(resume); }
+  // [any thread] Has the worker call that function soon.
+  void resume();
+  // [on the worker] Parked requests count towards the limit, and keep the worker busy for claim() and finish(). While `is_full`,
+  // further requests stay in the queue.
+  void set_parked(size_t count, bool is_full);
   // [any thread] Lets the caller answer a request in place of the worker. False: the worker is busy, or does not run.
   // True: the worker executes nothing until release().
   bool claim();
@@ -68,8 +76,14 @@ class Worker {
  private:
   WorkerPool::Next step();
   // With the lock.
-  bool is_due() const { return !stop_ && !claimed_ && !(queue_.empty() && tasks_.empty()); }
-  bool is_idle() const { return !claimed_ && executing_ == 0 && queue_.empty() && tasks_.empty(); }
+  bool has_request() const { return !queue_.empty() && !is_full_; }
+  bool is_due() const {
+    return !stop_ && !claimed_ && (resumes_ || has_request() || !tasks_.empty());
+  }
+  bool is_idle() const {
+    return !claimed_ && executing_ == 0 && parked_ == 0 && queue_.empty() && tasks_.empty();
+  }
+  void run_parked(std::unique_lock<std::mutex>& lock);
   // With the lock, which it gives back meanwhile. Requires: there is something to do.
   void run_one(std::unique_lock<std::mutex>& lock);
   void run_request(std::unique_lock<std::mutex>& lock, size_t at);  // of `queue_`
@@ -77,11 +91,14 @@ class Worker {
   const size_t limit_;
   const MemoryUse* const memory_;
   const std::function<void(const ApiRequest&)> execute_;
+  std::function<void()> resume_;
   std::mutex mutex_;
   std::condition_variable idle_;
   std::deque<ApiRequest> queue_;
   size_t queued_bytes_ = 0;  // of the bodies in `queue_`
   std::deque<std::function<void()>> tasks_;
+  size_t parked_ = 0;
+  bool is_full_ = false, resumes_ = false;
   bool stop_ = false, started_ = false, claimed_ = false;
   int executing_ = 0;  // more than one by let_others()
   int level_ = 0;      // of let_others(); of the step at hand

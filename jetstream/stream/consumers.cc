@@ -258,6 +258,7 @@ void Consumers::close() {
     stream().consumers->remove(name);
   }
   awake_.clear();
+  held_.clear();
   hungry_.clear();
   selective_.clear();
   filters_ = {};
@@ -294,7 +295,8 @@ Result<store::Ticket> Consumers::save(Consumer& consumer, Consumer::Save what) {
   return kept;
 }
 
-Result<store::Ticket> Consumers::add(ConsumerRef consumer, const ConsumerStart& start) {
+Result<store::Ticket> Consumers::add(ConsumerRef consumer, const ConsumerStart& start,
+                                     bool is_held) {
   if (is_unread_) return Error{Errc::io, 0, "consumer", stream().consumers->fault()};
   if (start.lasts.empty()) consumer->filter().remember(start.pending);
   DeliveryState state(consumer->rules().ack_policy, start.told_seq);
@@ -303,18 +305,17 @@ Result<store::Ticket> Consumers::add(ConsumerRef consumer, const ConsumerStart& 
   find_receiver(*one);  // its first note may have to say that it has one
   auto kept = save(*one, Consumer::Save::awaited);
   if (!kept) return kept;
-  const ConsumerPlace place{settings(), stream().name(), one->name()};
-  const auto until = one->setup().rules().pause_until;
-  const Advisory advisory = consumer_advisory(place, date_ns(), "create");
+  if (is_held) held_.insert(one.get());
   if (!one->setup().rules().is_push()) wake(*one);
   insert(std::move(one));
-  advise(advisory);
-  if (until && until->unix_ns() > date_ns()) advise(pause_advisory(place, date_ns(), until));
   return kept;
 }
 
 void Consumers::begin(std::string_view name) {
-  if (Consumer* const one = find(name)) wake(*one);
+  Consumer* const one = find(name);
+  if (one == nullptr) return;
+  held_.erase(one);
+  wake(*one);
 }
 
 void Consumers::advise(const Advisory& advisory) {
@@ -333,14 +334,11 @@ Result<store::Ticket> Consumers::reset(std::string_view name, uint64_t seq,
   return save(*one, Consumer::Save::awaited);
 }
 
-Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
+Result<store::Ticket> Consumers::update(ConsumerRef consumer, bool is_stored) {
   Consumer* const one = find(consumer->name());
   if (one == nullptr) return Error{Errc::invalid_argument, 0, "consumer", "it has gone"};
   if (std::string fault = one->check_update(*consumer); !fault.empty())
     return Error{Errc::conflict, 0, "consumer", std::move(fault)};
-  const auto& until = consumer->rules().pause_until;
-  if (until != one->setup().rules().pause_until)
-    advise(pause_advisory({settings(), stream().name(), one->name()}, date_ns(), until));
   log_ignored_key(*consumer);
   if (consumer->filter().patterns() != one->setup().filter().patterns()) release(*one);
   release_skipped();
@@ -348,6 +346,7 @@ Result<store::Ticket> Consumers::update(ConsumerRef consumer) {
   replace_setup(*one, std::move(consumer));
   add_filters(*one);
   find_receiver(*one);
+  if (is_stored) return store::Ticket{0};
   return save(*one, Consumer::Save::awaited);
 }
 
@@ -395,7 +394,9 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name, bo
   skipped_.erase(found->second->name());
   const Shared gone = std::move(found->second);
   gone->end(kDeleted);
-  advise(consumer_advisory({settings(), stream().name(), gone->name()}, date_ns(), "delete"));
+  // A consumer whose creation has failed was never announced.
+  if (held_.erase(gone.get()) == 0 || is_forgotten)
+    advise(consumer_advisory({settings(), stream().name(), gone->name()}, date_ns(), "delete"));
   stream().consumers->remove(name);
   std::erase(awake_, gone.get());
   hungry_.erase(gone.get());
@@ -608,6 +609,7 @@ bool Consumers::run() {
   std::vector<std::string> unused;
   for (Consumer* const each : std::exchange(awake_, {})) {
     each->is_awake() = false;
+    if (held_.contains(each)) continue;
     const Consumer::Then then = each->run();
     if (then == Consumer::Then::new_one)
       hungry_.insert(each);

@@ -53,11 +53,11 @@ class Consumers final : public Receiver, public Consumer::World {
   void server_stops();
 
   // For the worker of the API. The ticket to wait for.
-  // A push consumer waits for begin().
-  Result<store::Ticket> add(ConsumerRef consumer, const ConsumerStart& start);
+  // A push consumer waits for begin(). With `is_held`, any consumer does, even if it receives pull requests.
+  Result<store::Ticket> add(ConsumerRef consumer, const ConsumerStart& start, bool is_held = false);
   void begin(std::string_view name);
-  // Errc::conflict: the consumer refuses this change now.
-  Result<store::Ticket> update(ConsumerRef consumer);
+  // Errc::conflict: the consumer refuses this change now. `is_stored`: the store already has this configuration.
+  Result<store::Ticket> update(ConsumerRef consumer, bool is_stored = false);
   // Gives a consumer a Narrowing, or changes it as NarrowedPatterns::change() does. Writes nothing. With `removed`, it has no
   // effect on a consumer that is not narrowed.
   void narrow(std::string_view name, const std::optional<std::vector<std::string>>& removed,
@@ -190,6 +190,7 @@ class Consumers final : public Receiver, public Consumer::World {
   // Each key is a view of the name in the consumer's setup.
   std::unordered_map<std::string_view, Shared> all_;
   std::vector<Consumer*> awake_;
+  std::set<Consumer*> held_;          // they wait for begin()
   std::set<Consumer*> hungry_;        // they wait for new messages
   std::vector<Consumer*> selective_;  // they wait for new messages that their filters take
   uint64_t examined_ = 0;             // up to this sequence, these were offered all they take

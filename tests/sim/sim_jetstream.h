@@ -103,7 +103,6 @@ class SimJetStream final : js::store::StoreListener, js::Host {
     settle();
     is_in_api_ = true;
     std::string response = api_->execute({"$JS.API." + endpoint, {}, {}, body});
-    if (const auto then = api_->take_follow_up()) then();
     is_in_api_ = false;
     settle();
     return response;
