@@ -145,6 +145,7 @@ void Api::arrive(RequestState& state) {
   else
     catalogue_.homes().catch_up(stream->name());
   state.earlier_writes.add_writes_of(*stream);
+  if (starts_consumer) state.earlier_releases = consumers_.await_releases(stream);
 }
 
 bool Api::is_ready(RequestState& state) {
@@ -233,6 +234,7 @@ bool Api::defers(ApiCall& call) {
 
 bool Api::defers_for_writes(ApiCall& call) {
   call.state.awaited = std::exchange(call.state.earlier_writes, {});
+  call.state.awaited.set_signal(std::exchange(call.state.earlier_releases, nullptr));
   return defers(call);
 }
 

@@ -110,7 +110,7 @@ class Api {
   ApiOutcome find(const ApiCall& call, SetupRef& out) const;
   // True: the request has to wait, and its handler must return without an effect. The handler runs again later.
   bool defers(ApiCall& call);
-  // The same, and the request also waits for the commit of the stream's writes that preceded its arrival.
+  // The same, and the request also waits for the commit of the stream's writes and releases that preceded its arrival.
   bool defers_for_writes(ApiCall& call);
   void finish(RequestState& state);
   // admission.cc: checked, and then done.

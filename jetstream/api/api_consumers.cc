@@ -159,7 +159,11 @@ ApiOutcome Api::after_commit(ApiCall& call, ConsumerChange change, Respond respo
   RequestState& state = call.state;
   call.consumer = state.consumer = change.state.consumer->name();
   state.awaited.add(change.ticket, change.stream->ack_when);
-  if (change.ticket != 0) pending_.set(state, kChangesConsumer);
+  state.awaited.set_signal(change.swept);
+  if (change.swept)
+    pending_.set(state, kChangesConsumer | kReleasesBacklog);
+  else if (change.ticket != 0)
+    pending_.set(state, kChangesConsumer);
   state.then = [this, change = std::move(change), respond = std::move(respond)](
                    ApiCall& next, const Result<void>& committed) mutable {
     const ApiOutcome failed = consumers_.complete(change, committed);
@@ -180,6 +184,14 @@ ApiOutcome Api::consumer_create(ApiCall& call) {
   SetupRef stream;
   if (ApiOutcome missing = find(call, stream)) return missing;
   call.consumer = call.state.consumer = request.config.name;
+  // A new consumer must not inherit a released backlog. The requests on a connection of the server come from unrelated MQTT sessions,
+  // so their order means nothing.
+  if (stream->consumers->find(call.consumer) == nullptr) {
+    if (request.config.deliver_policy == DeliverPolicy::newest)
+      call.state.earlier_releases.reset();
+    else if (!call.state.request.by_server)
+      call.state.follows |= kReleasesBacklog;
+  }
   if (defers_for_writes(call)) return {};
   // Limits and the filters of a work queue count pending creations and deletions. So a refusal is final only after the connection's
   // own changes have finished, and is held until the changes of others are committed.
@@ -308,7 +320,9 @@ ApiOutcome Api::consumer_delete(ApiCall& call) {
   // The store comes first, so that a deletion that fails changes nothing.
   ConsumerChange change(stream, consumer);
   call.state.awaited.add(ConsumerApi::forget(change), stream->ack_when);
-  pending_.set(call.state, kChangesConsumer);
+  pending_.set(call.state, stream->config.retention == Retention::interest
+                               ? kChangesConsumer | kReleasesBacklog
+                               : kChangesConsumer);
   call.state.awaits_deletion = true;
   call.state.then = [this, change = std::move(change)](
                         ApiCall& next, const Result<void>& committed) mutable -> ApiOutcome {
@@ -316,6 +330,7 @@ ApiOutcome Api::consumer_delete(ApiCall& call) {
     // The deletion is committed, even if the notes that the consumer has written since cannot be removed.
     if (ApiOutcome fault = consumers_.remove(change, true); fault && change.before->notes() == 0)
       return fault;
+    next.state.awaited.set_signal(change.swept);
     next.state.awaited.add_optional(change.ticket, change.stream->ack_when);
     next.json.field("success", true);
     return {};

@@ -12,6 +12,7 @@
 #include "jetstream/consumer/replays.h"
 #include "jetstream/formats/consumer_advisory.h"
 #include "jetstream/setup/pattern_set.h"
+#include "jetstream/stream/backlog_sweep.h"
 #include "jetstream/stream/stream.h"
 #include "protocol/subject.h"
 #include "protocol/to_size.h"
@@ -76,7 +77,27 @@ void announce_change(Shard& shard, const ConsumerChange& change) {
   if (is_new && !consumer.rules().is_push()) there->consumers().begin(consumer.name());
 }
 
+// [the stream's reactor]
+void signal_when_done(BacklogSweep& sweep, Awaited::Signal signal, CommitWait& commits) {
+  if (sweep.is_idle()) return;
+  *signal = false;
+  sweep.when_done([signal = std::move(signal), &commits] {
+    *signal = true;
+    (void)commits.wake();
+  });
+}
+
 }  // namespace
+
+Awaited::Signal ConsumerApi::await_releases(const SetupRef& stream) {
+  if (stream->config.retention != Retention::interest) return nullptr;
+  auto signal = std::make_shared<std::atomic<bool>>(true);
+  homes_.run(homes_.of(stream->name()), [stream, signal, &commits = commits_](Shard& shard) {
+    if (Stream* const there = shard.find_same(*stream))
+      signal_when_done(there->consumers().sweep(), signal, commits);
+  });
+  return signal;
+}
 
 std::string ConsumerApi::new_name(const StreamSetup& stream) const {
   for (;;) {
@@ -97,14 +118,24 @@ std::optional<ApiError> ConsumerApi::apply(
   };
   const auto applied = std::make_shared<Applied>(
       Applied{change, Error{Errc::invalid_argument, 0, "consumer", "its stream was deleted"}});
-  if (!homes_.run(homes_.of(stream.name()), [applied, action = std::move(action)](Shard& shard) {
+  if (!homes_.run(homes_.of(stream.name()), [applied, &commits = commits_,
+                                             action = std::move(action)](Shard& shard) {
         Stream* const there = shard.find_same(*applied->change.stream);
         if (there == nullptr) return;
+        BacklogSweep* const sweep = there->setup().config.retention == Retention::interest
+                                        ? &there->consumers().sweep()
+                                        : nullptr;
+        const uint64_t releases = sweep != nullptr ? sweep->releases() : 0;
         applied->ticket = action(there->consumers());
+        if (sweep != nullptr && sweep->releases() != releases) {
+          applied->change.swept = std::make_shared<std::atomic<bool>>(true);
+          signal_when_done(*sweep, applied->change.swept, commits);
+        }
         if (applied->ticket && applied->ticket.value() == 0)
           announce_change(shard, applied->change);
       }))
     return api_error(JsErr::consumer_store_failed, "the server stops");
+  change.swept = applied->change.swept;
   if (!applied->ticket) {
     const Error& error = applied->ticket.error();
     mark_unsaved(change.state.consumer);
@@ -278,14 +309,19 @@ Result<store::Ticket> ConsumerApi::forget(ConsumerChange& change) {
   const ConsumerSetup& consumer = *change.before;
   if (consumer.notes() == 0) return store::Ticket{0};
   ConsumerLog notes(*change.stream->store, consumer.notes());
+  if (change.stream->config.retention == Retention::interest)
+    change.release_note =
+        notes.note_release(ConsumerLog::Releaser::deletion, {1, UINT64_MAX}, &consumer.filter());
   auto ticket = notes.forget(consumer.name());
   change.stream->store->write_out();
   return ticket;
 }
 
 std::optional<ApiError> ConsumerApi::remove(ConsumerChange& change, bool is_forgotten) {
-  return apply(change, [consumer = change.before, is_forgotten](Consumers& consumers) {
+  return apply(change, [stream = change.stream, consumer = change.before,
+                        note = change.release_note, is_forgotten](Consumers& consumers) {
     const auto gone = consumers.remove(consumer->name(), is_forgotten);
+    if (note != 0) ConsumerLog(*stream->store, consumer->notes()).drop_note(note);
     return gone ? *gone : Result<store::Ticket>(0);
   });
 }

@@ -44,6 +44,9 @@ struct ConsumerChange {
   ConsumerRef before;        // null for a creation
   ConsumerState state;       // after the change; only a creation and a reset fill in the figures
   store::Ticket ticket = 0;  // 0: nothing was written
+  Awaited::Signal
+      swept;  // set when the backlog that the change has released is gone; null: it has released none
+  uint64_t release_note = 0;  // from forget()
 };
 
 struct StreamStats {
@@ -69,6 +72,8 @@ class ConsumerApi {
   std::optional<ApiError> complete(const ConsumerChange& change, const Result<void>& committed);
   // Adds the uncommitted consumer changes of `stream` to `awaited`; null: those of all streams.
   void await_changes(const StreamSetup* stream, Awaited& awaited);
+  // Returns a signal that is set when all backlogs that the stream's consumers have released so far are gone. May be null.
+  Awaited::Signal await_releases(const SetupRef& stream);
   // Lets a new push consumer deliver, behind what was posted to the first reactor before: a program
   // expects the answer to its request before the first message.
   void begin(const SetupRef& stream, const ConsumerRef& consumer);

@@ -19,7 +19,8 @@ constexpr char kUnnumbered = 'D';
 constexpr char kJobsVersion = 5, kJobsChanges = 'j';
 // Notes about all consumers. No consumer can have these names, so earlier releases ignore the notes.
 constexpr std::string_view kSummarySubject = ".summary", kCleanedSubject = ".cleaned";
-constexpr char kSummary = 'A', kCleaned = 'C';
+constexpr std::string_view kReleasedSubject = ".released", kDeletingSubject = ".deleting";
+constexpr char kSummary = 'A', kCleaned = 'C', kReleaseNote = 'R';
 
 // Reads the notes of a stream in their order, many with one system call.
 class NoteReader {
@@ -93,6 +94,14 @@ std::optional<ConsumerLog::Remembered> read_all(std::string_view text) {
   found.proven_from = stored->proven_from;
   if (!found.state.decode(take_jobs(state, kJobsVersion, found.jobs))) return {};
   return found;
+}
+
+ConsumerLog::Release read_release_note(const store::MessageView& note) {
+  VarintReader reader(note.payload.substr(1));
+  ConsumerLog::Release release{note.seq, {reader.number(), reader.number()}, {}};
+  while (!reader.at_end()) release.patterns.emplace_back(reader.text());
+  if (!reader.ok()) return {note.seq, {1, 0}, {}};
+  return release;
 }
 
 }  // namespace
@@ -209,6 +218,33 @@ bool ConsumerLog::take_cleaned_mark() {
   return store_.remove(id_, {last.value().seq, last.value().seq}, false).ok();
 }
 
+uint64_t ConsumerLog::note_release(Releaser releaser, store::SequenceRange range,
+                                   const ConsumerFilter* filter) {
+  std::string text(1, kReleaseNote);
+  put_varint(text, range.first);
+  put_varint(text, range.last);
+  if (filter != nullptr)
+    for (const std::string& pattern : filter->patterns()) put_text(text, pattern);
+  store::NewMessage message{.beyond_limits = true};
+  message.subject = releaser == Releaser::sweep ? kReleasedSubject : kDeletingSubject;
+  message.payload = text;
+  message.more_comes = true;
+  message.copy = store::NewMessage::Copy::drop;  // a full disk accepts it as a deletion
+  const auto kept = store_.append(id_, message);
+  return kept ? kept.value().seq : 0;
+}
+
+void ConsumerLog::drop_sweep_notes(uint64_t through) {
+  (void)store_.purge(id_, {kReleasedSubject, {}}, through + 1, 0);
+}
+
+void ConsumerLog::drop_note(uint64_t seq) {
+  // After a failed write, another note may have this sequence.
+  if (const auto note = store_.read(id_, seq);
+      note.is_found() && note.value().payload.starts_with(kReleaseNote))
+    (void)store_.remove(id_, {seq, seq}, false);
+}
+
 uint64_t ConsumerLog::apply_summary() {
   const auto end = store_.last(id_, kSummarySubject);
   if (!end.is_found() || !end.value().payload.starts_with(kSummary)) return 0;
@@ -226,7 +262,8 @@ uint64_t ConsumerLog::apply_summary() {
   return first;
 }
 
-std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage) {
+std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage,
+                                                          std::vector<Release>* releases) {
   struct Found {
     Remembered all;
     uint64_t whole = 0, next = 1;  // sequence of that, and number of changes
@@ -257,6 +294,8 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage) {
   }
   while (const store::MessageView* const note = notes.next(seen)) {
     const std::string_view text = note->payload;
+    if (releases != nullptr && text.starts_with(kReleaseNote))
+      releases->push_back(read_release_note(*note));
     const auto one = found.find(note->subject);
     if (one != found.end() && one->second.whole > note->seq) continue;  // its copy is newer
     if (text.starts_with(kWhole)) {

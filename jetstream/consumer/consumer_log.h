@@ -60,6 +60,22 @@ class ConsumerLog {
   // [start] If the latest note is from mark_cleaned(), deletes it and returns true.
   bool take_cleaned_mark();
 
+  // A release note says that some messages of an interest stream may have lost their last consumer; see BacklogSweep. A deletion
+  // writes one before forget(), and keeps it until the sweep has written its own.
+  enum class Releaser : bool { sweep, deletion };
+  // `filter` may be null. Returns the note's sequence, or 0 if the store has refused it. Call Store::write_out() afterwards.
+  uint64_t note_release(Releaser releaser, store::SequenceRange range,
+                        const ConsumerFilter* filter);
+  // Deletes the sweep's release notes up to this sequence.
+  void drop_sweep_notes(uint64_t through);
+  // Deletes one committed release note, which was written or read recently.
+  void drop_note(uint64_t seq);
+  struct Release {
+    uint64_t note = 0;
+    store::SequenceRange range;
+    std::vector<std::string> patterns;  // empty: all subjects
+  };
+
   struct Remembered {
     ConsumerConfig config;
     int64_t created_ns = 0;
@@ -77,7 +93,8 @@ class ConsumerLog {
     std::string fault;  // why a consumer may be missing or outdated; empty: none is
   };
   // [start] By name. What is damaged is left out. It also makes the second copies that are missing.
-  std::vector<Remembered> recover(Damage* damage = nullptr);
+  std::vector<Remembered> recover(Damage* damage = nullptr,
+                                  std::vector<Release>* releases = nullptr);
 
  private:
   // If the latest summary is intact, deletes the notes before it and returns its first sequence. Otherwise returns 0.

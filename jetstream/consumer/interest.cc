@@ -19,6 +19,24 @@ void cover(std::optional<Interest::Range>& all, uint64_t first, uint64_t last) {
   all = {all ? std::min(all->first, first) : first, all ? std::max(all->last, last) : last, false};
 }
 
+// The subjects of many close messages, from the index, so that their payloads stay on the disk. An empty or missing entry means that
+// the caller has to read the message.
+std::vector<std::string> indexed_subjects(const StreamSetup& stream,
+                                          const std::vector<uint64_t>& seqs) {
+  constexpr size_t kMinMessages = 16, kMaxAverageDistance = 16;
+  if (seqs.size() < kMinMessages || seqs.back() - seqs.front() > kMaxAverageDistance * seqs.size())
+    return {};
+  std::vector<std::string> subjects(seqs.size());
+  const store::SubjectFilter::Visit visit = [&](uint64_t seq, std::string_view subject) {
+    if (const auto at = std::ranges::lower_bound(seqs, seq); at != seqs.end() && *at == seq)
+      subjects[static_cast<size_t>(at - seqs.begin())] = subject;
+  };
+  store::SubjectFilter all;
+  all.visit = &visit;
+  (void)stream.store->list(stream.id, all, seqs.front(), to_size(seqs.back() - seqs.front()) + 1);
+  return subjects;
+}
+
 }  // namespace
 
 void Interest::clip(Range& range, const store::StreamState& state, uint64_t committed_seq) {
@@ -68,6 +86,7 @@ Interest::FarRead Interest::take_matching() {
 // When a read-only disk takes writes again, all messages are examined again.
 void Interest::remove(const StreamSetup& stream, Range range) {
   const auto removed = stream.store->remove(stream.id, {range.first, range.last}, false);
+  if (removed) last_ticket_ = removed.value().ticket;
   if (!removed && removed.error().code != Errc::invalid_argument &&
       !store::forbids_writes(removed.error()))
     failed_.push_back(range);
@@ -176,9 +195,15 @@ Interest::FarMessages Interest::read(const StreamSetup& stream, const FarRead& w
       found.failed.push_back(range);
       continue;
     }
+    std::vector<std::string> subjects = indexed_subjects(stream, listed.value());
     auto seq = listed.value().begin();
     for (; seq != listed.value().end() && *seq <= range.last && !is_full(); ++seq) {
       range.first = *seq + 1;
+      if (const auto at = static_cast<size_t>(seq - listed.value().begin());
+          at < subjects.size() && !subjects[at].empty()) {
+        found.messages.push_back({*seq, std::move(subjects[at]), range.is_acknowledged});
+        continue;
+      }
       auto message = stream.store->read(stream.id, *seq);
       if (message.is_found()) {
         bytes += message.value().headers.size() + message.value().payload.size();

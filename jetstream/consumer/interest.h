@@ -69,6 +69,10 @@ class Interest {
     uint64_t first = 0, last = 0;
     bool is_acknowledged = false;
   };
+  // The ranges of has_failed(), which run() then does not repeat.
+  std::vector<Range> take_failed() { return std::exchange(failed_, {}); }
+  // The ticket of the latest deletion; 0: there was none.
+  store::Ticket last_ticket() const { return last_ticket_; }
   // What run() could not examine without waiting for the disk, or without a search for the end of a gap. The caller passes
   // it to read() on another thread, and the result to finish().
   struct FarRead {
@@ -105,6 +109,7 @@ class Interest {
 
   const Ask ask_;
   size_t asked_ = 1;
+  store::Ticket last_ticket_ = 0;
   std::vector<Range> ranges_;
   // Covers all long ranges. It has a budget of its own, so that acknowledged jobs do not wait for it.
   std::optional<Range> sweep_;

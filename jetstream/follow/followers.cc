@@ -141,6 +141,7 @@ Interest::Need Followers::need(const StreamSetup& stream, uint64_t seq,
                                std::string_view subject) const {
   Interest::Need need = Interest::Need::none;
   const std::lock_guard lock(mutex_);
+  if (subject.empty() && by_origin_.contains(stream.name())) return Interest::Need::waiting;
   for (auto [at, last] = by_origin_.equal_range(stream.name());
        at != last && need != Interest::Need::waiting; ++at)
     need = std::max(need, at->second->need(stream, seq, subject));

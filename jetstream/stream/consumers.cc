@@ -5,6 +5,7 @@
 #include "jetstream/consumer/consumer_log.h"
 #include "jetstream/consumer/narrowed_patterns.h"
 #include "jetstream/formats/required_level.h"
+#include "jetstream/stream/backlog_sweep.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/stream.h"
@@ -54,6 +55,15 @@ std::vector<std::string> filters_of(const Consumer& consumer) {
   std::vector<std::string> filters = consumer.setup().filter().patterns();
   if (filters.empty()) filters.emplace_back(">");
   return filters;
+}
+
+bool drops_patterns(const ConsumerFilter& before, const ConsumerFilter& after) {
+  if (after.takes_all()) return false;
+  const std::vector<std::string> patterns = after.patterns();
+  const std::set<std::string_view> kept(patterns.begin(), patterns.end());
+  return before.takes_all() ||
+         std::ranges::any_of(before.patterns(),
+                             [&kept](const std::string& each) { return !kept.contains(each); });
 }
 
 }  // namespace
@@ -128,7 +138,27 @@ void Consumers::release(const Consumer& consumer, uint64_t last, Interest::Filte
   shard_.deliver_soon(stream_);
   if (stream().config.retention != Retention::interest) return;
   if (!filter) filter = {consumer.setup_ref(), &consumer.setup().filter()};
-  interest_.examine_matching({consumer.first_needed(), last}, std::move(filter));
+  // Another consumer of the same subjects keeps all that it has not read yet, so a short-lived reader does not scan that backlog.
+  const std::vector<std::string> patterns = filter->patterns();
+  int candidates_left = 16;  // a whole fleet may share one of its patterns
+  filters_.find(patterns.empty() ? std::string_view(">") : patterns.front(),
+                [&](const Consumer& other) {
+                  const ConsumerFilter& wanted = other.setup().filter();
+                  if (&other == &consumer || wanted.is_narrowed() ||
+                      (!wanted.takes_all() && wanted.patterns() != patterns))
+                    return --candidates_left == 0;
+                  last = std::min(last, other.stats().next_seq - 1);
+                  return true;
+                });
+  sweep().release({consumer.first_needed(), last}, std::move(filter));
+}
+
+BacklogSweep& Consumers::sweep() {
+  if (!sweep_)
+    sweep_ = std::make_shared<BacklogSweep>(
+        shard_, stream_,
+        [this](uint64_t seq, std::string_view subject) { return need(seq, subject); });
+  return *sweep_;
 }
 
 void Consumers::note_skipped(const Consumer& consumer) {
@@ -204,6 +234,7 @@ void Consumers::consumed(uint64_t seq) {
 
 // True: there is more.
 bool Consumers::clean_up() {
+  if (sweep_ && sweep_->run(recent_, all_.size())) retry_later();
   if (far_reads_ == kFarReadsAtOnce) return false;
   const bool more = interest_.run(stream(), recent_);
   if (interest_.has_failed()) retry_later();
@@ -257,6 +288,7 @@ void Consumers::close() {
     advise(consumer_advisory({settings(), stream().name(), name}, date_ns(), "delete"));
     stream().consumers->remove(name);
   }
+  if (sweep_) std::exchange(sweep_, nullptr)->abandon();
   awake_.clear();
   held_.clear();
   hungry_.clear();
@@ -340,7 +372,7 @@ Result<store::Ticket> Consumers::update(ConsumerRef consumer, bool is_stored) {
   if (std::string fault = one->check_update(*consumer); !fault.empty())
     return Error{Errc::conflict, 0, "consumer", std::move(fault)};
   log_ignored_key(*consumer);
-  if (consumer->filter().patterns() != one->setup().filter().patterns()) release(*one);
+  if (drops_patterns(one->setup().filter(), consumer->filter())) release(*one);
   release_skipped();
   remove_filters(*one);
   replace_setup(*one, std::move(consumer));
@@ -407,8 +439,8 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name, bo
   remove_filters(*gone);
   subscriptions_.remove(shard_.host(), gone->name());
   if (all_.empty()) subscriptions_.close(shard_.host());
-  if (all_.empty())
-    stream_changed();
+  if (all_.empty() && stream().config.retention == Retention::interest)
+    sweep().release({1, UINT64_MAX}, nullptr);
   else
     release(*gone);
   Result<store::Ticket> forgotten = store::Ticket{0};

@@ -32,6 +32,7 @@
 
 namespace pipit::js {
 
+class BacklogSweep;
 class NarrowedPatterns;
 class Shard;
 class Stream;
@@ -82,6 +83,8 @@ class Consumers final : public Receiver, public Consumer::World {
   // Calls `then` when the messages that were acknowledged so far have been examined and deleted. Of a large backlog it awaits
   // only the next part.
   void after_clean_up(std::function<void()> then);
+  // Created at its first use.
+  BacklogSweep& sweep();
   // True if some consumers remember single messages: then call have_gone().
   bool remember_messages() const { return !remembering_.empty(); }
   // How far it is, as DeliveryState encodes it. Nothing: there is none of that name.
@@ -162,7 +165,7 @@ class Consumers final : public Receiver, public Consumer::World {
   void rouse(Consumer& consumer);
   void advise(const Advisory& advisory);
   Interest::Need need(uint64_t seq, std::string_view subject) const;
-  // Makes Interest examine the messages up to `last` that the consumer still needs. Call it before the consumer changes.
+  // Has the sweep examine the messages up to `last` that the consumer still needs. Call it before the consumer changes.
   void release(const Consumer& consumer, uint64_t last = UINT64_MAX,
                Interest::Filter filter = nullptr);
   void note_skipped(const Consumer& consumer);
@@ -217,6 +220,7 @@ class Consumers final : public Receiver, public Consumer::World {
   } gaps_;
   RecentMessages recent_;
   Interest interest_;
+  std::shared_ptr<BacklogSweep> sweep_;
   ConsumerSubscriptions subscriptions_{*this};
   bool lost_ = false;
   bool may_summarize_ =

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "jetstream/stream/backlog_sweep.h"
 #include "jetstream/stream/consumers.h"
 #include "jetstream/stream/direct_reader.h"
 #include "jetstream/stream/shard.h"
@@ -18,13 +19,14 @@ struct Consumers::Recovered {
                                          : stream.internal->find(stream.id, ConsumerLog::kKind)) {
     if (notes == 0) return;
     ConsumerLog log(*stream.store, notes);
-    all = log.recover(&damage);
+    all = log.recover(&damage, &releases);
     is_cleaned = stream.config.retention != Retention::limits && log.take_cleaned_mark();
   }
 
   store::StreamId notes;
   std::vector<ConsumerLog::Remembered> all;
   ConsumerLog::Damage damage;
+  std::vector<ConsumerLog::Release> releases;
   bool is_cleaned = false;
 };
 
@@ -53,7 +55,8 @@ void Consumers::prepare_next_start() {
   constexpr uint64_t kShortBacklog = 512;  // a start examines so many messages in one turn
   if (is_unread_ || lost_ || stream().internal == nullptr) return;
   const store::StreamId id = stream().internal->find(stream().id, ConsumerLog::kKind);
-  if (id == 0) return;
+  // A summary would hide the release notes of an unfinished sweep.
+  if (id == 0 || (sweep_ && !sweep_->is_idle())) return;
   if (may_summarize_) summarize_notes(id);
   if (keeps_all() || !interest_.is_idle() || far_reads_ > 0 || !skipped_.empty()) return;
   if (needs_full_sweep_ && stream().config.retention == Retention::interest) return;
@@ -112,6 +115,12 @@ void Consumers::take_recovered(Recovered& recovered) {
     wake(*one);
     insert(std::move(one));
     farthest = std::max(farthest, next - 1);
+  }
+  for (ConsumerLog::Release& each : recovered.releases) {
+    ConsumerConfig released;
+    released.filter_subjects = std::move(each.patterns);
+    sweep().release(each.range, std::make_shared<const ConsumerFilter>(released));
+    ConsumerLog(*stream.store, recovered.notes).drop_note(each.note);
   }
   want_gaps();
   // A crash may have come between an acknowledgement and what follows from it.

@@ -99,7 +99,7 @@ class Shard final : public Guest {
     rouse_ = std::move(rouse);
   }
   // For Stream: whether mirrors and sources still need a message. ask_followers() sets the function that answers, before the
-  // first turn.
+  // first turn. An empty subject asks whether the stream has any mirror or source.
   using AskFollowers =
       std::function<Interest::Need(const StreamSetup&, uint64_t seq, std::string_view subject)>;
   Interest::Need need_of_followers(const StreamSetup& stream, uint64_t seq,
