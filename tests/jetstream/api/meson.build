@@ -51,6 +51,17 @@ test('JetStream applies an update to stored messages', python, args: [files('bac
   env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 60)
 test('JetStream removes many messages in pieces', python, args: [files('long_removals_test.py'), pipit],
   env: api_test_env, suite: ['jetstream', 'genuine', 'threads'], protocol: 'tap', timeout: 180)
+test('JetStream deletes a released backlog', python, args: [files('released_backlog_test.py'), pipit],
+  env: api_test_env, suite: ['jetstream', 'threads'], protocol: 'tap', timeout: 180)
+if not sanitized and not windows
+  test('JetStream deletes a released backlog of a million', python,
+    args: [files('released_backlog_test.py'), pipit, '1000000'], env: api_test_env, suite: 'deep', protocol: 'tap',
+    timeout: 900)
+  test('JetStream requests share fsyncs', python, args: [files('shared_fsyncs_test.py'), pipit, sync_gate],
+    env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 180)
+  test('JetStream requests beside a held fsync', python, args: [files('held_fsync_test.py'), pipit, sync_gate],
+    env: api_test_env, suite: 'jetstream', protocol: 'tap', timeout: 180)
+endif
 test('JetStream with full storage', python, args: [files('full_storage_test.py'), pipit], env: api_test_env,
   suite: 'jetstream', protocol: 'tap', timeout: 60)
 test('JetStream gives workers their jobs', python, args: [files('workers_test.py'), pipit], env: api_test_env,

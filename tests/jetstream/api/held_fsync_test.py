@@ -1,0 +1,182 @@
+#!/usr/bin/env python3
+"""Holds an fsync open, and checks which API requests are answered meanwhile, and what the replies reveal.
+
+    held_fsync_test.py PIPIT SYNC_GATE
+"""
+import json
+import signal
+import sys
+from functools import partial
+
+from tests.jetstream.api import held_disk
+from tests.jetstream.api.held_disk import create, request
+from tests.support.jetstream_client import api, ask_api
+from tests.support.server_process import check, equal, tap, wait_until
+
+rig = partial(held_disk.rig, *sys.argv[1:3])
+NO_CONSUMER, TOO_MANY_CONSUMERS, NO_MESSAGE, NOT_UNIQUE = 10014, 10026, 10037, 10100
+
+
+def code(reply):
+    return reply.get("error", {}).get("err_code")
+
+
+def start_unanswered(it, *requests):
+    """Sends each request on a connection of its own, and checks that none is answered."""
+    clients = [it.connect() for _ in requests]
+    for client, each in zip(clients, requests, strict=True):
+        client.start(each)
+    it.expect_silence(*clients)
+    return clients
+
+
+def replies(clients):
+    return [json.loads(client.next().data) for client in clients]
+
+
+def reads_wait_for_an_earlier_publish(fails=False):
+    with rig() as it:
+        it.stream("S")
+        it.client.run(create("c"), ("S.old", "x"))
+        with it.held("S"):
+            waiting = start_unanswered(
+                it, request("STREAM.INFO.S"), request("STREAM.CREATE.S", name="S", subjects=["S.>"]),
+                request("STREAM.LIST", subject="S.>"), request("CONSUMER.INFO.S.c"), request("CONSUMER.LIST.S"),
+                request("STREAM.MSG.GET.S", last_by_subj="S.held"))
+            it.client.run(request("STREAM.MSG.GET.S", last_by_subj="S.old"), request("STREAM.INFO.OTHER"),
+                          request("CONSUMER.NAMES.S"), request("INFO"))
+            it.disk.set_failing(fails)
+        info, created, streams, consumer, consumers, message = replies(waiting)
+        it.disk.set_failing(False)
+        count = 1 if fails else 2
+        equal([each["state"]["last_seq"] for each in (info, created, *streams["streams"])], [count] * 3)
+        equal([each["num_pending"] for each in (consumer, *consumers["consumers"])], [count] * 2)
+        equal(code(message), NO_MESSAGE if fails else None)
+
+
+def reads_do_not_reveal_a_failed_publish():
+    reads_wait_for_an_earlier_publish(fails=True)
+
+
+def a_new_consumer_is_invisible_until_its_commit():
+    with rig() as it:
+        it.stream("S", max_consumers=2)
+        it.client.run(("S.a", "job"))
+        it.client.subscribe("$JS.EVENT.ADVISORY.CONSUMER.>")
+        pushed = it.connect()
+        pushed.subscribe("to")
+        with it.held():
+            pushed.start(create("push", deliver_subject="to"))
+            waiting = start_unanswered(it, create("c"), create("c"), request("CONSUMER.INFO.S.c"), create("third"),
+                                       request("CONSUMER.NAMES.S"), request("STREAM.INFO.S"), request("INFO"))
+            (puller,) = start_unanswered(it, request("CONSUMER.MSG.NEXT.S.c", batch=1))
+            it.expect_silence(it.client, pushed)
+        equal([code(each) for each in replies(waiting)], [None, None, None, TOO_MANY_CONSUMERS, None, None, None])
+        equal(replies([pushed])[0]["name"], "push")
+        equal([pushed.next().data, puller.next().data], [b"job"] * 2)
+        equal({each["consumer"] for each in replies([it.client] * 2)}, {"push", "c"})
+
+
+def not_found_waits_for_the_deletion():
+    with rig() as it:
+        it.stream("S")
+        it.client.run(create("c"), ("S.a", "x"), ("S.b", "x"))
+        it.client.subscribe("$JS.EVENT.ADVISORY.CONSUMER.>")
+        deletions = (request("CONSUMER.DELETE.S.c"), request("STREAM.MSG.DELETE.S", seq=2),
+                     request("STREAM.PURGE.S", filter="S.a"))
+        with it.held():
+            first, second = start_unanswered(it, *deletions), start_unanswered(it, *deletions)
+            it.expect_silence(it.client)
+        check(all(each["success"] for each in replies(first)))
+        consumer, message, purge = replies(second)
+        equal((code(consumer), "error" in message, purge["purged"]), (NO_CONSUMER, True, 0))
+
+
+def a_failed_fsync_fails_the_writes():
+    with rig() as it:
+        it.stream("S")
+        it.client.run(create("kept"), create("changed"), ("S.a", "x"), ("S.b", "x"))
+        update = create("changed", description="new")
+        with it.held():
+            waiting = start_unanswered(it, create("new"), update, request("CONSUMER.DELETE.S.kept"),
+                                       request("STREAM.MSG.DELETE.S", seq=1), request("STREAM.PURGE.S"))
+            it.disk.set_failing(True)
+        check(all("error" in each for each in replies(waiting)))
+        it.disk.set_failing(False)
+        equal(api(it.client, "CONSUMER.NAMES.S")["consumers"], ["changed", "kept"])
+        equal(api(it.client, "STREAM.INFO.S")["state"]["messages"], 2)
+        wait_until(lambda: b"error" not in it.client.request("OTHER.a").data)
+        with it.held():
+            repeated = start_unanswered(it, update)  # it looks unchanged, but has to be written
+        equal(code(replies(repeated)[0]), None)
+
+
+def a_connection_keeps_its_order():
+    with rig() as it:
+        it.stream("S", retention="workqueue")
+        get = request("STREAM.MSG.GET.S", seq=1)
+        steps = [(get, None), (request("STREAM.NAMES"), None), (request("STREAM.MSG.DELETE.S", seq=1), None),
+                 (get, NO_MESSAGE), (create("a", filter_subject="S.x"), None),
+                 (create("b", filter_subject="S.x"), NOT_UNIQUE), (request("CONSUMER.INFO.S.a"), None),
+                 (request("CONSUMER.DELETE.S.a"), None), (create("b", filter_subject="S.x"), None),
+                 (request("CONSUMER.INFO.S.a"), NO_CONSUMER), (request("STREAM.DELETE.S"), None)]
+        with it.held("S"):
+            inboxes = it.client.start(*(step for step, _ in steps))
+            it.expect_silence(it.client)
+        for inbox, (_, error) in zip(inboxes, steps, strict=True):
+            answer = it.client.next()
+            equal((answer.subject, code(json.loads(answer.data))), (inbox, error))
+
+
+def a_stream_is_replaced_under_parked_requests():
+    with rig() as it:
+        it.stream("S", retention="interest")
+        it.client.run(create("c"))
+        it.client.run(("S.a", "x"))
+        with it.disk.holding():
+            waiting = start_unanswered(it, create("new"), request("CONSUMER.DELETE.S.c"), request("STREAM.PURGE.S"))
+            inboxes = it.client.start(request("STREAM.DELETE.S"), request("STREAM.CREATE.S", name="S"), create("c"))
+        it.client.succeed(inboxes)
+        replies(waiting)
+        equal(api(it.client, "CONSUMER.NAMES.S")["consumers"], ["c"])
+
+
+def waiting_accounts_occupy_no_threads():
+    names = [f"u{n}" for n in range(12)]  # the pool has eight threads
+    accounts = "".join(f"{name} {{ jetstream: enabled, users: [{{user: {name}, password: p}}] }}\n" for name in names)
+    with rig(more=f"accounts {{ {accounts} }}\nno_auth_user: u0\n") as it:
+        clients = [it.connect(**{"user": name, "pass": "p"}) for name in names[1:]]
+        for client in clients:
+            api(client, "STREAM.CREATE.S", name="S")
+        with it.held():
+            asked = {client: client.start(create("c")) for client in clients}
+        for client, inboxes in asked.items():
+            client.succeed(inboxes)
+
+
+def parked_requests_count_in_the_queue_limit():
+    with rig(jetstream="request_queue_limit: 5") as it:
+        info = request("STREAM.INFO.OTHER")
+        with it.disk.holding():
+            it.other.start(("OTHER.a", "x"))
+            parked = start_unanswered(it, *[info] * 4)
+            it.connect().start(*[info] * 3)
+            it.server.wait_log("API queue limit reached")
+        equal([each["state"]["messages"] for each in replies(parked)], [1] * 4)
+        equal(code(ask_api(it.client, "INFO")), None)
+
+
+def a_stop_answers_parked_requests():
+    with rig() as it:
+        with it.disk.holding():
+            waiting = start_unanswered(it, create("c", "OTHER"), request("CONSUMER.INFO.OTHER.c"))
+            it.server.send(signal.SIGINT)
+            equal([each["error"]["description"] for each in replies(waiting)], ["the server stops"] * 2)
+        it.server.end()
+
+
+tap([(case.__name__.replace("_", " "), case) for case in (
+    reads_wait_for_an_earlier_publish, reads_do_not_reveal_a_failed_publish,
+    a_new_consumer_is_invisible_until_its_commit, not_found_waits_for_the_deletion, a_failed_fsync_fails_the_writes,
+    a_connection_keeps_its_order, a_stream_is_replaced_under_parked_requests, waiting_accounts_occupy_no_threads,
+    parked_requests_count_in_the_queue_limit, a_stop_answers_parked_requests)])

@@ -1,0 +1,151 @@
+#!/usr/bin/env python3
+"""Counts the fsyncs of concurrent JetStream operations.
+
+    shared_fsyncs_test.py PIPIT SYNC_GATE
+
+The operations arrive while an fsync is held, so they are concurrent on any machine. "Busy" means that the held write
+belongs to their own stream.
+"""
+import sys
+from functools import partial
+
+from tests.jetstream.api.held_disk import create, request, rig
+from tests.support.jetstream_client import api, await_stream
+from tests.support.nats_client import header_block
+from tests.support.server_process import check, equal, tap, wait_until
+
+COUNT, CONNECTIONS, DELAY_MS = 60, 3, 50
+# Besides the held fsync and the shared ones, the store syncs its copies of definitions and its spare files.
+MAX_SYNCS = COUNT // 4
+
+
+def headers(**fields):
+    return header_block([(b"Nats-" + name.replace("_", "-").encode(), str(value).encode())
+                         for name, value in fields.items()])
+
+
+def watch(n):
+    return request(f"CONSUMER.CREATE.S.w{n}", stream_name="S", config={
+        "deliver_subject": f"to.{n}", "deliver_policy": "last_per_subject", "filter_subject": "S.>",
+        "ack_policy": "none", "mem_storage": True})
+
+
+# These need no fsync on an idle stream, and share one on a busy stream.
+READS = {
+    "stream info": lambda n: request("STREAM.INFO.S"),
+    "stream info with subjects": lambda n: request("STREAM.INFO.S", subjects_filter=">"),
+    "stream list": lambda n: request("STREAM.LIST", subject="S.>"),
+    "consumer info": lambda n: request(f"CONSUMER.INFO.S.c{n}"),
+    "consumer list": lambda n: request("CONSUMER.LIST.S", offset=COUNT - 3),
+    "get": lambda n: request("STREAM.MSG.GET.S", last_by_subj="S.*"),
+    "direct get": lambda n: request("DIRECT.GET.S", last_by_subj="S.*"),
+    "start of a watch": watch,
+    "unchanged consumer": lambda n: create(f"c{n}"),
+}
+WRITES = {
+    "publish": lambda n: (f"S.{n}", "x"),
+    "key update": lambda n: (f"S.{n}", "x", headers(Expected_Last_Subject_Sequence=n + 1)),
+    "rollup": lambda n: (f"S.{n}", "x", headers(Rollup="sub")),
+    "atomic batch": lambda n: (f"S.{n}", "x", headers(Batch_Id=n, Batch_Sequence=1, Batch_Commit=1)),
+    "schedule": lambda n: (f"S.{n}", "x", headers(Schedule="@every 1h", Schedule_Target="S.due")),
+    "consumer creation": lambda n: create(f"new{n}"),
+    "consumer update": lambda n: create(f"c{n}", description="changed"),
+    "consumer pause": lambda n: request(f"CONSUMER.PAUSE.S.c{n}", pause_until="2100-01-01T00:00:00Z"),
+    "consumer reset": lambda n: request(f"CONSUMER.RESET.S.c{n}", seq=2),
+    "consumer deletion": lambda n: request(f"CONSUMER.DELETE.S.c{n}"),
+    "message deletion": lambda n: request("STREAM.MSG.DELETE.S", seq=n + 1, no_erase=True),
+    "erasure": lambda n: request("STREAM.MSG.DELETE.S", seq=n + 1),
+    "purge": lambda n: request("STREAM.PURGE.S", filter=f"S.{n}"),
+}
+
+
+def prepare(it, **config):
+    it.stream("S", allow_direct=True, allow_rollup_hdrs=True, allow_atomic=True, allow_msg_schedules=True, **config)
+    it.client.run(*(create(f"c{n}") for n in range(COUNT)))
+    it.client.run(*((f"S.{n}", "x") for n in range(COUNT)))
+
+
+def count_syncs(it, operation, held="OTHER", finish=lambda: None):
+    clients = [it.connect() for _ in range(CONNECTIONS)]
+    with it.held(held):
+        asked = {client: client.start(*map(operation, range(first, COUNT, CONNECTIONS)))
+                 for first, client in enumerate(clients)}
+        it.disk.set_delay(DELAY_MS)
+        before = it.disk.syncs()
+    for client, inboxes in asked.items():
+        client.succeed(inboxes)
+    finish()
+    syncs = it.disk.syncs() - before
+    it.disk.set_delay(0)
+    check(syncs <= MAX_SYNCS, f"{syncs} fsyncs for {COUNT} operations")
+    return syncs
+
+
+def shares(name, operation, held, **config):
+    with rig(*sys.argv[1:3]) as it:
+        prepare(it, **config)
+        print(f"# {name}, beside a write to {held}: {count_syncs(it, operation, held)} fsyncs\n", end="")
+
+
+def fetch_all(it):
+    it.client.start(request("CONSUMER.MSG.NEXT.S.c0", batch=COUNT))
+    return [it.client.next().reply for _ in range(COUNT)]
+
+
+def reads_of_an_idle_stream_need_no_fsync():
+    with rig(*sys.argv[1:3]) as it:
+        prepare(it)
+        with it.held():
+            it.client.run(*(operation(0) for operation in READS.values()))
+            check(all(fetch_all(it)))
+            equal(it.server.get("/healthz")[0], 200)
+
+
+def confirmed_acks_share_fsyncs():
+    with rig(*sys.argv[1:3]) as it:
+        prepare(it)
+        acks = fetch_all(it)
+        count_syncs(it, lambda n: (acks[n], "+ACK"))
+
+
+def dead_letters_share_fsyncs():
+    with rig(*sys.argv[1:3]) as it:
+        api(it.client, "STREAM.CREATE.DEAD", name="DEAD", metadata={"pipit.dead_letters_of": "S"})
+        prepare(it)
+        acks = fetch_all(it)
+        count_syncs(it, lambda n: (acks[n], "+TERM"), finish=lambda: await_stream(it.client, "DEAD", messages=COUNT))
+
+
+def a_mirror_shares_fsyncs():
+    with rig(*sys.argv[1:3]) as it:
+        it.stream("S")
+        api(it.client, "STREAM.CREATE.M", name="M", mirror={"name": "S"})
+        count_syncs(it, WRITES["publish"], finish=lambda: await_stream(it.client, "M", messages=COUNT))
+
+
+def a_steady_writer_starves_no_request():
+    with rig(*sys.argv[1:3]) as it:
+        prepare(it, retention="interest")
+        it.disk.set_delay(DELAY_MS)
+        it.other.start(("S.steady", "x"))
+        inboxes = it.client.start(*(operation(0) for operation in READS.values()), create("new"),
+                                  create("c1", filter_subject="S.1"), request("CONSUMER.DELETE.S.c2"))
+
+        def write_and_look():
+            it.other.start(("S.steady", "x"))
+            it.client.flush()
+            return len(it.client.kept) == len(inboxes)
+
+        wait_until(write_and_look)
+        it.client.succeed(inboxes)
+        it.disk.set_delay(0)
+
+
+tap([(f"{name}, busy", partial(shares, name, operation, "S")) for name, operation in (READS | WRITES).items()] +
+    [(name, partial(shares, name, WRITES[name], "OTHER")) for name in ("consumer creation", "consumer update")] +
+    [(f"{name}, interest retention", partial(shares, name, operation, "S", retention="interest"))
+     for name, operation in (("consumer deletion", WRITES["consumer deletion"]),
+                             ("filter update", lambda n: create(f"c{n}", filter_subject="S.none")))] +
+    [(case.__name__.replace("_", " "), case) for case in (
+        reads_of_an_idle_stream_need_no_fsync, confirmed_acks_share_fsyncs, dead_letters_share_fsyncs,
+        a_mirror_shares_fsyncs, a_steady_writer_starves_no_request)])
