@@ -7,12 +7,25 @@
 namespace pipit {
 namespace {
 
-// The time in which the allowance regains `used` messages or bytes.
-double refill_ns(size_t used, int64_t per_second, uint64_t least) {
-  constexpr double kPeriodSeconds = static_cast<double>(HistoryAllowance::kPeriodNs) / kNsPerSecond;
-  if (per_second <= 0) return 0;
-  return static_cast<double>(used) * kNsPerSecond /
-         std::max(static_cast<double>(per_second), static_cast<double>(least) / kPeriodSeconds);
+// The minimum allowance fits eight reloads of a dashboard with a day of ten sensors, at one reading a minute. Each message
+// includes some bytes, so that small messages are limited by their number, and large ones by their size.
+constexpr size_t kMinAllowedMessages = 120'000, kIncludedBytes = 512, kMinAllowedBytes = 6 << 20;
+
+// The time in which the allowance regains these messages: at the user's rates, unless the minimum allowance is faster.
+double refill_ns(const RateLimits& limits, size_t messages, size_t bytes) {
+  const auto at_rate = [](size_t used, int64_t per_second) {
+    if (per_second <= 0) return 0.0;
+    return static_cast<double>(used) * kNsPerSecond / static_cast<double>(per_second);
+  };
+  const auto at_minimum = [](size_t used, size_t per_period) {
+    return static_cast<double>(used) * HistoryAllowance::kPeriodNs /
+           static_cast<double>(per_period);
+  };
+  const double count_ns = at_minimum(messages, kMinAllowedMessages);
+  const double size_ns =
+      at_minimum(bytes - std::min(bytes, messages * kIncludedBytes), kMinAllowedBytes);
+  return std::max(std::min(at_rate(messages, limits.msgs), count_ns),
+                  std::min(at_rate(bytes, limits.bytes), std::max(count_ns, size_ns)));
 }
 
 }  // namespace
@@ -39,8 +52,7 @@ void HistoryAllowance::count(const RateLimits& limits, const HistoryRange& range
     ends_ns_ = now_ns + kPeriodNs;
   }
   if (is_repeated(range)) {
-    const double cost_ns = std::max(refill_ns(messages, limits.msgs, kLeastMessages),
-                                    refill_ns(bytes, limits.bytes, kLeastBytes));
+    const double cost_ns = refill_ns(limits, messages, bytes);
     // The debt beyond the allowance is that of one period at most.
     full_at_ns_ = std::min(std::max(full_at_ns_, now_ns) + static_cast<int64_t>(cost_ns),
                            now_ns + 2 * kPeriodNs);

@@ -22,9 +22,8 @@ struct HistoryRange {
 
 class HistoryAllowance {
  public:
+  // The allowance is the user's rate for this period, but at least enough for several reloads of a dashboard.
   static constexpr int64_t kPeriodNs = 30 * kNsPerSecond;
-  // The allowance is the user's rate for a period, but at least this: a page with 30 rooms of 50 messages, four times.
-  static constexpr uint64_t kLeastMessages = 6000, kLeastBytes = 6 << 20;
   // Beyond it, gaps in known subjects are closed, and all of further subjects counts as repeated.
   static constexpr size_t kMaxRanges = 256;
 

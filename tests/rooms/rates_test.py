@@ -350,14 +350,15 @@ def a_page_with_30_rooms_does_not_notice_and_a_loop_does():
             page.next()
         return page
 
-    with running("max_msgs_per_second: 200") as server:
+    with running("max_msgs_per_second: 200, max_bytes_per_second: 100KB") as server:
         backend = backend_of(server)
         backend.send(b"".join(backend.frame(f"chat.{room}", "hello") for room in range(30) for _ in range(50)))
         backend.request("chat.other", "hello")
         for _ in range(5):
             page = open_page()
         equal(times_met(server, "repeated_history"), 0)
-        wait_until(lambda: b'"code":429' in page.request("$PIPIT.BEFORE.9999.50.chat.0").data)
+        backend.request("chat.large", "x" * 500_000)
+        wait_until(lambda: b'"code":429' in page.request("$PIPIT.BEFORE.9999.50.chat.large").data)
         server.wait_log("reads the same history again")
         # Beyond the allowance, the rooms follow one another.
         for room in range(2, 5):
@@ -368,7 +369,20 @@ def a_page_with_30_rooms_does_not_notice_and_a_loop_does():
         equal(page.next().subject, b"chat.other")
         backend.request("chat.1", "live")
         equal(page.next().data, b"live")
-        check("messages" in json.loads(visitor(server, sub="ben").request("$PIPIT.BEFORE.9999.50.chat.0").data))
+        check("messages" in json.loads(visitor(server, sub="ben").request("$PIPIT.BEFORE.9999.50.chat.large").data))
+
+
+@case()
+def a_dashboard_with_a_day_of_ten_sensors_reloads_without_a_wait():
+    with running("max_msgs_per_second: 200, max_bytes_per_second: 100KB") as server:
+        backend, readings = backend_of(server), 14_400
+        backend.send(b"".join(backend.frame(f"chat.{number % 10}", "x" * 200) for number in range(readings - 1)))
+        backend.request("chat.9", "last")
+        for _ in range(4):
+            with visitor(server) as page:
+                page.subscribe("$PIPIT.AFTER.0.chat.*", wait=False)
+                equal([page.next() for _ in range(readings)][-1].data, b"last")
+            equal(times_met(server, "repeated_history"), 0)
 
 
 run_cases()

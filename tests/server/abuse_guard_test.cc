@@ -162,14 +162,14 @@ TEST_CASE("rates of users without a client are charged to the ledger, and bounde
 }
 
 TEST_CASE("only history that is read again counts") {
-  constexpr size_t kMany = HistoryAllowance::kLeastMessages;
+  constexpr size_t kMany = 120'000;  // the minimum allowance
   constexpr int64_t kPeriodNs = HistoryAllowance::kPeriodNs;
   const RateLimits limits{10, 0};
   HistoryAllowance allowance;
   allowance.count(limits, {1, 1000, 99'999}, 99'000, 0, 0);
   CHECK(allowance.wait_ns({1, 2000, 2050}, 1) == 0);
   HistoryAllowance of_higher_rate = allowance;
-  of_higher_rate.count({1000, 0}, {1, 2000, 19'999}, 3 * kMany, 0, 1);
+  of_higher_rate.count({20'000, 0}, {1, 2000, 19'999}, 3 * kMany, 0, 1);
   CHECK(of_higher_rate.wait_ns({1, 2000, 2050}, 2) == 0);
   allowance.count(limits, {1, 2000, 19'999}, 3 * kMany, 0, 1);
   CHECK(allowance.wait_ns({1, 2000, 2050}, 2) == kPeriodNs - 2);
@@ -186,15 +186,15 @@ TEST_CASE("only history that is read again counts") {
 }
 
 TEST_CASE("beyond the allowance a page gets its rooms evenly, also across periods") {
-  constexpr int64_t kRoomNs = kNsPerSecond / 4;  // 50 of 6,000 messages in 30 s
+  constexpr int64_t kRoomNs = kNsPerSecond / 4;  // 1,000 of 120,000 messages in 30 s
   HistoryAllowance allowance;
   int64_t now_ns = kNsPerSecond;
   const auto reload = [&] {
     int64_t longest_ns = 0;
     for (uint64_t room = 0; room < 30; ++room) {
-      const int64_t wait_ns = allowance.wait_ns({room, 1, 50}, now_ns);
+      const int64_t wait_ns = allowance.wait_ns({room, 1, 1000}, now_ns);
       longest_ns = std::max(longest_ns, wait_ns);
-      allowance.count({100, 0}, {room, 1, 50}, 50, 5000, now_ns += wait_ns);
+      allowance.count({100, 0}, {room, 1, 1000}, 1000, 100'000, now_ns += wait_ns);
     }
     return longest_ns;
   };
@@ -205,6 +205,18 @@ TEST_CASE("beyond the allowance a page gets its rooms evenly, also across period
   CHECK(now_ns > 4 * HistoryAllowance::kPeriodNs);
   now_ns += 2 * HistoryAllowance::kPeriodNs;
   CHECK_FALSE(allowance.is_in_use(now_ns));
+}
+
+TEST_CASE("with each kind of rate, a dashboard reloads nine times before it has to wait") {
+  constexpr size_t kReadings = 14'400;
+  for (const RateLimits& limits :
+       {RateLimits{200, 0}, RateLimits{0, 100'000}, RateLimits{200, 100'000}}) {
+    HistoryAllowance allowance;
+    int loads = 0;
+    for (; loads < 100 && allowance.wait_ns({1, 1, kReadings}, 1) == 0; ++loads)
+      allowance.count(limits, {1, 1, kReadings}, kReadings, kReadings * 500, 1);
+    CHECK(loads == 10);
+  }
 }
 
 }  // namespace abuse_guard_test
