@@ -169,12 +169,18 @@ std::optional<Result<HistoryBatch>> HistoryRead::step(RangeSearch::Now now) {
   if (work_ == nullptr) {
     auto snapshot = stream_->store->snapshot(stream_->id);
     if (!snapshot) return Result<HistoryBatch>(snapshot.take_error());
+    if (query_.since_ns != 0) {
+      auto first = stream_->store->first_since(stream_->id, query_.since_ns);
+      if (!first) return Result<HistoryBatch>(first.take_error());
+      query_.position = first.value() - 1;
+    }
     work_ = std::make_unique<Work>(*stream_, query_, std::move(snapshot).value());
   }
   Result<bool> done = work_->run(now);
   if (done && !done.value()) return std::nullopt;
   const std::unique_ptr<Work> work = std::move(work_);
   if (!done) return Result<HistoryBatch>(done.take_error());
+  work->batch().position = query_.position;
   return Result<HistoryBatch>(std::move(work->batch()));
 }
 

@@ -28,6 +28,8 @@ struct HistoryQuery {
   bool backwards = false;
   bool wants_previous = true;
   size_t max_bytes = 0;  // the message that reaches this size is the last one
+  // Not 0: in place of `position`, the batch starts with the first message from this Unix time on.
+  int64_t since_ns = 0;
 };
 
 struct HistoryBatch {
@@ -40,6 +42,7 @@ struct HistoryBatch {
   // Where the last such gap after the first message ends; 0: there is none. A reader that skips the messages that it has
   // seen still learns of it.
   uint64_t last_gap = 0;
+  uint64_t position = 0;  // that of the query, or the one that was found for its `since_ns`
 };
 
 // One query, answered from one snapshot of the stream. One thread at a time.
@@ -58,7 +61,7 @@ class HistoryRead {
   class Work;
 
   const SetupRef stream_;
-  const HistoryQuery query_;
+  HistoryQuery query_;
   std::unique_ptr<Work> work_;  // from the first step to the last
 };
 

@@ -16,23 +16,27 @@ ServedSubject ServedSubject::read(std::string_view subject) {
     rest.remove_prefix(std::min(first.size() + 1, rest.size()));
     return first;
   };
-  bool has_mark = false;
-  const auto number = [&token, &has_mark](uint64_t& value, bool may_have_mark = false) {
-    constexpr std::string_view kMark = "+mark";
+  ServedSubject served;
+  const auto number = [&token, &served](uint64_t& value) {
     std::string_view digits = token();
-    has_mark = may_have_mark && digits.ends_with(kMark);
-    if (has_mark) digits.remove_suffix(kMark.size());
+    const auto take_suffix = [&digits](std::string_view suffix) {
+      const bool is_there = digits.ends_with(suffix);
+      if (is_there) digits.remove_suffix(suffix.size());
+      return is_there;
+    };
+    if (served.kind == Kind::last || served.kind == Kind::after)
+      served.wants_mark = take_suffix("+mark");
+    if (served.kind == Kind::after) served.is_time = take_suffix("ms");
     const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value);
     return error == std::errc() && end == digits.data() + digits.size();
   };
-  ServedSubject served;
   bool complete = true;
   if (const std::string_view verb = token(); verb == "LAST") {
     served.kind = Kind::last;
-    complete = number(served.count, true);
+    complete = number(served.count);
   } else if (verb == "AFTER") {
     served.kind = Kind::after;
-    complete = number(served.sequence, true);
+    complete = number(served.sequence);
   } else if (verb == "EVENTS") {
     served.kind = Kind::events;
     served.stream = token();
@@ -47,14 +51,17 @@ ServedSubject ServedSubject::read(std::string_view subject) {
     served.kind = Kind::presence;
     served.is_count = verb == "COUNT";
   }
-  served.wants_mark = has_mark;
   if (served && complete && proto::is_valid_subject(rest)) served.inner = rest;
   return served;
 }
 
 // Where the rights filter messages, they grant every subscription, and may_receive() asks their `allow` list, too.
 bool ServedSubject::is_allowed(const PermissionSet& rights, std::string_view subject) const {
-  if (inner.empty() || !rights.may_subscribe(inner, {})) return false;
+  if (inner.empty()) return false;
+  // Presence checks the permissions for each room that a wildcard matches, so a rule for the whole subject reveals no other room.
+  if (!rights.may_subscribe(inner, {}))
+    return kind == Kind::presence && proto::has_wildcard(inner) && rights.may_receive(inner, {}) &&
+           rights.may_subscribe(subject, {});
   if (!proto::has_wildcard(inner) && !rights.may_receive(inner, {})) return false;
   return rights.may_receive(subject, {}) || !rights.readable().empty();
 }

@@ -2,6 +2,7 @@
 //
 //   SUB $PIPIT.LAST.<count>.<inner>                      the last stored messages, then the new ones
 //   SUB $PIPIT.AFTER.<sequence>.<inner>                  those after a sequence, then the new ones
+//   SUB $PIPIT.AFTER.<Unix time>ms.<inner>               those from a time on, then the new ones
 //   SUB $PIPIT.EVENTS.<stream>.<id>.<sequence>.<inner>   the same for an event stream; `$PIPIT.NEW.<stream>.<inner>`: new ones
 //   SUB $PIPIT.PRESENCE.<inner>                          who is subscribed; `$PIPIT.COUNT.<inner>`: how many
 //   PUB $PIPIT.BEFORE.<sequence>.<count>.<inner>         a request for older stored messages
@@ -10,7 +11,8 @@
 // token, so deny rules match as they do without it.
 //
 // The right to subscribe to the inner subject allows all of them. Such subscriptions are not in the account's trie, so no
-// published message reaches them, and leaf links do not learn of them.
+// published message reaches them, and leaf links do not learn of them. A permission for the whole subject also allows presence
+// with wildcards, which shows only the rooms that the client may subscribe to.
 #pragma once
 #include <cstdint>
 #include <string_view>
@@ -27,6 +29,7 @@ struct ServedSubject {
   Kind kind = Kind::none;
   bool is_count = false;        // of Kind::presence
   bool wants_mark = false;      // of Kind::last and Kind::after
+  bool is_time = false;         // of Kind::after: `sequence` is in Unix milliseconds
   std::string_view inner = {};  // empty: the subject lacks a part, or a number is not one
   std::string_view stream = {};
   uint64_t stream_id = 0, sequence = 0, count = 0;

@@ -225,9 +225,14 @@ SubscribeError SocketClient::subscribe_and_log(std::string_view subject, std::st
     trace("<<-", {"SUB", subject, queue, sid});
   SubscribeError error = subscribe(subject, queue, sid);
   if (error.kind == SubscribeError::Kind::no_right || error.kind == SubscribeError::Kind::service) {
-    std::string line = "Subscription Violation - Subject " + proto::quoted(subject);
+    // "Violation" would suggest a missing permission.
+    const bool has_cause = error.kind == SubscribeError::Kind::service;
+    std::string line = has_cause ? "Subscription Refused" : "Subscription Violation";
+    line += " - Subject " + proto::quoted(subject);
     if (!queue.empty()) line += ", Queue: " + proto::quoted(queue);
-    log_refusal(line.append(", SID ").append(sid));
+    line.append(", SID ").append(sid);
+    if (has_cause) line.append(": ").append(error.cause);
+    log_refusal(line);
   } else if (error) {
     log_refusal(error.text);
   }

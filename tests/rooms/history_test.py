@@ -8,13 +8,14 @@ import random
 import signal
 import socket
 import threading
+import time
 from typing import NamedTuple
 
 from tests.jetstream.api.backup_test import restore_backup, take_backup
 from tests.support.jetstream_client import api
 from tests.support.nats_client import NatsClient
 from tests.support.seeds import choose_seed
-from tests.support.server_process import PATIENCE_S, ServerProcess, check, equal
+from tests.support.server_process import PATIENCE_S, ServerProcess, check, equal, wait_until
 from tests.websocket.http_clients import (
     PIPIT,
     Events,
@@ -356,6 +357,56 @@ def the_caught_up_marker():
         check(not boss.kept)
 
 
+def next_millisecond():
+    """A Unix time that lies between the messages stored so far and all later ones."""
+    ms = time.time_ns() // 10**6 + 1
+    wait_until(lambda: time.time_ns() // 10**6 >= ms)
+    return ms
+
+
+def a_subscription_starts_at_a_time():
+    for storage in "file", "memory":
+        with started(OPEN + USERS) as server, log_in(server, "boss") as boss:
+            early = follow(server, f"AFTER.{next_millisecond()}ms.chat.a", "ann")
+            create(boss, storage=storage)
+            store(boss, "chat.a", 1, 2)
+            equal(take(early), [Stored("1", 1, 0)])
+            middle = next_millisecond()
+            store(boss, "chat.staff", 3)
+            store(boss, "chat.a", *range(4, 700))
+            ann = follow(server, f"AFTER.{middle}ms+mark.chat.*", "ann")
+            equal(take(ann), [Stored("4", 4, 2)])
+            equal(([each.seq for each in take(ann, 695)], take_mark(ann)), ([*range(5, 700)], 699))
+            # Subscriptions that arrive together must not share a read.
+            ann.send("".join(f"SUB $PIPIT.AFTER.{start}.chat.a {sid}\r\nUNSUB {sid} 1\r\n"
+                             for sid, start in enumerate((f"{middle}ms", "0", "0ms", "1ms"), 10)).encode())
+            equal(sorted(each.seq for each in take(ann, 4)), [1, 1, 1, 4])
+            future = follow(server, f"AFTER.{2**64 - 1}ms+mark.chat.a", "ann")
+            equal(take_mark(future), 699)
+            store(boss, "chat.a", "new")
+            equal([take(ann), take(future)], [[Stored("new", 700, 699)]] * 2)
+            for start, user in ("AFTER.1ms", "ben"), ("AFTER.1ms", "cat"), ("AFTER.ms", "boss"), ("LAST.1ms", "boss"):
+                error_of(lambda start=start, user=user, server=server: follow(server, f"{start}.chat.a", user))
+
+
+def the_log_names_mistakes():
+    with started(OPEN) as server, log_in(server) as boss:
+        server.wait_log(r'WRN.*lists the stream "CHAT", which does not exist yet')
+        _reader = follow(server, "LAST.1.chat.a")
+        server.wait_log(r'"CHAT", which does not exist yet: a subscription to "chat.a" waits')
+        check("CHAT" not in older(boss, "9.1.chat.a")["error"]["description"])
+        create(boss)
+        error_of(lambda: follow(server, "LAST.1.news.a"))
+        server.wait_log(r"Subscription Refused.*news\.a.*no stream in `history` has this subject")
+        reload(server, "[CHAT]", "[CHAT, NEWS]")
+        server.wait_log(r'lists the stream "NEWS"')
+        create(boss, "NEWS")
+        error_of(lambda: follow(server, "LAST.1.*.a"))
+        server.wait_log(r"Subscription Refused.*more than one stream")
+        reload(server, "[CHAT, NEWS]", "[NEWS]", 2)
+        server.wait_log(r"chat\.a.*no stream in `history` has this subject")
+
+
 def a_slow_reader_gets_the_marker_when_it_lacks_nothing():
     """The reader stalls in 12 MB of history while the stream grows. Only a replaced message moves the marker to the new end."""
     count, text = 120, "x" * 100_000
@@ -537,7 +588,7 @@ def a_long_search_takes_turns():
 
 
 if __name__ == "__main__":
-    run([a_long_search_takes_turns,
+    run([a_long_search_takes_turns, a_subscription_starts_at_a_time, the_log_names_mistakes,
          stored_messages_then_new_ones, a_publisher_cannot_forge, permissions, accounts, reloads, removed_messages,
          a_stream_comes_and_goes, a_stream_is_restored, a_restart, copies, a_maximum_ends_it, scrolling_back,
          readers_join_while_messages_come, the_caught_up_marker, a_slow_reader_gets_the_marker_when_it_lacks_nothing,

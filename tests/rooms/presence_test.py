@@ -421,6 +421,19 @@ def wildcards_show_the_rooms_that_one_may_read():
         everything[0].until(garden={"cat"})
 
 
+def a_rule_for_the_wildcard_reveals_no_other_room():
+    with ServerProcess(PIPIT, config(eve='"chat.lobby", "chat.zoo", "$PIPIT.>"')) as server:
+        _ann, eve = user(server, "ann", "chat.lobby", "chat.staff"), user(server, "eve")
+        for subject in ("$PIPIT.PRESENCE.chat.staff", "$PIPIT.COUNT.chat.staff", "$PIPIT.AFTER.0.chat.*"):
+            eve.send(f"SUB {subject} 1")
+            equal(eve.flush(), [f"""-ERR 'Permissions Violation for Subscription to "{subject}"'"""])
+        lists = view(server, "eve", "$PIPIT.PRESENCE.chat.*").until(lobby={"ann"})
+        counts = view(server, "eve", "$PIPIT.COUNT.>").until(lobby=1)
+        _ben = user(server, "ben", "chat.staff", "chat.zoo")
+        equal(lists.until(lobby={"ann"}, zoo={"ben"}).seen, {"lobby", "zoo"})
+        equal(counts.until(lobby=1, zoo=1).seen, {"lobby", "zoo"})
+
+
 def a_denied_list_leaves_the_count():
     denied = 'subscribe { deny: ["$PIPIT.PRESENCE.chat.staff", "$PIPIT.COUNT.chat.lobby"] }'
     with ServerProcess(PIPIT, config().replace('subscribe: ["chat.*"]', denied)) as server:
@@ -458,7 +471,7 @@ CASES = [only_those_who_may_receive_are_listed, counts_follow_the_list, a_counte
          devices_count_while_they_are_connected, event_streams_count_and_watch, readers_of_history_count,
          a_silent_websocket_is_absent_until_it_answers,
          clients_without_a_login_are_users_of_their_own, a_crowd_gets_few_messages, long_lists_continue,
-         a_slow_reader_gets_all_or_an_error]
+         a_slow_reader_gets_all_or_an_error, a_rule_for_the_wildcard_reveals_no_other_room]
 
 if __name__ == "__main__":
     tap([(case.__name__.replace("_", " "), case) for case in CASES if case.__name__ in sys.argv[2:] or not sys.argv[2:]],

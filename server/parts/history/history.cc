@@ -1,5 +1,6 @@
 #include "server/parts/history/history.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
@@ -10,11 +11,14 @@
 #include <utility>
 #include <vector>
 
+#include "jetstream/jetstream.h"
+#include "protocol/quote.h"
 #include "server/broker/broker.h"
 #include "server/broker/extensions.h"
 #include "server/broker/reactor.h"
 #include "server/buffers/memory/estimates.h"
 #include "server/buffers/memory/ledger.h"
+#include "server/jetstream_host/setup/configured_streams.h"
 #include "server/parts/history/history_source.h"
 #include "server/parts/history/older_messages.h"
 #include "server/parts/history/stream_choice.h"
@@ -25,6 +29,13 @@ namespace {
 constexpr uint64_t kMaxLast = 10'000;
 constexpr std::ptrdiff_t kMaxReadersOfClient = 1000;
 constexpr int64_t kLookAtCopiesNs = 50 * kNsPerMs;
+
+constexpr uint64_t kLatestStartMs = INT64_MAX / kNsPerMs;
+
+std::string missing_stream_warning(const Account& account, const std::string& stream) {
+  return "`history` of account " + proto::quoted(account.name) + " lists the stream " +
+         proto::quoted(stream) + ", which does not exist yet";
+}
 
 struct HistorySubscription : HistoryReader {
   const SubscriptionRecord* record = nullptr;
@@ -61,7 +72,10 @@ class History final : public HistoryService {
     reader->ref = client.subscriptions().ref_of(sub);
     reader->record = &sub;
     reader->stream_id = asked.stream_id;
-    reader->position = asked.sequence;
+    if (asked.is_time)
+      reader->since_ns = static_cast<int64_t>(std::min(asked.sequence, kLatestStartMs)) * kNsPerMs;
+    else
+      reader->position = asked.sequence;
     reader->placed_ns = reactor_.after(0);
     reader->wants_start = asked.kind == ServedSubject::Kind::new_events;
     reader->wants_mark = asked.wants_mark;
@@ -87,6 +101,13 @@ class History final : public HistoryService {
     for (const auto& [key, reader] : readers_)
       if (std::string why = review(*reader, false); !why.empty())
         refused.emplace_back(key, std::move(why));
+    // One change may end the subscriptions of all pages, so the log gets one example of each cause.
+    std::set<std::string> logged;
+    for (const auto& [key, why] : refused)
+      if (const HistorySubscription& reader = *readers_.at(key); logged.insert(why).second)
+        reader.client->say(
+            LogLevel::warning,
+            "Subscription Ended - Subject " + proto::quoted(reader.record->subject()) + ": " + why);
     for (const auto& [key, why] : refused) end_with(key, why);
   }
 
@@ -126,6 +147,18 @@ class History final : public HistoryService {
       found->second->client->served().end(router::SubRef(found->second->ref), why);
   }
 
+  // Logs each stream once while it is missing, so that clients cannot flood the log.
+  void warn_of_wait(const Account& account, const ServedSubject& asked,
+                    const StreamChoice& choice) {
+    if (choice.stream != nullptr) missing_.erase({account.index, choice.stream->name()});
+    if (is_event_stream(asked) || awaits_copy(reactor_.broker(), account, choice)) return;
+    for (const AwaitedStream& each : choice.awaited)
+      if (missing_.emplace(account.index, each.name).second)
+        reactor_.broker().log.line(
+            LogLevel::warning, missing_stream_warning(account, each.name) + ": a subscription to " +
+                                   proto::quoted(asked.inner) + " waits for it");
+  }
+
   // Moves the reader to the stream that it should read now. Returns why it may read none.
   std::string review(HistorySubscription& reader, bool has_other_rights) {
     const ServedSubject asked = ServedSubject::of_subscription(reader.record->subject());
@@ -143,6 +176,7 @@ class History final : public HistoryService {
 
   void attach(HistorySubscription& reader, const ServedSubject& asked, const StreamChoice& choice) {
     const Account& account = reader.client->account();
+    warn_of_wait(account, asked, choice);
     std::vector<std::shared_ptr<HistorySource>> awaited;
     awaited.reserve(choice.awaited.size());
     for (const AwaitedStream& each : choice.awaited)
@@ -247,6 +281,8 @@ class History final : public HistoryService {
   // By the index of the account and the name of the stream. It outlives the readers, which own the sources.
   std::map<std::pair<uint32_t, std::string>, std::weak_ptr<HistorySource>> sources_;
   std::map<Key, std::shared_ptr<HistorySubscription>> readers_;
+  std::set<std::pair<uint32_t, std::string>>
+      missing_;          // the streams that warn_of_wait() has logged
   std::set<Key> ahead_;  // includes the readers that have `ahead_of`
   MemberTimer<History> ahead_timer_{*this, &History::on_ahead_timer};
   bool reviews_soon_ = false;
@@ -255,5 +291,21 @@ class History final : public HistoryService {
 }  // namespace
 
 void serve_history(Reactor& reactor) { reactor.history() = std::make_unique<History>(reactor); }
+
+void warn_of_missing_streams(Reactor& reactor) {
+  const Broker& broker = reactor.broker();
+  if (broker.jetstream == nullptr) return;
+  for (const Account* const account : broker.accounts.all()) {
+    const RoomOptions* const rooms = account->rooms();
+    if (rooms == nullptr || (account->has_fronts() && !reactor.settings().options.leafnodes.rooms))
+      continue;
+    const js::Manager* const manager = broker.jetstream->find(account->name);
+    if (manager == nullptr) continue;
+    for (const std::string& name : rooms->history)
+      if (manager->catalogue().find(name) == nullptr &&
+          !declared_stream_names(reactor.settings(), account->name).contains(name))
+        broker.log.line(LogLevel::warning, missing_stream_warning(*account, name));
+  }
+}
 
 }  // namespace pipit::history

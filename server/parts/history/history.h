@@ -41,5 +41,7 @@ class HistoryService : public SubscriptionService {
 
 // Before the reactor runs.
 void serve_history(Reactor& reactor);
+// [that reactor] Logs a warning for each stream in `history` that neither exists nor is about to be created or copied.
+void warn_of_missing_streams(Reactor& reactor);
 
 }  // namespace pipit::history

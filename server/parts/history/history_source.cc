@@ -190,9 +190,10 @@ void HistorySource::on_skipped() {
 void HistorySource::queue(HistoryReader& reader) {
   reader.step = Step::waiting;
   // The positions of readers with a count differ by the messages that came between their subscriptions, which are few.
-  reader.turn = waiting_.emplace(std::tuple(reinterpret_cast<uintptr_t>(reader.feed.get()),
-                                            reader.count, reader.count > 0 ? 0 : reader.position),
-                                 &reader);
+  reader.turn =
+      waiting_.emplace(std::tuple(reinterpret_cast<uintptr_t>(reader.feed.get()), reader.count,
+                                  reader.count > 0 ? 0 : reader.position, reader.since_ns),
+                       &reader);
   if (std::exchange(starts_soon_, true)) return;
   reactor_.mailbox().post([this, weak = weak_from_this()] {
     if (const auto self = weak.lock()) {
@@ -236,6 +237,7 @@ void HistorySource::start_reads() {
     js::HistoryQuery query = query_for(feed.subject, feed.rights);
     query.position = UINT64_MAX;
     query.count = at->second->count;
+    query.since_ns = at->second->since_ns;
     query.wants_previous = false;
     query.max_bytes = batch_bytes();
     for (; at != waiting_.end() && at->first == last_started_; at = waiting_.erase(at)) {
@@ -304,6 +306,7 @@ void HistorySource::send_batch(HistoryReader& reader, const js::HistoryBatch& ba
                                std::vector<HistoryMessage>& messages) {
   Endpoint& client = *reader.client;
   const std::shared_ptr<HistoryFeed> feed = reader.feed;
+  if (std::exchange(reader.since_ns, 0) != 0) reader.position = batch.position;
   auto next = messages.begin();
   if (const uint32_t count = std::exchange(reader.count, 0); count > 0) {
     const auto newer =

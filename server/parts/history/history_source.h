@@ -26,10 +26,10 @@ namespace pipit::history {
 struct HistoryFeed;
 struct HistoryReader;
 
-// By feed, count and position. The order is descending, so a reader that has moved on comes after all others in the
+// By feed, count, position and start time. The order is descending, so a reader that has moved on comes after all others in the
 // next round.
-using WaitingReaders =
-    std::multimap<std::tuple<uintptr_t, uint32_t, uint64_t>, HistoryReader*, std::greater<>>;
+using WaitingReaders = std::multimap<std::tuple<uintptr_t, uint32_t, uint64_t, int64_t>,
+                                     HistoryReader*, std::greater<>>;
 
 // One subscription. Owned by a shared_ptr; the owner calls HistorySource::remove() before it lets go.
 struct HistoryReader : std::enable_shared_from_this<HistoryReader>, net::Timer {
@@ -42,6 +42,7 @@ struct HistoryReader : std::enable_shared_from_this<HistoryReader>, net::Timer {
   Endpoint* client = nullptr;
   router::SubRef ref;
   uint64_t position = 0;  // it needs no message up to this sequence, except for `count`
+  int64_t since_ns = 0;   // not 0: its first read finds `position` for this Unix time
   uint64_t previous = 0;  // for the header of its next message, if knows_previous
   Gap gap = Gap::none;    // likewise
   bool knows_previous = false;

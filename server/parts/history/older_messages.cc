@@ -65,6 +65,7 @@ std::string older_json(Endpoint& client, const js::StreamSetup& stream,
   }
   json.end_array().field("more", batch.previous != 0);
   json.field("marks", true);  // subscriptions accept `+mark`, which older servers refuse
+  json.field("times", true);  // the same for a time in place of a sequence
   const fronts::CopyCondition copy =
       condition_of_copy(client.reactor().broker(), account, stream.name());
   if (copy.has_gap || !copy.fault.empty()) json.field("partial", true);
@@ -100,8 +101,11 @@ void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::s
     return refuse_for_copy(client, reply, choice.awaited.front().name,
                            "this server has no complete copy of the stream yet");
   if (choice.stream == nullptr)
-    return refuse_requester(client, reply, 404,
-                            choice.awaited.empty() ? choice.refusal : "there is no such stream");
+    return refuse_requester(
+        client, reply, 404,
+        choice.awaited.empty()
+            ? choice.refusal
+            : "there is no such stream: `history` lists a stream that does not exist yet");
   if (condition_of_copy(reactor_.broker(), client.account(), choice.stream->name()).is_blocked)
     if (const auto state = choice.stream->store->committed(choice.stream->id);
         state && asked.sequence > state.value().last_seq + 1)

@@ -12,7 +12,16 @@ class HistoryPart final : public ServerPart {
   Result<void> start(StartStep step) override {
     if (step == StartStep::services)
       for (const auto& loop : context_.loops) history::serve_history(loop->reactor());
+    if (step == StartStep::running) {
+      Reactor& first = context_.loops[0]->reactor();
+      first.mailbox().post([&first] { history::warn_of_missing_streams(first); });
+    }
     return {};
+  }
+
+  void finish_reload(const Settings&, const Done& done) override {
+    history::warn_of_missing_streams(context_.loops[0]->reactor());
+    done();
   }
 
  private:
