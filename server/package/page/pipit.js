@@ -5,8 +5,8 @@
 /** @import { Call, Reader, Session } from "./core/session.js" */
 /** @import { Feed, FollowOptions, Message, Options, Person, RequestOptions, SendOptions, State, Subscription, Waiting } from "./types.js" */
 import { InvalidArgumentError, NoRespondersError, PermissionViolationError, tokenAuthenticator } from "@nats-io/nats-core";
-import { Account, grantOf, inboxOf, isSignOut } from "./core/account.js";
-import { checkCount, checkNatural, checkSubject, payloadOf, resolveServers } from "./core/arguments.js";
+import { Account, isSignOut } from "./core/account.js";
+import { checkCount, checkNatural, checkSubject, headersOf, payloadOf, resolveServers, timeOf } from "./core/arguments.js";
 import { Connection } from "./core/connection.js";
 import { EditQueue } from "./core/edit_queue.js";
 import { textOf } from "./core/errors.js";
@@ -18,8 +18,10 @@ import { markOpaque } from "./core/opaque.js";
 import { Outbox, waitingOf } from "./core/outbox.js";
 import { Store } from "./core/store.js";
 import { kLongestTimerMs, kRequestMs } from "./core/timing.js";
+import { describeClaims, grantOf, inboxOf } from "./core/token.js";
 
 export { SendError } from "./core/outbox.js";
+export { subjectToken } from "./core/token.js";
 
 const kNoServers = "The option `servers` needs an absolute URL, because this code does not run in a page from a web server.";
 
@@ -66,16 +68,22 @@ export class Pipit {
       return;
     }
     const logins = options.loginStorage === undefined ? store : new Store({ ...options, storage: options.loginStorage }, this.#report);
-    const account = this.#account = new Account(options.login, logins, () => this.#setOwner(account.user?.id));
+    const account = this.#account = new Account(options.login, logins, () => this.#setOwner(account.user?.id), this.#report);
     globalThis.addEventListener?.("storage", (event) => {
       if (!logins.isChangedBy(event, "login")) return;
       if (isSignOut(event)) this.#edits.stopAccepting();
       account.load();
     }, listening);
-    // A page that the browser kept for its Back button has missed those events, so a lost login counts as a sign-out.
+    // A page in the back/forward cache misses those events. Its documents may store edits after an expired login, but not after a sign-out.
+    /** @type {(() => boolean) | undefined} */ let hasSignedOut;
+    globalThis.addEventListener?.("pagehide", ({ persisted }) => {
+      if (!persisted) return;
+      account.suspend();
+      hasSignedOut = this.#edits.hasProviders ? account.watchSignOut() : undefined;
+    }, listening);
     globalThis.addEventListener?.("pageshow", ({ persisted }) => {
       if (!persisted || !logins.exists) return;
-      if (account.login) this.#edits.stopAccepting();  // load() reverses this if the user is still signed in
+      if (hasSignedOut?.() ?? account.login) this.#edits.stopAccepting();  // load() reverses this if the user is still signed in
       account.load();
     }, listening);
     account.load();
@@ -120,12 +128,15 @@ export class Pipit {
 
   /** @param {string} subject @param {FollowOptions} options @returns {Feed} */
   follow(subject, options) {
-    const { last = 50 } = options;
+    const { last = 50 } = options, since = timeOf(options.since, "`since`");
+    if (since !== undefined && options.after !== undefined) throw new TypeError("A feed cannot have both `since` and `after`.");
     checkSubject(subject, true);
     checkCount(last);
     checkNatural(options.after, "`after`");
     checkNatural(options.skipAfter, "`skipAfter`");
-    const history = new History(subject, { ...options, last }, { call: this.#call, report: this.#report, saw: (message) => this.#outbox.saw(message) });
+    const history = new History(subject, { ...options, last, since }, {
+      call: this.#call, report: this.#report, explain: this.#explain, saw: (message) => this.#outbox.saw(message),
+    });
     return { ...this.#add(history), get more() { return history.more; }, older: (count = 50) => history.older(count) };
   }
 
@@ -133,7 +144,8 @@ export class Pipit {
   async send(subject, data, options) {
     checkSubject(subject, false);
     this.#checkServers();
-    return this.#outbox.add(subject, payloadOf(data), options?.ordered === false, this.#serverTime());
+    const extras = { isUnordered: options?.ordered === false, headers: headersOf(options?.headers), deadline: timeOf(options?.deadline, "`deadline`") };
+    return this.#outbox.add(subject, payloadOf(data), extras, this.#serverTime());
   }
 
   /** @param {string} subject @param {string | Uint8Array} [data] @param {RequestOptions} [options] */
@@ -183,6 +195,7 @@ export class Pipit {
     for (const reader of this.#readers) reader.stop();
     this.#readers.clear();
     for (const { reject } of this.#awaiting.splice(0)) reject(error);
+    this.#outbox.close();
     this.#edits.close();
     this.#account?.close();
     this.#account = undefined;
@@ -198,6 +211,14 @@ export class Pipit {
   #report = (/** @type {unknown} */ error) => {
     const fallback = (/** @type {unknown} */ reported) => { (globalThis.reportError ?? console.error)(reported); };
     Promise.resolve(error).then(this.#options.onError ?? fallback).catch(fallback);
+  };
+
+  /** A missing or mistyped claim removes the permissions that use it, and the server then gives no reason. @param {Error} error */
+  #explain = (error) => {
+    const user = this.#account?.user;
+    if (user && error instanceof PermissionViolationError && /"'?$/.test(error.message))
+      error.message += `. The permissions may need a claim that the token lacks. It has ${describeClaims(user)}.`;
+    return error;
   };
 
   /** Unlike handlers, watchers also learn of close(). */
@@ -248,7 +269,7 @@ export class Pipit {
         changed: () => this.#update(), serverTime: () => this.#serverTime(), call: this.#call, report: this.#report,
         subjects: () => [...this.#readers, ...this.waiting.filter(({ error }) => error)].flatMap(({ subject }) => subject ?? []),
         // A token that has been replaced ends in all tabs at once, and a session may be good for only one renewal.
-        tokenRefused: () => { if (this.#sentToken === account?.login?.token) account.renew(); },
+        tokenRefused: (text) => { if (this.#sentToken === account?.login?.token) account.refused(text); },
       });
     }
     this.#update();
@@ -275,6 +296,7 @@ export class Pipit {
     if (session === this.#session) return;
     this.#session = session;
     if (session && nats) {
+      this.#account?.accepted();
       for (const reader of this.#readers) reader.resume(session);
       this.#outbox.resume(session);
       this.#edits.resume(session);
@@ -306,7 +328,8 @@ export class Pipit {
   /** @param {string} subject @param {(message: Msg) => void} receive @param {Pick<Reader, "suspend" | "reset">} more */
   #listen(subject, receive, more = {}) {
     let stop = () => {};
-    return this.#add({ ...more, resume: (session) => { stop = session.subscribe(() => subject, receive, this.#report); }, stop: () => stop() });
+    const refused = (/** @type {Error} */ error) => this.#report(this.#explain(error));
+    return this.#add({ ...more, resume: (session) => { stop = session.subscribe(() => subject, receive, refused); }, stop: () => stop() });
   }
 
   /**

@@ -10,7 +10,7 @@ export interface Options {
    * The login service; leave it out if the server needs no token. A URL is sent the proof as JSON by POST, with the type
    * `text/plain`. It answers with a `Login`, or refuses with 401 or 403. A function returns null to refuse. The proof is what
    * `signIn` was given, or `{ session }` to renew the token.
-   * A refused renewal signs out; one that fails in another way is repeated.
+   * A refused renewal signs out; one that fails in another way is repeated, and its cause goes to `onError` once.
    */
   login?: string | ((proof: any) => Promise<Login | null>);
   /**
@@ -47,13 +47,14 @@ export interface Options {
   onState?: (state: State) => unknown;
   /** Called when `waiting` may have changed. */
   onWaiting?: (waiting: Waiting[]) => unknown;
-  /** Gets the errors that no promise can report: of handlers, subscriptions and the storage. Default: `reportError`. */
+  /** Gets the errors that no promise can report: of handlers, subscriptions, the login and the storage. Default: `reportError`. */
   onError?: (error: unknown) => unknown;
 }
 
 export interface Login {
   /**
-   * A JWT with `iss`, `sub` and `exp`. It is renewed before four fifths of its life are over, and when the server refuses it.
+   * A JWT with `iss`, `sub` and `exp`. It is renewed before four fifths of its remaining life are over, and when the server refuses it.
+   * The service may return a cached token.
    * If a new token has other claims, the module reconnects, so that their permissions apply. Otherwise it keeps the connection.
    */
   token: string;
@@ -110,6 +111,12 @@ export interface FollowOptions {
   last?: number;
   /** Begins after this sequence, and not with the `last` messages. 0 is the start. After `onReset` it begins at the start. */
   after?: number;
+  /**
+   * Begins with the messages that were stored from this time on, by the server's clock; a number is in Unix milliseconds. If there
+   * are none, it begins with the next message. It replaces `last`, excludes `after`, and also applies after `onReset`.
+   * With a server up to 0.4.0, the feed reports an error and delivers nothing.
+   */
+  since?: Date | number;
   /** If the page has missed more than this many messages when it reconnects, `onReset` is called, and the `last` ones follow. */
   skipAfter?: number;
   /** Gets each message once, in the order of the stream. */
@@ -131,7 +138,7 @@ export interface FollowOptions {
   onReset?: () => unknown;
   /**
    * The server has refused the history or the subscription, or has no such stream yet. The feed keeps trying where that can help.
-   * Without this handler, a refused subscription goes to the `onError` of `Options`.
+   * Without this handler, a refused subscription, a missing stream and an unsupported option go to the `onError` of `Options`.
    */
   onError?: (error: unknown) => unknown;
 }
@@ -139,6 +146,13 @@ export interface FollowOptions {
 export interface SendOptions {
   /** False: the message does not wait until earlier ones of its subject are stored, so it may overtake them. Default: true. */
   ordered?: boolean;
+  /** Such as `Nats-TTL`. `Nats-Msg-Id` and `Nats-Batch-*` are not allowed. If a `Nats-Expected-*` condition fails, `send` rejects. */
+  headers?: Record<string, string>;
+  /**
+   * From this time of the page's clock on, the message is no longer sent, even after a reload; a number is in Unix milliseconds.
+   * `send` then rejects with `isExpired`. An earlier attempt may still be stored.
+   */
+  deadline?: Date | number;
 }
 
 export interface RequestOptions {
@@ -180,6 +194,9 @@ export interface Waiting {
   text: string;
   /** Only if `send` was given bytes. Do not change them. */
   data?: Uint8Array;
+  /** Only if `send` was given these options. */
+  headers?: Record<string, string>;
+  deadline?: Date;
   /** When `send` was called. */
   time: Date;
   /** Why the last attempt failed. There will be another. */
@@ -192,7 +209,15 @@ export class SendError extends Error {
   unsent: Waiting;
   /** The page itself has given it up. */
   isDiscarded: boolean;
+  /** Its `deadline` has passed. */
+  isExpired: boolean;
 }
+
+/**
+ * Returns what the server writes for `{{claim(…)}}` in a subject: "ann@example.org" becomes "ann@example//org". The server accepts
+ * dots only in the claim `sub`. Throws a TypeError for a value that gets no permissions, such as one with a space or wildcard.
+ */
+export function subjectToken(claim: string | number): string;
 
 export class Pipit {
   /** Connects at once if the storage has a login, or if none is needed. */

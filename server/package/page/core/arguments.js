@@ -1,4 +1,5 @@
 // Checks what a page passes to the module.
+import { headers } from "@nats-io/nats-core";
 import { kEnd, kMaxCount } from "./messages.js";
 
 /** @param {string} subject @param {boolean} mayHaveWildcards */
@@ -15,6 +16,26 @@ export function checkCount(count) {
 /** @param {number | undefined} value @param {string} name */
 export function checkNatural(value, name) {
   if (value !== undefined && !(Number.isInteger(value) && value >= 0 && value < kEnd)) throw new RangeError(`${name} is a whole number from 0 on`);
+}
+
+/** Returns Unix milliseconds. @param {Date | number | undefined} time @param {string} name */
+export function timeOf(time, name) {
+  if (time === undefined) return undefined;
+  const ms = time instanceof Date || typeof time === "number" ? new Date(time).getTime() : NaN;
+  if (!(ms >= 0)) throw new RangeError(`${name} must be a Date or Unix milliseconds`);
+  return ms;
+}
+
+/** Checks and copies the headers of `send`. @param {Record<string, string> | undefined} fields */
+export function headersOf(fields) {
+  if (fields === undefined) return undefined;
+  if (typeof fields !== "object" || !fields || Symbol.iterator in fields) throw new TypeError("`headers` must be a plain object");
+  for (const [name, value] of Object.entries(fields)) {
+    if (!name || typeof value !== "string") throw new TypeError(`The header "${name}" needs a name and a string value.`);
+    if (/^Nats-(Msg-Id$|Batch-)/i.test(name)) throw new TypeError(`\`send\` cannot retry a message with its own header ${name}. Use \`request\`.`);
+    headers().set(name, value);  // throws for characters that the protocol forbids
+  }
+  return { ...fields };
 }
 
 /** Copies bytes, because the page may use its buffer again. @param {string | Uint8Array} data */

@@ -42,7 +42,7 @@ export class Connection {
 
   /**
    * @param {NonNullable<Options["nats"]>} options
-   * @param {{ changed(): void, tokenRefused(): void, call: Call, report(error: unknown): void, serverTime(): number,
+   * @param {{ changed(): void, tokenRefused(text: string): void, call: Call, report(error: unknown): void, serverTime(): number,
    *           subjects(): string[] }} owner
    */
   constructor(options, owner) {
@@ -157,7 +157,7 @@ export class Connection {
     this.#refusal = text;
     const [, until, reason = ""] = /: banned until ([^,\s]+)(?:, reason: (\S+))?$/.exec(text) ?? [];
     if (until) this.#ban = { until: new Date(until), reason: decodeURIComponent(reason) };
-    else if (!text.startsWith("maximum ")) this.#owner.tokenRefused();
+    else if (!text.startsWith("maximum ")) this.#owner.tokenRefused(text);
   }
 
   /** The client does not take this answer to its login for a refusal, and would only report a timeout. */

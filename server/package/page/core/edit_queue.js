@@ -63,6 +63,7 @@ export class EditQueue {
   }
 
   get owner() { return this.#owner; }
+  get hasProviders() { return this.#providers.size > 0; }
   get #own() { return this.#updatesOf(this.#owner); }
 
   /** @param {string | undefined} author */

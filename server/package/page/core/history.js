@@ -7,12 +7,13 @@
 /** @import { Call, Reader, Session } from "./session.js" */
 import { PermissionViolationError, TimeoutError } from "@nats-io/nats-core";
 import { checkCount } from "./arguments.js";
-import { codeOf } from "./errors.js";
+import { codeOf, textOf } from "./errors.js";
 import { kEnd, kMaxCount, messageOf } from "./messages.js";
 import { backoffMs } from "./timing.js";
 
 const kMinQuietMs = 1000, kMaxQuietMs = 16_000;
 const kCaughtUpStatus = 204, kBehindAfterMs = 5000;
+const kSinceUnsupported = "The option `since` needs a server newer than 0.4.0.";
 
 /** @implements {Reader} */
 export class History {
@@ -24,19 +25,21 @@ export class History {
   /** @type {{ stream: string, oldest: number, newest: number, time: number } | undefined} */ #position;  // 0 in an empty room
   /** @type {(() => void) | undefined} */ #unsubscribe;
   #turn = 0;  // changes when answers that are under way no longer count
-  #after;  // the sequence after which it begins; undefined: it begins with the last messages
+  #after;  // the sequence after which it begins; undefined: it begins at #since, or with the last messages
+  #since;  // Unix milliseconds; the first message or marker turns it into a position
   #end = 0;  // the last stored sequence when the load began; Infinity: the server has not told it yet
   /** @type {boolean | undefined} */ #serverMarks;  // undefined: no request has succeeded in this session
   /** @type {number | undefined} */ #behindAt;  // when `onBehind` is due
   #isLoaded = false;
 
   /**
-   * @param {string} subject @param {FollowOptions & { last: number }} options
-   * @param {{ call: Call, report(error: unknown): void, saw(message: StoredMessage): void }} page
+   * @param {string} subject @param {FollowOptions & { last: number, since?: number }} options
+   * @param {{ call: Call, report(error: unknown): void, explain(error: Error): Error, saw(message: StoredMessage): void }} page
    */
   constructor(subject, options, page) {
     this.subject = subject;
     this.#after = options.after;
+    this.#since = options.since;
     this.#options = options;
     this.#page = page;
   }
@@ -58,7 +61,11 @@ export class History {
         if (isCurrent() && !this.#isLoaded) {
           if (codeOf(error) === 429 || codeOf(error) === 503) continue;  // only an answer can tell when the feed is loaded
           if (this.#after !== undefined && (codeOf(error) === 500 || error instanceof TimeoutError)) this.#end ||= Infinity;
-          this.#page.call(this.#options.onError, error);
+          if (textOf(error) === kSinceUnsupported) return this.#report(error);
+          // The subscription reports the other lasting causes, but waits silently for a missing stream.
+          if (textOf(error).startsWith("there is no such stream"))
+            this.#report(Object.assign(new Error(`"${this.subject}" has no history, because ${textOf(error)}`), { code: 404 }));
+          else this.#page.call(this.#options.onError, error);
         }
       }
       if (isCurrent()) this.#subscribe(session);
@@ -71,6 +78,7 @@ export class History {
     this.#forget();
     if (!hadPosition) return;
     this.#after = this.#options.after === undefined ? undefined : 0;
+    this.#since = this.#options.since;
     this.#page.call(this.#options.onReset);
   }
 
@@ -121,7 +129,8 @@ export class History {
   /** Gets the last messages, or learns where the stored ones end. @param {Session} session @param {() => boolean} isCurrent */
   async #load(session, isCurrent) {
     const after = this.#position?.newest ?? this.#after;
-    const askForNewest = () => session.before(this.subject, kEnd, after === undefined ? this.#options.last : 1);
+    const startsAtTime = after === undefined && this.#since !== undefined;
+    const askForNewest = () => session.before(this.subject, kEnd, after === undefined && !startsAtTime ? this.#options.last : 1);
     let batch = await askForNewest();
     if (after && (batch.messages[0]?.seq ?? 0) < after) {
       await session.before(this.subject, after + 1, 1);  // a front answers when its copy has reached the sequence
@@ -130,10 +139,12 @@ export class History {
     if (!isCurrent()) return;
     if (this.#position && batch.stream !== this.#position.stream) return this.#restart();
     const newest = batch.messages.at(-1);
-    if (!this.#position) this.more = after === undefined ? batch.more : after > 0 && newest !== undefined;
-    const position = this.#position ??= { stream: batch.stream, oldest: 0, newest: after ?? 0, time: newest?.time.getTime() ?? 0 };
+    if (startsAtTime && !batch.times) throw new Error(kSinceUnsupported);
     this.#end = newest?.seq ?? 0;
     this.#serverMarks = batch.marks;
+    if (startsAtTime) return;
+    if (!this.#position) this.more = after === undefined ? batch.more : after > 0 && newest !== undefined;
+    const position = this.#position ??= { stream: batch.stream, oldest: 0, newest: after ?? 0, time: newest?.time.getTime() ?? 0 };
     if (after === undefined) for (const message of batch.messages) if (position === this.#position) this.#deliver(position, message);
     if (position === this.#position && position.newest >= this.#end) this.#reportLoaded();
   }
@@ -156,6 +167,12 @@ export class History {
         if (error instanceof PermissionViolationError) return;  // after other errors the subscription may still deliver
       }
     }
+  }
+
+  /** @param {unknown} error */
+  #report(error) {
+    if (this.#options.onError) this.#page.call(this.#options.onError, error);
+    else this.#page.report(error);
   }
 
   #reportLoaded() {
@@ -183,7 +200,7 @@ export class History {
 
   #restart(skipsAhead = false) {
     this.reset();
-    if (skipsAhead) this.#after = undefined;
+    if (skipsAhead) this.#after = this.#since = undefined;
     if (this.#session?.isOpen) this.resume(this.#session);
   }
 
@@ -191,18 +208,20 @@ export class History {
   #subscribe(session) {
     const wantsMark = () => !this.#isLoaded && this.#serverMarks !== false;
     const subject = () => {
-      const after = this.#position?.newest ?? this.#after;
+      const after = this.#position?.newest ?? this.#after ?? (this.#since === undefined ? undefined : `${this.#since}ms`);
       return `$PIPIT.${after === undefined ? `LAST.${this.#options.last}` : `AFTER.${after}`}${wantsMark() ? "+mark" : ""}.${this.subject}`;
     };
     const refused = (/** @type {Error} */ error) => {
       // An older server finds the number malformed, and gives a user with restricted permissions no reason.
-      if (wantsMark() && !this.#serverMarks && /("|: a number or the subject is missing)'?$/.test(error.message)) {
+      const mayBeOlder = wantsMark() && !this.#serverMarks && /("|: a number or the subject is missing)'?$/.test(error.message);
+      if (mayBeOlder && !this.#position && this.#since !== undefined) {
+        this.#page.explain(error).message += ` (${kSinceUnsupported})`;
+        this.#report(error);
+      } else if (mayBeOlder) {
         this.#serverMarks = false;
         this.#subscribe(session);
-      } else if (this.#options.onError) {
-        this.#page.call(this.#options.onError, error);
       } else {
-        this.#page.report(error);
+        this.#report(this.#page.explain(error));
       }
     };
     this.#unsubscribe?.();
@@ -221,6 +240,9 @@ export class History {
       if (stream !== position.stream || header("Pipit-Gap") === "reset") return this.#restart();
       if (seq <= position.newest && !isMark) return;
       if (previous > position.newest) return this.#subscribe(session);  // the server has dropped messages for a slow page
+    } else if (isMark && this.#since !== undefined) {
+      Object.assign(position, { newest: previous, time: this.#since });
+      this.more = previous > 0;
     }
     if (isMark) return this.#reportLoaded();
     session.storedAt = performance.now();

@@ -5,12 +5,14 @@
 import { InvalidArgumentError, PermissionViolationError } from "@nats-io/nats-core";
 import { codeOf, lacksHistory, textOf } from "./errors.js";
 import { fromBase64, kEnd, kMaxCount, randomId, toBase64 } from "./messages.js";
-import { backoffMs, kSlowestBytesPerMs, sleep } from "./timing.js";
+import { backoffMs, kLongestTimerMs, kSlowestBytesPerMs, sleep } from "./timing.js";
 
 const kMaxWaiting = 1000, kMaxWaitingSize = 1_000_000;  // characters and bytes
 const kClockMarginMs = 60_000;  // between the login service and the stream's server
 
 export class SendError extends Error {
+  isExpired = false;
+
   /** @param {string} message @param {Waiting} unsent */
   constructor(message, unsent, isDiscarded = false) {
     super(message);
@@ -28,6 +30,9 @@ export class SendError extends Error {
  * @property {string} text
  * @property {Uint8Array} [data] In place of the text. The storage has it as `base64`.
  * @property {boolean} [isUnordered]
+ * @property {Record<string, string>} [headers]
+ * @property {number} [deadline] It is not sent from this time of the page's clock on.
+ * @property {ReturnType<typeof setTimeout>} [timer] For the deadline.
  * @property {boolean} [mayBeStored] It may have been sent since `checked`.
  * @property {number} time When it was written, by the page's clock. It differs from those of this tab's other entries.
  * @property {number} checked It was not stored before this time of the page's clock.
@@ -37,11 +42,27 @@ export class SendError extends Error {
  * @property {(error: SendError) => void} [reject]
  */
 
-/** @param {Pick<Entry, "id" | "subject" | "text" | "data" | "time" | "error">} entry @returns {Waiting} */
-export const waitingOf = ({ id, subject, text, data, time, error }) => ({ id, subject, text, ...data && { data }, time: new Date(time), error });
-const sizeOf = (/** @type {Pick<Entry, "text" | "data">} */ { text, data }) => (data ?? text).length;
-/** A tab with an earlier version of the module would send bytes as an empty text, so it must not find them. */
-const nameOf = (/** @type {Pick<Entry, "id" | "data">} */ { id, data }) => `waiting${data ? "-bytes" : ""} ${id}`;
+/** @param {Pick<Entry, "id" | "subject" | "text" | "data" | "headers" | "deadline" | "time" | "error">} entry @returns {Waiting} */
+export const waitingOf = ({ id, subject, text, data, headers, deadline, time, error }) => ({
+  id, subject, text, ...data && { data }, ...headers && { headers: { ...headers } }, ...deadline !== undefined && { deadline: new Date(deadline) },
+  time: new Date(time), error,
+});
+/** @param {Pick<Entry, "text" | "data" | "headers">} entry */
+const sizeOf = ({ text, data, headers }) => (data ?? text).length + (headers ? JSON.stringify(headers).length : 0);
+/**
+ * A tab with an earlier SDK would send bytes as an empty text, and ignore headers and deadlines, so it must not find such entries.
+ * @param {Pick<Entry, "id" | "data" | "headers" | "deadline">} entry
+ */
+const nameOf = ({ id, data, headers, deadline }) => `${headers || deadline !== undefined ? "unsent" : data ? "waiting-bytes" : "waiting"} ${id}`;
+const isCondition = (/** @type {string} */ header) => header.startsWith("Nats-Expected-");
+
+/** Whether a retry would fail in the same way. @param {unknown} error @param {Entry} entry */
+function isFinal(error, { headers = {} }) {
+  if (error instanceof PermissionViolationError || error instanceof InvalidArgumentError) return true;
+  // A cluster names no sequence while another write is in progress.
+  if (textOf(error).startsWith("wrong last sequence")) return /\d/.test(textOf(error)) && Object.keys(headers).some(isCondition);
+  return codeOf(error) === 400;
+}
 
 /** @typedef {{ session: Session, ids: Set<string>, searches: Map<string, Promise<void>> }} Sending What is under way; searches by subject. */
 
@@ -71,12 +92,18 @@ export class Outbox {
     this.#load();
   }
 
+  close() {
+    for (const { timer } of this.#entries.values()) clearTimeout(timer);
+  }
+
   #load() {
-    /** @type {(Entry & { base64?: string })[]} */ const stored = this.#store.list("waiting").filter(({ owner }) => owner === this.#owner);
+    /** @type {(Entry & { base64?: string })[]} */ const stored =
+      [...this.#store.list("waiting"), ...this.#store.list("unsent ")].filter(({ owner }) => owner === this.#owner);
     for (const { base64, ...entry } of stored.sort((a, b) => a.time - b.time)) {
       if (!this.#entries.has(entry.id)) this.#entries.set(entry.id, { ...entry, data: base64 === undefined ? undefined : fromBase64(base64), mayBeStored: true });
       this.#lastTime = Math.max(this.#lastTime, entry.time);
     }
+    for (const entry of this.own) this.#checkDeadline(entry);
     this.#page.changed();
   }
 
@@ -87,19 +114,24 @@ export class Outbox {
     for (const subject of new Set(this.own.map((entry) => entry.subject))) this.#send(subject);
   }
 
-  /** @param {string} subject @param {string | Uint8Array} payload @param {boolean} isUnordered @param {number} serverTime @returns {Promise<number>} */
-  add(subject, payload, isUnordered, serverTime) {
+  /**
+   * @param {string} subject @param {string | Uint8Array} payload @param {Pick<Entry, "isUnordered" | "headers" | "deadline">} extras
+   * @param {number} serverTime @returns {Promise<number>}
+   */
+  add(subject, payload, extras, serverTime) {
     const { text = "", data } = typeof payload === "string" ? { text: payload } : { data: payload };
     const id = randomId();
     const checked = Date.now(), time = this.#lastTime = Math.max(checked, this.#lastTime + 1), owner = this.#owner, own = this.own;
-    const unsent = waitingOf({ id, subject, text, data, time });
+    const unsent = waitingOf({ id, subject, text, data, time, ...extras });
     if (owner === undefined) throw new SendError("Nobody is signed in.", unsent);
-    if (own.length >= kMaxWaiting || own.reduce((sum, entry) => sum + sizeOf(entry), payload.length) > kMaxWaitingSize)
+    if (own.length >= kMaxWaiting || own.reduce((sum, entry) => sum + sizeOf(entry), sizeOf(unsent)) > kMaxWaitingSize)
       throw new SendError("Too much is waiting to be sent.", unsent);
-    const entry = { id, owner, subject, text, time, checked, since: serverTime - kClockMarginMs, ...isUnordered && { isUnordered } };
-    this.#store.set(nameOf({ id, data }), { ...entry, base64: data && toBase64(data) });
+    const entry = { id, owner, subject, text, time, checked, since: serverTime - kClockMarginMs, ...extras };
+    this.#store.set(nameOf({ ...entry, data }), { ...entry, base64: data && toBase64(data) });
     return new Promise((resolve, reject) => {
-      this.#entries.set(id, { ...entry, data, resolve, reject });
+      const added = { ...entry, data, resolve, reject };
+      this.#entries.set(id, added);
+      this.#checkDeadline(added);
       this.#page.changed();
       this.#send(subject);
     });
@@ -120,9 +152,27 @@ export class Outbox {
     this.#settle(entry, new SendError("The message was discarded.", waitingOf(entry), true));
   }
 
+  /** Gives the entry up if its deadline has passed, and otherwise sets its timer. Returns whether it may be sent. @param {Entry} entry */
+  #checkDeadline(entry) {
+    if (entry.deadline === undefined) return true;
+    clearTimeout(entry.timer);
+    const leftMs = entry.deadline - Date.now();
+    if (leftMs > 0) {
+      entry.timer = setTimeout(() => this.#checkDeadline(entry) || this.#send(entry.subject), Math.min(leftMs, kLongestTimerMs));
+    } else if (entry.reject || entry.owner === this.#owner) {  // `onError` must not show the message to another user
+      const error = Object.assign(new SendError("The message was not acknowledged before its deadline.", waitingOf(entry)), { isExpired: true });
+      this.#settle(entry, this.#isSettledElsewhere(entry) ? 0 : error);
+    }
+    return leftMs > 0;
+  }
+
+  /** Whether the tab that wrote the entry has settled it. @param {Entry} entry */
+  #isSettledElsewhere(entry) { return !entry.resolve && !this.#store.get(nameOf(entry)); }
+
   /** @param {Entry} entry @param {number | SendError} outcome Its sequence, or why it is given up. */
   #settle(entry, outcome) {
     if (!this.#entries.delete(entry.id)) return;
+    clearTimeout(entry.timer);
     this.#store.set(nameOf(entry), undefined);
     this.#page.changed();
     if (typeof outcome === "number") entry.resolve?.(outcome);
@@ -141,10 +191,11 @@ export class Outbox {
   async #repeat({ session, ids, searches }, entry) {
     const { id, subject } = entry;
     ids.add(id);
-    for (let failures = 0; session.isOpen && this.#entries.has(id);) {
+    // Each attempt checks the deadline, because timers are late in a hidden tab or on a device that has slept.
+    for (let failures = 0; session.isOpen && this.#entries.has(id) && this.#checkDeadline(entry);) {
       try {
-        if (!entry.resolve && !this.#store.get(nameOf(entry))) {
-          this.#settle(entry, 0);  // the tab that wrote it has settled it
+        if (this.#isSettledElsewhere(entry)) {
+          this.#settle(entry, 0);
         } else if (this.#arrivesInWindow(entry)) {
           entry.mayBeStored = true;
           this.#settle(entry, await this.#publish(session, entry));
@@ -158,9 +209,7 @@ export class Outbox {
         }
       } catch (error) {
         if (!session.isOpen || !this.#entries.has(id)) break;
-        const isFinal = error instanceof PermissionViolationError || error instanceof InvalidArgumentError ||
-          (codeOf(error) === 400 && !textOf(error).startsWith("wrong last sequence"));
-        if (isFinal) {
+        if (isFinal(error, entry)) {
           this.#settle(entry, new SendError(textOf(error), waitingOf(entry)));
         } else {
           entry.error = textOf(error);
@@ -179,8 +228,8 @@ export class Outbox {
     return ageMs <= this.#windowMs / 2 && ageMs + bytes / kSlowestBytesPerMs <= this.#windowMs;
   }
 
-  /** @param {Session} session @param {Entry} entry @param {Record<string, string>} more @returns {Promise<number>} */
-  #publish(session, { subject, text, data, id }, more = {}) { return session.store(subject, data ?? text, { "Nats-Msg-Id": id, ...more }); }
+  /** @param {Session} session @param {Entry} entry @returns {Promise<number>} */
+  #publish(session, { subject, text, data, id, headers }) { return session.store(subject, data ?? text, { "Nats-Msg-Id": id, ...headers }); }
 
   /**
    * Looks for the entries of one subject in its history, because the stream may have forgotten their ids. That includes entries
@@ -190,9 +239,11 @@ export class Outbox {
   async #search(session, entries) {
     const [first] = entries, began = Date.now(), since = Math.min(...entries.map((entry) => entry.since));
     // A front's copy may lack the newest messages. The stream itself names its last one when it refuses a wrong expectation.
+    const headers = Object.fromEntries(Object.entries(first.headers ?? {}).filter(([name]) => !isCondition(name)));
+    headers["Nats-Expected-Last-Subject-Sequence"] = String(kEnd);
     let last;
     try {
-      return this.#settle(first, await this.#publish(session, first, { "Nats-Expected-Last-Subject-Sequence": String(kEnd) }));
+      return this.#settle(first, await this.#publish(session, { ...first, headers }));
     } catch (error) {
       last = Number(/^wrong last sequence: (\d+)/.exec(textOf(error))?.[1] ?? NaN);
       if (Number.isNaN(last)) throw error;

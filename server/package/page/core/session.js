@@ -10,7 +10,7 @@ const kHistoryRequests = 8;  // at a time; the server refuses more than 16
 /**
  * @typedef {<A extends unknown[]>(handler: ((...values: A) => unknown) | undefined, ...values: A) => void} Call Calls the page.
  * @typedef {{ resume(session: Session): void, suspend?(): void, reset?(): void, stop(): void, subject?: string }} Reader
- * @typedef {{ stream: string, messages: StoredMessage[], more: boolean, partial: boolean, marks: boolean }} Batch
+ * @typedef {{ stream: string, messages: StoredMessage[], more: boolean, partial: boolean, marks: boolean, times: boolean }} Batch
  */
 
 export class Session {
@@ -146,7 +146,7 @@ export class Session {
   async before(subject, seq, count) {
     const asked = Promise.resolve(this.#historyTurns.shift()).then(() => this.request(`$PIPIT.BEFORE.${seq}.${count}.${subject}`));
     this.#historyTurns.push(asked.catch(() => {}));
-    const { stream, messages, more, partial = false, marks = false } = await asked;
-    return { stream, messages: messages.map(storedMessageOf), more, partial, marks };
+    const { stream, messages, more, partial = false, marks = false, times = false } = await asked;
+    return { stream, messages: messages.map(storedMessageOf), more, partial, marks, times };
   }
 }

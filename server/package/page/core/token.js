@@ -1,0 +1,73 @@
+// Reads a token: its claims, their form in subjects, and the time to renew it.
+/** @import { User } from "../types.js" */
+import { decode, fromBase64 } from "./messages.js";
+
+/**
+ * @typedef {object} TokenTimes By the page's clock. A login that an earlier SDK has stored lacks the optional fields.
+ * @property {number} renewAt
+ * @property {number} clockMs The issuer's clock is ahead by at least this much.
+ * @property {number} [receivedAt]
+ * @property {number} [expiresAt] An estimate.
+ */
+
+const typeOf = (/** @type {unknown} */ value) => value === null ? "null" : Array.isArray(value) ? "list" : typeof value;
+
+/** @param {string} token @returns {Record<string, any>} */
+function claimsOf(token) {
+  if (typeof token !== "string") throw new TypeError("The login service's answer needs the string `token`.");
+  try {
+    return { ...JSON.parse(decode(fromBase64(token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/")))) };
+  } catch {
+    throw new TypeError("The login service's token is not a JWT.");
+  }
+}
+
+/** @param {string} name @param {unknown} value @param {string} type */
+export const claimError = (name, value, type) => new TypeError(value === undefined ? `The token lacks the claim "${name}".`
+  : `The token's claim "${name}" must be a ${type}, but its type is ${typeOf(value)}.`);
+
+/** @param {string} token @returns {User} */
+export function userOf(token) {
+  const claims = claimsOf(token);
+  for (const [name, type] of [["iss", "string"], ["sub", "string"], ["exp", "number"]])
+    if (typeof claims[name] !== type) throw claimError(name, claims[name], type);
+  return { id: `${claims.iss}#${claims.sub}`, claims };
+}
+
+/** The names and types of the claims, without their values. @param {User} user */
+export const describeClaims = ({ claims }) => Object.entries(claims).map(([name, value]) => `${name} (${typeOf(value)})`).join(", ");
+
+/** The claims that can decide what a connection may do, as text. @param {string} token */
+export const grantOf = (token) => JSON.stringify({ ...userOf(token).claims, iat: 0, nbf: 0, exp: 0, jti: 0 });
+
+/** @param {string} value */
+const escapeClaim = (value) => value.includes(".") ? value.replace(/[/%]|:(?=\.)|=$/g, encodeURIComponent).replaceAll(".", "//") : value;
+
+/** What the server makes of `_INBOX.{{claim(sub)}}`. @param {string} sub */
+export const inboxOf = (sub) => `_INBOX.${escapeClaim(sub)}`;
+
+/** Follows server/parts/tokens/openid/claim_template.cc. @param {string | number} claim */
+export function subjectToken(claim) {
+  if (typeof claim !== "string" && !Number.isSafeInteger(claim)) throw new TypeError("A claim for a subject must be a string or an integer.");
+  const value = String(claim);
+  // "a//b" would get the token of "a.b", which is another user.
+  const isAmbiguous = value.includes("//") && !value.replaceAll("//", "").includes("/") && !/\.|:\/\/|=$/.test(value);
+  if (isAmbiguous || /^$|[*>\ufffd]|[^!-~\x80-\uffff]/.test(value)) throw new TypeError(`${JSON.stringify(value)} cannot be part of a subject.`);
+  return escapeClaim(value);
+}
+
+/**
+ * A token that looks old either comes from the login service's cache, or the page's clock is ahead. The SDK assumes the cache,
+ * because an early renewal is harmless, unless the token would have expired already.
+ * @param {string} token One that has just arrived. @param {TokenTimes & { token: string }} [old] The login that it renews.
+ * @returns {TokenTimes}
+ */
+export function timesOf(token, old) {
+  const now = Date.now(), { exp, iat } = userOf(token).claims, isSame = token === old?.token;
+  const issued = iat > 0 ? iat * 1000 : now, lifeMs = exp * 1000 - issued, clockMs = isSame ? old.clockMs : issued - now;
+  const latest = exp * 1000 - clockMs;
+  // A different token was issued after the previous answer. This bound keeps a wrong clock from causing constant renewals.
+  const earliest = isSame ? old.expiresAt ?? 0 : Math.min(Math.max(issued, old?.receivedAt ?? 0), now) + lifeMs;
+  const expiresAt = earliest > now ? earliest : latest;
+  return { renewAt: now + Math.max((expiresAt - now) * 0.8, 1000), clockMs, receivedAt: now, expiresAt };
+}
