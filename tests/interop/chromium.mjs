@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { WebSocket } from "ws";
-import { within } from "./deadline.mjs";
+import { eventually, within } from "./deadline.mjs";
 
 export class Chromium {
   #profile = mkdtempSync(join(tmpdir(), "pipit-chromium-"));
@@ -56,6 +56,14 @@ export class Chromium {
       else this.#onLoaded.set(loaderId, resolve);
     });
     await within(loaded, `loading ${url}`);
+  }
+
+  // Presses the Back button. A page from the back/forward cache reports no load, so this waits for its address.
+  async back(page = this.#session) {
+    const call = (method, params) => this.#call(method, params, undefined, page);
+    const { currentIndex, entries } = await call("Page.getNavigationHistory"), { id, url } = entries[currentIndex - 1];
+    await call("Page.navigateToHistoryEntry", { entryId: id });
+    await eventually(() => call("Runtime.evaluate", { expression: "location.href" }).then(({ result }) => result.value === url, () => false));
   }
 
   // Goes back to the window of an earlier page.

@@ -71,11 +71,14 @@ if node.found()
   foreach name, file : {'beyond chat': 'module_apps', 'Yjs': 'module_yjs', 'CodeMirror and React': 'module_frameworks',
                         'saving documents': 'module_saving', 'compacting documents': 'module_compact',
                         'documents at random': 'module_random', 'reconnecting': 'module_reconnect',
-                        'complete loads': 'module_loading', 'Vue and server-side rendering': 'module_rendering'}
+                        'complete loads': 'module_loading', 'Vue and server-side rendering': 'module_rendering',
+                        'dashboards': 'module_dashboards', 'notifications': 'module_notifications'}
     test('module for pages, ' + name, node,
       args: ['--test-reporter=tap', '--no-warnings', '--experimental-websocket', files(file + '.test.mjs')],
       env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
   endforeach
+  test('module for pages, with the previous release', node, args: ['--test-reporter=tap', files('module_released.test.mjs')],
+    env: interop_env, depends: pipit, suite: ['interop', 'jetstream', 'deep'], protocol: 'tap', timeout: 300)
   test('module for pages, moving between fronts', node, args: ['--test-reporter=tap', files('moving_pages.test.mjs')],
     env: interop_env, depends: pipit, suite: ['interop', 'jetstream'], protocol: 'tap', timeout: 300)
   test('interop page_live', node, args: ['--test-reporter=tap', files('page_live.test.mjs')], env: interop_env,

@@ -158,3 +158,34 @@ for (const login of ["ended", "unchanged"]) {
     equal(await tab.run(() => Object.keys(localStorage).some((key) => /^pipit (edits|draft) /.test(key))), login === "unchanged");
   });
 }
+
+for (const [storage, step] of [["session", "stay"], ["session", "expire"], ["local", "expire"], ["session", "signOut"], ["local", "clear"]]) {
+  const isKept = step === "stay" || step === "expire";
+  test(`the Back button restores a page, which ${isKept ? "stores its" : "stores no"} edits: ${storage}Storage, ${step}`, { skip: !browser.back }, async (t) => {
+    const world = await World.start(t, kDocuments), site = world.own(await Site.start("module_frameworks.mjs"));
+    site.claims = { reads: ["plan"], edits: ["plan"] };
+    const tab = await site.open(browser);
+    async function open() {
+      await tab.run((servers, name) => openEditor("ann", servers, undefined, { storage: globalThis.kept = globalThis[name] }),
+                    world.hub.websocketUrl, `${storage}Storage`);
+      await tab.until(() => provider.synced);
+    }
+    world.own(tab, tab.leave);
+    await open();
+    await tab.run(() => addEventListener("pageshow", () => { globalThis.isRestored = true; }));
+    await tab.goOn();
+    await open();
+    site.status = 401;
+    await tab.run(`() => { ${{ stay: "", expire: `(${expireToken})(pipit)`, signOut: "pipit.signOut()", clear: "pipit.close(); provider.destroy(); kept.clear()" }[step]} }`);
+    if (step !== "stay") await tab.until(() => pipit.state.name === "signed out");
+    await tab.goBack();
+    equal(await tab.run(() => "pipit" in globalThis), true, "the page was evicted");
+    await tab.until(() => globalThis.isRestored);
+    deepEqual(await tab.run(() => {
+      view.dispatch({ changes: { from: 0, insert: "afterwards" } });
+      provider.destroy();
+      return [Object.keys(kept).some((key) => /^pipit (edits|draft) /.test(key)), Boolean(pipit.state.user)];
+    }), [isKept, step === "stay"]);
+    if (step === "stay") await eventually(async () => await world.stored("EDITS") > 0);
+  });
+}

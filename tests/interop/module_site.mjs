@@ -63,6 +63,8 @@ export class Site {
       run: (code, ...values) => evaluate(call(code, values)),
       until: (code, ...values) => evaluate(`until(() => ${call(code, values)}, ${kTimeLimitMs})`, 2 * kTimeLimitMs),
       reload: () => chromium.go(this.url, session),
+      goOn: () => chromium.go(`${this.url}next`, session),
+      goBack: () => chromium.back(session),
       leave: () => chromium.go("about:blank", session),
     };
   }

@@ -1,5 +1,5 @@
 // The page's side of the tests of the module for pages. module_site.mjs bundles and serves it.
-import { Pipit } from "../../server/package/page/pipit.js";
+import { Pipit, subjectToken } from "../../server/package/page/pipit.js";
 
 // Uses the module as a page would, and records what it is told.
 class Visitor {
@@ -11,13 +11,13 @@ class Visitor {
   afterMessage = () => {};
   #list = document.body.appendChild(document.createElement("ul"));
 
-  constructor({ subject = "chat.lobby", last, ...options }) {
+  constructor({ subject = "chat.lobby", last, since, ...options }) {
     this.pipit = new Pipit({
       login: "/login", onState: ({ name }) => this.states.push(name), onError: (error) => this.errors.push(error.message), ...options,
     });
     if (!subject) return;
     this.feed = this.pipit.follow(subject, {
-      last,
+      last, since,
       onMessage: (message) => {
         this.#list.append(this.#row(message));
         if (message.gap) this.gaps.push(message.text);
@@ -43,6 +43,7 @@ class Visitor {
 }
 
 globalThis.Visitor = Visitor;
+globalThis.subjectToken = subjectToken;
 globalThis.visitors = [];
 
 globalThis.until = async (condition, limitMs) => {

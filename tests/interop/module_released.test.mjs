@@ -1,0 +1,46 @@
+// In Chromium, the browser SDK of 0.4.0 works with this server, and this SDK works with the server of 0.4.0.
+// It needs $OLD_PIPIT and the git history.
+//
+//   node --test-reporter=tap module_released.test.mjs
+import { deepEqual, equal } from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { Broker } from "./broker.mjs";
+import { Chromium } from "./chromium.mjs";
+import { kAuthorization, kRooms, Site } from "./module_site.mjs";
+
+const kRelease = "b2108868", kVisitor = "tests/interop/module_visitor.mjs";
+const skip = !process.env.OLD_PIPIT && "OLD_PIPIT is not set";
+
+// Returns a tab that has sent and received messages across a restart of its server.
+async function chat(t, { script, program, options = {} }) {
+  const own = (thing) => { t.after(() => thing.close()); return thing; };
+  const jetstream = 'streams: [ { name: CHAT, subjects: ["chat.*"] } ]';
+  const broker = own(await Broker.start({ program, jetstream, more: kRooms, authorization: kAuthorization }));
+  const tab = await own(await Site.start(script)).open(own(await Chromium.start()));
+  await tab.run((servers) => (globalThis.visitor = new Visitor({ servers })).pipit.signIn({ name: "ann" }), broker.websocketUrl);
+  equal(await tab.run((given) => visitor.pipit.send("chat.lobby", "one", given), options), 1);
+  await broker.restart();
+  equal(await tab.run(() => visitor.pipit.send("chat.lobby", "two")), 2);
+  await tab.until(() => visitor.isLoaded && visitor.shown.length > 1 && visitor.people?.length === 1);
+  deepEqual(await tab.run(() => [visitor.shown, visitor.errors]), [["ann: one", "ann: two"], []]);
+  return tab;
+}
+
+test("the released SDK works with this server", { skip }, async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "pipit-released-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const input = execFileSync("git", ["archive", kRelease, "server/package/page", kVisitor], { cwd: new URL("../..", import.meta.url) });
+  execFileSync("tar", ["-x", "-C", folder], { input });
+  await chat(t, { script: join(folder, kVisitor) });
+});
+
+test("with the released server, headers and deadlines work, and `since` is reported", { skip }, async (t) => {
+  const tab = await chat(t, { program: process.env.OLD_PIPIT, options: { headers: { Room: "hall" }, deadline: Date.now() + 3_600_000 } });
+  await tab.run(() => { visitor.pipit.follow("chat.lobby", { since: 1, onMessage: ({ text }) => visitor.errors.push(text) }); });
+  await tab.until(() => visitor.errors.length > 0);
+  deepEqual(await tab.run(() => visitor.errors), ["The option `since` needs a server newer than 0.4.0."]);
+});
