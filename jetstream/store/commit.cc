@@ -203,6 +203,7 @@ bool FileStore::take_turn() {
   const std::shared_ptr<Segment> roomy =
       done.begins && (tight ? may_shrink(*written_to_) : is_roomy(*written_to_)) ? written_to_
                                                                                  : nullptr;
+  pressure_.set_releasing(!done.given_up.empty());
   commit(done);
   keep_bytes(done);
   const bool index_now = done.begins && unindexed_.size() > options_.unindexed_segments;
@@ -212,6 +213,13 @@ bool FileStore::take_turn() {
   if (roomy && done.on_reserve) reserve_.restore();
   if (index_now) write_an_index();
   if (!done.given_up.empty()) give_up(done.given_up);
+  if (done.begins) {
+    pressure_.measure(reserve_);
+    const std::lock_guard again(mutex_);
+    pressure_.set_releasing(false);
+    weigh_folder();
+    if (is_near_disk_limit() && on_sealed) on_sealed();
+  }
   if (!done.definitions.empty()) definitions_.add(done.definitions);
   if (!log_.has_unsynced()) definitions_.release();
   if (was_read_only) listener_->writable_again();
@@ -426,7 +434,7 @@ void FileStore::give_up(const std::vector<std::shared_ptr<Segment>>& segments) {
     else
       unneeded.push_back(std::move(name));
   }
-  reserve_.recycle(unneeded);
+  reserve_.recycle(std::move(unneeded));
 }
 
 bool FileStore::sync_if_due() {

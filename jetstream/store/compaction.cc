@@ -172,6 +172,7 @@ Result<void> FileStore::compact() {
   compaction_.select_all_steps();
   do {
     PIPIT_TRY(compact_some());
+    (void)roll_for_space();  // rewrite_some() may wait for that space
     while (turn() || write_an_index() || find_missing()) {
     }
     if (auto failure = fault()) return *failure;

@@ -3,6 +3,7 @@
 // Segments get a 64th of the limit, because the active one, the spare, `room`, a copy and those that wait for a checkpoint
 // add to what the messages need. Deleted messages take space until their segment is rewritten. When they take a tenth
 // beyond the limit, tidy() rewrites the most wasteful segments without a pause; from a sixth on, publishers wait for it.
+// They wait in the same way when the disk itself is short of space (disk_pressure.h).
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -41,8 +42,16 @@ uint64_t FileStore::segment_bytes() const {
 }
 
 void FileStore::weigh_folder() {
-  if (options_.disk_limit == nullptr) return;
   const int64_t now = dead_at();
+  if (options_.shares_disk) pressure_.weigh(state_, now);
+  const bool waits_for_disk =
+      pressure_.is_critical() && !health_.is_failing() &&
+      (pressure_.awaits_release() || (pressure_.is_short() && !cannot_rewrite_));
+  behind_bytes_ = to_size(std::min<uint64_t>(options_.behind_bytes, pressure_.most_pending()));
+  if (options_.disk_limit == nullptr) {
+    waits_for_space_ = waits_for_disk;
+    return;
+  }
   uint64_t taken = 0, needed = 0;
   dead_bytes_ = 0;
   for (const auto& segment : state_.segments) {
@@ -57,9 +66,10 @@ void FileStore::weigh_folder() {
   const uint64_t base = std::max(needed, limit_of(options_));
   const uint64_t beyond = taken - std::min(taken, base), segment = segment_bytes();
   is_near_disk_limit_ = beyond > base / 10 + kSlackBytes;
-  waits_for_space_ = beyond > base / 6 + 2 * kSlackBytes && !health_.is_failing() &&
-                     (dead_bytes_ >= segment || !cannot_rewrite_);
-  behind_bytes_ = to_size(std::min<uint64_t>(options_.behind_bytes, 2 * segment));
+  waits_for_space_ =
+      waits_for_disk || (beyond > base / 6 + 2 * kSlackBytes && !health_.is_failing() &&
+                         (dead_bytes_ >= segment || !cannot_rewrite_));
+  behind_bytes_ = to_size(std::min<uint64_t>(behind_bytes_, 2 * segment));
 }
 
 // Its place in state_.segments; their number if none is worth a copy.

@@ -123,9 +123,10 @@ void DiskReserve::plan_room(uint64_t largest, uint64_t total, uint64_t merged) {
 
 uint64_t DiskReserve::room_bytes() const { return size_of_file(vfs_, kRoomName); }
 
-bool DiskReserve::is_tight() const {
+std::optional<uint64_t> DiskReserve::free_if_tight() const {
   const auto free = vfs_.free_bytes();
-  return free && free.value() < kTightSegments * sizes_.largest_segment;
+  if (!free || free.value() >= kTightSegments * sizes_.largest_segment) return {};
+  return free.value();
 }
 
 Result<std::shared_ptr<File>> DiskReserve::open_copy(const std::string& name, uint64_t size) {
@@ -170,7 +171,19 @@ Result<void> DiskReserve::wipe() {
   return {};
 }
 
-void DiskReserve::recycle(const std::vector<std::string>& names) {
+// Keeps the largest file as `spare` on a tight disk, because LogWriter writes a new file twice: first with zeros. The next
+// segment takes the spare, so it costs no capacity.
+void DiskReserve::take_spare(std::vector<std::string>& names) {
+  const uint64_t limit = vfs_.free_bytes().value_or(0) / 8;
+  if (!sizes_.is_shared || is_reserve_short_ || room_owed_ > 0 || limit < kRoomLeast) return;
+  const auto largest = std::ranges::max_element(
+      names, {}, [this](const std::string& name) { return size_of_file(vfs_, name); });
+  if (largest == names.end()) return;
+  shorten_to(*largest, std::min(limit, sizes_.segment()));
+  if (vfs_.rename(*largest, kSpareName)) names.erase(largest);
+}
+
+void DiskReserve::recycle(std::vector<std::string> names) {
   const uint64_t wanted = room_wanted_;
   // A merged segment is larger than the `room` that replenish() makes.
   const bool lacks_room = wanted > sizes_.largest_segment && room_bytes() < wanted;
@@ -183,6 +196,7 @@ void DiskReserve::recycle(const std::vector<std::string>& names) {
   }
   std::string room;
   uint64_t most = size_of_file(vfs_, kRoomName);
+  if (most >= wanted) take_spare(names);
   for (const std::string& name : names) {
     const uint64_t size = size_of_file(vfs_, name);
     if (size <= most || most >= wanted) {

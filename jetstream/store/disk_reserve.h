@@ -25,6 +25,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -47,8 +48,9 @@ class DiskReserve {
   DiskReserve(Vfs& vfs, Sizes sizes) : vfs_(vfs), sizes_(std::move(sizes)) {}
 
   // True if only a few more segments fit on the disk.
-  bool is_tight() const;
-  uint64_t room_bytes() const;  // the present size of `room`
+  bool is_tight() const { return free_if_tight().has_value(); }
+  std::optional<uint64_t> free_if_tight() const;  // in bytes
+  uint64_t room_bytes() const;                    // the present size of `room`
   // Sets the size that recycle() gives `room`, by the bytes of the largest segment, of all, and of the largest merged one.
   void plan_room(uint64_t largest, uint64_t total, uint64_t merged);
   // Makes `reserve` and `room` as large as the free space allows.
@@ -68,7 +70,7 @@ class DiskReserve {
   // [turn] Cuts that file to `size`, and keeps the rest of its space for the next copy.
   Result<void> finish_copy(File& file, uint64_t size);
   // [turn] Takes files that nothing needs any more. One is kept as `spare`, or as `room` if that is too small.
-  void recycle(const std::vector<std::string>& names);
+  void recycle(std::vector<std::string> names);
   // [turn] False if `room` may still have the records of a released segment.
   bool is_room_wiped() const { return is_room_wiped_; }
   // [turn] Durably removes the records of released segments from `spare` and `room`.
@@ -77,6 +79,7 @@ class DiskReserve {
  private:
   bool keep(const char* name, uint64_t size);
   bool grow_towards(const char* name, uint64_t size);
+  void take_spare(std::vector<std::string>& names);
   uint64_t reserve_bytes() const;
   void shorten_to(const std::string& name, uint64_t size);
 

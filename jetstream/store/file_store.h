@@ -52,6 +52,7 @@
 #include "jetstream/store/commit_counts.h"
 #include "jetstream/store/compaction.h"
 #include "jetstream/store/definition_copies.h"
+#include "jetstream/store/disk_pressure.h"
 #include "jetstream/store/disk_reserve.h"
 #include "jetstream/store/fair_mutex.h"
 #include "jetstream/store/file_snapshot.h"
@@ -218,8 +219,8 @@ class FileStore final : public Store {
   bool tidy();
   // Removes all deleted payloads from the files now. No other thread calls meanwhile.
   Result<void> compact();
-  // [any thread] True if the folder has nearly as much as the disk limit allows: tidy() should not pause.
-  bool is_near_disk_limit() const { return is_near_disk_limit_; }
+  // [any thread] True if the folder has nearly as much as the disk or its limit allows: tidy() should not pause.
+  bool is_near_disk_limit() const { return is_near_disk_limit_ || waits_for_space_; }
   // [any thread] Shrinks the caches under memory pressure, and updates the gauges of caches and writes. To be called
   // several times a second.
   void watch_memory();
@@ -427,9 +428,6 @@ class FileStore final : public Store {
   // tidy.cc
   Result<bool> rewrite_some();
   std::optional<SegmentCopy> choose_rewrite();
-  template <class IsUsable, class IdBytes>
-  std::vector<std::shared_ptr<Segment>> choose_for_space(uint64_t room, const IsUsable& is_usable,
-                                                         const IdBytes& id_bytes) const;
   Result<void> copy(SegmentCopy& rewrite);
   bool adopt(SegmentCopy& rewrite);
   void drop_copy(const SegmentCopy& rewrite);
@@ -497,6 +495,7 @@ class FileStore final : public Store {
       vfs_,
       {options_.segment_bytes, options_.disk_limit != nullptr, [this] { return planned_bytes(); },
        [this] { return checkpoint_bytes_.load(); }, options_.shares_disk}};
+  DiskPressure pressure_;
   DefinitionCopies definitions_{vfs_};
   Compaction compaction_{vfs_, options_.compact_interval_ns};
 
@@ -516,7 +515,7 @@ class FileStore final : public Store {
   std::vector<Spare> spares_;  // empty buffers of batches that were written, for the next ones
   int64_t idle_at_ns_ = 0;     // then these are given back
   size_t pending_bytes_ = 0;
-  size_t behind_bytes_ = options_.behind_bytes;  // less under a small disk limit
+  size_t behind_bytes_ = options_.behind_bytes;  // less on a small disk
   MemoryTally caches_tally_{options_.memory->gauge(MemoryKind::store_caches)},
       indexes_tally_{options_.memory->gauge(MemoryKind::store_indexes)},
       writes_tally_{options_.memory->gauge(MemoryKind::store_writes)};

@@ -28,9 +28,59 @@ bool forget_ids_of_sources(const SegmentCopy& rewrite, int64_t now_ns) {
   return has_forgotten;
 }
 
+struct SpaceSearch {
+  std::span<const std::shared_ptr<Segment>> sealed;
+  const FileStoreOptions& options;
+  uint64_t room;  // the most bytes that the copy may take
+  int64_t now_ns;
+  bool skips_dead;  // false while a failed write could revive a dead segment
+  bool is_full;
+};
+
+// Returns the run of segments whose copy frees the largest share of its sources, or on a full disk the most bytes. Small segments are
+// copied together, since one alone may free less than its files take.
+template <class IsUsable, class IdBytes>
+std::vector<std::shared_ptr<Segment>> choose_for_space(const SpaceSearch& search,
+                                                       const IsUsable& is_usable,
+                                                       const IdBytes& id_bytes) {
+  const FileStoreOptions& options = search.options;
+  std::vector<std::shared_ptr<Segment>> best;
+  uint64_t best_score = 0;
+  for (size_t first = 0; first < search.sealed.size(); ++first) {
+    std::vector<std::shared_ptr<Segment>> run;
+    uint64_t size = 0, copied = 0, records = 0, indexed = 0, ids = 0, gain = 0, least = 0;
+    for (const auto& next : search.sealed.subspan(first)) {
+      const Segment& segment = *next;
+      if (!run.empty() && segment.is_dead(search.now_ns) && search.skips_dead) continue;
+      const uint64_t left = segment.kept_bytes();
+      ids += id_bytes(segment);
+      // An index with the ids of deleted messages needs room, too. One that is already alone gains nothing.
+      if ((!run.empty() && copied + left + ids > search.room) || segment.counted == 0) break;
+      if (!is_usable(next) || run.size() == kTogetherMost || copied + left > search.room ||
+          (!run.empty() && (records + segment.live > options.segment_records ||
+                            indexed + segment.index_bytes > options.index_bytes ||
+                            size + segment.end > options.segment_bytes)))
+        break;
+      run.push_back(next);
+      size += segment.end;
+      copied += left;
+      records += segment.live;
+      indexed += segment.index_bytes;
+      gain += copy_gain(segment);
+      least += least_gain(segment);
+      const uint64_t score = search.is_full ? gain : gain * 1024 / size;
+      if (score <= best_score || gain <= kLeastCopyGain || gain < least) continue;
+      best_score = score;
+      best = run;
+    }
+  }
+  return best;
+}
+
 }  // namespace
 
 bool FileStore::tidy() {
+  pressure_.measure(reserve_);
   {
     const std::lock_guard lock(mutex_);
     weigh_folder();
@@ -40,6 +90,7 @@ bool FileStore::tidy() {
                           compact_some().value_or(false) || rewrite_some().value_or(false) ||
                           make_filters() || try_again();
   if (!has_worked) reserve_.replenish(false);
+  pressure_.measure(reserve_);
   const std::lock_guard lock(mutex_);
   weigh_folder();
   free_empty_parts();
@@ -77,9 +128,11 @@ bool FileStore::write_an_index() {
 // What a segment without a message takes, as each such roll leaves one, is no reason for another.
 bool FileStore::roll_for_space() {
   const bool tight = reserve_.is_tight();
-  const uint64_t enough =
-      tight ? kWorthReleasingBytes : (is_near_disk_limit_ ? 1 : 4) * segment_bytes();
   const std::lock_guard lock(mutex_);
+  uint64_t enough =
+      std::min(pressure_.worth_releasing(), (is_near_disk_limit_ ? 1 : 4) * segment_bytes());
+  if (tight && (health_.is_full() || health_.fault() || !options_.shares_disk))
+    enough = kWorthReleasingBytes;
   if (health_.is_displaced()) return false;
   uint64_t dead = 0;
   const int64_t now = dead_at();
@@ -106,8 +159,10 @@ Result<bool> FileStore::rewrite_some() {
   {
     // Another copy would only add to the folder while its sources wait for a checkpoint.
     const std::lock_guard lock(mutex_);
-    if (is_near_disk_limit_ && dead_bytes_ >= segment_bytes() && !health_.is_failing())
-      return false;
+    const bool awaits_release =
+        (is_near_disk_limit_ && dead_bytes_ >= segment_bytes()) ||
+        (pressure_.awaits_release() && (pressure_.is_short() || pressure_.is_critical()));
+    if (awaits_release && !health_.is_failing()) return false;
     was_purged = health_.is_full_after_purge() && pending_.empty() && unindexed_.empty();
   }
   auto rewrite = choose_rewrite();
@@ -140,7 +195,8 @@ Result<bool> FileStore::rewrite_some() {
   (void)roll_for_space();
   // Erasures may outdate each copy in turn, and publishers must not wait for that to end.
   const std::lock_guard lock(mutex_);
-  if (waits_for_merge_ && std::ranges::count(state_.segments, rewrite->segment) == 0)
+  if ((waits_for_merge_ || pressure_.is_critical()) &&
+      std::ranges::count(state_.segments, rewrite->segment) == 0)
     cannot_rewrite_ = true;
   return true;
 }
@@ -160,46 +216,6 @@ void FileStore::drop_copy(const SegmentCopy& rewrite) {
   const std::lock_guard lock(mutex_);
   file = std::move(copying_.file);
   copying_ = {};
-}
-
-// The run of segments whose copy frees most space. Small segments are copied together, since one alone may free less than
-// its files take.
-template <class IsUsable, class IdBytes>
-std::vector<std::shared_ptr<Segment>> FileStore::choose_for_space(uint64_t room,
-                                                                  const IsUsable& is_usable,
-                                                                  const IdBytes& id_bytes) const {
-  constexpr uint64_t kLeastGain = 64u << 10;
-  const auto& all = state_.segments;
-  const int64_t now = dead_at();
-  std::vector<std::shared_ptr<Segment>> best;
-  uint64_t best_gain = kLeastGain;
-  for (size_t first = 0; first < all.size(); ++first) {
-    std::vector<std::shared_ptr<Segment>> run;
-    uint64_t size = 0, copied = 0, records = 0, indexed = 0, ids = 0;
-    for (size_t i = first; i < all.size() && all[i] != written_to_; ++i) {
-      const Segment& segment = *all[i];
-      if (!run.empty() && segment.is_dead(now) && pending_.empty()) continue;
-      const uint64_t left = segment.kept_bytes();
-      ids += id_bytes(segment);
-      // An index with the ids of deleted messages needs room, too. One that is already alone gains nothing.
-      if ((!run.empty() && copied + left + ids > room) || segment.counted == 0) break;
-      if (!is_usable(all[i]) || run.size() == kTogetherMost || copied + left > room ||
-          (!run.empty() && (records + segment.live > options_.segment_records ||
-                            indexed + segment.index_bytes > options_.index_bytes ||
-                            size + segment.end > options_.segment_bytes)))
-        break;
-      run.push_back(all[i]);
-      size += segment.end;
-      copied += left;
-      records += segment.live;
-      indexed += segment.index_bytes;
-      const uint64_t gain = size - copied;
-      if (left == segment.end || gain <= best_gain || gain < size / 16) continue;
-      best_gain = gain;
-      best = run;
-    }
-  }
-  return best;
 }
 
 std::optional<SegmentCopy> FileStore::choose_rewrite() {
@@ -250,10 +266,12 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   }
   // A new segment is about as large as all earlier ones together, up to the usual size. So a young store has only a few
   // segments below that size, and merging them would copy its first messages several times.
+  // Segments are also smaller on a small disk. A merge of those only has to bound their number.
+  const uint64_t fitting_bytes = std::max(free.value_or(UINT64_MAX) / 16, live_bytes / 64);
   const auto small = [&](const Segment& segment) {
     const uint64_t expected_bytes =
         std::max(options_.first_segment_bytes, contents[&segment].older_bytes);
-    return segment.live_bytes < std::min(usual_bytes, expected_bytes) / 4;
+    return segment.live_bytes < std::min({usual_bytes, expected_bytes, fitting_bytes}) / 4;
   };
   const auto wanting = [&](const Segment& segment) {
     // Faster reads are not worth a sort on the disk for a segment that was written under a higher limit.
@@ -270,7 +288,6 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
     return !segment->is_dead(now) && segment->copy_at_ns <= monotonic_ns &&
            std::find(unindexed_.begin(), unindexed_.end(), segment) == unindexed_.end();
   };
-  // Where space is short, whatever gives most of it comes first.
   const auto& all = state_.segments;
   std::vector<std::shared_ptr<Segment>> run;
   const auto id_bytes = [&](const Segment& segment) {
@@ -279,7 +296,16 @@ std::optional<SegmentCopy> FileStore::choose_rewrite() {
   const auto copy_bytes = [&](const Segment& segment) {
     return segment.kept_bytes() + id_bytes(segment);
   };
-  if (tight) run = choose_for_space(room, is_usable, id_bytes);
+  // Files in memory do not wear out, and their space has other users.
+  if (tight &&
+      (is_full || pressure_.is_short() || health_.missing_bytes() > 0 || !options_.shares_disk))
+    run = choose_for_space({{all.begin(), std::ranges::find(all, written_to_)},
+                            options_,
+                            room,
+                            now,
+                            pending_.empty(),
+                            is_full},
+                           is_usable, id_bytes);
   // Each of the smallest segments frees little, but without its ids it would be released.
   for (size_t i = 0; is_full && run.empty() && all[i] != written_to_; ++i)
     if (has_only_ids(*all[i], now) && all[i]->end > 4 * kPage && is_usable(all[i])) run = {all[i]};
