@@ -28,7 +28,10 @@ Result<Receipt> FileStore::put_definition(Record& record) {
   Batch& batch = batch_for(record.most_size(), false);
   const size_t at = batch.bytes.size();
   auto receipt = put(record, {}, &batch);
-  if (receipt) copy_record(batch, at);
+  if (!receipt) return receipt;
+  copy_record(batch, at);
+  if (Stream* const stream = state_.find(record.stream))
+    stream->settings_ticket = receipt.value().ticket;
   return receipt;
 }
 

@@ -177,6 +177,7 @@ class FileStore final : public Store {
   }
   Result<Receipt> skip(StreamId id, uint64_t seq, int64_t ts_ns) override;
   Result<Receipt> remove(StreamId id, SequenceRange range, bool erase) override;
+  Result<Receipt> expire(StreamId id, SequenceRange range) override;
   std::optional<Error> erase_fault() override;
   Result<Receipt> purge(StreamId id, const SubjectFilter& filter, uint64_t below,
                         uint64_t keep) override;

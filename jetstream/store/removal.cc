@@ -29,6 +29,17 @@ bool is_near_live_end(const Stream& stream, uint64_t through) {
          (stream.parts[i]->live_index && stream.parts[i]->last_seq - through <= State::kShortTail);
 }
 
+// The record refers to `ranges`.
+Record removal_record(const Stream& stream, std::span<const SequenceRange> ranges, int64_t now_ns) {
+  Record record;
+  record.kind = RecordKind::remove;
+  record.stream = stream.id;
+  record.seq = record.prev_seq = stream.last_seq;
+  record.ts_ns = now_ns;
+  record.payload = {reinterpret_cast<const char*>(ranges.data()), ranges.size_bytes()};
+  return record;
+}
+
 }  // namespace
 
 Result<Receipt> FileStore::put_removals(Stream& stream, const std::vector<SequenceRange>& ranges,
@@ -37,7 +48,6 @@ Result<Receipt> FileStore::put_removals(Stream& stream, const std::vector<Sequen
   Receipt receipt{0, next_ticket_ - 1, next_ticket_ - 1};
   for (size_t at = 0; at < ranges.size(); at += kRangesPerRecord) {
     const size_t count = std::min(kRangesPerRecord, ranges.size() - at);
-    const std::string_view payload(reinterpret_cast<const char*>(&ranges[at]), count * 16);
     std::vector<Erase> erases;
     for (size_t i = at; erase && i < at + count; ++i) {
       auto place = state_.next_match(stream, {}, ranges[i].first, ranges[i].last);
@@ -49,14 +59,9 @@ Result<Receipt> FileStore::put_removals(Stream& stream, const std::vector<Sequen
       }
       if (!place) return place.take_error();
     }
-    Record record;
-    record.kind = RecordKind::remove;
+    Record record = removal_record(stream, {&ranges[at], count}, clock_.wall_ns());
     record.erases = erase;
-    record.stream = stream.id;
-    record.seq = record.prev_seq = stream.last_seq;
     record.evicts = in_favour_of;
-    record.ts_ns = clock_.wall_ns();
-    record.payload = payload;
     const uint64_t before = stream.messages;
     auto put = this->put(record, erases, nullptr, false, patience);
     if (!put) return put;
@@ -81,6 +86,39 @@ Result<Receipt> FileStore::remove(StreamId id, SequenceRange range, bool erase) 
   if (!first) return first.take_error();
   if (!first.value()) return no_such_message();
   return put_removals(*stream.value(), {range}, erase);
+}
+
+Result<Receipt> FileStore::expire(StreamId id, SequenceRange range) {
+  const std::lock_guard lock(mutex_);
+  if (health_.is_read_only()) return health_.cause();
+  auto found = stream_of(id);
+  if (!found) return found.take_error();
+  Stream& stream = *found.value();
+  auto first = state_.next_match(stream, {}, range.first, range.last);
+  if (!first) return first.take_error();
+  if (!first.value()) return no_such_message();
+  // A start would not repeat an expiry that follows from a max_age which is not committed yet. After a failure the write may
+  // well fail again, and readers would see the messages come and go.
+  const bool is_updated = std::ranges::any_of(pending_, [&](const Batch& each) {
+    return each.first_ticket != 0 && each.first_ticket <= stream.settings_ticket;
+  });
+  if (is_updated || health_.is_failing()) return put_removals(stream, {range}, false);
+
+  Record record = removal_record(stream, {&range, 1}, clock_.wall_ns());
+  Batch& batch = batch_for(record.most_size(), false);
+  const bool wanted_sync = batch.wants_sync;
+  const Ticket last_ticket = stream.last_ticket;
+  const uint64_t messages = stream.messages;
+  const size_t earlier_steps = batch.undo.size();
+  auto receipt = put(record, {}, &batch);
+  if (!receipt) return receipt;
+  batch.wants_sync = wanted_sync;
+  stream.last_ticket = last_ticket;
+  const std::span steps = std::span(batch.undo).subspan(earlier_steps);
+  state_.let_go(steps);
+  for (UndoStep& step : steps) step.is_let_go = true;
+  receipt.value().seq = messages - stream.messages;
+  return receipt;
 }
 
 Result<Receipt> FileStore::purge(StreamId id, const SubjectFilter& filter, uint64_t below,

@@ -188,7 +188,7 @@ Result<uint64_t> State::remove_front(Stream& stream, const std::shared_ptr<Part>
         {.kind = UndoStep::Kind::remove_part,
          .stream = stream.id,
          .seq = last,
-         .messages = messages,
+         .messages = static_cast<uint32_t>(messages),
          .bytes = bytes,
          .whole = std::make_unique<UndoStep::WholePart>(UndoStep::WholePart{part, part->gone})});
   part->take({part->first_seq, last}, undo != nullptr);
@@ -428,16 +428,18 @@ void State::restore(Stream& stream, Part& part, const UndoStep& step) {
   stream.first.reset();
   stream.subjects.lose_track();
   part.forget_cursors();
-  part.live += static_cast<uint32_t>(step.messages);
+  if (step.is_let_go) stream.removals.lose_track();  // the counts of readers are outdated
+  part.live += step.messages;
   part.live_bytes += step.bytes;
-  part.segment->live += static_cast<uint32_t>(step.messages);
+  part.segment->live += step.messages;
   part.segment->live_bytes += step.bytes;
   stream.messages += step.messages;
   stream.bytes += step.bytes;
 }
 
-void State::let_go(const Undo& undo) {
+void State::let_go(std::span<const UndoStep> undo) {
   for (const UndoStep& step : undo) {
+    if (step.is_let_go) continue;
     const bool removes_part = step.kind == UndoStep::Kind::remove_part;
     if (step.kind == UndoStep::Kind::drop) dropping.erase(step.stream);
     if (!removes_part && !step.removes_one()) continue;

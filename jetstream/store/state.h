@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "jetstream/store/bloom_filter.h"
@@ -135,8 +136,9 @@ struct Stream {
   uint64_t last_seq = 0;
   uint64_t committed_seq = 0;  // readers see up to here
   int64_t last_ts_ns = 0;
-  Ticket last_ticket = 0;     // of its latest change that was not taken back
-  uint64_t reserved_seq = 0;  // of the last checkpoint: no sequence above was given out under it
+  Ticket last_ticket = 0;      // of its latest change that was not taken back
+  Ticket settings_ticket = 0;  // of its creation or latest update
+  uint64_t reserved_seq = 0;   // of the last checkpoint: no sequence above was given out under it
   uint64_t messages = 0;
   ByteCount bytes;
   // It may have more than its limits allow: what is over them since they were lowered, or since
@@ -196,8 +198,10 @@ struct UndoStep {
   // append, skip, update: the last sequence before. remove: what was removed; remove_part: the
   // last of it
   uint64_t seq = 0;
-  int64_t ts_ns = 0;                 // append, skip: the last time before
-  uint64_t messages = 0, bytes = 0;  // of what was removed, so that no index is needed
+  int64_t ts_ns = 0;       // append, skip: the last time before
+  uint32_t messages = 0;   // of what was removed, so that no index is needed
+  bool is_let_go = false;  // an expiry, which readers see before its commit
+  uint64_t bytes = 0;      // of these messages
   // drop: the stream. update: its settings before. found: what of it was lost before
   std::shared_ptr<Stream> before;
   struct WholePart {
@@ -240,8 +244,8 @@ class State {
   Result<void> apply(const Record& record, uint64_t offset, bool body_good, Undo* undo,
                      bool again = false, Patience patience = Patience::wait);
   void take_back(Undo& undo);
-  // What these steps deleted is gone for readers, too.
-  void let_go(const Undo& undo);
+  // What these steps deleted is gone for readers, too. Skips the steps with `is_let_go`.
+  void let_go(std::span<const UndoStep> undo);
   // A new active segment; parts of the old one keep their indexes until seal().
   void roll(std::shared_ptr<Segment> segment, Undo* undo);
 

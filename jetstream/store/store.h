@@ -292,6 +292,12 @@ class Store {
   // Deletes the messages of these sequences that there are. `erase` also removes their headers and
   // payloads from all files, before the ticket is written, unless erase_fault() says otherwise.
   virtual Result<Receipt> remove(StreamId id, SequenceRange range, bool erase) = 0;
+  // Like remove(), for a range whose sequences are all due(). A start repeats an expiry, so readers lose the messages at once, and
+  // StreamState::ticket does not change. Do not wait for the receipt: the record joins the next fsync, at the latest after
+  // FileStoreOptions::sync_interval_ns. If its write fails, the messages return and are due again.
+  virtual Result<Receipt> expire(StreamId id, SequenceRange range) {
+    return remove(id, range, false);
+  }
   // Why a file may still have a message that was erased. The store keeps trying to overwrite it.
   virtual std::optional<Error> erase_fault() { return {}; }
   // Deletes messages before `below` (0: no bound) that the filter takes, but the newest `keep`.

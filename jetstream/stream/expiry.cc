@@ -36,7 +36,7 @@ Outcome remove_due(const StreamSetup& setup, int64_t now_ns, size_t limit,
   for (size_t at = 0; at < list.size();) {
     size_t end = at + 1;
     while (end < list.size() && list[end].seq == list[end - 1].seq + 1) ++end;
-    const auto removed = setup.store->remove(setup.id, {list[at].seq, list[end - 1].seq}, false);
+    const auto removed = setup.store->expire(setup.id, {list[at].seq, list[end - 1].seq});
     if (!removed && removed.error().code != Errc::invalid_argument) return {false, false};
     at = end;
   }
@@ -103,7 +103,9 @@ bool expire_message(const StreamSetup& setup, const store::Due& due, const Expir
   const bool marker = wanted.value();
   const std::string headers = marker ? marker_headers(setup.config) : std::string();
   if (marker && append(due.subject, headers)) return true;
-  const auto removed = setup.store->remove(setup.id, {due.seq, due.seq}, false);
+  const store::SequenceRange range{due.seq, due.seq};
+  const auto removed =
+      marker ? setup.store->remove(setup.id, range, false) : setup.store->expire(setup.id, range);
   if (!removed && removed.error().code != Errc::invalid_argument) return false;
   if (marker) append(due.subject, headers);
   return true;

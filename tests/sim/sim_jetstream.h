@@ -48,6 +48,9 @@ class WatchedStore final : public js::store::StoreProxy {
   Result<Receipt> remove(Id id, js::store::SequenceRange range, bool erase) override {
     return watched(real_.remove(id, range, erase));
   }
+  Result<Receipt> expire(Id id, js::store::SequenceRange range) override {
+    return watched(real_.expire(id, range));
+  }
   Result<Receipt> purge(Id id, Filter filter, uint64_t below, uint64_t keep) override {
     return watched(real_.purge(id, filter, below, keep));
   }
