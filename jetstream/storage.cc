@@ -74,6 +74,11 @@ Result<void> Storage::open_store() {
     error.text = "cannot rewind consumers after the repair: " + error.text;
     return error;
   }
+  if (stores_->file_internal.hold_consumers)
+    settings_.log(
+        Settings::Say::warning,
+        "JetStream store: cannot rewind consumers after the repair until the disk accepts writes; "
+        "meanwhile they are unavailable, and their streams keep the restored messages");
   size_t streams = 0;
   for (const auto& [id, name] : file_->streams())
     if (!stores_->file_internal.contains(id)) ++streams;

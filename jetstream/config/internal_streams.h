@@ -7,8 +7,10 @@
 // make the one for consumers: setup.internal->open(setup.id, "consumers", settings, id).
 // Any thread.
 #pragma once
+#include <functional>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -42,6 +44,10 @@ class InternalStreams {
   // At the start: deletes those whose owner is gone, as a crash between the two deletions leaves
   // them.
   void drop_orphans();
+
+  // Returns why the stored consumers of `owner` must not be read yet (consumer/rewind.h); the caller asks again later. It may
+  // wait for the disk. Set before any stream opens, and usually null.
+  std::function<std::optional<Error>(store::StreamId owner)> hold_consumers;
 
  private:
   using Key = std::pair<store::StreamId, std::string>;  // owner, kind

@@ -133,6 +133,7 @@ Result<store::Ticket> ConsumerLog::keep(const ConsumerSetup& consumer, const Del
   message.synced = synced_;
   message.ts_ns = date_ns_;
   message.copy = store::NewMessage::Copy::keep;
+  message.uses_reserve = uses_reserve_;
   const auto kept = store_.append(id_, message);
   if (!kept) return kept.error();
   store::SubjectFilter older;

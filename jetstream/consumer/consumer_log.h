@@ -30,6 +30,9 @@ class ConsumerLog {
   // [worker] Finds or makes the internal stream of `stream`; 0: its consumers end with the process.
   static Result<store::StreamId> open(const StreamSetup& stream);
 
+  // Lets keep() write to a full disk; see NewMessage::uses_reserve.
+  void use_reserve() { uses_reserve_ = true; }
+
   // Where the notes of one consumer are.
   struct Chain {
     uint64_t whole = 0;    // sequence of the latest message with all of it; 0: none
@@ -104,6 +107,7 @@ class ConsumerLog {
   const store::StreamId id_;
   const bool synced_;
   const int64_t date_ns_;
+  bool uses_reserve_ = false;
 };
 
 }  // namespace pipit::js

@@ -13,8 +13,11 @@ class FileStore;
 // A record of Jobs with one sequence: the jobs after it are no longer held, because the consumer reads them again.
 inline constexpr char kRewindRecord = 'b';
 
-// [start, before the store has a thread] The new states are durable when it returns. After an error the streams must not be
-// opened. The next start repeats a call that has failed or was killed.
+// [start, before the store has a thread] Makes the new states durable, on a full disk in the store's reserve. If the disk
+// rejects them, it sets `internal.hold_consumers`, which finishes the work once the disk accepts writes. Until then the affected streams
+// have no consumers, and their retention deletes nothing. `vfs` and `files` outlive `internal`.
+//
+// An error means that a read has failed, and the streams must not be opened. The next start repeats an unfinished rewind.
 Result<void> rewind_consumers(store::Vfs& vfs, store::FileStore& files, InternalStreams& internal);
 
 }  // namespace pipit::js

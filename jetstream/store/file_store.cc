@@ -374,13 +374,14 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
     if (one > kMaxRecord) return refused("message too large");
     size += to_size(one);
   }
-  const bool is_deletion = messages.front().copy == NewMessage::Copy::drop;
-  if (!is_deletion || health_.is_read_only()) PIPIT_TRY(admit(size));
+  const bool uses_reserve =
+      messages.front().uses_reserve || messages.front().copy == NewMessage::Copy::drop;
+  if (!uses_reserve || health_.is_read_only()) PIPIT_TRY(admit(size));
   if (refuses_parts_) [[unlikely]]
     PIPIT_TRY(admit_part(stream, messages.front()));
   // One batch, so that no part of them is ever written without the others.
-  Batch& batch = batch_for(size, !is_deletion, messages.front().more_comes);
-  if (!is_deletion && batch.begins &&
+  Batch& batch = batch_for(size, !uses_reserve, messages.front().more_comes);
+  if (!uses_reserve && batch.begins &&
       (health_.is_on_reserve() || batch.bytes.size() + size > kMessagesOnReserveBytes))
     batch.spares_reserve = true;
   const Mark mark{batch, state_.streams.at(id), next_ticket_, records_};

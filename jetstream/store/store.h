@@ -122,6 +122,8 @@ struct NewMessage {
   // `now`: if the stream's limits would have to read the disk, the append changes nothing and returns Errc::timeout. See
   // Store::prefetch().
   Patience patience = Patience::wait;
+  // A full disk stores it in the space that is reserved for deletions. The caller must leave most of that space to them.
+  bool uses_reserve = false;
 };
 
 struct StoredMessage {

@@ -18,6 +18,8 @@ struct Consumers::Recovered {
       : notes(stream.internal == nullptr ? 0
                                          : stream.internal->find(stream.id, ConsumerLog::kKind)) {
     if (notes == 0) return;
+    if (stream.internal->hold_consumers) damage.unread = stream.internal->hold_consumers(stream.id);
+    if (damage.unread) return;
     ConsumerLog log(*stream.store, notes);
     all = log.recover(&damage, &releases);
     is_cleaned = stream.config.retention != Retention::limits && log.take_cleaned_mark();
