@@ -28,7 +28,9 @@ class WatchedFile final : public File {
   }
   Result<size_t> write(std::span<const std::byte> bytes, uint64_t offset) override {
     const DiskActivity::Scope scope(activity_, "write");
-    return below_->write(bytes, offset);
+    auto written = below_->write(bytes, offset);
+    if (written) activity_.count_written(written.value());
+    return written;
   }
   Result<void> sync() override {
     const DiskActivity::Scope scope(activity_, "fsync");

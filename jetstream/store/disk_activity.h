@@ -1,5 +1,5 @@
 // DiskActivity lists the disk calls that are running, so that another thread can notice one that does not return.
-// It reads no clock and takes no lock. Any thread.
+// It also counts the written bytes. It reads no clock and takes no lock. Any thread.
 #pragma once
 #include <array>
 #include <atomic>
@@ -46,11 +46,14 @@ class DiskActivity {
   // Returns a Vfs that lists the calls of `vfs` and of its files here. This object must outlive them.
   std::unique_ptr<Vfs> watch(std::unique_ptr<Vfs> vfs);
 
+  void count_written(uint64_t bytes) { written_bytes_.fetch_add(bytes, kOrder); }
+  uint64_t written_bytes() const { return written_bytes_.load(kOrder); }
+
  private:
   static constexpr std::memory_order kOrder = std::memory_order_relaxed;
   static constexpr size_t kSlots = 128;
 
-  std::atomic<uint64_t> calls_{0};
+  std::atomic<uint64_t> calls_{0}, written_bytes_{0};
   std::array<Slot, kSlots> slots_;
 };
 

@@ -52,7 +52,8 @@ class LogWriter {
   // Writes to `mark` that this segment is empty, so recovery does not scan it.
   void mark_closed(const Segment& active) { write_mark({active.format.key}); }
 
-  const CommitCounts& counts() const { return counts_; }  // [any thread]
+  const CommitCounts& counts() const { return counts_; }                        // [any thread]
+  void count_compaction(uint64_t bytes) { counts_.compaction_bytes += bytes; }  // [any thread]
 
  private:
   Result<void> timed_sync(File& file);

@@ -417,6 +417,7 @@ Result<void> FileStore::copy(SegmentCopy& rewrite) {
   if (rewrite.makes_room) turn.unlock();
   PIPIT_TRY(rewrite.write_records(file.get()));
   moved_ += segment.end;
+  if (options_.shares_disk) log_.count_compaction(segment.end);
   if (rewrite.makes_room) {
     const std::lock_guard lock(turn_mutex_);  // a publisher would take what the copy leaves
     PIPIT_TRY(reserve_.finish_copy(*file, segment.end));
@@ -438,6 +439,8 @@ Result<void> FileStore::copy(SegmentCopy& rewrite) {
     reserve_.restore();
   }
   rewrite.lacks_room_for_ids = lacks_room();
+  if (saved && options_.shares_disk)
+    log_.count_compaction(size_of_file(vfs_, SegmentFiles::index_name(segment.id)));
   return saved;
 }
 

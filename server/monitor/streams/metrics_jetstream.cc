@@ -282,6 +282,11 @@ void write_store(MetricWriter& out, const MonitorInput& in, const std::string& l
   count("commits", "Batches of messages that were written together, since the start",
         counts.commits.load());
   count("commit_bytes", "Bytes of these batches", counts.bytes.load());
+  count("written_bytes", "Bytes that the store has written to all of its files, since the start",
+        in.broker.jetstream->storage().disk_activity().written_bytes());
+  count("compaction_bytes",
+        "Written bytes that copied stored messages to new segments, with their indexes",
+        counts.compaction_bytes.load());
   count("syncs", "Times that the disk was told to keep what was written, since the start",
         counts.syncs.load());
   count("sync_seconds", "Seconds that all syncs took",
