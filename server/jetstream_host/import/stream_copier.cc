@@ -180,6 +180,10 @@ Result<StreamCopier::Copied> StreamCopier::copy(const NatsStream& stream) {
        positions.write(folder, survey.value(), manager->settings(), *copy))
     text += "; the files do not tell how far " + origin +
             " was copied, so that source continues as on nats-server";
+  if (stream.encrypted)
+    text +=
+        "; warning: the original is encrypted, but this copy is plaintext, so keep it on an "
+        "encrypted volume";
   return with_damage(std::move(text), survey.value());
 }
 

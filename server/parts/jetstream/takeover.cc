@@ -239,7 +239,7 @@ Result<void> Takeover::copy_streams(Server& server, const Options& options) {
   for (const NatsStream& stream : streams_) {
     const auto copied = copier.copy(stream);
     if (!copied) return import_error(fault(stream, copied.error()) + room_text(server));
-    log(copied.value().damaged ? LogLevel::warning : LogLevel::info,
+    log(copied.value().damaged || stream.encrypted ? LogLevel::warning : LogLevel::info,
         "Imported stream " + stream.full_name() + " (" + count_text(++number) + " of " +
             count_text(streams_.size()) + "): " + copied.value().text);
   }

@@ -150,6 +150,7 @@ def sealed(genuine, pipit, cipher):
               f"{new.config}\n" in said, said)
         check((status, said.count("not taken")) == (1, 2), status, said)
         check("damaged" not in said and "a secret" not in said, said)
+        equal(said.count("this copy is plaintext"), len(all_names))
         status, said = to_new(PIPIT_IMPORT_KEY="a secret")
         equal(said.count("is there already"), len(all_names))
         new.launch()
