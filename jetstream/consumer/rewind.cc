@@ -156,9 +156,7 @@ class StoreRewind {
       for (StreamRewind& each : streams_) each.write(false, false);
       files_.write_out();
     }
-    return Error{
-        Errc::io, 0, "store",
-        "the consumers cannot be rewound to the restored messages until the disk accepts writes"};
+    return Error{Errc::io, 0, "store", kAwaitsRewind};
   }
 
  private:

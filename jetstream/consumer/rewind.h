@@ -13,6 +13,10 @@ class FileStore;
 // A record of Jobs with one sequence: the jobs after it are no longer held, because the consumer reads them again.
 inline constexpr char kRewindRecord = 'b';
 
+// The fault of consumers that wait for their rewind.
+inline constexpr const char* kAwaitsRewind =
+    "Pipit cannot rewind them to the restored messages until the disk accepts writes";
+
 // [start, before the store has a thread] Makes the new states durable, on a full disk in the store's reserve. If the disk
 // rejects them, it sets `internal.hold_consumers`, which finishes the work once the disk accepts writes. Until then the affected streams
 // have no consumers, and their retention deletes nothing. `vfs` and `files` outlive `internal`.

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "jetstream/config/damage_log.h"
+#include "jetstream/consumer/rewind.h"
 #include "jetstream/jetstream.h"
 #include "protocol/figure_text.h"
 #include "server/broker/broker.h"
@@ -36,6 +37,10 @@ HealthReason reason_of_damage(const js::DamageLog::Entry& damage) {
   } else if (damage.kind == Kind::records) {
     reason.text = "The start has found damage in the store";
     reason.more = "It has found " + damage.detail + ". Messages and deletions may be lost.";
+  } else if (damage.detail == js::kAwaitsRewind) {
+    reason.text = "The consumers" + of_stream + " are unavailable after a repair";
+    reason.more = damage.detail + ".";
+    reason.todo = "Free space on the disk, or make it writable.";
   } else {
     reason.text = damage.stream.empty() ? "The disk cannot read a file of the store"
                                         : "The disk cannot read the consumers" + of_stream;
