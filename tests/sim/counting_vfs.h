@@ -21,7 +21,7 @@ class CountingVfs final : public js::store::Vfs {
   explicit CountingVfs(Vfs& vfs) : vfs_(vfs) {}
 
   uint64_t syncs = 0;  // of files
-  uint64_t bytes_read = 0, reads = 0;
+  uint64_t bytes_read = 0, reads = 0, bytes_written = 0;
   uint64_t quick_reads = 0;  // calls of read_now(), also those that fail
   size_t largest_read = 0, largest_write = 0;
   uint64_t failing_read = ~uint64_t{0};  // a read fails when `reads` has this value
@@ -71,6 +71,7 @@ class CountingVfs final : public js::store::Vfs {
     }
     Result<size_t> write(std::span<const std::byte> bytes, uint64_t offset) override {
       vfs_.largest_write = std::max(vfs_.largest_write, bytes.size());
+      vfs_.bytes_written += bytes.size();
       return file_->write(bytes, offset);
     }
     Result<void> sync() override {

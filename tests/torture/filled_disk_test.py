@@ -86,9 +86,13 @@ def frees(name, request):
         equal(json.loads(client.request("$JS.API.STREAM.INFO.SMALL").data)["state"]["messages"], 8)
 
 
-if __name__ == "__main__":
+def enter_mount_namespace():
     if "OWN_MOUNTS" not in os.environ and shutil.which("unshare") and \
             subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode == 0:
         os.execvpe("unshare", ["unshare", "--mount", sys.executable, *sys.argv], {**os.environ, "OWN_MOUNTS": "1"})
+
+
+if __name__ == "__main__":
+    enter_mount_namespace()
     tap([(f"STREAM.{request} frees a full {name}", partial(frees, name, request))
          for name in FILE_SYSTEMS for request in ("DELETE", "PURGE") if sys.argv[2:3] in ([], [name])], at_once=2)

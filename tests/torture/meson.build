@@ -23,6 +23,9 @@ test('torture, a full disk that is purged', python, args: [files('freed_disk_tes
 test('torture, a disk that another program fills', python, args: [files('filled_disk_test.py'), pipit],
   env: torture_env, suite: 'torture', protocol: 'tap', timeout: 300)
 
+test('torture, a small flash disk', python, args: [files('small_disk_test.py'), pipit],
+  env: torture_env, suite: 'torture', protocol: 'tap', timeout: 300)
+
 test('torture, fast batches over a kill', python,
   args: [files('fast_batch_kill_test.py'), pipit], env: torture_env, suite: 'torture', protocol: 'tap',
   timeout: 120)
