@@ -16,6 +16,7 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/dead_letter.h"
 #include "protocol/jetstream/outbox_batch.h"
+#include "protocol/mqtt/queue_name.h"
 #include "protocol/subject.h"
 
 namespace pipit::js {
@@ -187,7 +188,7 @@ void Stream::take(const HostMessage& message, store::Patience patience) {
 
 Schedules::Sent Stream::append(Publish& publish) {
   const uint64_t failures = shard_.progress().failures();
-  const Verdict verdict = ingest_.check(*setup_, publish, failures);
+  Verdict verdict = ingest_.check(*setup_, publish, failures);
   if (verdict.kind == Verdict::Kind::refused) {
     // The messages of an outbox reach the hub in no other way.
     if (publish.reply.empty() && (is_outbox() || (verdict.is_undecided && !publish.by_stream)))
@@ -201,6 +202,15 @@ Schedules::Sent Stream::append(Publish& publish) {
     if (publish.offers_batches) publish.extra += batch_offer_for(publish.reply);
     wait(publish, {verdict.seq, last_ticket_, last_ticket_}, {});
     return Schedules::Sent::refused;
+  }
+  // Skipping a sequence would cost an fsync.
+  if (verdict.kind == Verdict::Kind::skip && publish.reply.ends_with(mqtt::kOnlyIfWanted) &&
+      setup_->name() == mqtt::kQueueStream) {
+    if (!consumers_.wants(publish.subject)) {
+      answers_.send(publish.reply, answers_.acks().success(0, {}));
+      return Schedules::Sent::stored;
+    }
+    verdict.kind = Verdict::Kind::store;
   }
   if (const auto full = find_full(publish)) {
     const ApiError error = api_error(*full);

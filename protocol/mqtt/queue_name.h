@@ -6,6 +6,9 @@
 namespace pipit::mqtt {
 
 inline constexpr std::string_view kQueueStream = "$MQTT_msgs";
+// If the reply subject of a publish to that stream ends with this suffix, and no consumer wants the message, the stream writes
+// nothing. It acknowledges the message immediately, with sequence 0.
+inline constexpr std::string_view kOnlyIfWanted = "~";
 
 // A name has 15 bytes, which a std::string holds without an allocation. kNameMark distinguishes it from users' names.
 // nats-server and earlier releases have longer names, without the mark.

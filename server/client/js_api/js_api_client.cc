@@ -21,6 +21,22 @@ namespace {
 constexpr int64_t kLookForLateNs = kNsPerSecond;
 constexpr const char* kApiClient = "JsApiClient";
 
+// Calls share an fsync only if the API has them at the same time. The clients of all reactors together fill at most a quarter
+// of the API's queue, unless that is very short.
+size_t window_of_calls(const Broker& broker) {
+  constexpr int64_t kLeast = 16, kMost = 256;
+  const auto reactors = static_cast<int64_t>(broker.reactors.size());
+  return static_cast<size_t>(
+      std::clamp(broker.options.jetstream.request_queue_limit / 4 / reactors, kLeast, kMost));
+}
+
+// Under a memory limit, the API's queue is also limited in bytes.
+uint64_t max_bytes_of_calls(const Broker& broker) {
+  constexpr uint64_t kPartOfLimit = 256;
+  const uint64_t limit = broker.memory.limit();
+  return limit == 0 ? UINT64_MAX : limit / kPartOfLimit / broker.reactors.size();
+}
+
 }  // namespace
 
 Error no_jetstream() { return {Errc::no_responders, 0, kApiClient, "JetStream is not available"}; }
@@ -71,6 +87,7 @@ JsApiClient::JsApiClient(Reactor& reactor, uint32_t slot, uint64_t cid, const Ac
       timeout_ns_(setup.timeout_ns),
       inbox_(setup.inbox_prefix + "port." + make_unique_id() + "."),
       many_inbox_(setup.inbox_prefix + "many." + make_unique_id() + "."),
+      window_(window_of_calls(reactor.broker())),
       closed_(std::move(closed)),
       late_timer_(*this, &JsApiClient::on_late_timer) {
   wants_.headers = wants_.echo = wants_.no_responders = true;
@@ -104,10 +121,10 @@ uint64_t JsApiClient::expect(int64_t timeout_ns, bool many, Answered answered) {
 }
 
 void JsApiClient::ask(std::string_view subject, std::string_view headers, std::string_view payload,
-                      int64_t timeout_ns, Answered answered) {
+                      int64_t timeout_ns, Answered answered, std::string_view reply_suffix) {
   if (closing_) return answered(nullptr);
   const uint64_t number = expect(timeout_ns, false, std::move(answered));
-  publish(subject, headers, payload, inbox_ + std::to_string(number));
+  publish(subject, headers, payload, inbox_ + std::to_string(number).append(reply_suffix));
 }
 
 void JsApiClient::ask_for_body(std::string_view subject, std::string_view headers,
@@ -134,12 +151,16 @@ void JsApiClient::call(js::api::Request request, Done done) {
 }
 
 void JsApiClient::send_calls() {
-  while (window_.has_next()) {
+  constexpr size_t kBytesBesideBody = 256;
+  while (window_.has_next() && sent_call_bytes_ <= max_bytes_of_calls(broker_)) {
     ApiWindow::Call next = window_.next();
+    const size_t bytes = kBytesBesideBody + next.body.size();
+    sent_call_bytes_ += bytes;
     write(next.subject, {}, next.body,
-          [this, number = next.number, done = std::move(next.done)](const Result<void>& result,
-                                                                    uint64_t) {
+          [this, bytes, number = next.number, done = std::move(next.done)](
+              const Result<void>& result, uint64_t) {
             window_.leave(number);
+            sent_call_bytes_ -= bytes;
             send_calls();
             if (done) done(result);
           });

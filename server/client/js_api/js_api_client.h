@@ -74,9 +74,9 @@ class JsApiClient final : public InternalEndpoint {
   void publish(std::string_view subject, std::string_view headers, std::string_view payload,
                std::string_view reply = {});
   void publish(const Outgoing& message);
-  // One answer.
+  // One answer. `reply_suffix` extends the last token of the reply subject, and must not begin with a digit.
   void ask(std::string_view subject, std::string_view headers, std::string_view payload,
-           int64_t timeout_ns, Answered answered);
+           int64_t timeout_ns, Answered answered, std::string_view reply_suffix = {});
   void ask_for_body(std::string_view subject, std::string_view headers, std::string_view payload,
                     int64_t timeout_ns, Replied replied);
   // Publishes to a stream.
@@ -125,7 +125,8 @@ class JsApiClient final : public InternalEndpoint {
       many_inbox_;  // the same for many. They may have names of their own, so each has a subscription
   std::map<uint64_t, Question> waiting_;
   uint64_t next_ = 1;
-  ApiWindow window_{16};  // of call()
+  ApiWindow window_;            // of call()
+  size_t sent_call_bytes_ = 0;  // estimated memory of the calls that the API has not answered
   std::function<void()> closed_, tick_;
   std::vector<std::function<void()>> soon_;
   ComposeArea area_;

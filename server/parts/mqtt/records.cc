@@ -54,6 +54,7 @@ Records::Records(const Broker& broker, Retained& retained, Queues& queues,
                  std::function<void(MemoryQueues::Overflowing)> queued)
     : retained_(retained),
       paused_(broker.reactors.size()),
+      stream_subjects_(broker.reactors.size()),
       queues_(queues),
       retried_(std::move(retried)),
       queued_(std::move(queued)),
@@ -233,6 +234,26 @@ void Records::store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publ
     if (share.is_due) write_queued(api, publish, &share);
 }
 
+// Also true for subjects such as $KV and for those that another account imports, which StreamSubjects does not cover.
+bool Records::may_reach_stream(JsApiClient& api, std::string_view subject) {
+  Reactor& reactor = api.reactor();
+  proto::Message message;
+  message.subject = subject;
+  if (subject.starts_with('$') ||
+      stream_subjects(reactor.index())
+          .take(reactor.broker(), api.account(), message, reactor.now_ns()))
+    return true;
+  if (&api.account() == &reactor.broker().accounts.global()) return false;  // it has no exports
+  const auto is_of_importer = [](const router::SubRef& ref) {
+    return ref.import != 0 && ref.import < router::kByLink;
+  };
+  return std::ranges::any_of(reactor.delivery().destinations(api.account(), subject),
+                             [&](const Delivery::Destination& each) {
+                               return each.account != &api.account() ||
+                                      std::ranges::any_of(each.match->plain, is_of_importer);
+                             });
+}
+
 void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
                            Share* share) {
   const proto::Message& message = publish->held.message;
@@ -255,11 +276,14 @@ void Records::write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish
   subject += publish->subject;
   bool& part = share == nullptr ? publish->to_queues : share->is_due;
   if (queues_.is_paused()) return part_done(api, publish, part, no_jetstream());
+  // The fsync of this write usually also covers the message in a user's stream, so such a write is never omitted.
   if (queues_.is_kept())
-    return api.ask(subject, headers, message.body(), api.patience_ns(),
-                   [this, &api, publish, &part](const JsApiClient::Answer* answer) {
-                     part_done(api, publish, part, result_of(answer));
-                   });
+    return api.ask(
+        subject, headers, message.body(), api.patience_ns(),
+        [this, &api, publish, &part](const JsApiClient::Answer* answer) {
+          part_done(api, publish, part, result_of(answer));
+        },
+        may_reach_stream(api, publish->subject) ? std::string_view() : kOnlyIfWanted);
   const Options& options = api.reactor().settings().options;
   queued_(queues_.memory().add(
       std::string_view(subject).substr(kQueueSubjects.size()), headers, message.body(),

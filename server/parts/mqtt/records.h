@@ -30,6 +30,7 @@
 #include "server/parts/mqtt/retained/retained_writes.h"
 #include "server/parts/mqtt/sessions/copy_progress.h"
 #include "server/parts/mqtt/sessions/session.h"
+#include "server/parts/mqtt/stream_queries.h"
 
 namespace pipit::mqtt {
 
@@ -99,6 +100,8 @@ class Records {
                      const std::vector<Release>& releases, Done done);
   static std::vector<Release> read_releases(std::string_view text);
 
+  // [that reactor] The subjects of the account's own streams.
+  StreamSubjects& stream_subjects(size_t reactor) { return stream_subjects_[reactor]; }
   void store(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish);
   // Until resume(), store() on this reactor only collects its messages, in their order. Publishers get no acknowledgement.
   void pause(const JsApiClient& api);
@@ -138,6 +141,7 @@ class Records {
 
  private:
   void note(const Result<void>& result);
+  bool may_reach_stream(JsApiClient& api, std::string_view subject);
   // `share`: null for the copy that all other subscriptions have in common.
   void write_queued(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, Share* share);
   void write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
@@ -158,6 +162,7 @@ class Records {
   Handovers handovers_;
   using Publishes = std::vector<std::shared_ptr<StoredPublish>>;
   std::vector<std::optional<Publishes>> paused_;  // by reactor
+  std::vector<StreamSubjects> stream_subjects_;   // by reactor
   Queues& queues_;
   const std::shared_ptr<MemoryOwner> retried_;  // of the messages that wait for room in the store
   const std::function<void(MemoryQueues::Overflowing)> queued_;

@@ -123,8 +123,8 @@ JsApiClient& MqttAccount::open_api(Reactor& reactor, std::function<void()> close
 }
 
 bool MqttAccount::is_in_stream(Reactor& reactor, const proto::Message& message) {
-  return queues_.is_kept() &&
-         locals_[reactor.index()].streams.take(broker_, account_, message, reactor.now_ns());
+  return queues_.is_kept() && records_.stream_subjects(reactor.index())
+                                  .take(broker_, account_, message, reactor.now_ns());
 }
 
 void MqttAccount::have_devices_save() {

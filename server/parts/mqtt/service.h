@@ -78,7 +78,6 @@ class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
   // What the thread of one reactor alone uses.
   struct Local {
     JsApiClient* api = nullptr;
-    StreamSubjects streams;
     bool is_retired = false;
   };
   void close_endpoints(Reactor& reactor);
