@@ -53,14 +53,9 @@ bool Consumer::waits_for_line() {
   return true;
 }
 
-// Looks again soon after a delivery, so that a fast client is kept busy, and later less often. The times vary, because
-// otherwise the same one of a client's consumers would always find its room first.
+// The TurnQueue runs the consumer as soon as there is room. The timer covers the changes that the host does not report.
 Consumer::Stop Consumer::wait_for_client() {
-  constexpr int64_t kLeastNs = 1'000'000, kMostNs = 10'000'000;
-  const int64_t span_ns = std::clamp(turn_at_ - delivered_at_, kLeastNs, kMostNs);
-  const uint64_t mixed =
-      (static_cast<uint64_t>(turn_at_.ns()) + state_.delivered().consumer) * 0x9e3779b97f4a7c15;
-  plan(turn_at_ + span_ns + static_cast<int64_t>(mixed >> 32) % span_ns);
+  plan(turn_at_ + Host::kRecheckNs);
   return Stop::backed_up;
 }
 

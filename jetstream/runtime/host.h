@@ -9,6 +9,8 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
+
 #include "protocol/peer_time.h"
 
 namespace pipit::js {
@@ -32,6 +34,8 @@ struct HostMessage {
   // Set when a message is delivered that another server has passed on.
   bool by_link = false;
   bool is_pulled = false, literal_inbox = false;  // as in proto::Message
+
+  size_t size() const { return subject.size() + reply.size() + headers.size() + payload.size(); }
 };
 
 // Whom a subscription is for.
@@ -61,6 +65,11 @@ class Receiver {
   }
 };
 
+// The host's number for something that consumers wait for, such as a client with too many bytes pending.
+using Bottleneck = uint64_t;
+// While this one has no room, no consumer of the host can deliver.
+inline constexpr Bottleneck kSharedBottleneck = 0;
+
 class Guest {
  public:
   virtual ~Guest() = default;
@@ -68,6 +77,8 @@ class Guest {
   virtual void turn() = 0;
   // The time of Host::wake_at() has come, or the system's clock was set; turn() follows.
   virtual void alarm() {}
+  // A bottleneck from Host::is_backed_up() may have room again; turn() follows.
+  virtual void has_room([[maybe_unused]] Bottleneck bottleneck) {}
   // The server is about to close its clients: those who wait for an answer get one.
   virtual void server_stops() {}
   // The last call: the reactor closes, the host is gone when this returns.
@@ -77,6 +88,7 @@ class Guest {
 class Host {
  public:
   using Subscription = uint64_t;
+  static constexpr int64_t kRecheckNs = 100'000'000;  // see is_backed_up()
 
   virtual ~Host() = default;
   // Publishes from the server itself, in order with earlier calls. Everything is copied.
@@ -92,8 +104,13 @@ class Host {
   // Whether the pause from pause_of() still lasts. The host does not report its end, so callers poll.
   virtual bool lasts([[maybe_unused]] uint64_t pause) { return false; }
   // True while a subscriber of `subject` has too many bytes pending, so consumers must not send to it. Always false
-  // without a memory limit. Callers poll. Not inside Receiver::receive().
-  virtual bool is_backed_up([[maybe_unused]] std::string_view subject) { return false; }
+  // without a memory limit. It adds the causes to `bottlenecks`, each only once, and reports their end to Guest::has_room().
+  // It does not report that the subscribers have changed, or that it has stopped waiting for an unresponsive reactor, so
+  // callers also ask again after kRecheckNs. Not inside Receiver::receive().
+  virtual bool is_backed_up([[maybe_unused]] std::string_view subject,
+                            [[maybe_unused]] std::vector<Bottleneck>& bottlenecks) {
+    return false;
+  }
   // Does anybody listen to `subject`, at this moment? Not inside Receiver::receive().
   virtual bool has_interest(std::string_view subject) = 0;
   // The same for the inbox of a pull request with `literal_inbox`, where subscribers with wildcards only watch.

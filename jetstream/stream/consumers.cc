@@ -86,6 +86,7 @@ const PeerTime& Consumers::peer_time() const { return shard_.peer_time(); }
 const ClockOffset& Consumers::clock() const { return shard_.clock().offset(); }
 
 void Consumers::publish(const HostMessage& message) {
+  if (!message.to.empty()) shard_.turns().count(message.size());
   if (shard_.host() != nullptr) shard_.host()->publish(message);
 }
 
@@ -102,7 +103,8 @@ uint64_t Consumers::pause_of(std::string_view subject) {
 }
 
 bool Consumers::is_backed_up(std::string_view subject) {
-  return shard_.host() != nullptr && shard_.host()->is_backed_up(subject);
+  return shard_.host() != nullptr &&
+         shard_.host()->is_backed_up(subject, shard_.turns().bottlenecks());
 }
 
 bool Consumers::lasts(uint64_t pause) {
@@ -285,6 +287,7 @@ void Consumers::clock_was_set() {
 void Consumers::close() {
   for (const auto& [name, consumer] : all_) {
     consumer->end(kDeleted);
+    shard_.turns().forget(consumer.get());
     advise(consumer_advisory({settings(), stream().name(), name}, date_ns(), "delete"));
     stream().consumers->remove(name);
   }
@@ -311,7 +314,10 @@ void Consumers::insert(Shared consumer) {
   Consumer& one = *consumer;
   stream().consumers->put(one.setup_ref());
   log_ignored_key(one.setup());
-  if (Consumer* const former = find(one.name())) remove_filters(*former);
+  if (Consumer* const former = find(one.name())) {
+    remove_filters(*former);
+    shard_.turns().forget(former);
+  }
   all_.erase(one.name());
   all_.emplace(one.name(), std::move(consumer));
   subscriptions_.open(shard_.host(), settings(), stream());
@@ -432,6 +438,7 @@ std::optional<Result<store::Ticket>> Consumers::remove(std::string_view name, bo
   stream().consumers->remove(name);
   std::erase(awake_, gone.get());
   hungry_.erase(gone.get());
+  shard_.turns().forget(gone.get());
   (void)remove_selective(*gone);
   remembering_.erase(gone.get());
   timers_.set(*gone, 0);
@@ -623,6 +630,14 @@ void Consumers::search(Consumer& consumer, MessageSearch search) {
   });
 }
 
+// run() then saves the consumer's state, and finds out what it waits for next.
+void Consumers::give_turn(Consumer& consumer) {
+  rouse(consumer);
+  if (!stream_.rolls_up()) (void)consumer.run();
+  shard_.turns().end_turn(this, &consumer);
+  wake(consumer);
+}
+
 bool Consumers::run() {
   if (shard_.host() == nullptr) return false;
   const Instant now = this->now();
@@ -643,6 +658,7 @@ bool Consumers::run() {
     each->is_awake() = false;
     if (held_.contains(each)) continue;
     const Consumer::Then then = each->run();
+    shard_.turns().end_turn(this, each);
     if (then == Consumer::Then::new_one)
       hungry_.insert(each);
     else

@@ -119,6 +119,8 @@ class Consumers final : public Receiver, public Consumer::World {
 
   // [Stream, late in a turn] Delivers, and writes down what has changed. True: there is more to do.
   bool run();
+  // [Shard] Lets a consumer from the TurnQueue deliver ahead of the others. run() has to follow in the same turn.
+  void give_turn(Consumer& consumer);
   // When run() is wanted at the latest; none: not before something happens.
   Instant next_at() const {
     return earlier(Instant(timers_.next_ns()),

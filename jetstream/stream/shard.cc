@@ -82,6 +82,8 @@ void Shard::turn() {
   tend();  // first, as settle() also says that there is something to wait for
   write_out();
   settle();
+  if (turns_.has_open())
+    turns_.serve([](Consumers* owner, Consumer* consumer) { owner->give_turn(*consumer); });
   if (!to_deliver_.empty()) {
     deliver();
     settle();  // what that waits for

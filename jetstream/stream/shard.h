@@ -25,6 +25,7 @@
 #include "jetstream/stream/open_batches.h"
 #include "jetstream/stream/progress.h"
 #include "jetstream/stream/stream_waiters.h"
+#include "jetstream/stream/turn_queue.h"
 #include "protocol/instant.h"
 #include "server/buffers/budget/memory_tally.h"
 
@@ -53,6 +54,7 @@ class Shard final : public Guest {
   BatchRoom& batch_room() { return batch_room_; }
   ServerBatches& batches() { return batches_; }
   StreamWaiters& waiters() { return waiters_; }
+  TurnQueue& turns() { return turns_; }
   size_t home() const { return home_; }  // its number
 
   // The stream begins to listen. False: a subject was refused; it has not begun.
@@ -115,6 +117,7 @@ class Shard final : public Guest {
   // Guest
   void turn() override;
   void alarm() override;
+  void has_room(Bottleneck bottleneck) override { turns_.open(bottleneck); }
   void server_stops() override;
   void closed() override;
 
@@ -136,6 +139,7 @@ class Shard final : public Guest {
   Host* host_ = nullptr;
   ServerBatches& batches_;
   BatchRoom batch_room_;
+  TurnQueue turns_;
   std::map<std::string, std::unique_ptr<Stream>, std::less<>> streams_;
   std::vector<std::unique_ptr<Stream>> closing_;
   AckQueue durable_, written_;

@@ -28,6 +28,9 @@ namespace {
 // Set in the ids that subscribe_locally() returns.
 constexpr js::Host::Subscription kLocalSubscription = uint64_t{1} << 63;
 
+// The bottleneck of a full client is its cid. All responsive reactors are kSharedBottleneck, and each unresponsive one has its own.
+constexpr js::Bottleneck unresponsive_reactor(size_t index) { return kOfLink | index; }
+
 std::string sid_of_subscription(js::Host::Subscription id) {
   const std::string number = std::to_string(id & ~kLocalSubscription);
   return (id & kLocalSubscription) != 0 ? ClientSubscriptions::kLocalSid + number : number;
@@ -193,8 +196,7 @@ void JsHost::publish(const js::HostMessage& message) {
                      .literal_inbox = message.literal_inbox};
   if (reactor_.memory().has_limit() && !message.to.empty()) {
     progress_.resize(broker_.reactors.size());
-    delivered_bytes_ += message.subject.size() + message.reply.size() + message.headers.size() +
-                        message.payload.size();
+    delivered_bytes_ += message.size();
   }
   const bool now = !reactor_.delivery().busy() && waiting_.empty() && !pauses().any();
   if (now && in_turn_ && !message.to.empty() && !message.only_by_links && gather(out)) return;
@@ -273,6 +275,13 @@ void JsHost::link_has_room(const Origin& link) {
   const auto oldest = std::ranges::find_if(
       full_links_, [&link](const FullLink& full) { return full.link.cid == link.cid; });
   if (oldest != full_links_.end()) full_links_.erase(oldest);
+  if ((link.cid & kOfLink) == 0) report_room(link.cid);
+}
+
+void JsHost::report_room(js::Bottleneck bottleneck) {
+  if (guest_ == nullptr) return;
+  guest_->has_room(bottleneck);
+  wake();
 }
 
 uint64_t JsHost::pause_of(std::string_view subject) {
@@ -290,7 +299,7 @@ bool JsHost::lasts(uint64_t pause) {
   return std::ranges::find(full_links_, pause, &FullLink::pause) != full_links_.end();
 }
 
-bool JsHost::is_backed_up(std::string_view subject) {
+bool JsHost::is_backed_up(std::string_view subject, std::vector<js::Bottleneck>& bottlenecks) {
   if (progress_.empty()) [[likely]]
     return false;
   std::optional<std::vector<Delivery::Destination>> found;
@@ -298,11 +307,29 @@ bool JsHost::is_backed_up(std::string_view subject) {
     if (!found) found = reactor_.delivery().destinations(account(), subject);
     return *found;
   };
-  if (!std::ranges::all_of(full_links_, &FullLink::pause) && are_readers_full(destinations()))
+  const auto add = [&bottlenecks](js::Bottleneck bottleneck) {
+    if (std::ranges::find(bottlenecks, bottleneck) == bottlenecks.end())
+      bottlenecks.push_back(bottleneck);
+  };
+  if (!std::ranges::all_of(full_links_, &FullLink::pause) && are_readers_full(destinations())) {
+    for (const FullLink& full : full_links_) {
+      const auto is_client = [&full](const router::SubRef& ref) {
+        return belongs_to(ref, full.link);
+      };
+      if (full.pause == 0 && is_reached(destinations(), is_client)) add(full.link.cid);
+    }
     return true;
+  }
   for (size_t index = 0; index < progress_.size(); ++index) {
+    if (!lags(index)) continue;
+    Progress& progress = progress_[index];
+    const bool is_responsive = !progress.was_late && !is_late(progress);
     const auto lives_there = [index](const router::SubRef& ref) { return ref.reactor == index; };
-    if (lags(index) && is_reached(destinations(), lives_there)) return true;
+    if (!(progress.is_awaited && is_responsive) && !is_reached(destinations(), lives_there))
+      continue;
+    progress.is_awaited = true;
+    add(is_responsive ? js::kSharedBottleneck : unresponsive_reactor(index));
+    return true;
   }
   return false;
 }
@@ -346,18 +373,31 @@ bool JsHost::lags(size_t reactor) const {
   return delivered_bytes_ - progress_[reactor].taken > mail_window();
 }
 
+bool JsHost::is_late(const Progress& progress) const {
+  return progress.is_asked && reactor_.now_ns() - progress.asked_ns > kRecheckNs / 2;
+}
+
+void JsHost::note_progress(size_t reactor, uint64_t taken) {
+  const Progress before = progress_[reactor];
+  progress_[reactor] = {.taken = taken, .was_late = is_late(before)};
+  if (!before.is_awaited) return;
+  report_room(unresponsive_reactor(reactor));
+  report_room(js::kSharedBottleneck);
+}
+
 // A reactor takes its mail before it runs a task. So a client that the mail has filled reports that before the answer.
 void JsHost::ask_for_progress(uint64_t sent) {
-  progress_[reactor_.index()].taken = sent;
+  note_progress(reactor_.index(), sent);
   for (size_t index = 0; index < progress_.size(); ++index) {
     Progress& progress = progress_[index];
     if (progress.is_asked || sent - progress.taken <= mail_window() / 2) continue;
     progress.is_asked = true;
+    progress.asked_ns = reactor_.now_ns();
     reactor_.mailbox().publish();
     broker_.reactors[index]->mailbox().post([&home = reactor_, host = origin(), index, sent] {
       home.mailbox().post([&home, host, index, sent] {
         if (Endpoint* const found = home.find(host))
-          static_cast<JsHost*>(found)->progress_[index] = {sent, false};
+          static_cast<JsHost*>(found)->note_progress(index, sent);
       });
     });
   }

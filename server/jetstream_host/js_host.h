@@ -6,7 +6,8 @@
 // held back for a subscriber who is far behind (that one is closed in the end), only for full
 // rings. While a link is full, only the consumers that deliver to it pause. Under a memory limit the same holds while
 // much waits for each reader of a consumer, and for a reactor that has not taken much of what consumers have sent: its
-// clients cannot report yet that they are full.
+// clients cannot report yet that they are full. While a consumer waits for such a reactor, the other consumers wait with it, so
+// that all take turns wherever their clients are. They do not wait for a reactor that is unresponsive.
 #pragma once
 #include <deque>
 #include <functional>
@@ -45,7 +46,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   void hold_back() override { hold_back_ = true; }
   uint64_t pause_of(std::string_view subject) override;
   bool lasts(uint64_t pause) override;
-  bool is_backed_up(std::string_view subject) override;
+  bool is_backed_up(std::string_view subject, std::vector<js::Bottleneck>& bottlenecks) override;
   bool has_interest(std::string_view subject) override;
   bool has_receiver(std::string_view inbox) override;
   bool has_literal_interest(std::string_view subject, std::string_view group) override;
@@ -87,7 +88,10 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   // How far a reactor has taken what consumers have delivered.
   struct Progress {
     uint64_t taken = 0;  // of delivered_bytes_
+    int64_t asked_ns = 0;
     bool is_asked = false;
+    bool is_awaited = false;  // a consumer has a message for one of its clients
+    bool was_late = false;    // with its latest answer
   };
 
   // Endpoint
@@ -110,6 +114,9 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   // Bytes that consumers may deliver before a reactor confirms that it has taken them.
   uint64_t mail_window() const;
   bool lags(size_t reactor) const;
+  bool is_late(const Progress& progress) const;
+  void note_progress(size_t reactor, uint64_t taken);
+  void report_room(js::Bottleneck bottleneck);
   // `sent`: the part of delivered_bytes_ that is no longer in waiting_.
   void ask_for_progress(uint64_t sent);
   void on_clock_step() override { on_wake_timer(); }
