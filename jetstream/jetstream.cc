@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "jetstream/config/stream_config_json.h"
+#include "jetstream/runtime/publish_results.h"
 
 namespace pipit::js {
 
@@ -171,6 +172,16 @@ Usage JetStream::usage() const {
     sum.messages += one.messages;
   }
   return sum;
+}
+
+std::shared_ptr<PublishResults> JetStream::publish_results(const std::string& account) {
+  const std::lock_guard lock(mutex_);
+  if (auto known = publish_results_[account].lock()) return known;
+  if (publish_results_.size() > 2 * managers_.size())
+    std::erase_if(publish_results_, [](const auto& entry) { return entry.second.expired(); });
+  auto results = std::make_shared<PublishResults>();
+  publish_results_[account] = results;
+  return results;
 }
 
 }  // namespace pipit::js

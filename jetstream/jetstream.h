@@ -68,6 +68,8 @@ class JetStream {
   int64_t reserved(StorageKind kind) const { return storage_->stores().reserved.of(kind); }
   // [any thread] The names of all streams on the disk by their accounts, also of accounts without JetStream.
   std::map<std::string, std::vector<std::string>> streams_on_disk() const;
+  // [any thread] All who hold the result for an account share one object, whether the account has JetStream now or not.
+  std::shared_ptr<PublishResults> publish_results(const std::string& account);
 
  private:
   // Another thread may destroy a Manager that nobody shares.
@@ -81,6 +83,7 @@ class JetStream {
   std::set<std::string> claimed_;
   std::set<const Manager*> leaving_;  // from disclaim() to retire(); the name may be claimed again
   std::map<std::string, Shared, std::less<>> managers_;
+  std::map<std::string, std::weak_ptr<PublishResults>> publish_results_;
   struct Retired {
     Shared manager;
     bool is_unused = false;  // else tasks of reactors may refer to it

@@ -15,6 +15,9 @@
 
 namespace pipit::js {
 
+class PublishReport;
+class PublishResults;
+
 // One message as the broker saw it. Views end with the call.
 struct HostMessage {
   std::string_view subject = {};
@@ -34,6 +37,8 @@ struct HostMessage {
   // Set when a message is delivered that another server has passed on.
   bool by_link = false;
   bool is_pulled = false, literal_inbox = false;  // as in proto::Message
+  // Set when a message is delivered whose result another subscriber awaits: see publish_results.h.
+  PublishReport* report = nullptr;
 
   size_t size() const { return subject.size() + reply.size() + headers.size() + payload.size(); }
 };

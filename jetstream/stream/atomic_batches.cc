@@ -57,7 +57,8 @@ AtomicBatches::Step AtomicBatches::drop(Batches::iterator batch, ApiError error,
 
 AtomicBatches::Step AtomicBatches::take(const StreamConfig& config, std::string_view subject,
                                         std::string_view headers, std::string_view payload,
-                                        const PublishHeaders& asks, int64_t now_ns) {
+                                        const PublishHeaders& asks, int64_t now_ns,
+                                        std::shared_ptr<PublishReport> report) {
   if (config.sealed) return refusal(api_error(JsErr::sealed));
   if (proto::exceeds_limit(headers, headers.size() + payload.size(), config.max_msg_size))
     return refusal(api_error(JsErr::message_too_large));
@@ -92,7 +93,8 @@ AtomicBatches::Step AtomicBatches::take(const StreamConfig& config, std::string_
   if (size > most) return drop(found, too_large(most), kBatchLarge);
 
   if (!at_end) {
-    Message message{std::string(subject), std::string(headers), std::string(payload)};
+    Message message{std::string(subject), std::string(headers), std::string(payload),
+                    std::move(report)};
     if (!level.empty()) proto::remove_header(message.headers, "Nats-Required-Api-Level");
     const uint64_t bytes = kMessageCost + subject.size() + message.headers.size() + payload.size();
     if (bytes > room_.bytes_max - std::min(room_.bytes, room_.bytes_max))

@@ -20,6 +20,8 @@
 
 namespace pipit::js {
 
+class PublishReport;
+
 // What all streams of a reactor may gather together, and what they have.
 struct BatchRoom {
   uint64_t bytes_max = uint64_t{128} << 20;
@@ -38,6 +40,7 @@ class AtomicBatches {
 
   struct Message {
     std::string subject, headers, payload;
+    std::shared_ptr<PublishReport> report = {};  // as in HostMessage
   };
 
   struct Step {
@@ -65,7 +68,8 @@ class AtomicBatches {
 
   // A message of a batch: it has a Nats-Batch-Id that is not empty.
   Step take(const StreamConfig& config, std::string_view subject, std::string_view headers,
-            std::string_view payload, const PublishHeaders& asks, int64_t now_ns);
+            std::string_view payload, const PublishHeaders& asks, int64_t now_ns,
+            std::shared_ptr<PublishReport> report = {});
 
   // When run_out() has something to do; 0: there are none.
   int64_t next_ns() const;

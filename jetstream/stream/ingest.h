@@ -22,6 +22,7 @@
 namespace pipit::js {
 
 class BatchSoFar;
+class PublishReport;
 
 // A publish on its way into the store. Views hold as long as the message that it came from, or
 // this.
@@ -34,6 +35,7 @@ struct Publish {
   bool by_stream = false;  // the stream itself made it: its headers may say anything
   bool beyond_limits =
       false;  // a deletion that is stored even if a limit is reached: see deletions.h
+  PublishReport* report = nullptr;  // as in HostMessage
   ScheduleRequest schedule;
   bool by_link = false;  // as in HostMessage
   std::string_view id;   // remembered against duplicates: see id_key()
@@ -46,10 +48,10 @@ struct Publish {
   bool is_synced = false;                             // as in store::NewMessage
   uint64_t last_on_subject =
       0;  // the newest message of its subject; only a stream that republishes looks it up
-  bool has_note = false;  // RollupNotes knows of it
-  uint64_t replaces = 0;  // as in store::NewMessage
+  bool has_note = false;        // RollupNotes knows of it
+  uint64_t replaces = 0;        // as in store::NewMessage
   bool offers_batches = false;  // the acknowledgement includes kBatchOffer
-  bool in_batch = false;  // of one of either kind, whose headers are checked in another order
+  bool in_batch = false;        // of one of either kind, whose headers are checked in another order
   // For messages that are stored together: the effects of the earlier ones. Null: this one is stored alone.
   const BatchSoFar* batch = nullptr;
   // For a publish that is stored alone, which later ones can wait for (stream_defer.cc).

@@ -2,9 +2,11 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "jetstream/runtime/host.h"
+#include "jetstream/runtime/publish_results.h"
 
 namespace pipit::js {
 
@@ -16,16 +18,18 @@ struct KeptMessage {
         payload(message.payload),
         from(message.from),
         by_link(message.by_link),
-        literal_inbox(message.literal_inbox) {}
+        literal_inbox(message.literal_inbox),
+        report(PublishReport::keep(message.report)) {}
   HostMessage view() const {
-    return {subject, reply, headers, payload, {},           from,
-            false,   false, by_link, false,   literal_inbox};
+    return {subject, reply,   headers, payload,       {},          from, false,
+            false,   by_link, false,   literal_inbox, report.get()};
   }
   size_t size() const { return subject.size() + reply.size() + headers.size() + payload.size(); }
 
   std::string subject, reply, headers, payload;
   uint64_t from;
   bool by_link, literal_inbox;
+  std::shared_ptr<PublishReport> report;
 };
 
 }  // namespace pipit::js

@@ -5,6 +5,7 @@
 
 #include "jetstream/config/memory_sizes.h"
 #include "jetstream/consumer/later.h"
+#include "jetstream/runtime/publish_results.h"
 #include "jetstream/setup/pattern_set.h"
 #include "jetstream/store/memory_store.h"
 #include "jetstream/store/refusals.h"
@@ -151,6 +152,7 @@ void Stream::take(const HostMessage& message, store::Patience patience) {
     publish.headers = publish.own_headers;
   publish.payload = message.payload;
   publish.by_link = message.by_link;
+  publish.report = message.report;
   publish.ts_ns = shard_.clock().wall_ns();
   if (setup_->store->is_behind()) shard_.host()->hold_back();
   const Settings& settings = shard_.settings();
@@ -313,6 +315,9 @@ bool Stream::roll_up(Publish& publish, store::Receipt& receipt) {
 
 // What comes of a message that was appended.
 bool Stream::follow_up(Publish& publish, store::Receipt& receipt) {
+  if (publish.report != nullptr) [[unlikely]]
+    publish.report->accept(
+        {setup_->name(), setup_->created_ns, receipt.seq, publish.ts_ns, publish.expires_ns});
   const bool is_rolled_up = publish.rollup == Publish::Rollup::none || roll_up(publish, receipt);
   // A dead letter is no marker, whatever headers its job had.
   if (publish.beyond_limits && !(setup_->receives_letters && letter::read(publish.headers)))

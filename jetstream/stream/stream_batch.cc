@@ -4,6 +4,7 @@
 #include <mutex>
 
 #include "jetstream/formats/advisory.h"
+#include "jetstream/runtime/publish_results.h"
 #include "jetstream/stream/batch_checks.h"
 #include "jetstream/stream/shard.h"
 #include "jetstream/stream/storage_limits.h"
@@ -15,8 +16,9 @@ bool Stream::take_batch(const Publish& publish) {
   const PublishHeaders asks(publish.headers);
   const std::string_view id = asks[PublishHeader::batch_id];
   if (id.empty()) return false;
-  AtomicBatches::Step step = batches_.take(setup_->config, publish.subject, publish.headers,
-                                           publish.payload, asks, instant_of(publish.ts_ns).ns());
+  AtomicBatches::Step step =
+      batches_.take(setup_->config, publish.subject, publish.headers, publish.payload, asks,
+                    instant_of(publish.ts_ns).ns(), PublishReport::keep(publish.report));
   if (!step.abandoned.empty()) abandoned(id, step.abandoned);
   switch (step.kind) {
     case AtomicBatches::Step::Kind::gathered:
@@ -68,6 +70,7 @@ void Stream::commit(const Publish& last, std::string_view id,
     publish.subject = messages[i].subject;
     publish.headers = messages[i].headers;
     publish.payload = messages[i].payload;
+    publish.report = messages[i].report.get();
     publish.ts_ns = last.ts_ns;
     publish.in_batch = true;
     publish.batch = &so_far;

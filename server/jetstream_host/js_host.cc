@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "jetstream/runtime/publish_results.h"
 #include "protocol/api_subjects.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
@@ -117,6 +118,18 @@ bool belongs_to(const router::SubRef& ref, const Origin& endpoint) {
   return ref.reactor == endpoint.reactor && ref.connection == endpoint.slot;
 }
 
+// `slot`: of an endpoint on the first reactor. It bypasses the match cache, which must not be used inside a delivery.
+bool is_subscribed(const Account& account, uint32_t slot, std::string_view subject) {
+  const router::MatchRef match = account.interest.match(subject);
+  const auto has_it = [slot](const auto& refs) {
+    return std::ranges::any_of(refs, [slot](const router::SubRef& ref) {
+      return belongs_to(ref, {0, slot, 0});
+    });
+  };
+  return match && (has_it(match->plain) ||
+                   std::ranges::any_of(match->groups, has_it, &router::QueueGroup::members));
+}
+
 }  // namespace
 
 JsHost& JsHost::open(Reactor& reactor, std::string_view account) {
@@ -153,13 +166,34 @@ JsHost::~JsHost() { reactor_.timers().cancel(wake_timer_); }
   return adapt_for(*receiver, ref, message, passed) ? receiver : nullptr;
 }
 
+// MQTT clients queue their messages themselves, and sessions queue nothing that a stream import brings.
+inline std::shared_ptr<js::PublishReport> JsHost::begin_report(const router::SubRef& ref,
+                                                               const js::Receiver& receiver,
+                                                               const net::SlabRef& slab,
+                                                               js::HostMessage& passed) {
+  const uint32_t slot =
+      results_ == nullptr ? js::PublishResults::kNobody : results_->subscriber.load();
+  if (slot == js::PublishResults::kNobody || ref.import != 0 ||
+      (passed.from & kStoresOwnMessages) != 0 || passed.subject.starts_with('$') ||
+      !is_subscribed(account(), slot, passed.subject))
+    return nullptr;
+  auto report = std::make_shared<js::PublishReport>(
+      results_, js::PublishResult{.message = passed.subject.data(),
+                                  .buffer = std::make_shared<net::SlabRef>(slab.share()),
+                                  .by_outbox = receiver.is_outbox()});
+  passed.report = report.get();
+  return report;
+}
+
 Delivered JsHost::deliver(const router::SubRef& ref, const proto::Message& message,
-                          const net::SlabRef&, uint64_t origin_cid) {
+                          const net::SlabRef& slab, uint64_t origin_cid) {
   js::HostMessage passed = host_message(message, origin_cid);
   js::Receiver* const receiver = receiver_of(ref, message, passed);
   if (receiver == nullptr) return Delivered::no;
   wake();
+  const auto report = begin_report(ref, *receiver, slab, passed);
   const bool taken = receiver->receive(passed);
+  if (report.use_count() > 1) report->postpone();
   if (std::exchange(hold_back_, false)) [[unlikely]]
     return Delivered::flooding;
   return taken ? Delivered::yes : Delivered::no;
@@ -179,7 +213,9 @@ Delivered JsHost::deliver_traced(const router::SubRef& ref, const proto::Message
   const auto tell = [pending](const js::Receiver::Outcome& outcome) {
     pending->stored(outcome.stream, outcome.subject, outcome.no_interest, outcome.error);
   };
+  const auto report = begin_report(ref, *receiver, slab, passed);
   const bool taken = receiver->receive_traced(passed, trace.only(), tell);
+  if (report.use_count() > 1) report->postpone();
   if (std::exchange(hold_back_, false)) return Delivered::flooding;
   return taken ? Delivered::yes : Delivered::no;
 }

@@ -11,10 +11,12 @@
 #pragma once
 #include <deque>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "jetstream/runtime/host.h"
@@ -37,6 +39,7 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
     guest_ = &guest;
     wake();
   }
+  void report_to(std::shared_ptr<js::PublishResults> results) { results_ = std::move(results); }
   // The guest gets a turn. Only hosts that were woken get one, so an idle account costs the reactor nothing.
   void wake();
 
@@ -103,6 +106,11 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   // Null: the message is not for this subscription.
   js::Receiver* receiver_of(const router::SubRef& ref, const proto::Message& message,
                             js::HostMessage& passed);
+  // Null: nobody awaits the result of this message.
+  std::shared_ptr<js::PublishReport> begin_report(const router::SubRef& ref,
+                                                  const js::Receiver& receiver,
+                                                  const net::SlabRef& slab,
+                                                  js::HostMessage& passed);
   Subscription add_receiver(Subscription id, std::string_view subject, std::string_view queue,
                             js::Receiver& receiver);
   bool gather(const Outgoing& message);
@@ -126,7 +134,8 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   }
 
   js::Guest* guest_ = nullptr;
-  std::vector<js::Receiver*> receivers_;  // by slot of the subscription's record
+  std::shared_ptr<js::PublishResults> results_;  // null if the guest has no streams
+  std::vector<js::Receiver*> receivers_;         // by slot of the subscription's record
   std::deque<Waiting> waiting_;
   std::vector<FullLink> full_links_;
   uint64_t last_pause_ = 0;

@@ -37,12 +37,13 @@ std::map<std::string, js::AccountLimits> tiers_of(const Broker& broker,
   return tiers;
 }
 
-js::Home make_home(Reactor& reactor, const std::string& account) {
+js::Home make_home(Reactor& reactor, js::JetStream& jetstream, const std::string& account) {
   // Used only on the reactor. Tasks may run before the host has opened, and after it has ended.
   const auto place = std::make_shared<std::optional<Origin>>();
-  const auto open = [&reactor, account, place](js::Guest& guest) -> js::Host& {
+  const auto open = [&reactor, &jetstream, account, place](js::Guest& guest) -> js::Host& {
     JsHost& host = JsHost::open(reactor, account);
     *place = host.origin();
+    host.report_to(jetstream.publish_results(account));
     host.take_in(guest);
     return host;
   };
@@ -62,8 +63,8 @@ js::Manager& add(Broker& broker, js::JetStream& jetstream, const std::string& ac
   settings.account = account;
   settings.account_limits = [&broker, account] { return limits_of(broker.accounts, account); };
   settings.account_tiers = [&broker, account] { return tiers_of(broker, account); };
-  const auto home_on = [&broker, account](size_t i) {
-    return make_home(*broker.reactors[i], account);
+  const auto home_on = [&broker, &jetstream, account](size_t i) {
+    return make_home(*broker.reactors[i], jetstream, account);
   };
   return jetstream.add(std::move(settings), {broker.reactors.size(), home_on});
 }

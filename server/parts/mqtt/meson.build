@@ -9,7 +9,8 @@ mqtt_cold += files('mqtt_connection_login.cc', 'mqtt_connection_retained.cc', 'p
   'sessions/open_session_releases.cc', 'sessions/session.cc', 'sessions/session_maintenance.cc',
   'sessions/session_record.cc', 'sessions/sessions.cc', 'sessions/wills.cc', 'shared_subscriptions.cc',
   'sessions/account_storage.cc', 'sessions/copy_progress.cc', 'sessions/permission_updates.cc',
-  'sessions/session_permissions.cc', 'sessions/storage_move.cc', 'stream_queries.cc', 'suspended_filters.cc')
+  'sessions/session_permissions.cc', 'sessions/storage_move.cc', 'stream_queries.cc', 'suspended_filters.cc',
+  'pending_copies.cc')
 if has_part['jetstream']
   mqtt_cold += files('sessions/queue_sizes.cc')
 endif

@@ -202,6 +202,12 @@ void mark_expiry(std::string& headers, int64_t at_ms) {
   proto::append_header(headers, kExpires, std::to_string(at_ms / kMsPerSecond) + "." + decimals);
 }
 
+void limit_expiry(std::string& headers, int64_t at_ms) {
+  const std::optional<int64_t> own_ms = expiry_in(headers);
+  if (own_ms) proto::remove_header(headers, kExpires);
+  mark_expiry(headers, std::min(at_ms, own_ms.value_or(at_ms)));
+}
+
 void mark_response(std::string& headers, std::string_view reply) {
   if (!reply.empty()) proto::set_header(headers, kResponse, reply);
 }

@@ -41,6 +41,8 @@ void mark_retained(std::string& headers);
 void mark_response(std::string& headers, std::string_view reply);
 // For a message that begins its life now and has no expiry yet. `at_ms`: Unix time.
 void mark_expiry(std::string& headers, int64_t at_ms);
+// The same for any message. An earlier expiry stays.
+void limit_expiry(std::string& headers, int64_t at_ms);
 // Unix time in milliseconds. Nothing: it does not expire.
 std::optional<int64_t> expiry_in(std::string_view headers);
 

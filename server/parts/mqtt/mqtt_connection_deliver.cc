@@ -57,7 +57,11 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
   const bool is_queued =
       published > 0 && ref.import == 0 && !(by_device && is_imported(message.headers(), published));
   // The seat of the session is the member of the group for this one.
-  if (granted.shared && is_queued && granted.way == Way::queue) return Delivered::no;
+  if (granted.shared && is_queued && granted.way == Way::queue) {
+    // The seat needs the stream's result, however many members pass the message on.
+    if (!by_device) mqtt_account_->publish_results().add({.message = message.subject.data()});
+    return Delivered::no;
+  }
 
   Sending sending{message, slab};
   sending.is_imported = ref.import != 0;

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "jetstream/runtime/publish_results.h"
 #include "server/accounts/account.h"
 #include "server/broker/interfaces/session_reports.h"
 #include "server/buffers/memory/ledger.h"
@@ -52,6 +53,7 @@ class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
 
   const Account& account() const { return account_; }
   Senders& senders() { return senders_; }
+  js::PublishResults& publish_results() { return *publish_results_; }
   // Of the absent sessions together, with their queues.
   const std::shared_ptr<MemoryOwner>& absent_owner() const { return absent_owner_; }
   // Of the queues of connected sessions. Without a limit, these sessions have no owners of their own.
@@ -86,6 +88,7 @@ class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
   Broker& broker_;
   const Account& account_;
   Senders& senders_;
+  const std::shared_ptr<js::PublishResults> publish_results_;
   const std::shared_ptr<MemoryOwner> connected_owner_, absent_owner_;
   std::vector<Local> locals_;
   Sessions sessions_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "jetstream/config/memory_sizes.h"
+#include "protocol/headers.h"
 #include "protocol/short_hash.h"
 #include "server/broker/broker.h"
 #include "server/broker/mqtt_subjects.h"
@@ -15,6 +16,22 @@
 #include "server/parts/mqtt/sessions/catch_up.h"
 
 namespace pipit::mqtt {
+namespace {
+
+size_t memory_of_copy(const proto::Message& message) {
+  return sizeof(StoredPublish) + message.headers().size() + message.body().size();
+}
+
+// A device does not learn what a stream answers, and an outbox stores only for the hub. So these messages reach the sessions even
+// if they are declined, unless they have an id for retries.
+bool is_withheld(const PendingCopies::Copy& copy) {
+  if (copy.result == nullptr || copy.result->kind != js::PublishResult::Kind::declined)
+    return false;
+  return !(copy.by_device || copy.result->by_outbox) ||
+         proto::header_value(copy.held.message.headers(), "Nats-Msg-Id").has_value();
+}
+
+}  // namespace
 
 SessionCopier& SessionCopier::open(Reactor& reactor, MqttAccount& realm, SharedSubscriptions& seats,
                                    std::function<void()> closed) {
@@ -27,6 +44,12 @@ SessionCopier& SessionCopier::open(Reactor& reactor, MqttAccount& realm, SharedS
   const std::string subjects = std::string(Records::kRetained) + ">";
   (void)opened.subscribe(subjects, {}, subjects);
   opened.retained_since_ = opened.subscriptions_.find(subjects)->generation;
+  // It flushes inside the task, so that a later look_at_consumers() finds the copies.
+  realm.publish_results().listen([&reactor, self = opened.origin()] {
+    reactor.mailbox().post([&reactor, self] {
+      if (Endpoint* const found = reactor.find(self)) found->flush();
+    });
+  });
   return opened;
 }
 
@@ -49,6 +72,7 @@ void SessionCopier::change(const Session& session, const QueueFilters& before,
                            const QueueFilters& now, const Origin* device) {
   const std::string hash = proto::short_hash(session.client_id);
   const std::lock_guard lock(mutex_);
+  realm_.publish_results().subscriber = slot_;
   for (const QueueFilter& wish : now)
     if (wish.group.empty())
       add(wish.pattern);
@@ -56,6 +80,8 @@ void SessionCopier::change(const Session& session, const QueueFilters& before,
       seats_.add(wish, hash, device, session.access.group_permissions());
   for (const QueueFilter& wish : before)
     if (wish.group.empty() || !now.contains(wish)) remove(wish, hash);
+  if (wanted_by_.empty() && seats_.empty())
+    realm_.publish_results().subscriber = js::PublishResults::kNobody;
 }
 
 void SessionCopier::add(const std::string& pattern) {
@@ -110,6 +136,7 @@ Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message
   const bool is_in_stream = !by_device && realm_.is_in_stream(reactor_, message);
   uint8_t qos =
       by_device ? qos_in(message.headers()).value_or(0) : qos_by_link(message, origin_cid);
+  const bool has_own_qos = qos > 0;
   if (qos == 0 && is_in_stream) qos = 1;
   if (qos == 0) return Delivered::no;
   Share share;
@@ -127,6 +154,7 @@ Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message
                         std::move(share),
                         qos,
                         is_in_stream,
+                        has_own_qos,
                         realm_.senders().find(reactor_.index(), message.headers(), origin_cid)});
   reactor_.mark_dirty(*this);
   return is_for_seat ? Delivered::yes : Delivered::no;
@@ -146,36 +174,56 @@ void SessionCopier::take_retained(const proto::Message& message) {
 }
 
 void SessionCopier::flush() {
-  if (closing_ || reactor_.delivery().busy() || collected_.empty()) return;
-  for (Collected& each : std::exchange(collected_, {})) {
-    const proto::Message& message = each.held.message;
-    const size_t bytes = sizeof(StoredPublish) + message.payload.size();
-    std::shared_ptr<StoredPublish> copy;
-    if (each.is_in_stream) {
-      copy = copy_of_missed(message.subject, message.headers(), message.body(), 0,
-                            std::move(each.share), each.qos);
-      has_copied_ = true;
-    } else {
-      copy = std::make_shared<StoredPublish>();
-      copy->subject = message.subject;
-      copy->to_queues = each.share.hash.empty();
-      if (!copy->to_queues) copy->shares.push_back(std::move(each.share));
-      copy->qos = each.qos;
-      copy->insists =
-          copying_bytes_.bytes() <
-          std::min(uint64_t{16} << 20, js::room_in_transit(*broker_.memory.jetstream()));
-      copy->held = std::move(each.held);
-    }
-    copy->from = each.sender;
-    copying_bytes_.add(bytes);
-    copy->done = [home = &reactor_, self = origin(), number = copies_.begin(),
-                  bytes](const Result<void>& result) {
-      if (Endpoint* const found = home->find(self))
-        static_cast<SessionCopier*>(found)->end_copy(number, bytes, result);
-    };
-    realm_.records().store(realm_.api(reactor_), copy);
+  if (closing_ || reactor_.delivery().busy()) return;
+  for (PendingCopies::Copy& each : std::exchange(collected_, {})) {
+    has_copied_ |= each.is_in_stream;
+    copying_bytes_.add(memory_of_copy(each.held.message));
+    pending_.add(std::move(each));
   }
+  for (PendingCopies::Copy& each :
+       pending_.advance(realm_.publish_results().take(), !seats_.empty()))
+    store(each);
   reactor_.mailbox().publish();
+  if (!pending_.begin_round()) return;
+  reactor_.visit_all([](Reactor&) {},
+                     [home = &reactor_, self = origin()] {
+                       if (auto* const found = static_cast<SessionCopier*>(home->find(self))) {
+                         found->pending_.end_round();
+                         found->flush();
+                       }
+                     });
+}
+
+void SessionCopier::store(PendingCopies::Copy& ready) {
+  const proto::Message& message = ready.held.message;
+  const size_t bytes = memory_of_copy(message);
+  if (is_withheld(ready)) {
+    copying_bytes_.remove(bytes);
+    return copies_.end(ready.write);
+  }
+  std::shared_ptr<StoredPublish> copy;
+  if (ready.is_in_stream) {
+    copy = copy_of_missed(message.subject, message.headers(), message.body(),
+                          ready.result->accepted, 0, std::move(ready.share), ready.qos);
+    has_copied_ = true;
+  } else {
+    copy = std::make_shared<StoredPublish>();
+    copy->subject = message.subject;
+    copy->to_queues = ready.share.hash.empty();
+    if (!copy->to_queues) copy->shares.push_back(std::move(ready.share));
+    copy->qos = ready.qos;
+    copy->insists = storing_bytes_ <
+                    std::min(uint64_t{16} << 20, js::room_in_transit(*broker_.memory.jetstream()));
+    copy->held = std::move(ready.held);
+  }
+  copy->from = ready.sender;
+  storing_bytes_ += bytes;
+  copy->done = [home = &reactor_, self = origin(), number = ready.write,
+                bytes](const Result<void>& result) {
+    if (Endpoint* const found = home->find(self))
+      static_cast<SessionCopier*>(found)->end_copy(number, bytes, result);
+  };
+  realm_.records().store(realm_.api(reactor_), copy);
 }
 
 void SessionCopier::after_copies(const std::function<void()>& then) {
@@ -199,6 +247,7 @@ void SessionCopier::withdraw() {
 
 void SessionCopier::end_copy(uint64_t number, size_t bytes, const Result<void>& result) {
   copies_.end(number);
+  storing_bytes_ -= bytes;
   copying_bytes_.remove(bytes);
   if (loses_copies_ || !result.ok())
     broker_.incidents.set_failure(failure_name(), result.error().text);
@@ -210,6 +259,8 @@ void SessionCopier::end_copy(uint64_t number, size_t bytes, const Result<void>& 
 void SessionCopier::on_close() {
   collected_.clear();
   closed_();
+  realm_.publish_results().subscriber = js::PublishResults::kNobody;
+  realm_.publish_results().listen(nullptr);
   finish();
 }
 

@@ -1,7 +1,8 @@
 // SessionCopier: listens in place of sessions, and copies into their queues what no publisher puts there:
 //
 // - What a NATS client publishes to a stream. It is as safe as an MQTT message with QoS 1, so it takes the same way to each
-//   session with such a subscription, whether its client is connected or not.
+//   session with such a subscription, whether its client is connected or not. The stream alone decides whether the message is new,
+//   and when it expires (pending_copies.h).
 // - Messages with QoS 1 and 2 of other servers (across_links.h).
 // - Messages with QoS 1 and 2 that Delivery brings to a seat (shared_subscriptions.h): delayed wills, messages of streams and of other accounts, and those
 //   that the chosen member of a queue group could not take.
@@ -22,6 +23,7 @@
 #include "server/broker/internal_endpoint.h"
 #include "server/buffers/memory/ledger.h"
 #include "server/parts/mqtt/open_writes.h"
+#include "server/parts/mqtt/pending_copies.h"
 #include "server/parts/mqtt/sessions/session.h"
 #include "server/parts/mqtt/shared_subscriptions.h"
 
@@ -59,15 +61,8 @@ class SessionCopier final : public InternalEndpoint {
   void on_settings(const Settings& before) override;
 
  private:
-  struct Collected {
-    HeldMessage held;
-    Share share;  // the one session that gets it; without a hash: all do that want it
-    uint8_t qos = 1;
-    bool is_in_stream = false;
-    Sender sender = kNoSender;
-  };
-
   void on_close() override;
+  void store(PendingCopies::Copy& ready);
   void take_retained(const proto::Message& message);
   std::string failure_name() const;
   void end_copy(uint64_t number, size_t bytes, const Result<void>& result);
@@ -85,11 +80,13 @@ class SessionCopier final : public InternalEndpoint {
   std::mutex mutex_;             // of what follows
   std::map<std::string, uint32_t, std::less<>> wanted_by_;  // patterns, and how many have them
   // Of the reactor:
-  std::vector<Collected> collected_;
+  std::vector<PendingCopies::Copy> collected_;  // since the last flush()
   OpenWrites copies_;
+  PendingCopies pending_{copies_};
   // While the store is full, copies wait in memory for another attempt. Beyond 16 MiB, or without room, they get only one.
-  MemoryCharge copying_bytes_;
-  bool loses_copies_ = false;  // the last one could not be stored
+  uint64_t storing_bytes_ = 0;
+  MemoryCharge copying_bytes_;  // these bytes, and those of `pending_`
+  bool loses_copies_ = false;   // the last one could not be stored
   bool has_copied_ = false;
 };
 

@@ -12,6 +12,7 @@
 #include "server/jetstream_host/setup/jetstream_setup.h"
 #include "server/parts/mqtt/records.h"
 #if PIPIT_JETSTREAM
+#include "jetstream/formats/message_ttl.h"
 #include "jetstream/formats/publish_headers.h"
 #include "jetstream/jetstream.h"
 #include "jetstream/stream/stream.h"
@@ -162,12 +163,25 @@ std::vector<UserStream> user_streams(const Broker& broker, const Account& accoun
   const js::Manager* const manager = manager_of(broker, account);
   if (manager == nullptr) return found;
   for (const js::SetupRef& stream : manager->catalogue().all()) {
-    UserStream one{stream->name(), {}};
+    UserStream one{
+        stream->name(), {}, stream->created_ns, js::heeds_ttl(stream->config, kNsPerSecond)};
     for (const std::string& subject : stream->config.subjects)
       if (!subject.starts_with('$')) one.subjects.push_back(subject);
     if (!one.subjects.empty()) found.push_back(std::move(one));
   }
   return found;
+}
+
+int64_t expiry_in_stream(const UserStream& stream, std::string_view headers, int64_t ts_ns) {
+  if (!stream.honours_ttl) return 0;
+  const auto ttl_ns = js::parse_message_ttl(js::PublishHeaders(headers)[js::PublishHeader::ttl]);
+  return js::expires_at(ts_ns, ttl_ns.value_or(0));
+}
+
+std::shared_ptr<js::PublishResults> publish_results_of(const Broker& broker,
+                                                       const Account& account) {
+  if (broker.jetstream == nullptr) return std::make_shared<js::PublishResults>();
+  return broker.jetstream->publish_results(account.name);
 }
 
 std::vector<StreamPosition> stream_positions(const Broker& broker, const Account& account,
@@ -222,6 +236,10 @@ void look_at_queued_ids(const Broker&, const Account&, std::function<void(const 
 std::string fault_of_queues(const Broker&, const Account&) { return {}; }
 bool has_stored_sessions(const Broker&, const Account&) { return false; }
 std::vector<UserStream> user_streams(const Broker&, const Account&) { return {}; }
+int64_t expiry_in_stream(const UserStream&, std::string_view, int64_t) { return 0; }
+std::shared_ptr<js::PublishResults> publish_results_of(const Broker&, const Account&) {
+  return std::make_shared<js::PublishResults>();
+}
 std::vector<StreamPosition> stream_positions(const Broker&, const Account&, int64_t) { return {}; }
 bool StreamSubjects::take(const Broker&, const Account&, const proto::Message&, int64_t) {
   return false;

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "jetstream/runtime/publish_results.h"
 #include "protocol/message.h"
 #include "protocol/mqtt/queue_name.h"
 #include "server/broker/mqtt_subjects.h"
@@ -55,7 +56,14 @@ bool has_stored_sessions(const Broker& broker, const Account& account);
 struct UserStream {
   std::string name;
   std::vector<std::string> subjects;
+  int64_t created_ns = 0;
+  bool honours_ttl = false;
 };
+// As AcceptedMessage::expires_ns, for a message that the stream has stored at `ts_ns`.
+int64_t expiry_in_stream(const UserStream& stream, std::string_view headers, int64_t ts_ns);
+// [any thread] Never null.
+std::shared_ptr<js::PublishResults> publish_results_of(const Broker& broker,
+                                                       const Account& account);
 // The streams of an account, without the server's own.
 std::vector<UserStream> user_streams(const Broker& broker, const Account& account);
 

@@ -29,13 +29,15 @@ struct CatchingUp {
   std::vector<UserStream> streams;  // that are still to be read
   CatchUp what;
   std::function<void(bool is_complete)> done;
-  std::multiset<uint64_t> copied = {};  // what copies there are, as copy_key()
+  std::multiset<uint64_t> copied =
+      {};  // what copies there are: hashes of their ids, or else copy_key()
   std::deque<std::shared_ptr<StoredPublish>> missed = {};
   std::deque<size_t> copies_of_each = {};  // how many entries of `missed` each stream message made
   size_t missed_bytes = 0, storing = 0;
   std::map<std::string, uint64_t> copied_seqs = {};  // by stream
   uint64_t copied_seq = 0;                           // of the stream that is being read
-  size_t turn = 0;  // of the members of groups
+  UserStream stream = {};                            // that is being read
+  size_t turn = 0;                                   // of the members of groups
 };
 using CatchingUpRef = std::shared_ptr<CatchingUp>;
 
@@ -52,7 +54,20 @@ bool is_wanted_of(const CatchUp& what, const std::string& subjects) {
       what.patterns, [&](const std::string& pattern) { return proto::collide(subjects, pattern); });
 }
 
-// `group`: empty for the copy that all other subscriptions have in common.
+constexpr std::string_view kStreamCopyId = "$stream ";
+
+// `group`: empty for the copy that all other subscriptions have in common. The timestamp is part of the id, because a stream reuses
+// the sequences of messages that it has lost in a failed write or a crash.
+std::string id_of_stream_copy(const js::AcceptedMessage& original, std::string_view group) {
+  std::string id = std::string(kStreamCopyId).append(original.stream);
+  for (const int64_t number :
+       {original.created_ns, static_cast<int64_t>(original.seq), original.ts_ns})
+    id.append(" ").append(std::to_string(number));
+  if (!group.empty()) id.append(" ").append(proto::short_hash(group));
+  return id;
+}
+
+// For a copy without such an id, as earlier releases have stored it.
 uint64_t copy_key(std::string_view subject, std::string_view payload, std::string_view group) {
   return content_hash(group, content_key(subject, payload));
 }
@@ -60,13 +75,18 @@ uint64_t copy_key(std::string_view subject, std::string_view payload, std::strin
 // Adds a copy to `missed`, unless the queues contain that copy already.
 void add_copy(CatchingUp& work, const JsApiClient::Answer& message, int64_t stored_ns,
               Share share) {
-  const auto copy = work.copied.find(copy_key(message.subject, message.body, share.group));
+  const js::AcceptedMessage original{work.stream.name, work.stream.created_ns,
+                                     message.place().stream_seq, stored_ns,
+                                     expiry_in_stream(work.stream, message.headers, stored_ns)};
+  auto copy = work.copied.find(content_hash(id_of_stream_copy(original, share.group)));
+  if (copy == work.copied.end())
+    copy = work.copied.find(copy_key(message.subject, message.body, share.group));
   if (copy != work.copied.end()) return void(work.copied.erase(copy));
   // This comes second, so that the copy of an old message never counts for a new one with the same content.
-  if (message.place().stream_seq <= work.copied_seq) return;
+  if (original.seq <= work.copied_seq) return;
   work.missed_bytes += 2 * sizeof(StoredPublish) + message.headers.size() + message.body.size();
-  work.missed.push_back(
-      copy_of_missed(message.subject, message.headers, message.body, stored_ns, std::move(share)));
+  work.missed.push_back(copy_of_missed(message.subject, message.headers, message.body, original,
+                                       stored_ns, std::move(share)));
 }
 
 void take_missed(CatchingUp& work, const JsApiClient::Answer& message) {
@@ -119,6 +139,7 @@ void read_next(const CatchingUpRef& work) {
   StreamRead read{.stream = work->streams.back().name,
                   .since_unix_ns = work->what.progress.unix_ns};
   work->copied_seq = work->copied_seqs[read.stream];
+  work->stream = std::move(work->streams.back());
   work->streams.pop_back();
   // Under a limit, copies cannot wait in memory until it is known which are the latest. SessionMaintenance drops the others.
   ReadPause pause;
@@ -155,23 +176,21 @@ std::map<std::string, uint64_t> valid_positions(const JsApiClient& api,
 }  // namespace
 
 std::shared_ptr<StoredPublish> copy_of_missed(std::string_view subject, std::string_view headers,
-                                              std::string_view payload, int64_t stored_ns,
-                                              Share share, uint8_t qos) {
+                                              std::string_view payload,
+                                              const js::AcceptedMessage& original,
+                                              int64_t stored_ns, Share share, uint8_t qos) {
   auto copy = std::make_shared<StoredPublish>();
-  // What its stream takes once is copied once.
-  if (const auto id = proto::header_value(headers, "Nats-Msg-Id"); id && !id->empty())
-    copy->id = std::string(*id).append(" ").append(subject);
+  if (original.seq != 0) copy->id = id_of_stream_copy(original, share.group);
   std::string marked(headers);
   mark_missed(marked, stored_ns, qos);
+  if (original.expires_ns != 0 && original.expires_ns != INT64_MAX)
+    limit_expiry(marked, original.expires_ns / kNsPerMs);
   copy->held = own_copy(subject, {}, marked, payload);
   copy->subject = subject;
   copy->qos = qos;
   copy->insists = true;
   copy->to_queues = share.hash.empty();
-  if (copy->to_queues) return copy;
-  // The copies for other groups, and the one for all sessions, must not count as duplicates of this one.
-  if (!copy->id.empty()) copy->id.append(" ").append(proto::short_hash(share.group));
-  copy->shares.push_back(std::move(share));
+  if (!copy->to_queues) copy->shares.push_back(std::move(share));
   return copy;
 }
 
@@ -190,6 +209,9 @@ void catch_up(JsApiClient& api, Records& records, CatchUp what,
                           .since_unix_ns = work->what.progress.unix_ns};
   const auto take = [work](const JsApiClient::Answer& message) {
     if (!missed_at(message.headers)) return;
+    if (const auto id = proto::header_value(message.headers, "Nats-Msg-Id");
+        id && id->starts_with(kStreamCopyId))
+      return void(work->copied.insert(content_hash(*id)));
     std::string_view subject = message.subject.substr(kQueueSubjects.size());
     if (subject.starts_with(kOwnSubjects))
       subject.remove_prefix(subject.find('.', kOwnSubjects.size()) + 1);

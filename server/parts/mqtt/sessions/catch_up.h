@@ -15,10 +15,12 @@
 namespace pipit::mqtt {
 
 // A message of a stream as one with `qos` for the queues. `stored_ns`: when its stream got it, Unix time; 0: just now.
+// `original` gives the copy its message id and its expiry; it is empty if no stream has accepted the message.
 // `share`: the one session that gets it; without a hash, all do that want it.
 std::shared_ptr<StoredPublish> copy_of_missed(std::string_view subject, std::string_view headers,
-                                              std::string_view payload, int64_t stored_ns,
-                                              Share share, uint8_t qos = 1);
+                                              std::string_view payload,
+                                              const js::AcceptedMessage& original,
+                                              int64_t stored_ns, Share share, uint8_t qos = 1);
 
 struct CatchUp {
   // A shared subscription with QoS 1 or 2.
@@ -31,7 +33,7 @@ struct CatchUp {
   std::vector<std::string> patterns;  // of all other subscriptions with QoS 1 or 2
   std::map<std::string, std::vector<Member>> groups;
   CopyProgress progress;
-  size_t most = 0;            // messages of each stream that are copied; the latest ones
+  size_t most = 0;  // messages of each stream that are copied; the latest ones
 };
 // [the reactor of `api`, not inside a delivery] `done` is called there when the copies are on the disk, or with
 // false when the server stops before it has read the streams.

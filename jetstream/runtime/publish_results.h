@@ -1,0 +1,105 @@
+// PublishResults: tells one subscriber of an account what the account's streams have decided about the messages that it receives, too.
+// MQTT uses it to queue for its sessions exactly the messages that a stream accepts as new.
+//
+// A stream accepts a message when it appends it, which is before the commit. Inline, because a host is also built without JetStream.
+#pragma once
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace pipit::js {
+
+// Where a stream has put a message.
+struct AcceptedMessage {
+  std::string stream;
+  int64_t created_ns = 0;  // of the stream
+  uint64_t seq = 0;
+  int64_t ts_ns = 0;
+  int64_t expires_ns = 0;  // Unix time, from its Nats-TTL; 0 or INT64_MAX: never
+};
+
+struct PublishResult {
+  enum class Kind : uint8_t {
+    unknown,  // there is no decision to report, but the message is still on its way to the subscriber
+    postponed,  // the stream waits for a read or for the rest of a batch; another result follows
+    accepted,
+    declined,  // rejected, or a duplicate
+  };
+  Kind kind = Kind::unknown;
+  // The address of the subject, which all receivers of one publish share. Null in the result that follows `postponed`.
+  const void* message = nullptr;
+  std::shared_ptr<const void> buffer = {};  // keeps other messages from reusing that address
+  const void* report = nullptr;  // the same for `postponed` and the result that follows it
+  bool by_outbox = false;
+  AcceptedMessage accepted = {};
+};
+
+// Any thread.
+class PublishResults {
+ public:
+  static constexpr uint32_t kNobody = UINT32_MAX;
+
+  // `wake` is called with a lock held when take() has something new. Null discards all results.
+  void listen(std::function<void()> wake) {
+    const std::lock_guard lock(mutex_);
+    wake_ = std::move(wake);
+    results_.clear();
+  }
+  void add(PublishResult result) {
+    const std::lock_guard lock(mutex_);
+    if (!wake_) return;
+    results_.push_back(std::move(result));
+    if (results_.size() == 1) wake_();
+  }
+  std::vector<PublishResult> take() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(results_, {});
+  }
+
+  // The subscriber's slot on the first reactor; kNobody while it wants no messages.
+  std::atomic<uint32_t> subscriber{kNobody};
+
+ private:
+  std::mutex mutex_;
+  std::function<void()> wake_;
+  std::vector<PublishResult> results_;
+};
+
+// Accompanies one message through its stream, on that reactor. If its last owner releases it without accept(), on any thread, it
+// reports the message as declined.
+class PublishReport : public std::enable_shared_from_this<PublishReport> {
+ public:
+  PublishReport(std::shared_ptr<PublishResults> results, PublishResult result)
+      : results_(std::move(results)), result_(std::move(result)) {}
+  PublishReport(const PublishReport&) = delete;
+  ~PublishReport() { send(PublishResult::Kind::declined); }
+
+  static std::shared_ptr<PublishReport> keep(PublishReport* report) {
+    return report == nullptr ? nullptr : report->shared_from_this();
+  }
+  // Has no effect after accept().
+  void postpone() { send(PublishResult::Kind::postponed); }
+  void accept(AcceptedMessage message) {
+    result_.accepted = std::move(message);
+    send(PublishResult::Kind::accepted);
+    results_.reset();
+  }
+
+ private:
+  [[gnu::noinline]] void send(PublishResult::Kind kind) {
+    if (results_ == nullptr) return;
+    result_.kind = kind;
+    result_.report = this;
+    results_->add(std::exchange(result_, PublishResult{.by_outbox = result_.by_outbox}));
+  }
+
+  std::shared_ptr<PublishResults> results_;
+  PublishResult result_;
+};
+
+}  // namespace pipit::js
