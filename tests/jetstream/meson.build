@@ -47,6 +47,7 @@ if not only_threads
     'cron_test.cc',
     'delivery_counts_test.cc',
     'delivery_state_test.cc',
+    'turn_queue_test.cc',
     'direct_answer_test.cc',
     'direct_request_test.cc',
     'expiry_test.cc',

@@ -16,6 +16,7 @@ foreach name, what : {
     'neighbours': 'each overload beside each victim',
     'publishers': 'publishers',
     'store': 'the file store',
+    'turns': 'consumers take turns',
     'year': 'a year of churn',
   }
   test('memory, ' + what, python, args: [files(name + '_test.py'), pipit], env: python_env,
