@@ -18,6 +18,7 @@ struct CertificateFields {
   std::vector<std::vector<Attribute>> subject;
   std::vector<std::string> emails, dns_names, uris;  // of subjectAltName
   int64_t not_after = 0;                             // seconds since the Unix epoch
+  int64_t not_before = 0;                            // in the same unit
 };
 
 // Verifies nothing, and is fast enough for a reactor. Any thread. Nothing if `der` is empty or malformed, or the

@@ -33,6 +33,9 @@ std::optional<CertificateFields> parse_certificate_fields(std::string_view der) 
   CertificateFields fields;
   const mbedtls_x509_time& end = certificate->valid_to;
   fields.not_after = unix_seconds_of(end.year, end.mon, end.day, end.hour, end.min, end.sec);
+  const mbedtls_x509_time& start = certificate->valid_from;
+  fields.not_before =
+      unix_seconds_of(start.year, start.mon, start.day, start.hour, start.min, start.sec);
   bool same_set = false;
   // An empty subject is one entry without an OID.
   for (const mbedtls_x509_name* name = &certificate->subject;

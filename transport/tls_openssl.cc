@@ -83,9 +83,11 @@ std::string take_fault() {
   return text;
 }
 
-int64_t end_of(const X509* certificate) {
+int64_t end_of(const X509* certificate) { return seconds_of(lib.X509_get0_notAfter(certificate)); }
+
+int64_t seconds_of(const ASN1_TIME* time) {
   std::tm parts{};
-  if (lib.ASN1_TIME_to_tm(lib.X509_get0_notAfter(certificate), &parts) != 1) return 0;
+  if (lib.ASN1_TIME_to_tm(time, &parts) != 1) return 0;
   return unix_seconds_of(parts.tm_year + 1900, parts.tm_mon + 1, parts.tm_mday, parts.tm_hour,
                          parts.tm_min, parts.tm_sec);
 }

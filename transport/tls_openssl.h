@@ -118,6 +118,7 @@
   X(SSL_get0_verified_chain) \
   X(SSL_get_SSL_CTX) \
   X(SSL_get_certificate) \
+  X(SSL_get_client_CA_list) \
   X(SSL_get_current_cipher) \
   X(SSL_get_error) \
   X(SSL_get_ex_data_X509_STORE_CTX_idx) \
@@ -140,6 +141,7 @@
   X(X509_NAME_ENTRY_get_data) \
   X(X509_NAME_ENTRY_get_object) \
   X(X509_NAME_ENTRY_set) \
+  X(X509_NAME_cmp) \
   X(X509_NAME_entry_count) \
   X(X509_NAME_get_entry) \
   X(X509_STORE_CTX_get_current_cert) \
@@ -156,6 +158,7 @@
   X(X509_check_private_key) \
   X(X509_free) \
   X(X509_get0_notAfter) \
+  X(X509_get0_notBefore) \
   X(X509_get0_pubkey) \
   X(X509_get_X509_PUBKEY) \
   X(X509_get_ext_d2i) \
@@ -207,6 +210,9 @@ inline const unsigned char* bytes_of(std::string_view text) {
 
 // Seconds since the Unix epoch.
 int64_t end_of(const X509* certificate);
+int64_t seconds_of(const ASN1_TIME* time);
+// The result of the verification if a client's certificate has failed because it has the subject of a trusted CA.
+inline constexpr int kHasSubjectOfAuthority = X509_V_ERR_APPLICATION_VERIFICATION;
 // SHA-256 of its SubjectPublicKeyInfo, 32 bytes.
 std::string pin_of(const X509* certificate);
 // Empty if there is no memory.

@@ -68,6 +68,7 @@ std::optional<CertificateFields> parse_certificate_fields(std::string_view der) 
     read_subject(lib.X509_get_subject_name(target), fields.emplace());
     read_alt_names(target, *fields);
     fields->not_after = ossl::end_of(target);
+    fields->not_before = ossl::seconds_of(lib.X509_get0_notBefore(target));
   }
   lib.ERR_clear_error();
   return fields;

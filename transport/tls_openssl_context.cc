@@ -248,20 +248,32 @@ int choose_own_certificate(SSL* ssl, void*) {
   return result;
 }
 
+bool has_subject_of_authority(const SSL* ssl, const X509* certificate) {
+  const auto* const names = reinterpret_cast<const OPENSSL_STACK*>(lib.SSL_get_client_CA_list(ssl));
+  for (int i = 0; i < lib.OPENSSL_sk_num(names); ++i)
+    if (lib.X509_NAME_cmp(static_cast<const X509_NAME*>(lib.OPENSSL_sk_value(names, i)),
+                          lib.X509_get_subject_name(certificate)) == 0)
+      return true;
+  return false;
+}
+
 // Each certificate of a client's chain passes here, its own last. Go looks at the extended usage of that
 // one only, and authorities issue such that name no signatures.
 int judge_certificate(int good, X509_STORE_CTX* judged) {
   if (lib.X509_STORE_CTX_get_error_depth(judged) != 0) return good;
   X509* const certificate = lib.X509_STORE_CTX_get_current_cert(judged);
+  const auto* const ssl = static_cast<const SSL*>(
+      lib.X509_STORE_CTX_get_ex_data(judged, lib.SSL_get_ex_data_X509_STORE_CTX_idx()));
   if (good == 0) {
+    if (lib.X509_STORE_CTX_get_error(judged) == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT &&
+        has_subject_of_authority(ssl, certificate))
+      lib.X509_STORE_CTX_set_error(judged, ossl::kHasSubjectOfAuthority);
     if (lib.X509_STORE_CTX_get_error(judged) != X509_V_ERR_INVALID_PURPOSE ||
         (lib.X509_get_extended_key_usage(certificate) & (XKU_SSL_CLIENT | XKU_ANYEKU)) == 0)
       return 0;
     lib.X509_STORE_CTX_set_error(judged, X509_V_OK);
   }
   const EVP_PKEY* const key = lib.X509_get0_pubkey(certificate);
-  const auto* const ssl = static_cast<const SSL*>(
-      lib.X509_STORE_CTX_get_ex_data(judged, lib.SSL_get_ex_data_X509_STORE_CTX_idx()));
   const std::vector<std::string>& pins = impl_of(ssl).pins;
   int fault = X509_V_OK;
   if (lib.EVP_PKEY_get_base_id(key) == EVP_PKEY_RSA &&

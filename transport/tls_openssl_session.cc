@@ -85,6 +85,10 @@ TlsSession::Status TlsSession::Impl::status(int result) {
   fault = ossl::take_fault();
   if (const long judged = lib.SSL_get_verify_result(ssl.get()); judged == X509_V_ERR_CERT_REJECTED)
     fault = "the client's certificate is none of pinned_certs";
+  else if (judged == ossl::kHasSubjectOfAuthority)
+    fault =
+        "certificate: it has the same subject as its CA, so it counts as self-signed; issue it "
+        "with a subject of its own";
   else if (const char* const known = client ? fault_of_server(judged) : nullptr; known != nullptr)
     fault = known;
   else if (judged != X509_V_OK)

@@ -162,7 +162,11 @@ std::optional<DistinguishedName> DistinguishedName::parse(std::string_view text)
       value += c;
     }
   }
-  if (!end_attribute()) return std::nullopt;
+  const bool ends_with_comma = parts.size() > 1 && parts.back().empty() && !typed && value.empty();
+  if (ends_with_comma)
+    parts.pop_back();
+  else if (!end_attribute())
+    return std::nullopt;
   return finished(std::move(parts));
 }
 

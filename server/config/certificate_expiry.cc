@@ -26,58 +26,73 @@ int64_t expiry_of(const std::string& certificate) {
   return fields ? fields->not_after : 0;
 }
 
-void keep_earlier(CertificateExpiry& earliest, const std::string& file, int64_t unix_seconds) {
-  if (unix_seconds == 0 || (earliest.unix_seconds != 0 && earliest.unix_seconds <= unix_seconds))
-    return;
-  earliest.file = file;
-  earliest.unix_seconds = unix_seconds;
-}
+// Finds the certificate of one kind that expires first, and the one that needs a warning first. Their lifetimes may differ.
+class EarliestExpiries {
+ public:
+  explicit EarliestExpiries(std::string what) : what_(std::move(what)) {}
 
-// The earliest expiry on the path from `certificate` to its root; 0: `bundle` lacks its issuer. A renewed authority replaces
-// its older certificate.
-int64_t expiry_of_issuers(const std::string& certificate, const CertificateList& bundle) {
-  constexpr int kLongestPath = 10;
-  int64_t earliest = 0;
-  const std::string* child = &certificate;
-  for (int depth = 0; depth < kLongestPath && !net::is_root(*child); ++depth) {
-    const std::string* newest = nullptr;
-    for (const std::string& each : bundle)
-      if (net::has_issued(each, *child) &&
-          (newest == nullptr || expiry_of(each) > expiry_of(*newest)))
-        newest = &each;
-    if (newest == nullptr) break;
-    child = newest;
-    if (const int64_t expiry = expiry_of(*child); earliest == 0 || expiry < earliest)
-      earliest = expiry;
+  void add(const std::string& file, const std::string& certificate) {
+    constexpr int64_t kLongestWarningSeconds = int64_t{14} * 86400;
+    const auto fields = net::parse_certificate_fields(certificate);
+    if (!fields || fields->not_after == 0) return;
+    const int64_t end = fields->not_after;
+    const int64_t warning =
+        end - std::clamp<int64_t>((end - fields->not_before) / 4, 0, kLongestWarningSeconds);
+    const CertificateExpiry expiry{what_, file, end, warning};
+    const bool is_first = by_end_.unix_seconds == 0;
+    if (is_first || end < by_end_.unix_seconds) by_end_ = expiry;
+    if (is_first || warning < by_warning_.warning_unix_seconds) by_warning_ = expiry;
   }
-  return earliest;
-}
+
+  // Adds the path in `bundle` from `certificate` to its root. A renewed authority replaces its older certificate.
+  void add_issuers(const std::string& file, const std::string& certificate,
+                   const CertificateList& bundle) {
+    constexpr int kLongestPath = 10;
+    const std::string* child = &certificate;
+    for (int depth = 0; depth < kLongestPath && !net::is_root(*child); ++depth) {
+      const std::string* newest = nullptr;
+      for (const std::string& each : bundle)
+        if (net::has_issued(each, *child) &&
+            (newest == nullptr || expiry_of(each) > expiry_of(*newest)))
+          newest = &each;
+      if (newest == nullptr) break;
+      child = newest;
+      add(file, *child);
+    }
+  }
+
+  void append_to(std::vector<CertificateExpiry>& expiries) const {
+    if (by_end_.unix_seconds != 0) expiries.push_back(by_end_);
+    if (by_warning_.warning_unix_seconds < by_end_.warning_unix_seconds)
+      expiries.push_back(by_warning_);
+  }
+
+ private:
+  std::string what_;
+  CertificateExpiry by_end_, by_warning_;
+};
 
 }  // namespace
 
 void add_expiries(const TlsOptions& tls, const std::string& owner,
                   std::vector<CertificateExpiry>& expiries) {
-  CertificateExpiry own{"The certificate of " + owner, {}};
-  CertificateExpiry intermediate{"An intermediate certificate of " + owner, {}};
-  CertificateExpiry authority{"A certificate authority of " + owner, {}};
+  EarliestExpiries own("The certificate of " + owner);
+  EarliestExpiries intermediate("An intermediate certificate of " + owner);
+  EarliestExpiries authority("A certificate authority of " + owner);
   const CertificateList authorities = read_certificate_list(tls.ca_file);
   for (const TlsCertificate& files : tls.certificates) {
     const CertificateList chain = read_certificate_list(files.cert_file);
     for (const std::string& each : chain) {
-      keep_earlier(&each == chain.data() ? own : intermediate, files.cert_file, expiry_of(each));
-      keep_earlier(authority, tls.ca_file, expiry_of_issuers(each, authorities));
+      (&each == chain.data() ? own : intermediate).add(files.cert_file, each);
+      authority.add_issuers(tls.ca_file, each, authorities);
     }
     if (chain.size() == 1)
-      keep_earlier(intermediate, tls.chain_file,
-                   expiry_of_issuers(chain[0], read_certificate_list(tls.chain_file)));
+      intermediate.add_issuers(tls.chain_file, chain[0], read_certificate_list(tls.chain_file));
   }
-  if (tls.verify || tls.verify_optional) {
-    int64_t last = 0;
-    for (const std::string& each : authorities) last = std::max(last, expiry_of(each));
-    keep_earlier(authority, tls.ca_file, last);
-  }
-  for (CertificateExpiry* const each : {&own, &intermediate, &authority})
-    if (each->unix_seconds != 0) expiries.push_back(std::move(*each));
+  if ((tls.verify || tls.verify_optional) && !authorities.empty())
+    authority.add(tls.ca_file, *std::ranges::max_element(authorities, {}, expiry_of));
+  for (const EarliestExpiries* const each : {&own, &intermediate, &authority})
+    each->append_to(expiries);
 }
 
 void add_outgoing_expiries(const Options& options, std::vector<CertificateExpiry>& expiries) {

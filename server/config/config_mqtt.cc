@@ -26,7 +26,9 @@ class MqttReader : private ConfigReader {
       read_websocket_authorization(value, o_.authorization, origins_, faults_);
     };
     const Handler tls = [this](const ConfigValue& value) {
-      read_tls(value, false, o_.tls, origins_, faults_);
+      // As in nats-server, `handshake_first` is valid here and has no effect: MQTT always begins with the handshake.
+      read_tls(value, true, o_.tls, origins_, faults_);
+      o_.tls.handshake_first = TlsOptions().handshake_first;
     };
     // A server that is no member of a cluster has one copy of each stream.
     const Handler replicas = integer(o_.stream_replicas, 0, 5);

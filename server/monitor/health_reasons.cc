@@ -61,7 +61,6 @@ constexpr auto kKindNames = std::to_array<std::string_view>({"store",
 static_assert(kKindNames.size() == static_cast<size_t>(HealthKind::reload) + 1);
 
 constexpr uint64_t kFailedLogins = 30;  // from one address in ten minutes
-constexpr int64_t kCertificateDays = 14;
 
 std::string joined(const std::vector<std::string>& names) {
   std::string text;
@@ -493,11 +492,12 @@ void check_start(const Incidents& incidents, std::vector<HealthReason>& reasons)
 
 void judge_configuration(const Listeners& listeners, const HealthFigures& now,
                          std::vector<HealthReason>& reasons) {
-  constexpr int64_t kDayNs = 86400 * kNsPerSecond;
-  for (const auto& [which, file, unix_seconds] : listeners.expiries()) {
+  std::string reported;
+  for (const auto& [which, file, unix_seconds, warning_unix_seconds] : listeners.expiries()) {
+    if (now.now_ns / kNsPerSecond < warning_unix_seconds || which == reported) continue;
+    reported = which;
     // Saturates: certificates of devices often end in the year 9999.
     const int64_t end = proto::Timestamp{unix_seconds}.unix_ns();
-    if (end >= now.now_ns + kCertificateDays * kDayNs) continue;
     const bool over = end <= now.now_ns;
     HealthReason reason{over ? HealthKind::certificate_ended : HealthKind::certificate,
                         which + (over ? " has ended" : " ends soon"),

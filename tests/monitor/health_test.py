@@ -26,6 +26,7 @@ from pathlib import Path
 from tests.jetstream.api.damage_test import flip
 from tests.monitor.spoil_stream import spoil_streams
 from tests.mqtt.device import Device
+from tests.support.dated_certificates import issue_dated
 from tests.support.jetstream_client import api
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
@@ -369,15 +370,13 @@ def a_stream_that_cannot_be_opened():
 def certificates_that_end():
     with ServerProcess(PIPIT, CONFIG) as folder:
         def certify(days):
-            subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1",
-                            "-nodes", "-subj", "/CN=localhost", "-days", str(days), "-keyout", folder.folder / "key.pem",
-                            "-out", folder.folder / "cert.pem"], check=True, capture_output=True)
+            issue_dated(folder.folder / "cert", 90, days)
         certify(6)
-        tls = f'tls {{ cert_file: "{folder.folder}/cert.pem", key_file: "{folder.folder}/key.pem" }}\n'
+        tls = f'tls {{ cert_file: "{folder.folder}/cert.pem", key_file: "{folder.folder}/cert.key" }}\n'
         with start(tls) as server:
             check(re.match("The certificate of the client port ends in [56] days",
                            await_reason(server, "certificate", "attention")["what"]))
-            subprocess.run(["openssl", "x509", "-in", "cert.pem", "-signkey", "key.pem", "-days", "0", "-out", "ended.pem"],
+            subprocess.run(["openssl", "x509", "-in", "cert.pem", "-signkey", "cert.key", "-days", "0", "-out", "ended.pem"],
                            cwd=folder.folder, check=True, capture_output=True)
             (folder.folder / "ended.pem").replace(folder.folder / "cert.pem")
             server.send(signal.SIGHUP)

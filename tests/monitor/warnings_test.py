@@ -15,6 +15,7 @@ from functools import partial
 from pathlib import Path
 
 from tests.server.openid_test import EC, ISSUER, PIPIT, REFUSED, RSA, failed_parts, first_answer, openssl, rest
+from tests.support.dated_certificates import issue_dated
 from tests.support.server_process import Client, ServerProcess, check, equal, tap, wait_until
 from tests.support.web_server import WebServer, send
 
@@ -71,10 +72,7 @@ def a_withdrawn_key(source, by_reload):
 
 def expiring_certificates():
     def issue(name, days, issuer=None):
-        signer = ("-CA", f"{folder}/{issuer}.pem", "-CAkey", f"{folder}/{issuer}.key") if issuer else ()
-        openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", days,
-                "-subj", f"/CN={name}", "-keyout", f"{folder}/{name}.key", "-out", f"{folder}/{name}.pem", *signer)
-        return Path(folder, f"{name}.pem").read_text()
+        return issue_dated(Path(folder, name), 90, days, issuer and Path(folder, issuer))
 
     def write_files(days):
         Path(folder, "bundle").write_text(issue("unused", 1) + issue("root", 1) + issue("root", 900))
@@ -106,6 +104,25 @@ def expiring_certificates():
             wait_until(lambda: not warnings())
 
 
+def short_lived_certificates():
+    """Each row has the age and the remaining days of a port's certificates, and the one that needs a warning."""
+    for dates, expected in (([(0, 1)], []), ([(5.9, 2.1)], []), ([(6.1, 1.9)], ["site0"]), ([(300, 14.1)], []),
+                            ([(300, 13.9)], ["site0"]), ([(0, 1), (300, 10)], ["site1"]),
+                            ([(7, 1), (300, 10)], ["site0"])):
+        with tempfile.TemporaryDirectory() as folder:
+            def files(name, age_days, days_left):
+                issue_dated(Path(folder, name), age_days, days_left)
+                return f'{{ cert_file: "{folder}/{name}.pem", key_file: "{folder}/{name}.key" }}'
+
+            certs = ", ".join(files(f"site{number}", *each) for number, each in enumerate(dates))
+            # The warning for this port shows that health has looked at the certificates.
+            fence = f'websocket {{ listen: "127.0.0.1:-1", tls {files("fence", 90, 1)} }}'
+            with ServerProcess(PIPIT, f"{PORTS}tls {{ certs: [{certs}] }}\n{fence}") as server:
+                server.ready()
+                reasons = wait_until(lambda: server.json("/overviewz")["reasons"])
+                equal((dates, sorted(re.findall(r"(\w+)\.pem", str(reasons)))), (dates, ["fence", *expected]))
+
+
 def replaced_settings():
     config = PORTS + """authorization { user: a, password: confidential }
         SIZE: 1MB, max_payload: $SIZE, SIZE: 8MB, max_pending: $SIZE, debug: false, debug: false
@@ -130,5 +147,6 @@ def several_providers():
 if __name__ == "__main__":
     tap([*((f"a withdrawn key, {source}, {'reload' if by_reload else 'idle'}", partial(a_withdrawn_key, source, by_reload))
            for source in ("keys_url", "keys_file") for by_reload in (False, True)),
+         ("short-lived certificates", short_lived_certificates),
          ("expiring certificates", expiring_certificates), ("replaced settings", replaced_settings),
          ("a second openid block replaces nothing", several_providers)], at_once=6)

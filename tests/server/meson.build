@@ -103,6 +103,7 @@ foreach name, kind : {
     'monitoring port': ['monitor_http_test.py', 'process'],
     'metrics': ['metrics_test.py', 'process'],
     'tls': ['tls_test.py', 'genuine'],
+    'generated certificates': ['generated_certificates_test.py', 'process'],
     'openid': ['openid_test.py', 'process'],
     'accounts': ['accounts_test.py', 'genuine'],
     'users': ['users_test.py', 'genuine'],

@@ -68,6 +68,9 @@ TEST_CASE("a subject keeps its order and its joined attributes") {
                                            {"OU", "Dev"},
                                            {"CN", "hal", V_ASN1_UTF8STRING, true}});
   CHECK(names.subject == DistinguishedName::parse("CN=hal+OU=Dev,O=Acme\\, Inc.,DC=org"));
+  CHECK(DistinguishedName::parse("CN=hal,O=Acme, ") == DistinguishedName::parse("CN=hal,O=Acme"));
+  for (const char* text : {",", "CN=hal,,", "CN=hal+", "CN=hal,O"})
+    CHECK(!DistinguishedName::parse(text));
   CHECK(names.subject != DistinguishedName::parse("CN=hal,OU=Dev,O=Acme\\, Inc.,DC=org"));
   CHECK(names.subject_texts ==
         Texts{"CN=hal,OU=Dev,O=Acme\\, Inc.,DC=org", "CN=hal,OU=Dev,O=Acme\\, Inc."});
