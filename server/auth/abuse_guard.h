@@ -35,6 +35,9 @@ struct RateLimits {
   static RateLimits of(const User& user) {
     return {user.max_msgs_per_second, user.max_bytes_per_second};
   }
+  static RateLimits of(const OpenIdProvider& provider) {
+    return {provider.max_msgs_per_second, provider.max_bytes_per_second};
+  }
   bool any() const { return msgs > 0 || bytes > 0; }
   bool operator==(const RateLimits&) const = default;
 };

@@ -121,6 +121,8 @@ struct AuthResult {
   // token that has expired is no guess.
   bool guess = true;
   std::string callout_account = {};  // where a service was asked; empty: none was
+  // Of denied: the cause that a web page may learn. It contains no configured value. Empty: there is none.
+  std::string notice = {};
 };
 
 // Posts late answers to the client's reactor. One for each server, which it outlives.

@@ -19,6 +19,7 @@
 #include "server/config/config_openid.h"
 #include "server/config/config_reader.h"
 #include "server/config/config_slow_consumer.h"
+#include "server/config/login_keys_reader.h"
 #include "server/crypto/nkey.h"
 
 namespace pipit {
@@ -35,10 +36,10 @@ std::string fault_of_rule(const std::string& pattern, bool with_queue) {
   return is_valid_rule(pattern, with_queue) ? "" : proto::quoted(pattern) + " is no valid subject";
 }
 
-class AuthorizationReader : private ConfigReader {
+class AuthorizationReader : private LoginKeysReader {
  public:
   AuthorizationReader(ConfigOrigins& origins, ConfigFaults& faults)
-      : ConfigReader(origins, faults),
+      : LoginKeysReader(origins, faults),
         user_table_(table_of_users()),
         permissions_table_(table_of_permissions()) {}
   void block(const ConfigValue& v, Authorization& out, bool websocket);
@@ -59,7 +60,6 @@ class AuthorizationReader : private ConfigReader {
   void rules(const ConfigValue& v, std::vector<std::string>& out, bool with_queue,
              bool denies = false);
   void responses(const ConfigValue& v, Permissions& out);
-  void connection_types(const ConfigValue& v, std::vector<std::string>& out);
 
   // Made once, as there may be 100,000 users.
   User* user_ = nullptr;  // that is being read
@@ -143,35 +143,22 @@ ConfigReader::Table AuthorizationReader::table_of_users() {
     if (with_own_.empty() || with_own_.back() != user_) with_own_.push_back(user_);
     permissions(value, user_->permissions);
   };
-  const auto types = [this](const ConfigValue& value) {
-    connection_types(value, user_->connection_types);
-  };
-  return {{"user", text_of(&User::name)},
-          {"username", text_of(&User::name)},
-          {"pass", text_of(&User::password)},
-          {"password", text_of(&User::password)},
-          {"nkey", text_of(&User::nkey)},
-          {"proxy_required", flag_of(&User::proxy_required)},
-          {"sender_header", flag_of(&User::sender_header)},
-          {"trust_sender_header", flag_of(&User::trust_sender_header)},
-          {"max_msgs_per_second",
-           [this](const ConfigValue& value) {
-             integer(user_->max_msgs_per_second, 0, kNsPerSecond)(value);
-           }},
-          {"max_bytes_per_second",
-           [this](const ConfigValue& value) {
-             integer(user_->max_bytes_per_second, 0, int64_t{1} << 40)(value);
-           }},
-          {"slow_consumer",
-           [this](const ConfigValue& value) {
-             read_slow_consumer(value, user_->slow_consumer, origins_, faults_);
-           }},
-          {"permission", own},
-          {"permissions", own},
-          {"authorization", own},
-          {"allowed_connection_types", types},
-          {"connection_types", types},
-          {"clients", types}};
+  Table table = {{"user", text_of(&User::name)},
+                 {"username", text_of(&User::name)},
+                 {"pass", text_of(&User::password)},
+                 {"password", text_of(&User::password)},
+                 {"nkey", text_of(&User::nkey)},
+                 {"proxy_required", flag_of(&User::proxy_required)},
+                 {"sender_header", flag_of(&User::sender_header)},
+                 {"trust_sender_header", flag_of(&User::trust_sender_header)},
+                 {"slow_consumer",
+                  [this](const ConfigValue& value) {
+                    read_slow_consumer(value, user_->slow_consumer, origins_, faults_);
+                  }},
+                 {"permission", own},
+                 {"permissions", own},
+                 {"authorization", own}};
+  return with_login_keys(user_, std::move(table));
 }
 
 void AuthorizationReader::user(const ConfigValue& v, User& out) {
@@ -266,19 +253,6 @@ void AuthorizationReader::responses(const ConfigValue& v, Permissions& out) {
         {"expiration", expires},
         {"ttl", expires}},
        {}, "allow_responses");
-}
-
-void AuthorizationReader::connection_types(const ConfigValue& v, std::vector<std::string>& out) {
-  strings(v, out);
-  for (std::string& name : out) {
-    std::ranges::transform(name, name.begin(), [](char c) {
-      return c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
-    });
-    if (!is_connection_type(name))
-      error(v.at, proto::quoted(name) +
-                      " is no connection type; they are STANDARD, WEBSOCKET, MQTT, MQTT_WS, "
-                      "LEAFNODE, LEAFNODE_WS and IN_PROCESS");
-  }
 }
 
 }  // namespace

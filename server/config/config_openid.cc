@@ -5,15 +5,15 @@
 
 #include "protocol/ascii.h"
 #include "server/config/config_authorization.h"
-#include "server/config/config_reader.h"
+#include "server/config/login_keys_reader.h"
 
 namespace pipit {
 namespace {
 
-class OpenIdReader : private ConfigReader {
+class OpenIdReader : private LoginKeysReader {
  public:
   OpenIdReader(const Permissions& standard, ConfigOrigins& origins, ConfigFaults& faults)
-      : ConfigReader(origins, faults), standard_(standard) {}
+      : LoginKeysReader(origins, faults), standard_(standard) {}
   void value(const ConfigValue& v, std::vector<OpenIdProvider>& out);
 
  private:
@@ -43,23 +43,26 @@ void OpenIdReader::provider(const ConfigValue& v, OpenIdProvider& out) {
     out.permissions = {};
     read_permissions(value, out.permissions, origins_, faults_);
   };
-  walk(v,
-       {{"issuer", text(out.issuer)},
-        {"audience", audience},
-        {"keys_file", text(out.keys_file)},
-        {"secret", [this, &out](const ConfigValue& value) { secrets(value, out); }},
-        {"sender_header", boolean(out.sender_header)},
-        {"keys_url", text(out.keys_url)},
-        {"keys_ca_file", text(out.keys_ca_file)},
-        {"keys_timeout", seconds(out.keys_timeout_ns)},
-        {"leeway", seconds(out.leeway_ns)},
-        {"user", text(out.user)},
-        {"account", text(out.account)},
-        {"presence_claims",
-         [this, &out](const ConfigValue& value) { strings(value, out.presence_claims); }},
-        {"permission", permissions},
-        {"permissions", permissions}},
-       {}, "openid");
+  const Table table = {
+      {"issuer", text(out.issuer)},
+      {"audience", audience},
+      {"audience_claims",
+       [this, &out](const ConfigValue& value) { strings(value, out.audience_claims); }},
+      {"keys_file", text(out.keys_file)},
+      {"secret", [this, &out](const ConfigValue& value) { secrets(value, out); }},
+      {"sender_header", boolean(out.sender_header)},
+      {"keys_url", text(out.keys_url)},
+      {"keys_ca_file", text(out.keys_ca_file)},
+      {"keys_timeout", seconds(out.keys_timeout_ns)},
+      {"leeway", seconds(out.leeway_ns)},
+      {"user", text(out.user)},
+      {"account", text(out.account)},
+      {"presence_claims",
+       [this, &out](const ConfigValue& value) { strings(value, out.presence_claims); }},
+      {"permission", permissions},
+      {"permissions", permissions}};
+  OpenIdProvider* target = &out;
+  walk(v, with_login_keys(target, table), {}, "openid");
 }
 
 void OpenIdReader::secrets(const ConfigValue& v, OpenIdProvider& out) {

@@ -108,7 +108,11 @@ inline constexpr auto kTableFor<OpenIdProvider> = all<OpenIdProvider>(
     taken("secret", &OpenIdProvider::secret),
     taken("sender_header", &OpenIdProvider::sender_header),
     taken("secret", &OpenIdProvider::other_secrets),
-    taken("presence_claims", &OpenIdProvider::presence_claims));
+    taken("presence_claims", &OpenIdProvider::presence_claims),
+    taken("connection_types", &OpenIdProvider::connection_types),
+    taken("max_msgs_per_second", &OpenIdProvider::max_msgs_per_second),
+    taken("max_bytes_per_second", &OpenIdProvider::max_bytes_per_second),
+    taken("audience_claims", &OpenIdProvider::audience_claims));
 
 template <>
 inline constexpr auto kTableFor<Authorization> = all<Authorization>(

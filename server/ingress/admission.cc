@@ -350,6 +350,7 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
     }
     const std::string_view why = lacks_proxy ? kProxyRequired : result.reason;
     announce_refusal(result, why);
+    if (!result.notice.empty()) return deny_with_notice(why, result.notice);
     return deny(why, lacks_proxy ? CloseReason::proxy_required : CloseReason::auth_violation);
   }
   // A JWT or nkey that no authenticator has looked at does not name the client, so it stays only while no_auth_user does.

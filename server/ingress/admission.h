@@ -67,6 +67,8 @@ class Admission final : private net::Timer {
   bool may_renew() const;
   // Logs the refusal of a login, and rejects the client. `why` is for the log only.
   void deny(std::string_view why, proto::CloseReason reason = proto::CloseReason::auth_violation);
+  // Like deny(), but the error for a web page ends with `notice`.
+  void deny_with_notice(std::string_view why, std::string_view notice);
   // Counts the client in its account, and starts its rate and expiry. False: it was rejected, as the account is full or
   // memory_limit leaves no room for it.
   bool enter();

@@ -42,11 +42,15 @@ bool Admission::is_stopped_by_bans(const LoginRequest& request, const AuthResult
   const BanRefusal refusal =
       bans->refusal_of(accepted.grant, limits_ == nullptr ? 0 : limits_->presented_issued_ns);
   if (refusal.why.empty()) return false;
-  log_denial(refusal.why);
-  client_.reject(proto::CloseReason::auth_violation,
-                 error_with_notice(client_.way_, client_.details().lang, proto::err::kAuthorization,
-                                   refusal.notice));
+  deny_with_notice(refusal.why, refusal.notice);
   return true;
+}
+
+void Admission::deny_with_notice(std::string_view why, std::string_view notice) {
+  log_denial(why);
+  client_.reject(
+      proto::CloseReason::auth_violation,
+      error_with_notice(client_.way_, client_.details().lang, proto::err::kAuthorization, notice));
 }
 
 void Admission::revoke_login(std::string_view notice) {

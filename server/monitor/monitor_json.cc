@@ -72,7 +72,12 @@ void write_certificate_end(DocumentWriter& w, const Listeners& listeners, WayIn 
 // How often each limit for an address or a user was met. Absent where there is none.
 void write_abuse(DocumentWriter& w, const Broker& broker, const Settings& now) {
   using Limit = AbuseGuard::Limit;
-  const bool rates = now.users.limit_rates() || Logins::of(broker).abuse.counted(Limit::rate) > 0 ||
+  const auto has_rate = [](const OpenIdProvider& provider) {
+    return RateLimits::of(provider).any();
+  };
+  const bool rates = now.users.limit_rates() ||
+                     std::ranges::any_of(now.options.authorization.openid, has_rate) ||
+                     Logins::of(broker).abuse.counted(Limit::rate) > 0 ||
                      Logins::of(broker).abuse.counted(Limit::history) > 0 ||
                      RateLimits::merged({}, now.options, kNatsTcp).any() ||
                      RateLimits::merged({}, now.options, kNatsWebsocket).any();

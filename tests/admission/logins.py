@@ -267,7 +267,7 @@ class OnLogin(Login):
 class OpenId(Login):
     name, authenticator = "openid", "OpenIdAuthenticator"
     changeable = ACCOUNT_TERMS | {"user.permissions", "user.revoked"}
-    settable = changeable | {"user.expires", "user.sender_header"}
+    settable = changeable | RATE_TERMS | {"user.expires", "user.sender_header", "user.connection_types"}
     KEYS = Path(certificates.FOLDER.name) / "provider.json"
     KEYS.write_text(json.dumps({"keys": [{"kty": "OKP", "crv": "Ed25519", "x": b64url(PROVIDER.raw_public)}]}))
 

@@ -258,6 +258,10 @@ OPENID = {**BASE, "accounts": {"A": {"mappings": {"a": "b"}}},
           "authorization": {"openid": {"issuer": "i", "audience": "a", "keys_file": str(KEYS)}}}
 rows(as_if_started, OPENID, see.talk(*USES, auth_token=TOKEN), "authorization.openid.", issuer="other",
      audience="other", keys_file=str(NO_KEYS), user="{{claim(missing)}}", account="A")
+rows(as_if_started, OPENID, see.talk(auth_token=TOKEN), "authorization.openid.", connection_types=["MQTT"],
+     audience_claims=["azp"])
+rows(as_if_started, OPENID, see.paced(lambda server: Client(server.port(), auth_token=TOKEN)), "authorization.openid.",
+     **RATES)
 permission_rows(OPENID, see.talk(*USES, auth_token=TOKEN), "authorization.openid.permissions.", None)
 
 CALLOUT = {**BASE, "accounts": {"A": {}}, "authorization": {"users": JOE_ALONE,

@@ -74,7 +74,7 @@ struct User {
 // fails.
 struct OpenIdProvider {
   std::string issuer = {};                 // the "iss" of the provider's tokens
-  std::vector<std::string> audience = {};  // "aud" of a token has to contain one of them
+  std::vector<std::string> audience = {};  // names of this service: see `audience_claims`
   // A file with the provider's public keys (JWKS). It is read again when it changes, or lacks a
   // key.
   std::string keys_file = {};
@@ -94,6 +94,12 @@ struct OpenIdProvider {
   std::vector<std::string> other_secrets = {};
   // Claims of a token that presence shows to everybody in the user's rooms, such as "picture".
   std::vector<std::string> presence_claims = {};
+  // These three apply to each user of this provider: see User.
+  std::vector<std::string> connection_types = {};
+  int64_t max_msgs_per_second = -1;
+  int64_t max_bytes_per_second = -1;
+  // The first of these claims that a token has must contain one of `audience`.
+  std::vector<std::string> audience_claims = {"aud"};
   bool operator==(const OpenIdProvider&) const = default;
 };
 

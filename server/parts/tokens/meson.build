@@ -10,5 +10,5 @@ if checks_tokens
   tokens_cold += files('https/web_address.cc', 'https/web_client.cc', 'https/web_fetcher.cc',
     'openid/claim_template.cc', 'openid/fetched_keys.cc', 'openid/key_file.cc', 'openid/openid_authenticator.cc',
     'openid/openid_options.cc', 'openid/openid_token.cc', 'openid/presence_data.cc', 'openid/token_claims.cc',
-    'openid/token_keys.cc')
+    'openid/token_keys.cc', 'openid/withdrawn_keys.cc')
 endif

@@ -14,6 +14,12 @@ Error refused(std::string why) {
   return {Errc::invalid_argument, 0, "openid::expand", std::move(why)};
 }
 
+constexpr std::string_view kSubjectClaimType = "a string or a list of strings";
+
+bool is_unusable(const TokenClaims::Values& found) {
+  return found.texts.empty() && !found.is_empty_list;
+}
+
 // The name in "claim(NAME)". Empty for other calls.
 std::string_view claim_in(std::string_view call) {
   constexpr std::string_view kClaim = "claim(";
@@ -79,7 +85,7 @@ Result<std::string> expand_name(std::string_view text, const TokenClaims& claims
     if (call.empty()) continue;
     const std::vector<std::string> values = claims.values(claim_in(call));
     if (values.size() != 1 || values[0].empty())
-      return refused("its claim " + proto::quoted(claim_in(call)) + " is no name");
+      return refused(claims.fault_of(claim_in(call), "a single string that is not empty"));
     name += values[0];
   }
   return name;
@@ -93,8 +99,8 @@ Result<Permissions> expand_permissions(const Permissions& templates, const Token
     if (auto name = names.values(call, in_deny)) return std::move(*name);
     const std::string_view claim = claim_in(call);
     const TokenClaims::Values found = claim.empty() ? TokenClaims::Values() : claims.find(claim);
-    if (in_deny && found.texts.empty() && !found.is_empty_list)
-      return refused("a claim is missing that says what is denied");
+    if (in_deny && is_unusable(found))
+      return refused(claims.fault_of(claim, kSubjectClaimType) + "; a deny rule needs it");
     std::vector<std::string> values;
     for (const std::string& text : found.texts) {
       std::string token = token_of_claim(text, claim == "sub");
@@ -117,6 +123,20 @@ Result<Permissions> expand_permissions(const Permissions& templates, const Token
     if (count_subjects(*side) > kMaxTemplateSubjects)
       return refused("its claims make too many subjects");
   return out;
+}
+
+std::vector<std::string> unusable_claims(const Permissions& templates, const TokenClaims& claims) {
+  std::vector<std::string> faults;
+  for (const auto* rules : {&templates.publish.allow, &templates.subscribe.allow, &templates.reply})
+    for (const std::string& rule : *rules) {
+      std::vector<TemplatePart> parts;
+      split_template(rule, parts);
+      for (const auto& [before, call] : parts)
+        if (const std::string_view claim = claim_in(call);
+            !claim.empty() && is_unusable(claims.find(claim)))
+          faults.push_back(claims.fault_of(claim, kSubjectClaimType));
+    }
+  return faults;
 }
 
 }  // namespace pipit::openid

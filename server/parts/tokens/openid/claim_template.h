@@ -33,4 +33,7 @@ Result<Permissions> expand_permissions(const Permissions& templates, const Token
                                        const ClientNames& names = {},
                                        std::string_view user_template = {});
 
+// An error text for each rule in `templates` that allows nothing because its claim is missing or has the wrong type.
+std::vector<std::string> unusable_claims(const Permissions& templates, const TokenClaims& claims);
+
 }  // namespace pipit::openid

@@ -10,6 +10,7 @@
 #include "protocol/sha256.h"
 #include "server/accounts/topic_rules.h"
 #include "server/accounts/user_identity.h"
+#include "server/accounts/users.h"
 #include "server/auth/logins.h"
 #include "server/broker/broker.h"
 #include "server/parts/tokens/openid/claim_template.h"
@@ -143,6 +144,18 @@ AuthResult turned_away(std::string reason) {
   return {AuthResult::Kind::denied, {}, std::move(reason)};
 }
 
+// For a token that the provider has really issued. It does not count as a failed login.
+AuthResult denied_without_guess(std::string reason) {
+  return {AuthResult::Kind::denied, {}, std::move(reason), {}, false};
+}
+
+// The same for a mistake in the token's claims, which the browser SDK shows to the page's developer.
+AuthResult denied_for_claim(const std::string& reason) {
+  AuthResult result = denied_without_guess(reason);
+  result.notice = "token: " + reason;
+  return result;
+}
+
 double token_time_s() { return static_cast<double>(net::unix_clock_ns()) / 1e9; }
 
 // NATS's own tokens are for others.
@@ -168,13 +181,18 @@ bool OpenIdAuthenticator::authenticate(const Settings& now,
   const std::chrono::nanoseconds time(std::min(now.auth_timeout_ns(request->way), kLongestWaitNs));
   const LoginRef login = std::make_shared<Login>(
       Login{std::string(token), std::string(client_id_of(request->way, request->connect.name)),
-            decision, std::chrono::steady_clock::now() + time});
+            request->way, decision, std::chrono::steady_clock::now() + time});
   thread_.post([this, login] { check(login); });
   return true;
 }
 
 // Loads the keys now, so that a wrong address is reported before the first login, and a reload detects withdrawn keys.
 void OpenIdAuthenticator::prepare(const Settings& now) {
+  std::vector<openid::TokenKey> secrets;
+  for (const OpenIdProvider& provider : now.options.authorization.openid)
+    for (std::string& secret : secrets_of(provider))
+      secrets.push_back({openid::Algorithm::hs256, {}, std::move(secret), {}});
+  withdrawn_secrets_.update(std::move(secrets), net::Loop::now_ns());
   for (const OpenIdProvider& provider : now.options.authorization.openid)
     if (!provider.keys_url.empty())
       thread_.post([this, provider] { source_of(provider).keys.refresh(); });
@@ -234,6 +252,7 @@ void OpenIdAuthenticator::Source::take(const Result<std::string>& text,
 
 void OpenIdAuthenticator::Source::finish(const Result<std::string>& text) {
   keys.take(text, net::Loop::now_ns());
+  withdrawn.update(keys.keys(), net::Loop::now_ns());
   if (in_use.withdraw_all_but(keys.keys()))
     Logins::of(authenticator.broker_).apply_account_change();
   if (keys.version() == 0) return;
@@ -268,6 +287,7 @@ OpenIdAuthenticator::FileSource& OpenIdAuthenticator::read_file(const std::strin
     broker_.log.line(LogLevel::error, "openid: " + file.fault + "; the keys stay as they were");
   } else if (file.keys.version() != version) {
     file.fault = file.keys.keys().empty() ? openid::kEmptyKeySet : "";
+    file.withdrawn.update(file.keys.keys(), net::Loop::now_ns());
     if (file.in_use.withdraw_all_but(file.keys.keys())) Logins::of(broker_).apply_account_change();
   }
   set_key_failure(broker_, path, file.fault);
@@ -302,7 +322,15 @@ void OpenIdAuthenticator::check(const LoginRef& login) {
   const std::shared_ptr<const Settings> now = broker_.settings();
   const auto provider =
       openid::provider_of(token.value().claims, now->options.authorization.openid);
-  if (!provider.ok()) return decision.deny(provider.error().text);
+  if (!provider.ok()) {
+    // A page learns the cause only if the token's issuer has really signed it.
+    AuthResult denial = turned_away(provider.error().text);
+    for (const OpenIdProvider& each : now->options.authorization.openid)
+      if (denial.notice.empty() && token.value().claims.text("iss") == each.issuer)
+        denial.notice = weigh(*login, token.value(), each, *now).notice;
+    decision.answer(std::move(denial));
+    return;
+  }
   if (token.value().algorithm == openid::Algorithm::hs256 ||
       has_keys(*provider.value(), token.value().key_id, login))
     decision.answer(weigh(*login, token.value(), *provider.value(), *now));
@@ -348,15 +376,22 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   const std::string secret = is_by_secret ? signing_secret(token, provider) : std::string();
   const auto key = is_by_secret ? nullptr : signing_key(login.token, token, provider);
   if (secret.empty() && key == nullptr)
-    return turned_away("the signature of the token is not right, or its key is unknown");
+    return has_withdrawn_key(token, provider)
+               ? denied_without_guess("the key that signed the token has been withdrawn")
+               : turned_away("the signature of the token is not right, or its key is unknown");
+  if (const std::string mistake = openid::mistake_in_claims(claims, provider); !mistake.empty())
+    return denied_for_claim(mistake);
   if (std::string fault = openid::fault_of_claims(claims, provider, token_time_s()); !fault.empty())
-    return {AuthResult::Kind::denied, {}, std::move(fault), {}, false};
+    return denied_without_guess(std::move(fault));
+  if (!connection_allowed(provider.connection_types, login.way))
+    return denied_without_guess("the connection_types of its openid block lack " +
+                                std::string(rules_of(login.way).connection_type));
 
   AuthResult verdict{AuthResult::Kind::accepted};
   auto user = openid::expand_name(provider.user, claims);
-  if (!user.ok()) return turned_away(user.take_error().text);
+  if (!user.ok()) return denied_for_claim(user.take_error().text);
   auto account = openid::expand_name(provider.account, claims);
-  if (!account.ok()) return turned_away(account.take_error().text);
+  if (!account.ok()) return denied_for_claim(account.take_error().text);
   // No claim opens the account of those who run the server.
   const bool chosen = account.value() != provider.account;
   if (!account.value().empty() &&
@@ -366,16 +401,20 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   const Permissions& templates = permissions_for(provider, account.value(), now);
   auto permissions =
       permissions_of_client(templates, provider, claims, {user.value(), login.client_id}, left_out);
-  if (!permissions.ok()) return turned_away(permissions.take_error().text);
+  if (!permissions.ok()) return denied_for_claim(permissions.take_error().text);
   const std::string data = openid::presence_data(claims, provider.presence_claims, left_out);
   for (const std::string& what : left_out)
     warn_once("the token of " + proto::quoted(user.value()) + ": " + what);
+  // Most users may lack an optional claim. Without the user's name, the log gets one line for all of them.
+  for (const std::string& fault : openid::unusable_claims(templates, claims))
+    warn_once("a user of " + proto::quoted(provider.issuer) + " gets fewer permissions: " + fault);
   verdict.grant.user = std::move(user).value();
   verdict.grant.account = std::move(account).value();
   if (const std::vector<std::string> subject = claims.values("sub"); subject.size() == 1)
     verdict.grant.identity = identity_of(provider.issuer, subject.front());
   verdict.grant.issued_ns = openid::issued_at_ns(claims);
   verdict.grant.sender.is_named = provider.sender_header;
+  verdict.grant.rates = RateLimits::of(provider);
   verdict.grant.rights = broker_.permission_sets->get(permissions.value());
   verdict.grant.expires_ns = openid::end_of_login_ns(claims, provider);
   const auto terms =
@@ -386,6 +425,16 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
       data.empty() ? std::make_shared<const OpenIdProof>(terms, expires_ns, names)
                    : std::make_shared<const OpenIdProofWithData>(terms, expires_ns, names, data);
   return verdict;
+}
+
+bool OpenIdAuthenticator::has_withdrawn_key(const openid::OpenIdToken& token,
+                                            const OpenIdProvider& provider) {
+  const int64_t now_ns = net::Loop::now_ns();
+  if (token.algorithm == openid::Algorithm::hs256)
+    return withdrawn_secrets_.have_signed(token, now_ns);
+  if (!provider.keys_url.empty()) return source_of(provider).withdrawn.have_signed(token, now_ns);
+  const auto file = files_.find(provider.keys_file);
+  return file != files_.end() && file->second.withdrawn.have_signed(token, now_ns);
 }
 
 std::shared_ptr<const openid::UsedKey> OpenIdAuthenticator::signing_key(
@@ -411,11 +460,8 @@ std::shared_ptr<const openid::UsedKey> OpenIdAuthenticator::signing_key(
   const std::string digest = proto::sha256_hex(source + '\n' + std::string(text));
   if (const auto known = right_.find(digest); known != right_.end())
     return in_use->use((*keys)[known->second]);
-  const auto right = std::ranges::find_if(*keys, [&](const openid::TokenKey& key) {
-    return key.algorithm == token.algorithm &&
-           (token.key_id.empty() || key.id.empty() || key.id == token.key_id) &&
-           openid::verify(key, token.signed_part, token.signature);
-  });
+  const auto right = std::ranges::find_if(
+      *keys, [&](const openid::TokenKey& key) { return openid::has_signed(key, token); });
   if (right == keys->end()) return nullptr;
   right_.emplace(digest, static_cast<size_t>(right - keys->begin()));
   return in_use->use(*right);

@@ -19,6 +19,7 @@
 #include "server/parts/tokens/openid/key_file.h"
 #include "server/parts/tokens/openid/keys_in_use.h"
 #include "server/parts/tokens/openid/openid_token.h"
+#include "server/parts/tokens/openid/withdrawn_keys.h"
 #include "transport/worker_pool.h"
 
 namespace pipit {
@@ -30,7 +31,7 @@ class OpenIdAuthenticator final : public Authenticator {
     std::string account;
     OpenIdProvider provider;  // without its secrets
     Permissions permissions;
-    std::string secret;  // that has signed the token; empty: a key has
+    std::string secret;                          // that has signed the token; empty: a key has
     std::shared_ptr<const openid::UsedKey> key;  // null: a secret has
     bool operator==(const Terms&) const = default;
   };
@@ -63,6 +64,7 @@ class OpenIdAuthenticator final : public Authenticator {
     const web::WebAddress address;
     openid::FetchedKeys keys;
     openid::KeysInUse in_use;
+    openid::WithdrawnKeys withdrawn;
     uint64_t fetches = 0;  // that have ended; a later one replaces the planned refresh
     web::WebFetcher fetcher;
   };
@@ -70,11 +72,13 @@ class OpenIdAuthenticator final : public Authenticator {
     explicit FileSource(const std::string& path) : keys(path) {}
     openid::KeyFile keys;
     openid::KeysInUse in_use;
+    openid::WithdrawnKeys withdrawn;
     std::string fault;  // of the latest read
   };
   // A client that waits for the result of its login.
   struct Login {
     std::string token, client_id;
+    WayIn way;
     LoginDecision decision;
     std::chrono::steady_clock::time_point until;
     bool timed = false;  // a timer disconnects the client at `until`
@@ -98,16 +102,19 @@ class OpenIdAuthenticator final : public Authenticator {
   std::shared_ptr<const openid::UsedKey> signing_key(std::string_view text,
                                                      const openid::OpenIdToken& token,
                                                      const OpenIdProvider& provider);
+  // Call it after signing_key() or the provider's secrets have failed to verify the token.
+  bool has_withdrawn_key(const openid::OpenIdToken& token, const OpenIdProvider& provider);
   Source& source_of(const OpenIdProvider& provider);
 
   Broker& broker_;
+  openid::WithdrawnKeys withdrawn_secrets_;  // of all providers
   // The thread's own. Whoever comes back with the same token, perhaps with thousands of others, costs no
   // second check of its signature: digests of those that were right, with the keys that said so.
   std::map<std::string, FileSource> files_;                 // by name of the file
   std::map<std::string, std::unique_ptr<Source>> sources_;  // by address, and whom it trusts
   std::unordered_map<std::string, size_t> right_;           // with the index of the key
-  std::unordered_set<std::string> warned_;            // lines that warn_once() has logged
-  std::vector<std::shared_ptr<const Terms>> shared_;  // of the clients that are connected
+  std::unordered_set<std::string> warned_;                  // lines that warn_once() has logged
+  std::vector<std::shared_ptr<const Terms>> shared_;        // of the clients that are connected
   net::WorkerPool thread_;
 };
 

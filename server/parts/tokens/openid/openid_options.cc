@@ -6,6 +6,8 @@
 
 #include "protocol/quote.h"
 #include "server/accounts/permission_set.h"
+#include "server/accounts/users.h"
+#include "server/accounts/way_in.h"
 #include "server/config/config_origins.h"
 #include "server/parts/tokens/https/web_address.h"
 #include "server/parts/tokens/openid/claim_template.h"
@@ -55,6 +57,12 @@ void validate_provider(const Options& options, const OpenIdProvider& provider,
   if (provider.issuer.empty()) fault(provider.issuer, "an issuer is due");
   if (provider.audience.empty())
     fault(provider.audience, "an audience is due: what the provider calls this service");
+  if (provider.audience_claims.empty() ||
+      std::ranges::count(provider.audience_claims, std::string()) > 0)
+    fault(provider.audience_claims, "audience_claims must list the names of claims, such as aud");
+  for (const std::string& type : provider.connection_types)
+    if (!is_connection_type(type))
+      fault(provider.connection_types, proto::quoted(type) + " is not a connection type");
   if (provider.leeway_ns < 0) fault(provider.leeway_ns, "a leeway cannot be negative");
   for (const std::string* text : {&provider.user, &provider.account})
     if (const std::string why = openid::fault_of_template(*text); !why.empty()) fault(*text, why);
@@ -100,7 +108,7 @@ void warn_if_shadowed(const Options& options, const OpenIdProvider& provider,
   const std::vector<OpenIdProvider>& all = options.authorization.openid;
   for (const std::string& audience : provider.audience) {
     const auto first = std::ranges::find_if(all, [&](const OpenIdProvider& each) {
-      return each.issuer == provider.issuer &&
+      return each.issuer == provider.issuer && each.audience_claims == provider.audience_claims &&
              std::ranges::find(each.audience, audience) != each.audience.end();
     });
     if (&*first == &provider) continue;
@@ -112,12 +120,25 @@ void warn_if_shadowed(const Options& options, const OpenIdProvider& provider,
   }
 }
 
+void warn_if_mqtt_is_open(const Options& options, const OpenIdProvider& provider,
+                          ConfigFaults& faults) {
+  const auto is_mqtt = [](WayIn way) { return way.protocol == Protocol::mqtt; };
+  if (!provider.connection_types.empty() || std::ranges::none_of(open_ways(options), is_mqtt))
+    return;
+  faults.notices.push_back(
+      error_at(position_of(options, provider.issuer, options.authorization.openid),
+               "openid: the users of " + proto::quoted(provider.issuer) +
+                   " can connect by MQTT and take over any session in their account; set "
+                   "connection_types, for example to [WEBSOCKET]"));
+}
+
 }  // namespace
 
 void validate_openid(const Options& options, ConfigFaults& faults) {
   for (const OpenIdProvider& provider : options.authorization.openid) {
     validate_provider(options, provider, faults);
     warn_if_shadowed(options, provider, faults);
+    warn_if_mqtt_is_open(options, provider, faults);
   }
   if (!options.authorization.openid.empty() && options.operators.enabled())
     faults.errors.push_back(error_at(position_of(options, options.authorization.openid),

@@ -36,8 +36,23 @@ std::string listed(const std::vector<std::string>& texts) {
   return list.empty() ? "nothing" : list;
 }
 
-bool is_for(const OpenIdProvider& provider, const std::vector<std::string>& audience) {
-  return std::ranges::find_first_of(audience, provider.audience) != audience.end();
+// Empty: the token has none of the provider's audience claims.
+std::string_view audience_claim(const OpenIdProvider& provider, const TokenClaims& claims) {
+  for (const std::string& name : provider.audience_claims)
+    if (const std::string value = claims.json(name); !value.empty() && value != "null") return name;
+  return {};
+}
+
+// Empty: the token is for one of the provider's audiences.
+std::string audience_fault(const OpenIdProvider& provider, const TokenClaims& claims) {
+  const std::string_view claim = audience_claim(provider, claims);
+  if (claim.empty())
+    return "the token has no claim " + listed(provider.audience_claims) +
+           "; if another claim names its audience, add that to audience_claims";
+  const std::vector<std::string> audience = claims.values(claim);
+  if (audience.empty()) return claims.fault_of(claim, "a string or a list of strings");
+  if (std::ranges::find_first_of(audience, provider.audience) != audience.end()) return {};
+  return "the claim " + proto::quoted(claim) + " names another audience";
 }
 
 double seconds(int64_t ns) { return static_cast<double>(ns) / static_cast<double>(kNsPerSecond); }
@@ -81,34 +96,50 @@ Result<OpenIdToken> parse_token(std::string_view text) {
 
 Result<const OpenIdProvider*> provider_of(const TokenClaims& claims,
                                           const std::vector<OpenIdProvider>& providers) {
-  const std::vector<std::string> issuer = claims.values("iss"), audience = claims.values("aud");
+  const OpenIdProvider* of_issuer = nullptr;
   std::vector<std::string> issuers, audiences;
   for (const OpenIdProvider& provider : providers) {
     issuers.push_back(provider.issuer);
     if (claims.text("iss") != provider.issuer) continue;
-    if (is_for(provider, audience)) return &provider;
+    if (audience_fault(provider, claims).empty()) return &provider;
+    of_issuer = &provider;
     audiences.insert(audiences.end(), provider.audience.begin(), provider.audience.end());
   }
-  const auto refused = [](const char* what, const auto& came, const auto& due) {
-    return Error{
-        Errc::invalid_argument, 0, "openid::provider_of",
-        std::string("the token is ") + what + ": " + listed(came) + " instead of " + listed(due)};
+  const auto refused = [](std::string why) {
+    return Error{Errc::invalid_argument, 0, "openid::provider_of", std::move(why)};
   };
-  return audiences.empty() ? refused("of another issuer", issuer, issuers)
-                           : refused("for another audience", audience, audiences);
+  if (of_issuer == nullptr)
+    return refused(claims.text("iss")
+                       ? "the token is of another issuer: " + listed(claims.values("iss")) +
+                             " instead of " + listed(issuers)
+                       : claims.fault_of("iss", "a string"));
+  const std::vector<std::string> audience = claims.values(audience_claim(*of_issuer, claims));
+  if (audience.empty()) return refused(audience_fault(*of_issuer, claims));
+  return refused("the token is for another audience: " + listed(audience) + " instead of " +
+                 listed(audiences));
+}
+
+std::string mistake_in_claims(const TokenClaims& claims, const OpenIdProvider& provider) {
+  if (claims.text("iss") != provider.issuer) return "the token is of another issuer";
+  if (std::string fault = audience_fault(provider, claims); !fault.empty()) return fault;
+  if (!claims.time("exp")) return claims.fault_of("exp", "a number");
+  if (claims.has("nbf") && !claims.time("nbf")) return claims.fault_of("nbf", "a number");
+  return {};
 }
 
 std::string fault_of_claims(const TokenClaims& claims, const OpenIdProvider& provider,
                             double now_s) {
+  if (std::string mistake = mistake_in_claims(claims, provider); !mistake.empty()) return mistake;
   const double leeway = seconds(provider.leeway_ns);
-  if (claims.text("iss") != provider.issuer) return "the token is of another issuer";
-  if (!is_for(provider, claims.values("aud"))) return "the token is for another audience";
-  const std::optional<double> expires = claims.time("exp");
-  if (!expires) return "the token does not say when it expires";
-  if (*expires + leeway <= now_s) return "the token has expired";
-  if (claims.has("nbf") && claims.time("nbf").value_or(INFINITY) - leeway > now_s)
-    return "the token does not hold yet";
+  if (claims.time("exp").value_or(0) + leeway <= now_s) return "the token has expired";
+  if (claims.time("nbf").value_or(-INFINITY) - leeway > now_s) return "the token does not hold yet";
   return {};
+}
+
+bool has_signed(const TokenKey& key, const OpenIdToken& token) {
+  return key.algorithm == token.algorithm &&
+         (token.key_id.empty() || key.id.empty() || key.id == token.key_id) &&
+         verify(key, token.signed_part, token.signature);
 }
 
 int64_t end_of_login_ns(const TokenClaims& claims, const OpenIdProvider& provider) {

@@ -39,6 +39,12 @@ Result<const OpenIdProvider*> provider_of(const TokenClaims& claims,
 std::string fault_of_claims(const TokenClaims& claims, const OpenIdProvider& provider,
                             double now_s);
 
+// Those results of fault_of_claims() that do not depend on the time. The text names a claim, but no expected value.
+std::string mistake_in_claims(const TokenClaims& claims, const OpenIdProvider& provider);
+
+// Whether `key` verifies the token. Slow, unless their algorithms or key ids differ.
+bool has_signed(const TokenKey& key, const OpenIdToken& token);
+
 // Unix time at which the login ends that such a token allows.
 int64_t end_of_login_ns(const TokenClaims& claims, const OpenIdProvider& provider);
 // Unix time of the claim "iat"; 0: there is none.

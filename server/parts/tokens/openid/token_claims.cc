@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "protocol/decimal.h"
+#include "protocol/quote.h"
 
 namespace pipit::openid {
 namespace {
@@ -99,6 +100,11 @@ std::optional<double> TokenClaims::time(std::string_view name) const {
   const auto found = members_.find(name);
   if (found == members_.end()) return std::nullopt;
   return proto::parse_decimal(found->second.text);
+}
+
+std::string TokenClaims::fault_of(std::string_view name, std::string_view expected) const {
+  if (json(name).empty()) return "the token has no claim " + proto::quoted(name);
+  return "the claim " + proto::quoted(name) + " must be " + std::string(expected);
 }
 
 }  // namespace pipit::openid

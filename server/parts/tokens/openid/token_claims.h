@@ -34,6 +34,8 @@ class TokenClaims {
   std::string json(std::string_view name) const;
   // Seconds since 1970, as of "exp".
   std::optional<double> time(std::string_view name) const;
+  // The error text for a claim that is missing or is not `expected`, such as "a number". It never contains the claim's value.
+  std::string fault_of(std::string_view name, std::string_view expected) const;
 
  private:
   std::map<std::string, proto::JsonText, std::less<>> members_;

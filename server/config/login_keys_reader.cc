@@ -1,0 +1,23 @@
+#include "server/config/login_keys_reader.h"
+
+#include <algorithm>
+
+#include "protocol/quote.h"
+#include "server/accounts/users.h"
+
+namespace pipit {
+
+void LoginKeysReader::connection_types(const ConfigValue& v, std::vector<std::string>& out) {
+  strings(v, out);
+  for (std::string& name : out) {
+    std::ranges::transform(name, name.begin(), [](char c) {
+      return c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
+    });
+    if (!is_connection_type(name))
+      error(v.at, proto::quoted(name) +
+                      " is no connection type; they are STANDARD, WEBSOCKET, MQTT, MQTT_WS, "
+                      "LEAFNODE, LEAFNODE_WS and IN_PROCESS");
+  }
+}
+
+}  // namespace pipit
