@@ -13,6 +13,7 @@
 #include "protocol/go_duration.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/expected_id.h"
 #include "protocol/message_ids.h"
 #include "protocol/sender_headers.h"
 #include "protocol/subject.h"
@@ -288,7 +289,8 @@ Verdict Ingest::check_last_id(const StreamSetup& setup, const Publish& publish, 
   const std::string_view sender = proto::sender_in(publish.headers);
   if (expected == last && (sender == last_sender || sender.empty() || publish.by_link)) return {};
   if (publish.by_link && expected == proto::scoped_id(last_sender, last)) return {};
-  return refused(JsErr::wrong_last_msg_id, {last});
+  return refused(JsErr::wrong_last_msg_id,
+                 {has_expected_id_of_visitor(publish.headers) ? std::string_view() : last});
 }
 
 Verdict Ingest::check_schedules(const StreamSetup& setup, Publish& publish) {

@@ -37,6 +37,7 @@
 
 namespace pipit {
 
+class Endpoint;
 class HangWatch;
 class Logins;
 class OperatorService;
@@ -105,8 +106,10 @@ struct Broker {
   PartSet parts;
   OperatorService* operators = nullptr;    // null: the options name no operator
   fronts::FrontService* fronts = nullptr;  // null: the part is missing
-  js::JetStream* jetstream = nullptr;      // null: not enabled
-  std::function<bool()> disk_is_behind;    // [any reactor] set together with `jetstream`
+  // [the publisher's reactor] Whether its message would cross a leaf link to a cluster. Empty: the part is missing.
+  std::function<bool(const Endpoint& publisher, std::string_view subject)> reaches_cluster;
+  js::JetStream* jetstream = nullptr;    // null: not enabled
+  std::function<bool()> disk_is_behind;  // [any reactor] set together with `jetstream`
   const StreamReports* streams =
       nullptr;  // null: JetStream is not enabled, or monitoring is missing
   // Both are null if monitoring is missing.

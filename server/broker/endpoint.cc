@@ -190,7 +190,7 @@ bool Endpoint::refuse_as_sender(const proto::Message& message) {
     refuse_publish(message, false);
     return true;
   }
-  const std::string_view header = from.forbidden_header(message.headers());
+  const std::string_view header = from.forbidden_header(message);
   if (header.empty()) return false;
   count_violation(message.subject);
   refuse_header(message, header);

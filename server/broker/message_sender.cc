@@ -10,6 +10,8 @@
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "protocol/jetstream/expected_id.h"
+#include "protocol/jetstream/outbox_batch.h"
 #include "protocol/permit.h"
 #include "protocol/sender_headers.h"
 #include "server/accounts/bounded_requests.h"
@@ -28,6 +30,8 @@ constexpr std::string_view kSchedulerHeader = "Nats-Scheduler",
                            kScheduleSourceHeader = "Nats-Schedule-Source";
 // A stream's error for this header reveals the last sequence of the subject that it names.
 constexpr std::string_view kExpectedSubjectHeader = "Nats-Expected-Last-Subject-Sequence-Subject";
+// An outbox reads from this header which of its messages the hub has, and would not send those again.
+constexpr std::string_view kOutboxMarkHeader = "Pipit-Outbox";
 
 // After any other line the JavaScript client stops reading its connection, and the Go client drops all headers.
 bool has_valid_name(std::string_view line) {
@@ -89,6 +93,8 @@ SenderRules MessageSender::renew_rules(SenderSettings own, bool is_closing) cons
 }
 
 bool MessageSender::may_reply_to(std::string_view subject) const {
+  // A hub lets a marked batch from any link bypass `allow_batched`. A leaf node's batches may come from its outbox.
+  if (is_checked(rules, rights) && !is_leaf() && js::is_outbox_batch(subject)) return false;
   return !has_reply_list() || rights->may_reply_to(subject);
 }
 
@@ -96,11 +102,13 @@ std::optional<std::string> MessageSender::rewrite_headers(std::string_view heade
   const bool drops_sender = !rules.is_trusted && (rules.is_named || account.guards_senders());
   // A leaf node writes this header for its own clients, and they would be free of their bounds without it.
   const bool drops_requester = has_reply_list() || (drops_sender && !is_leaf());
-  if (!is_checked(rules, rights) && !(drops_sender && proto::may_name_sender(headers)))
-    return std::nullopt;
+  const bool is_visitor = is_checked(rules, rights);
+  if (!is_visitor && !(drops_sender && proto::may_name_sender(headers))) return std::nullopt;
 
   bool has_sender = false;
   std::string block = block_of_lines(headers, [&](const proto::LenientHeaders& line) {
+    if (is_visitor && (line.is(js::kVisitorHeader) || (!is_leaf() && line.is(kOutboxMarkHeader))))
+      return false;
     const bool is_sender = line.is(proto::kSenderHeader);
     const bool is_requester = line.is(proto::kRequesterHeader) || line.is(proto::kPermitHeader);
     has_sender |= is_sender && !drops_sender;
@@ -108,13 +116,21 @@ std::optional<std::string> MessageSender::rewrite_headers(std::string_view heade
   });
   if (rules.is_named && !has_sender && !identity.empty())
     proto::append_header(block, proto::kSenderHeader, identity);
+  if (is_visitor && js::mentions_expected_id(block))
+    proto::append_header(block, js::kVisitorHeader, "1");
   if (block == proto::kHeaderBegin) block.clear();
   if (block == headers) return std::nullopt;
   return block;
 }
 
-std::string_view MessageSender::forbidden_header(std::string_view headers) const {
+std::string_view MessageSender::forbidden_header(const proto::Message& message) const {
   if (!is_checked(rules, rights)) return {};
+  const std::string_view headers = message.headers();
+  // A leaf node also sends stored messages. The link to the cluster distinguishes those from publishes.
+  if (const auto& reaches_cluster = reactor.broker().reaches_cluster;
+      js::mentions_expected_id(headers) && !is_leaf() && reaches_cluster &&
+      reaches_cluster(*publisher, message.subject))
+    return js::kExpectedIdHeader;
   for (proto::LenientHeaders lines(headers); lines.next();) {
     const std::string_view value = lines.value();
     if (value.empty()) continue;

@@ -35,7 +35,7 @@ struct MessageSender {
 
   bool may_reply_to(std::string_view subject) const;
   // The name of a header that a publisher with rules may not send. Empty: there is none.
-  std::string_view forbidden_header(std::string_view headers) const;
+  std::string_view forbidden_header(const proto::Message& message) const;
 
   // Returns `headers` with its own Pipit-User, or without a forged one. Nothing: they stay as they are.
   std::optional<std::string> rewrite_headers(std::string_view headers) const;

@@ -186,7 +186,8 @@ jetstream {{ store_dir: "@DIR@/store", streams: [ {{ name: CHAT, subjects: ["cha
         ann, ben, backend = connect()
         equal([(ack["seq"], ack["duplicate"]) for ack in (send(client, "7") for client in (backend, ben, ann))],
               [(1, True), (2, True), (3, True)])
-        equal(send(ben, "8", expected="7")["error"]["description"], "wrong last msg ID: 7")
+        equal(send(ben, "8", expected="7")["error"]["description"], "wrong last msg ID: ")
+        equal(send(backend, "8", expected="6")["error"]["description"], "wrong last msg ID: 7")
         equal(send(ann, "8", expected="7")["seq"], 4)
         equal(send(backend, "8", expected="8")["seq"], 5)
 

@@ -13,6 +13,12 @@ if get_option('mqtt').allowed() and sodium.found()
       protocol: 'tap', timeout: 120)
   endforeach
 endif
+if get_option('mqtt').allowed() and sodium.found() and tls_found
+  foreach name : ['headers', 'logins']
+    test('rooms, visitor ' + name, python, args: [files('visitor_' + name + '_test.py'), pipit], env: python_env,
+      suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)
+  endforeach
+endif
 if sodium.found()
   test('rooms, renewal of a login', python, args: [files('renewal_test.py'), pipit], env: python_env,
     suite: ['process', 'rooms'], protocol: 'tap', timeout: 180)

@@ -133,6 +133,9 @@ leafnodes { listen: "127.0.0.1:-1", no_advertise: true, rooms: true, authorizati
             assert self._cluster.stdout
             yield json.loads(self._cluster.stdout.readline())
 
+    def leaf_port(self) -> int:
+        return int(self._leaf_ports[0])
+
     def order_cluster(self, command: str) -> None:
         """Such as "kill 3" or "start 3": see hub_cluster.py."""
         assert self._cluster.stdin and self._cluster.stdout

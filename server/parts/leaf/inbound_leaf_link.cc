@@ -241,7 +241,7 @@ void InboundLeafLink::on_logged_in(bool) {
                           proto::quoted(connect_.server_name) + ")");
   if (!admission_.enter()) return;
   join({connect_.server_name, connect_.headers && reactor_.settings().tcp_info.headers, 0,
-        connect_.knows_senders},
+        connect_.knows_senders, is_cluster_member(connect_)},
        rules(), options.leafnodes.isolate || connect_.isolate);
 }
 

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "server/parts/leaf/cluster_links.h"
 #include "server/threads/mailbox.h"
 
 namespace pipit {
@@ -40,6 +41,7 @@ class LeafDirectory {
   // "host:port" at which leaf nodes can connect; empty: they are told none. Set before the reactors run.
   std::vector<std::string> urls;
   int port = 0;  // 0: there is no listener for leaf nodes
+  ClusterLinks cluster_links;
 
  private:
   mutable std::mutex mutex_;

@@ -90,6 +90,7 @@ LeafLink::~LeafLink() {
   reactor_.timers().cancel(announce_timer_);
   reactor_.timers().cancel(long_pause_timer_);
   reactor_.timers().cancel(close_timer_);
+  if (peer_.is_clustered) directory_.cluster_links.remove(*this);
   directory_.leave_cluster(cluster_of(cid_));
 }
 
@@ -114,7 +115,8 @@ void LeafLink::enter_as(uint64_t cid, const std::string& account) {
 void LeafLink::join(Peer peer, LeafRules rules, bool alone) {
   PIPIT_ASSERT(!joined_ && interest_ != nullptr);
   peer_ = std::move(peer);
-  rules_ = std::make_unique<const LeafRules>(std::move(rules));
+  rules_ = std::make_shared<const LeafRules>(std::move(rules));
+  if (peer_.is_clustered) directory_.cluster_links.set(*this, rules_);
   joined_ = accepted_ = true;
   if (compressed_ != nullptr) compressed_->trust();
   edit_details().name = peer_.server_name;
@@ -156,7 +158,8 @@ void LeafLink::announce_more() {
 }
 
 void LeafLink::widen_rules(LeafRules rules) {
-  rules_ = std::make_unique<const LeafRules>(std::move(rules));
+  rules_ = std::make_shared<const LeafRules>(std::move(rules));
+  if (peer_.is_clustered) directory_.cluster_links.set(*this, rules_);
   for (const std::string& subject : fixed_) announce(subject, {}, 1);
   announce_again({});
 }

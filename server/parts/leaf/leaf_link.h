@@ -55,6 +55,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
     bool headers = true;         // it accepts messages with headers
     int64_t max_payload = 0;     // larger messages are not sent; 0: no limit
     bool knows_senders = false;  // see proto::LeafInfo
+    bool is_clustered = false;   // see is_cluster_member()
   };
   // Endpoint
   Delivered deliver(const router::SubRef& ref, const proto::Message& message,
@@ -184,7 +185,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void send_error(std::string_view text);
   void announce_answers(std::string_view reply);
   void announce(std::string_view subject, std::string_view queue, uint64_t count);
-  Delivered drop_too_large(std::string_view subject, size_t size, const std::string& why);
+  Delivered drop_message(std::string_view subject, size_t size, const std::string& why);
   bool is_gathered(const proto::Message& message, const net::SlabRef& slab) const;
   static MessageCount count_of(const proto::Message& message);
   void gather(const proto::Message& message, const net::SlabRef& slab);
@@ -232,7 +233,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   std::set<std::string, std::less<>> answers_;     // announced: "_R_.<6>.>", see ReplyMap::root()
   std::unique_ptr<const PermissionSet> forwards_;  // null: allow_forwarding() was not called
   std::unique_ptr<router::MatchCache> forwarded_;  // of the same
-  std::unique_ptr<const LeafRules> rules_;         // null: join() was not called
+  std::shared_ptr<const LeafRules> rules_;         // null: join() was not called
   std::string why_;                                // the reason for closing
   int64_t blocked_ns_ = 0;   // when the socket last filled up after it had accepted everything
   bool is_overdue_ = false;  // it has missed one write deadline since then

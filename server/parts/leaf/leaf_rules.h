@@ -41,6 +41,8 @@ class LeafRules {
             (!names_queues_ || may_send_to_queue(subject, sub.subject(), sub.queue()))) ||
            is_answer(subject);
   }
+  // Whether the rules allow this literal subject for any interest of the other side.
+  bool may_send(std::string_view subject) const { return sent_->may_publish(subject); }
   // Whether interest of the other side in `pattern` is ignored. Of wildcards only the messages are checked.
   bool ignores(std::string_view pattern, std::string_view queue) const;
   // Whether a message with this literal subject is accepted from the other side.

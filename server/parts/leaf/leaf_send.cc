@@ -12,6 +12,7 @@
 #include "protocol/headers.h"
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/dead_letter.h"
+#include "protocol/jetstream/expected_id.h"
 #include "protocol/leaf/leaf_writer.h"
 #include "protocol/message_ids.h"
 #include "protocol/permit.h"
@@ -53,6 +54,11 @@ bool is_checked_schedule(const proto::Message& message) {
          !message.subject.starts_with("_INBOX");
 }
 
+// False for the copies of a stored message, whose conditions a stream has already checked.
+bool awaits_publish_ack(const proto::Message& message) {
+  return !message.reply.empty() && !message.reply.starts_with(js::kAckPrefix);
+}
+
 // The headers of a replayed job without those of its dead letter, so that it is as small as it was published. Nothing: the
 // message is no such job.
 [[gnu::cold]] std::optional<std::string> headers_of_replay(std::string_view reply,
@@ -86,8 +92,18 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
     if (message.header_size != 0 && is_of_fronts() && leads_to_hub())
       scoped = proto::with_scoped_ids(message.headers());
     if (scoped && scoped->empty())
-      return drop_too_large(message.subject, size, "its headers exceed 1 MiB with scoped ids");
+      return drop_message(message.subject, size, "its headers exceed 1 MiB with scoped ids");
     if (scoped) size = scoped->size() + message.body().size();
+  }
+  // A visitor's own server rejects this header, but it cannot foresee a further link, a republish or a consumer.
+  if (is_special && peer_.is_clustered && js::has_expected_id_of_visitor(message.headers()))
+      [[unlikely]] {
+    if (awaits_publish_ack(message))
+      return drop_message(
+          message.subject, size,
+          "a visitor's Nats-Expected-Last-Msg-Id could stop a stream of the cluster");
+    scoped = without_expected_id(scoped ? std::string_view(*scoped) : message.headers());
+    size = scoped->size() + message.body().size();
   }
   if (peer_.max_payload > 0 && size > to_size(peer_.max_payload) &&
       is_too_large(message.headers(), size)) [[unlikely]] {
@@ -95,7 +111,7 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
         headers_of_replay(message.reply, scoped ? std::string_view(*scoped) : message.headers());
     if (scoped) size = scoped->size() + message.body().size();
     if (!scoped || is_too_large(*scoped, size))
-      return drop_too_large(
+      return drop_message(
           message.subject, size,
           '"' + peer_.server_name + "\" takes up to " + std::to_string(peer_.max_payload));
   }
@@ -150,7 +166,7 @@ bool LeafLink::is_too_large(std::string_view headers, size_t size) const {
          proto::exceeds_limit(peer_.knows_senders ? headers : "", size, peer_.max_payload);
 }
 
-Delivered LeafLink::drop_too_large(std::string_view subject, size_t size, const std::string& why) {
+Delivered LeafLink::drop_message(std::string_view subject, size_t size, const std::string& why) {
   stats_.count_dropped(1, reactor_.now_ns());
   if (stats_.dropped() <= kRefusalsSaid)
     say(LogLevel::warning, "a message of " + std::to_string(size) + " bytes on " +

@@ -43,6 +43,9 @@ class LeafPart final : public ServerPart, private LinkReports {
     };
     remotes_.emplace(broker, directory_, join, context_.make_outbox);
     context_.links = this;
+    broker.reaches_cluster = [this](const Endpoint& publisher, std::string_view subject) {
+      return directory_.cluster_links.would_receive(publisher, subject);
+    };
   }
 
   // LinkReports

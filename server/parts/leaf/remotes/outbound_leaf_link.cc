@@ -97,8 +97,9 @@ void OutboundLeafLink::join_hub(const proto::LeafInfo& info) {
   int64_t max_payload = 0;
   for (const int64_t max : {first_info_.max_payload, info.max_payload, events_.max_payload})
     if (max > 0 && (max_payload == 0 || max < max_payload)) max_payload = max;
-  join({hub, first_info_.headers, max_payload, first_info_.knows_senders}, take_rules(info),
-       remote_.isolate || reactor_.settings().options.leafnodes.isolate);
+  join({hub, first_info_.headers, max_payload, first_info_.knows_senders,
+        is_cluster_member(first_info_)},
+       take_rules(info), remote_.isolate || reactor_.settings().options.leafnodes.isolate);
 }
 
 LeafRules OutboundLeafLink::take_rules(const proto::LeafInfo& info) {
