@@ -1,7 +1,7 @@
 // docs/examples/chat, started by its own commands, in Chromium and with the official client. The page of an earlier
 // release, which has the snippets that the manual showed then (tests/released/chat), runs beside it.
 //
-//   node --test-reporter=tap chat.test.mjs    in a network of its own, as the example names ports
+//   node --test-reporter=tap --experimental-websocket chat.test.mjs    in a network of its own, as the example names ports
 //
 // OFFLINE_S keeps the tabs offline for at least so many seconds; without it, until their tokens have expired.
 // With PICTURES=folder it leaves there what the chat looks like.
@@ -15,8 +15,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { headers } from "@nats-io/nats-core";
-import { connect } from "@nats-io/transport-node";
+import { headers, wsconnect } from "@nats-io/nats-core";
 import { Chromium } from "./chromium.mjs";
 import { eventually, kTimeLimitMs, within } from "./deadline.mjs";
 import { Line } from "./line.mjs";
@@ -73,7 +72,7 @@ async function as(name, use) {
     const token = await tokenOf(name);
     let nats;
     try {
-      nats = await connect({ servers: "127.0.0.1:4222", token, inboxPrefix: `_INBOX.${name}`, reconnect: false });
+      nats = await wsconnect({ servers: "ws://127.0.0.1:8080", token, inboxPrefix: `_INBOX.${name}`, reconnect: false });
       return await use(nats, token);
     } catch (error) {
       const expired = JSON.parse(Buffer.from(token.split(".")[1], "base64url")).exp * 1000 <= Date.now();

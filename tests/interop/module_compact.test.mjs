@@ -18,7 +18,7 @@ const kInternals = Symbol.for("pipit-page internals"), kHourMs = 3_600_000;
 const here = (name) => fileURLToPath(new URL(name, import.meta.url));
 const noise = (length) => randomBytes(length).toString("base64").slice(0, length);
 const errorsOf = (...editors) => editors.flatMap(({ errors, pipit }) => [...errors, ...pipit.errors]);
-const full = (maxBytes) => ({ ...kDocuments, streams: kDocuments.streams.replace("1GB", maxBytes) });
+const full = (maxBytes) => ({ ...kDocuments, streams: kDocuments.streams.replace("4GB", maxBytes) });
 
 // The updates of a document that is not connected, one for each text that it appends.
 function updatesOf(...texts) {
@@ -87,6 +87,35 @@ describe("compact()", { concurrency: 4 }, () => {
     ok((await storedBytes(pipit)).includes("one "));
     await publish(world, two);
     equal((await synced(editorOf("ben"))).text.toString(), "two three");
+  });
+
+  test("a document at its limit loses nothing, leaves room for others, and recovers", async (t) => {
+    const { world, synced, backEnd } = await start(t, { ...kDocuments, streams: kDocuments.streams.replace("50000", "5") });
+    const { config } = await world.ask("$JS.API.STREAM.INFO.EDITS");
+    const limit = (count) => world.ask("$JS.API.STREAM.UPDATE.EDITS", JSON.stringify({ ...config, max_msgs_per_subject: count }));
+    const openOther = (sub) => synced({ sub, reads: ["other"], edits: ["other"] }, { subject: "doc.other" });
+    const pipit = await backEnd(), ann = await synced(editorOf("ann")), ben = await openOther("ben");
+    await ann.store("12345");
+    ann.type("6");
+    await eventually(() => ann.errors.some((error) => error.includes("maximum messages per subject exceeded")));
+    await ben.store("abcd");
+    await rejects(compact(pipit, "doc.plan"), /maximum messages per subject exceeded/);
+    deepEqual([ann.provider.saved, (await synced(editorOf("cy"))).text.toString()], [false, "12345"]);
+
+    await limit(10);
+    await ben.store("efg");  // this document is above the limit when that is restored
+    ok((await compact(pipit, "doc.plan")).isComplete);
+    await limit(5);
+    await ann.store("78");
+    deepEqual([(await synced(editorOf("dan"))).text.toString(), (await openOther("eve")).text.toString()], ["12345678", "abcdefg"]);
+  });
+
+  test("a photo that outlasts a request's timeout at the recipe's rate is saved, compacted and loaded", async (t) => {
+    const { synced, backEnd } = await start(t), ann = await synced(editorOf("ann")), photo = noise(8e6);
+    await ann.store([photo, "!"]);
+    ok((await compact(await backEnd(), "doc.plan")).isComplete);
+    await (await synced(editorOf("ben"))).shows(`${photo}!`);
+    deepEqual(errorsOf(ann), []);
   });
 
   test("an unreadable edit, a full stream, a partial copy and a state that differs stop it", async (t) => {

@@ -145,7 +145,7 @@ describe("saving documents", { concurrency: 4 }, () => {
   });
 
   test("a full stream is reported each time, gets no later edit, and is asked with one part", async (t) => {
-    const { world, synced } = await start(t, { ...kDocuments, streams: kDocuments.streams.replace("1GB", "200KB") }), ann = await synced(editorOf("ann"));
+    const { world, synced } = await start(t, { ...kDocuments, streams: kDocuments.streams.replace("4GB", "200KB") }), ann = await synced(editorOf("ann"));
     await ann.store(["Keep this."]);
     await ann.doc.getMap("photos").set("one", noise(64 * 1024 * 10));
     pressEnter(ann, 5);

@@ -253,6 +253,7 @@ pipit::Options options_for(const char* host, int port, const char* pages) {
   options.websocket.files = pages;
   options.websocket.sender_header = true;  // Pipit-User names the player, whatever a page claims
   options.websocket.max_msgs_per_second = 60;
+  options.websocket.max_bytes_per_second = 100'000;
   options.on_login = log_in;
   options.max_connections = 200;
   options.max_connections_per_address = 40;
