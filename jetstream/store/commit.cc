@@ -442,6 +442,7 @@ bool FileStore::sync_if_due() {
   if (auto synced = log_.sync(); !synced) {
     {
       const std::lock_guard lock(mutex_);
+      written_ = next_ticket_ - 1;  // also what was appended during the fsync fails
       fail_all({synced.error(), true, false});
     }
     listener_->failed(durable_ + 1, written_, synced.error());

@@ -152,6 +152,20 @@ TEST_CASE_FIXTURE(Expiring, "a message is due again if its expiry was not writte
   CHECK(store->due(id, clock.wall, 10).value().size() == 1);
 }
 
+TEST_CASE_FIXTURE(Expiring,
+                  "a failed timed fsync also reports the messages that arrived meanwhile") {
+  expire();
+  settle();
+  clock.monotonic += options.sync_interval_ns;
+  Ticket ticket = 0;
+  vfs.before_change = [&] { ticket = append("c").value().ticket; };
+  vfs.strike(vfs.calls() + 1, SimVfs::Fault::io);
+  store->turn();
+  vfs.before_change = {};
+  REQUIRE(ticket != 0);
+  CHECK(listener.failed_ == ticket);
+}
+
 TEST_CASE_FIXTURE(Expiring, "an expiry does not reveal a max_age that is not committed") {
   REQUIRE(store->update_stream(id, {.max_age_ns = 1}).ok());
   clock.wall += 1;

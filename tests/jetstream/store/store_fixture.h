@@ -32,9 +32,12 @@ inline void put_back(SimVfs& vfs, const std::map<std::string, std::string>& file
 struct ListenerThatKeeps final : StoreListener {
   void written(Ticket through) override { written_ = through; }
   void durable(Ticket through) override { durable_ = through; }
-  void failed(Ticket, Ticket, const Error& error) override { errors.push_back(error); }
+  void failed(Ticket, Ticket through, const Error& error) override {
+    failed_ = through;
+    errors.push_back(error);
+  }
   void lost(StreamId, SequenceRange range) override { lost_.push_back(range); }
-  Ticket written_ = 0, durable_ = 0;
+  Ticket written_ = 0, durable_ = 0, failed_ = 0;
   std::vector<Error> errors;
   std::vector<SequenceRange> lost_;
 };
