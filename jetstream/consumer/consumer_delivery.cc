@@ -308,7 +308,11 @@ bool Consumer::send(const store::MessageView& message, From from) {
     if (const Replay* const replay = jobs_->replay_of(message.seq); replay && replay->ts_ns != 0)
       place.stream_seq = replay->job, place.ts_ns = replay->ts_ns;
   }
-  write_ack_subject(world_.ack_subject_, world_.stream_tokens(), name(), place);
+  // A nats-server before 2.14 copies with such a consumer, and parses only the short format. It sends no acknowledgements.
+  const bool is_short =
+      config().direct && !config().sourcing && config().ack_policy == AckPolicy::none;
+  write_ack_subject(world_.ack_subject_, is_short ? world_.stream().name() : world_.stream_tokens(),
+                    name(), place);
   if (place.stream_seq != message.seq) mark_replay_ack(world_.ack_subject_);
   HostMessage out{message.subject, world_.ack_subject_, message.headers, message.payload};
   std::string headers;
