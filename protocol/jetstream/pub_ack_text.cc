@@ -39,6 +39,10 @@ PubAckText scan_pub_ack(std::string_view text) {
   return ack;
 }
 
+std::string_view scan_pub_ack_domain(std::string_view text) {
+  return string_behind_key(text, R"("domain":)");
+}
+
 BatchProgress scan_batch_progress(std::string_view text) {
   using Kind = BatchProgress::Kind;
   if (!text.starts_with('{')) return {};

@@ -1,5 +1,5 @@
 // Reads JetStream's answer to a publish by searching its text. The outbox and MQTT get one for each message, and parsing
-// JSON would cost them as much as all else. Pure functions; `stream` points into the text, and keeps its escapes.
+// JSON would cost them as much as all else. Pure functions; names point into the text, and keep their escapes.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -17,6 +17,8 @@ struct PubAckText {
   bool is_duplicate = false;  // the stream had the message before, at `seq`
 };
 PubAckText scan_pub_ack(std::string_view text);
+// The JetStream domain of the stream; empty if it has none, or the text is an error.
+std::string_view scan_pub_ack_domain(std::string_view text);
 
 // A stream's report on the progress of a fast batch. scan_pub_ack() finds the error and the stream's name, if there are any.
 struct BatchProgress {

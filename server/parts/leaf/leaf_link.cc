@@ -10,6 +10,7 @@
 #include "protocol/errors.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/outbox_batch.h"
 #include "protocol/leaf/leaf_writer.h"
 #include "protocol/message_ids.h"
 #include "protocol/permit.h"
@@ -368,6 +369,11 @@ void LeafLink::on_message() {
   proto::Message message = args.message;
   std::string_view to = message.subject;
   if (!joined_ || is_local_subject(to)) return;
+  // Another edge has sent this batch to the hub's stream. Progress replies name no stream, so no stream here may send any.
+  // Only a link that this server has opened has `forwards_`.
+  if (forwards_ != nullptr && leads_to_hub() &&
+      js::is_outbox_batch(message.reply, js::kListedOutboxBatch)) [[unlikely]]
+    message.reply = {};
   const net::SlabRef* slab = &inbound_.slab();
   const auto use = [&](const HeldMessage& changed) {
     message = changed.message;

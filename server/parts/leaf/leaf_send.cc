@@ -13,6 +13,7 @@
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/dead_letter.h"
 #include "protocol/jetstream/expected_id.h"
+#include "protocol/jetstream/outbox_batch.h"
 #include "protocol/leaf/leaf_writer.h"
 #include "protocol/message_ids.h"
 #include "protocol/permit.h"
@@ -195,6 +196,11 @@ void LeafLink::gather(const proto::Message& message, const net::SlabRef& slab) {
   if (gathered_.slab.get() != slab.get()) gathered_.slab = slab.share();
   gathered_.is_waiting = true;
   kept = message;
+  // Only this server's stream may confirm the batch. Without a domain, the stream list may have come from a further hub.
+  if (js::is_outbox_batch(message.reply, js::kListedOutboxBatch)) [[unlikely]] {
+    const JetStreamOptions& own = broker_.options.jetstream;
+    if (!leads_to_hub() || (own.enabled && !own.domain.empty())) kept.reply = {};
+  }
   if (message.to.empty()) kept.to = message.subject;
   if (!message.to.empty() || !lies_in(slab, message.subject) ||
       (!message.reply.empty() && !lies_in(slab, message.reply)))

@@ -44,6 +44,22 @@ bool lists_clustered_stream(std::string_view list) {
   });
 }
 
+// A hub without a domain may forward the request to another server. A cluster omits its domain from the list.
+std::optional<std::string> domain_of_list(std::string_view list, const OutboundLeafLink& link) {
+  if (!link.domain().empty()) return link.domain();
+  const auto streams =
+      parse_json_as<std::vector<proto::JsonText>>(parse_json_as<JsonMembers>(list)["streams"].text);
+  if (streams.empty()) return std::nullopt;
+  auto domain =
+      parse_json_as<std::string>(parse_json_as<JsonMembers>(streams.front().text)["domain"].text);
+  if (domain.empty() && !link.has_jetstream()) return std::nullopt;
+  return domain;
+}
+
+bool has_stream_flag(const StreamConfig& config, const char* name) {
+  return parse_json_as<JsonMembers>("{" + config.more + "}")[name].text == "true";
+}
+
 HubStreams::Stream hub_stream_of(const StreamInfo& info, bool is_clustered) {
   const StreamConfig& config = info.config;
   const bool renames = config.more.find(R"("subject_transform")") != std::string::npos;
@@ -58,8 +74,7 @@ HubStreams::Stream hub_stream_of(const StreamInfo& info, bool is_clustered) {
           .republished = std::move(republished),
           .last_seq = info.last_seq,
           .is_standalone = !is_clustered,
-          .allows_batches =
-              parse_json_as<JsonMembers>("{" + config.more + "}")["allow_batched"].text == "true"};
+          .allows_batches = has_stream_flag(config, "allow_batched")};
 }
 
 }  // namespace
@@ -76,6 +91,7 @@ void HubLookup::set_link(OutboundLeafLink* link) {
   cancel();
   subject_requests_.clear();
   link_ = link;
+  if (link != nullptr) replies_.begin_link(link->domain());
   failing_ns_ = mute_until_ns_ = 0;
 }
 
@@ -83,6 +99,7 @@ void HubLookup::cancel() {
   is_running_ = false;
   requests_.clear();
   listed_.clear();
+  acknowledging_.clear();
   steps_.clear();
   searches_.clear();
   scan_requests_ = scan_bytes_ = largest_answer_ = 0;
@@ -155,6 +172,24 @@ void HubLookup::get_last_seq(const std::string& subject, std::function<void(uint
       });
 }
 
+// The subjects of an account's streams do not overlap, so a stream there has received the message through a mapping. The
+// request is one that the edge's user needs anyway, and returns no message.
+void HubLookup::identify_stream(const std::string& stream, std::function<void()> then) {
+  constexpr size_t kMaxOpenRequests = 1024, kMaxNameBytes = 255;
+  if (home_.now_ns() < mute_until_ns_ || subject_requests_.size() >= kMaxOpenRequests ||
+      stream.size() > kMaxNameBytes || stream.find_first_of(" \t\r\n.*>") != stream.npos)
+    return;
+  ask(subject_requests_, js::api::get_message(stream, {.seq = INT64_MAX}),
+      [this, stream, then = std::move(then)](const Result<MessageView>& answer) {
+        using Verdict = ReplyFilter::Verdict;
+        const auto error = answer.ok() ? js::read_api_error(answer.value().payload) : std::nullopt;
+        if (answer.ok() ? error && error->code >= 500 : answer.error().code != Errc::denied) return;
+        const bool is_missing = error && error->is(js::JsErr::stream_not_found);
+        replies_.set_verdict(stream, is_missing ? Verdict::other_account : Verdict::accepted);
+        then();
+      });
+}
+
 // False: another lookup would get the same error.
 bool HubLookup::fail_if_temporary(const Error& error) {
   if ((error.code != Errc::timeout && error.api_code < 500) ||
@@ -186,6 +221,9 @@ void HubLookup::begin(const std::vector<std::string>& patterns) {
 void HubLookup::on_streams(const Result<MessageView>& answer) {
   const auto page = answer.ok() ? read_streams(answer.value().payload, kLookup)
                                 : Result<Page<StreamInfo>>(answer.error());
+  constexpr uint16_t kClusterUnavailable = 10008;
+  if (page.ok() ? page.value().missing > 0 : page.error().api_error == kClusterUnavailable)
+    replies_.note_election();
   if (!page.ok() && fail_if_temporary(page.error())) return;
   hub_lists_ = hub_lists_ && page.ok();
   if (page.ok()) {
@@ -195,10 +233,16 @@ void HubLookup::on_streams(const Result<MessageView>& answer) {
       return;
     }
     const bool is_clustered = lists_clustered_stream(answer.value().payload);
-    for (const StreamInfo& stream : page.value().records)
+    const auto domain = domain_of_list(answer.value().payload, *link_);
+    for (const StreamInfo& stream : page.value().records) {
       listed_.push_back(hub_stream_of(stream, is_clustered));
+      if (!has_stream_flag(stream.config, "no_ack"))
+        acknowledging_.push_back({stream.config.name, domain, stream.config.subjects});
+    }
   }
   if (!requests_.empty()) return;
+  // A hub that has stopped answering still has its streams.
+  if (begun_ns_ >= mute_until_ns_) replies_.set_list(std::exchange(acknowledging_, {}));
   streams_.set(std::exchange(listed_, {}));
   for (const auto& [subject, lowest] : events_.on_listed()) {
     // A stream that is not listed may be behind the hub, or in another account.

@@ -19,6 +19,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "server/parts/outbox/hub_streams.h"
 #include "server/parts/outbox/outbox_marks.h"
+#include "server/parts/outbox/reply_filter.h"
 #include "server/parts/outbox/subject_search.h"
 
 namespace pipit {
@@ -56,9 +57,13 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
                    std::function<void(const std::string&)> then);
   // The same for the sequence of the subject's newest message; 0: there is none. Does nothing if no listed stream has the subject.
   void get_last_seq(const std::string& subject, std::function<void(uint64_t)> then);
+  // Asks whether the link's account at the hub has this stream, passes the verdict to replies(), and calls `then`. Does
+  // nothing if the hub cannot answer at present.
+  void identify_stream(const std::string& stream, std::function<void()> then);
   // `name`: the reply subject after the inbox. False: the message is no answer to a request of this class.
   bool on_answer(std::string_view name, const MessageView& message);
 
+  ReplyFilter& replies() { return replies_; }
   bool is_running() const { return is_running_; }
   // False if the hub has refused to list its streams, or was never asked.
   bool hub_lists() const { return hub_lists_; }
@@ -95,6 +100,8 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
   uint64_t last_request_ = 0;
   Requests requests_, subject_requests_;  // of the lookup, and of the get_...() calls
   std::vector<HubStreams::Stream> listed_;
+  std::vector<ReplyFilter::Listed> acknowledging_;  // those of `listed_` without no_ack
+  ReplyFilter replies_;
   std::vector<Step> steps_;
   std::map<std::string, SubjectSearch> searches_;  // by subject
   // What this lookup has spent on subjects that other publishers share.

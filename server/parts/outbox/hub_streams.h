@@ -48,6 +48,7 @@ class HubStreams {
 
   void set(std::vector<Stream> list);
   bool was_set() const { return was_set_; }
+  bool has_listed() const { return !list_.empty(); }
   // Null: the list has none for it. Valid until set().
   const Stream* listed(std::string_view subject) const;
   // Whether the list has a stream of another name.

@@ -2,8 +2,8 @@
 // and once, when the line allows. It belongs to a remote (pipit/leafnodes.h).
 //
 // The messages lie in an ordinary stream, which is a work queue, and the outbox is its consumer, by a client in the process.
-// A message is removed when a stream of the hub has acknowledged it. On the link it travels as any publish with a reply; its
-// subjects do not pass the link in another way.
+// A message is removed when the hub's stream has acknowledged it (reply_filter.h). On the link it travels as any publish
+// with a reply; its subjects do not pass the link in another way.
 //
 // Rare situations (docs/GUARANTEES.md has those that lose or repeat messages):
 // - If the subjects go to several streams of the hub, the messages of each stream keep their order.
@@ -49,6 +49,7 @@
 #include "pipit/options.h"
 #include "pipit/result.h"
 #include "protocol/jetstream/api_requests.h"
+#include "protocol/jetstream/pub_ack_text.h"
 #include "protocol/jetstream/puller.h"
 #include "server/accounts/permission_set.h"
 #include "server/broker/endpoint.h"
@@ -135,6 +136,8 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   void add_repeated(size_t count);
   void look_for_late();
   void on_answer(const MessageView& message);
+  bool is_from_hub(const std::string& subject, uint32_t unanswered, const js::PubAckText& receipt,
+                   const MessageView& message);
   void on_stored(const OutboxWindow::Answer& answer);
   void finish_stored(int64_t sent_ns);
   void on_refusal(const OutboxWindow::Answer& answer, const Error& error);
@@ -211,7 +214,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   uint64_t highest_done_ = 0;  // the highest sequence that the hub has acknowledged
   int64_t looked_ns_ = 0;
   int64_t resize_after_ns_ = 0;  // when a refused max_bytes is tried again
-  bool is_read_only_ = false;  // the disk
+  bool is_read_only_ = false;    // the disk
   // Messages that had left the stream when counting began, less those that were counted then.
   std::optional<int64_t> left_before_;
 
@@ -234,6 +237,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   // Batches:
   OutboxBatches batches_;
   std::shared_ptr<SubscriptionState> batch_answers_;
+  std::string batch_subject_;      // of a message in the selected batch
   bool has_batch_failed_ = false;  // and no single message was sent since
   int64_t slow_since_ns_ = 0;      // since when a backlog lacks batches; 0: none does
 

@@ -43,6 +43,7 @@ std::string Outbox::add_to_batch(const Entry& entry) {
     // After a failure, a single message finds out whether the hub stores messages again.
     if (std::exchange(has_batch_failed_, false) || !answers_come_) return {};
     const std::string& subject = entry.message.subject;
+    batch_subject_ = subject;
     batches_.select(streams_.number_of(subject), streams_.batch_mark(subject), now);
     if (commits && !batches_.has_begun()) return {};
   }
@@ -59,6 +60,9 @@ void Outbox::on_batch_answer(const MessageView& message) {
   if (kind == Kind::ack) return confirm_batch(count);
   if (kind == Kind::gap) return cut_batch(count);
   const js::PubAckText receipt = js::scan_pub_ack(message.payload);
+  if (!receipt.stream.empty() && !receipt.error &&
+      !is_from_hub(batch_subject_, 0, receipt, message))
+    return;
   if (kind == Kind::end) {
     streams_.set_last_seq(streams_.number_by_name(receipt.stream), receipt.seq);
     confirm_batch(count);
@@ -92,12 +96,11 @@ void Outbox::confirm_batch(uint64_t count) {
     if (sent->is_refused || !window_.take(sent->seq, true, message)) continue;
     check_mapping(message.subject, batches_.stream(), 0);
     if (sent->position % kMessagesPerSequenceQuery == 0)
-      lookup_->get_last_seq(
-          message.subject,
-          [this, stream = batches_.stream(), subject = message.subject](uint64_t seq) {
-            // An acknowledgement for another subject may have overtaken this answer.
-            if (seq > streams_.last_seq(subject)) streams_.set_last_seq(stream, seq);
-          });
+      lookup_->get_last_seq(message.subject, [this, stream = batches_.stream(),
+                                              subject = message.subject](uint64_t seq) {
+        // An acknowledgement for another subject may have overtaken this answer.
+        if (seq > streams_.last_seq(subject)) streams_.set_last_seq(stream, seq);
+      });
     stored_.push_back(std::move(message));
   }
   finish_stored(sent_ns);

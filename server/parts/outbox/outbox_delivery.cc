@@ -6,6 +6,7 @@
 #include "jetstream/formats/publish_headers.h"
 #include "protocol/header_edit.h"
 #include "protocol/headers.h"
+#include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/outbox_batch.h"
 #include "protocol/jetstream/pub_ack_text.h"
 #include "server/broker/broker.h"
@@ -252,6 +253,13 @@ void Outbox::on_answer(const MessageView& message) {
     if (lookup_->hub_lists() && !streams_.has_number(receipt.stream)) wants_list_ = true;
     answer.stream = streams_.number_by_name(receipt.stream);
     streams_.note_batch_offer(answer.stream, message.payload);
+    const Entry* const entry = window_.find(answer.seq);
+    if (entry == nullptr && streams_.has_listed()) return;
+    if (entry != nullptr &&
+        !is_from_hub(entry->message.subject, entry->unanswered, receipt, message)) {
+      streams_.learn(entry->message.subject, answer.stream);
+      return;
+    }
   }
   if (!is_of_stream(receipt)) {
     if (message.status() != "503") return;
@@ -264,6 +272,35 @@ void Outbox::on_answer(const MessageView& message) {
     on_refusal(answer, to_error(*receipt.error, kDelivery));
   }
   pump_soon();
+}
+
+// `receipt` is the content of `message`, a reply to a message on `subject` that the hub has left `unanswered` so many times.
+// If no reply is accepted, the message times out, and the lookup for it lists the streams again.
+bool Outbox::is_from_hub(const std::string& subject, uint32_t unanswered,
+                         const js::PubAckText& receipt, const MessageView& message) {
+  using Verdict = ReplyFilter::Verdict;
+  const Verdict verdict = lookup_->replies().check(subject, receipt, message.payload);
+  if (verdict == Verdict::other_domain) return false;
+  const HubStreams::Stream* const listed =
+      unanswered > 0 && !receipt.error ? streams_.listed(subject) : nullptr;
+  // The listed stream was available between the attempts, and received neither. So the hub maps the subject to an import.
+  const bool is_imported = verdict != Verdict::accepted && listed != nullptr && unanswered >= 2;
+  if (is_imported) lookup_->replies().accept_in_place_of_listed(receipt.stream, subject);
+  if (is_imported || verdict == Verdict::accepted) {
+    // An imported stream does not reply to the listed stream's batches.
+    if (listed != nullptr && listed->name != receipt.stream)
+      streams_.suspend_batches(streams_.number_of(subject), home_.now_ns() + kListAgeNs);
+    return true;
+  }
+  if (verdict == Verdict::other_name)
+    lookup_->identify_stream(std::string(receipt.stream), [this, to = std::string(message.subject),
+                                                           text = std::string(message.payload)] {
+      MessageView again;
+      again.subject = to;
+      again.payload = text;
+      js::is_fast_reply(to) ? on_batch_answer(again) : on_answer(again);
+    });
+  return false;
 }
 
 void Outbox::on_stored(const OutboxWindow::Answer& answer) {

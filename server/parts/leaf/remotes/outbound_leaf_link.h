@@ -53,6 +53,7 @@ class OutboundLeafLink final : public LeafLink {
 
   // The name of the hub's JetStream; empty: it has none.
   const std::string& domain() const { return first_info_.domain; }
+  bool has_jetstream() const { return first_info_.jetstream; }
   bool accepts_outbox_batches() const { return first_info_.accepts_outbox_batches; }
   // Bytes of headers and payload that the hub takes.
   size_t max_message() const {
