@@ -13,6 +13,10 @@
 
 #include "protocol/peer_time.h"
 
+namespace pipit {
+class WatchedLink;
+}
+
 namespace pipit::js {
 
 class PublishReport;
@@ -132,6 +136,9 @@ class Host {
                         const std::function<void(std::string)>& then) {
     then({});
   }
+  // Calls `visit` later for each leaf link that a message on `subject` would cross, on that link's reactor.
+  virtual void visit_links([[maybe_unused]] std::string_view subject,
+                           [[maybe_unused]] const std::function<void(WatchedLink&)>& visit) {}
   // As any client would: the SUB is in effect when this returns. 0: not a valid subject.
   virtual Subscription subscribe(std::string_view subject, std::string_view queue,
                                  Receiver& receiver) = 0;

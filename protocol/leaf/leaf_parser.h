@@ -68,6 +68,8 @@ class LeafParser {
   const LeafArgs& args() const { return args_; }
   // Of the message whose payload is pending: its line, payload and line end.
   size_t operation_size() const { return operation_size_; }
+  // After payload_pending: the caller discards operation_size() bytes, and continues after them.
+  void skip_operation() { scanned_ = 0; }
 
  private:
   LeafEvent read_line(std::string_view line);

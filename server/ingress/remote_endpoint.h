@@ -18,6 +18,7 @@
 
 namespace pipit {
 
+class WatchedLink;
 class Handshake;
 
 // A connection whose protocol is known.
@@ -48,6 +49,8 @@ class RemoteEndpoint : public Endpoint, protected net::StreamHandler {
   }
 
   Admission& admission() { return admission_; }
+  // Null unless this is a leaf link.
+  virtual WatchedLink* as_link() { return nullptr; }
   proto::Permit::Rate publish_rate() const final { return admission_.rate(); }
 
   // Endpoint

@@ -22,6 +22,7 @@
 #include "server/broker/reactor.h"
 #include "server/broker/trace/service_latency.h"
 #include "server/buffers/budget/limit_sizes.h"
+#include "server/ingress/remote_endpoint.h"
 
 namespace pipit {
 namespace {
@@ -449,6 +450,20 @@ bool JsHost::has_receiver(std::string_view inbox) {
 
 bool JsHost::has_literal_interest(std::string_view subject, std::string_view group) {
   return account().interest.has_literal(subject, group);
+}
+
+void JsHost::visit_links(std::string_view subject, const std::function<void(WatchedLink&)>& visit) {
+  const auto post_visit = [&](const router::SubRef& ref) {
+    if (ref.import == 0) return false;
+    Reactor& home = *broker_.reactors[ref.reactor];
+    home.mailbox().post([&home, slot = ref.connection, visit] {
+      if (Endpoint* const found = home.at(slot);
+          found != nullptr && found->is_link() && !found->closing())
+        visit(*static_cast<RemoteEndpoint*>(found)->as_link());
+    });
+    return false;  // continues with the next subscriber
+  };
+  is_reached(reactor_.delivery().destinations(account(), subject), post_visit);
 }
 
 js::Host::Subscription JsHost::subscribe(std::string_view subject, std::string_view queue,

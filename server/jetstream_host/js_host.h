@@ -53,6 +53,8 @@ class JsHost final : public InternalEndpoint, public js::Host, private Delivery:
   bool has_interest(std::string_view subject) override;
   bool has_receiver(std::string_view inbox) override;
   bool has_literal_interest(std::string_view subject, std::string_view group) override;
+  void visit_links(std::string_view subject,
+                   const std::function<void(WatchedLink&)>& visit) override;
   Subscription subscribe(std::string_view subject, std::string_view queue,
                          js::Receiver& receiver) override;
   Subscription subscribe_locally(std::string_view subject, js::Receiver& receiver) override;

@@ -45,6 +45,7 @@ constexpr int64_t kFirstPingNs = kNsPerSecond;
 // Bytes that the kernel may hold unsent. On a slow line a PONG would else wait behind megabytes there.
 constexpr size_t kLeafUnsent = 64 * 1024;
 constexpr std::string_view kAckReplies = "$JS.ACK.";
+constexpr uint64_t kHandshakePings = 2;  // these only wait for the interest
 constexpr size_t kAnnouncedPerTurn = 4096;
 // Messages of a consumer travel under the subject to which it delivers. Their own one follows an '@' in the reply.
 // Gives `message` its own subject and reply back, and keeps the other one for the next link.
@@ -186,6 +187,7 @@ void LeafLink::check_login() {
 // The account may have other limits, mappings and imports now.
 void LeafLink::follow_account() {
   if (!joined_ || closing_) return;
+  report_max_payload(max_taken());
   if (subscriptions_.size() > most_subscriptions())
     return fail(proto::err::kMaxSubscriptions, proto::CloseReason::max_subscriptions);
   std::set<std::string, std::less<>> now =
@@ -267,6 +269,13 @@ size_t LeafLink::parse(std::string_view& bytes) {
   if (compressed_ != nullptr) count_bulk(compressed_->take_partial_bytes());
   while (may_parse() && !bytes.empty()) {
     silent_pings_ = 0;
+    if (to_discard_ > 0) [[unlikely]] {
+      const size_t count = std::min(to_discard_, bytes.size());
+      bytes.remove_prefix(count);
+      to_discard_ -= count;
+      count_bulk(count);
+      continue;
+    }
     // The first byte decides, whatever would follow, as for clients.
     if (admission_.awaits_login() && (bytes.front() | 0x20) != 'c' &&
         (bytes.front() | 0x20) != 'i') {
@@ -281,7 +290,11 @@ size_t LeafLink::parse(std::string_view& bytes) {
     if (event == proto::LeafEvent::payload_pending) {
       incomplete_ = bytes.size();
       if (had > 0 && had < incomplete_) count_bulk(incomplete_ - had);
-      return check_size(false) ? parser_.operation_size() : 0;
+      if (check_size(false)) return parser_.operation_size();
+      if (closing_) return 0;
+      to_discard_ = parser_.operation_size();
+      parser_.skip_operation();
+      continue;
     }
     handle(event);
   }
@@ -316,6 +329,10 @@ void LeafLink::handle(proto::LeafEvent event) {
     case LeafEvent::no_interest:
       return on_interest(false);
     case LeafEvent::ping:
+      // nats-server closes a link whose PONG is late, so that PONG overtakes the backlog. Pipit accepts any byte as a sign of
+      // life, and its probes need the PONG in order.
+      if (++answered_pings_ > kHandshakePings && peer_.knows_senders)
+        return send_line(proto::kPong);
       outbound_.append_early(proto::kPong, reactor_.chunks());
       return reactor_.mark_dirty(*this);
     case LeafEvent::pong:
@@ -358,7 +375,8 @@ bool LeafLink::check_size(bool is_complete) {
           ? !proto::exceeds_limit(args.message.headers(), args.size, max)
           : args.size - max <= std::min<int64_t>(args.message.header_size, proto::kMaxSenderBytes))
     return true;
-  fail(proto::err::kMaxPayload, proto::CloseReason::max_payload);
+  if (!report_oversized(args.message.subject, args.size))
+    fail(proto::err::kMaxPayload, proto::CloseReason::max_payload);
   return false;
 }
 
@@ -509,56 +527,6 @@ void LeafLink::on_interest(bool begins) {
 
 // ---- Its life.
 
-void LeafLink::ping() {
-  ++pings_;
-  last_ping_ns_ = reactor_.now_ns();
-  send_line(proto::kPing);
-}
-
-void LeafLink::after_round_trip(std::function<void()> then) {
-  ping();
-  round_trips_.emplace_back(pings_, std::move(then));
-}
-
-void LeafLink::on_pong() {
-  if (pongs_ == pings_) return;
-  if (++pongs_ == pings_ || stats_.rtt_ns == 0) {
-    stats_.rtt_ns = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
-    adapt_compression(stats_.rtt_ns);
-  }
-  if (round_trips_.empty() || round_trips_.front().first != pongs_) return;
-  const std::function<void()> then = std::move(round_trips_.front().second);
-  round_trips_.pop_front();
-  then();
-}
-
-void LeafLink::on_ping_timer() {
-  if (!joined_) return on_late();
-  const LeafnodeOptions& options = reactor_.settings().options.leafnodes;
-  const int64_t now = reactor_.now_ns();
-  // A PING waits behind what else is sent, so it is a sign of life that the other side takes that.
-  check_progress();
-  // A chunk of a megabyte is read only when it is complete.
-  if (compressed_ != nullptr && compressed_->has_received()) silent_pings_ = 0;
-  // The PONG of a link that is read slowly waits unread.
-  if ((has_read_backlog() && progress_.taken_ns() > last_ping_ns_) || pauses().may_last_long())
-    silent_pings_ = 0;
-  if (silent_pings_ >= std::max(options.ping_max, 1U)) {
-    ++reactor_.counters().stale_connections;
-    return fail(proto::err::kStale, proto::CloseReason::stale_connection);
-  }
-  // Any byte of the other side shows that the link is alive.
-  const bool is_silent = stats_.rtt_ns == 0 || now - last_read_ns_ >= options.ping_interval_ns / 2;
-  if (is_silent) ++silent_pings_;
-  // A side that only receives gives such a sign, too: the other's PING may wait in a proxy behind megabytes.
-  // The first of these PINGs measures the round trip: an earlier one has waited behind the interest.
-  const bool is_first = !std::exchange(has_measured_, true);
-  if (!std::exchange(has_written_, false) || is_silent || is_first) ping();
-  if (silent_pings_ >= std::max(options.ping_max, 1U))
-    return expect_within(options.ping_interval_ns);
-  reactor_.timers().arm(ping_timer_, reactor_.after(options.ping_interval_ns));
-}
-
 void LeafLink::before_close() {
   reactor_.remember_closed(*this);
   if (joined_) {
@@ -568,6 +536,8 @@ void LeafLink::before_close() {
     if (reported_) note(ConnectionEvent::Kind::disconnected, proto::reason_text(reason_));
   }
   joined_ = false;
+  round_trips_.clear();
+  report_closed();
   resume_publishers();
   paused_consumers_.resume_all(reactor_, origin());
   backlog_charge_ = {};

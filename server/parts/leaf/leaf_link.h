@@ -39,6 +39,7 @@
 #include "server/parts/leaf/leaf_outbound.h"
 #include "server/parts/leaf/leaf_rules.h"
 #include "server/parts/leaf/link_throttle.h"
+#include "server/parts/leaf/link_watches.h"
 #include "server/router/match_cache.h"
 
 namespace pipit {
@@ -48,7 +49,9 @@ inline constexpr std::string_view kDuplicateLeaf = "Duplicate Remote LeafNode Co
 
 class CompressedStream;
 
-class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private InterestTable::Reader {
+class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
+                 public LinkWatches,
+                 private InterestTable::Reader {
  public:
   struct Peer {
     std::string server_name;
@@ -81,8 +84,9 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void forward(const Outgoing& message);
   // The bytes that forward() may add before half of the link's room is taken.
   size_t room_to_forward() const;
-  // Calls `then` when the other side has read all that was sent so far; never if the link closes before.
-  void after_round_trip(std::function<void()> then);
+
+  WatchedLink* as_link() final { return this; }
+  void after_round_trip(std::function<void()> then) final;
 
  protected:
   // For its `cid` see link_id.h. `directory` outlives the reactor.
@@ -98,7 +102,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   void widen_rules(LeafRules rules);
   // What forward() may send: the rules of the other side. Without this call, nothing.
   void allow_forwarding(SubjectPermissions sent);
-  // A larger message of the other side closes the link, unless it answers an outbox; negative: no limit.
+  // A larger message of the other side closes the link, unless it is for an outbox or a watch; negative: no limit.
   int64_t max_taken() const;
   // Bytes of headers and payload of the largest message that was sent.
   size_t largest_sent() const { return largest_sent_; }
@@ -242,12 +246,13 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>, private Interest
   MemberTimer<LeafLink> close_timer_{*this, &LeafLink::close_as_slow};
   size_t largest_sent_ = 0;
   size_t incomplete_ = 0;  // bytes that have arrived of a message that is not complete
+  size_t to_discard_ = 0;  // remaining bytes of an oversized message
   int64_t last_ping_ns_ = 0;
   uint32_t silent_pings_ = 0;  // PINGs since the last sign of life
   uint32_t refusals_ = 0;      // of subscriptions, as far as they were reported
   uint32_t violations_ =
       0;  // messages that the rules for senders have stopped, as far as they were logged
-  uint64_t pings_ = 0, pongs_ = 0;
+  uint64_t pings_ = 0, pongs_ = 0, answered_pings_ = 0;
   std::deque<std::pair<uint64_t, std::function<void()>>>
       round_trips_;           // by the number of their PING
   bool has_written_ = false;  // since the last turn of `ping_timer_`

@@ -26,8 +26,8 @@
 //
 // Lives on the reactor of the link. LinkOutbox says which calls are for any thread.
 //
-// An answer of the hub is late only some time after the hub has answered a PING that followed the message, so a slow
-// line causes no repeats. Messages of a subject that the hub does not take stay in the stream and take no memory; when
+// A slow link causes no repeats, because a LinkDeadline decides when an answer of the hub is late.
+// Messages of a subject that the hub does not take stay in the stream and take no memory; when
 // the subject can pass, the consumer begins again.
 #pragma once
 #include <array>
@@ -51,6 +51,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/jetstream/pub_ack_text.h"
 #include "protocol/jetstream/puller.h"
+#include "protocol/link_deadline.h"
 #include "server/accounts/permission_set.h"
 #include "server/broker/endpoint.h"
 #include "server/buffers/memory/ledger.h"
@@ -228,7 +229,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   int64_t slower_ns_ = 0;                  // when that was last lowered
   size_t allowed_on_way_ = 0;              // in this pump(): less if the link has little room
   int64_t latency_ns_ = kNsPerSecond / 2;  // of answers, on average
-  int64_t pinged_ns_ = 0, ponged_ns_ = 0;  // see look_for_late(); 0: that has not happened
+  LinkDeadline deadline_;
   int64_t paused_until_ns_ = 0;
   uint64_t repeated_ = 0;  // not reported yet
   // How many more messages before `sent_before_` may count as repeated: at most one window was in flight.

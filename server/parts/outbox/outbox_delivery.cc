@@ -69,7 +69,8 @@ void Outbox::link_up(OutboundLeafLink& link) {
   link_ = &link;
   streams_.begin_link(link.accepts_outbox_batches());
   follow_batch_answers();
-  paused_until_ns_ = pinged_ns_ = ponged_ns_ = stuck_ns_ = 0;
+  paused_until_ns_ = stuck_ns_ = 0;
+  deadline_ = {};
   lookup_->set_link(link_);
   most_on_way_ = 4 * kLeastOnWay;
   answers_come_ = false;
@@ -214,27 +215,23 @@ void Outbox::add_repeated(size_t count) {
   window_.ask_always();
 }
 
-// A slow line may need minutes for a message. So an answer is only late some time after the hub has answered a PING that
-// was sent behind the question.
 void Outbox::look_for_late() {
   const bool looks = lookup_->is_running();
   const int64_t now = home_.now_ns(), since = looks ? lookup_->answered_ns() : window_.oldest_ns();
   const int64_t patience =
       looks ? kLongestAnswerNs : std::clamp(10 * latency_ns_, kQuickAnswerNs, kLongestAnswerNs);
-  if (since == 0 || (pinged_ns_ != 0 && ponged_ns_ == 0)) return;
-  if (pinged_ns_ <= since) {
-    if (now - since < kQuickAnswerNs) return;
-    pinged_ns_ = now;
-    ponged_ns_ = 0;
-    return link_->after_round_trip([weak = weak_from_this()] {
-      if (const auto self = weak.lock()) self->ponged_ns_ = self->home_.now_ns();
-    });
-  }
-  if (!home_.peer_time().is_over({ponged_ns_, patience}, now)) return;
+  const auto send_probe = [this] {
+    const auto token = std::make_shared<bool>();
+    link_->after_round_trip([token] {});
+    return LinkProbe(token);
+  };
+  if (since == 0 ||
+      !deadline_.is_over(home_.peer_time(), {since, patience}, kQuickAnswerNs, now, send_probe))
+    return;
   answers_come_ = false;
   if (looks) return lookup_->time_out();
   if (hub_was_always_silent()) report_unacknowledged(window_.all().front()->message.subject);
-  window_.doubt_unanswered(pinged_ns_);
+  window_.doubt_unanswered(deadline_.probed_ns());
 }
 
 // The end of the reply subject: "SEQ-ATTEMPT" of a message, or "?NUMBER" of a question.

@@ -1,0 +1,64 @@
+// This part of LeafLink sends PINGs, which detect a dead link and probe a slow one.
+#include <algorithm>
+#include <utility>
+
+#include "protocol/errors.h"
+#include "protocol/writer.h"
+#include "server/broker/broker.h"
+#include "server/broker/reactor.h"
+#include "server/parts/leaf/compressed_stream.h"
+#include "server/parts/leaf/leaf_link.h"
+
+namespace pipit {
+
+void LeafLink::ping() {
+  ++pings_;
+  last_ping_ns_ = reactor_.now_ns();
+  send_line(proto::kPing);
+}
+
+void LeafLink::after_round_trip(std::function<void()> then) {
+  ping();
+  round_trips_.emplace_back(pings_, std::move(then));
+}
+
+void LeafLink::on_pong() {
+  if (pongs_ == pings_) return;
+  if (++pongs_ == pings_ || stats_.rtt_ns == 0) {
+    stats_.rtt_ns = std::max<int64_t>(reactor_.now_ns() - last_ping_ns_, 1);
+    adapt_compression(stats_.rtt_ns);
+  }
+  if (round_trips_.empty() || round_trips_.front().first != pongs_) return;
+  const std::function<void()> then = std::move(round_trips_.front().second);
+  round_trips_.pop_front();
+  then();
+}
+
+void LeafLink::on_ping_timer() {
+  if (!joined_) return on_late();
+  const LeafnodeOptions& options = reactor_.settings().options.leafnodes;
+  const int64_t now = reactor_.now_ns();
+  // A PING waits behind what else is sent, so it is a sign of life that the other side takes that.
+  check_progress();
+  // A chunk of a megabyte is read only when it is complete.
+  if (compressed_ != nullptr && compressed_->has_received()) silent_pings_ = 0;
+  // The PONG of a link that is read slowly waits unread.
+  if ((has_read_backlog() && progress_.taken_ns() > last_ping_ns_) || pauses().may_last_long())
+    silent_pings_ = 0;
+  if (silent_pings_ >= std::max(options.ping_max, 1U)) {
+    ++reactor_.counters().stale_connections;
+    return fail(proto::err::kStale, proto::CloseReason::stale_connection);
+  }
+  // Any byte of the other side shows that the link is alive.
+  const bool is_silent = stats_.rtt_ns == 0 || now - last_read_ns_ >= options.ping_interval_ns / 2;
+  if (is_silent) ++silent_pings_;
+  // A side that only receives gives such a sign, too: the other's PING may wait in a proxy behind megabytes.
+  // The first of these PINGs measures the round trip: an earlier one has waited behind the interest.
+  const bool is_first = !std::exchange(has_measured_, true);
+  if (!std::exchange(has_written_, false) || is_silent || is_first) ping();
+  if (silent_pings_ >= std::max(options.ping_max, 1U))
+    return expect_within(options.ping_interval_ns);
+  reactor_.timers().arm(ping_timer_, reactor_.after(options.ping_interval_ns));
+}
+
+}  // namespace pipit
