@@ -27,6 +27,8 @@ struct HubLink {
   std::function<void(std::function<void()>)> after_round_trip;
   // Whether the hub's permissions let this server publish to a literal subject, or else subscribe to it.
   std::function<bool(std::string_view subject, bool publishes)> allows;
+  // A counter that changes while the link transfers data.
+  std::function<uint64_t()> progress = nullptr;
 };
 
 class FrontService {

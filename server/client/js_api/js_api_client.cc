@@ -85,6 +85,7 @@ JsApiClient::JsApiClient(Reactor& reactor, uint32_t slot, uint64_t cid, const Ac
                          const Setup& setup, std::function<void()> closed)
     : InternalEndpoint(reactor, slot, cid),
       timeout_ns_(setup.timeout_ns),
+      send_probe_(setup.send_probe),
       inbox_(setup.inbox_prefix + "port." + make_unique_id() + "."),
       many_inbox_(setup.inbox_prefix + "many." + make_unique_id() + "."),
       window_(window_of_calls(reactor.broker())),
@@ -248,6 +249,7 @@ void JsApiClient::notify(uint64_t number, const Answer& answer) {
     const Answered answered = found->second.answered;
     answered(&answer);
   } else {
+    if (send_probe_) link_latency_ns_ = reactor_.now_ns() - found->second.wait.since_ns;
     const Answered answered = std::move(found->second.answered);
     waiting_.erase(found);
     answered(&answer);
@@ -264,13 +266,18 @@ bool JsApiClient::send_no_responders(const router::SubRef&, const proto::Message
   return true;
 }
 
+bool JsApiClient::is_late(Question& question) {
+  if (!send_probe_) return reactor_.peer_time().is_over(question.wait, reactor_.now_ns());
+  const int64_t half_ns = question.wait.span_ns / 2;
+  return question.deadline.is_over(reactor_.peer_time(), {question.wait.since_ns, half_ns}, half_ns,
+                                   reactor_.now_ns(), send_probe_);
+}
+
 void JsApiClient::on_late_timer() {
   std::vector<Answered> late;
-  std::erase_if(waiting_, [&](auto& each) {
-    if (!reactor_.peer_time().is_over(each.second.wait, reactor_.now_ns())) return false;
-    late.push_back(std::move(each.second.answered));
-    return true;
-  });
+  for (auto next = waiting_.begin(); next != waiting_.end();)
+    if (const auto each = next++; is_late(each->second))
+      late.push_back(std::move(waiting_.extract(each).mapped().answered));
   for (const Answered& answered : late) answered(nullptr);
   for (const auto& task : std::exchange(soon_, {})) task();
   if (tick_) tick_();

@@ -15,6 +15,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "protocol/jetstream/error_cause.h"
 #include "protocol/jetstream/puller.h"
+#include "protocol/link_deadline.h"
 #include "protocol/peer_time.h"
 #include "server/broker/internal_endpoint.h"
 #include "server/buffers/outgoing.h"
@@ -55,6 +56,8 @@ class JsApiClient final : public InternalEndpoint {
     int64_t timeout_ns = 0;    // for an answer that does not need the disk
     uint64_t cid_bits = 0;     // set in its connection id, which subscribers see with each message
     bool uses_links = false;   // its requests may go to other servers; otherwise see kLocalClient
+    // Probes the link that its requests cross. If set, timeouts exclude the time spent on that link.
+    std::function<LinkProbe()> send_probe = nullptr;
   };
 
   // [the reactor] `closed` is called when the reactor closes it.
@@ -67,6 +70,8 @@ class JsApiClient final : public InternalEndpoint {
   int64_t timeout_ns() const { return timeout_ns_; }
   // How long an answer is waited for that needs the disk. Whoever gives up earlier cannot know what is stored.
   int64_t patience_ns() const;
+  // How long the last answered ask() took across the link; 0 without Setup::send_probe.
+  int64_t link_latency_ns() const { return link_latency_ns_; }
   size_t calls() const { return window_.waiting(); }  // of call() that wait for their turn
 
   // All that follows: [the reactor] not inside a delivery.
@@ -107,12 +112,14 @@ class JsApiClient final : public InternalEndpoint {
     Answered answered;
     PeerWait wait;
     bool many;
+    LinkDeadline deadline = {};
   };
   struct Pulling : Pull {
     js::Puller puller = {};
   };
 
   void on_close() override;
+  bool is_late(Question& question);
   void on_late_timer();
   void send_calls();
   void send_pull(const std::shared_ptr<Pulling>& pulling);
@@ -120,6 +127,8 @@ class JsApiClient final : public InternalEndpoint {
   uint64_t expect(int64_t timeout_ns, bool many, Answered answered);
 
   const int64_t timeout_ns_;
+  const std::function<LinkProbe()> send_probe_;
+  int64_t link_latency_ns_ = 0;
   const std::string inbox_;  // for one answer; the number of the question follows
   const std::string
       many_inbox_;  // the same for many. They may have names of their own, so each has a subscription

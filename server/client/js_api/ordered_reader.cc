@@ -60,7 +60,10 @@ void OrderedReader::open(int64_t most, JsApiClient::Done done) {
   config.start_time = StoredTime(std::chrono::nanoseconds(what_.since_unix_ns));
   if (!what_.filter.empty()) config.filter_subjects = {what_.filter};
   config.headers_only = what_.headers_only;
-  config.inactive_threshold = std::chrono::seconds(what_.wait_ns > 0 ? 20 : 60);
+  // Two round trips may lie between two pulls, and the link's backlog may grow.
+  const auto latency =
+      std::chrono::floor<std::chrono::seconds>(std::chrono::nanoseconds(api_.link_latency_ns()));
+  config.inactive_threshold = std::chrono::seconds(what_.wait_ns > 0 ? 20 : 60) + 4 * latency;
   config.more = R"("mem_storage":true,"num_replicas":1)";
   deliveries_ = gap_seq_ = 0;
   has_lost_ = false;

@@ -38,9 +38,10 @@ Front& Front::open(Fronts& owner, Reactor& reactor, const Account& account, bool
   auto made = std::make_unique<Front>(owner, reactor, slot, cid | kOfFronts, account, is_hub);
   Front& front = *made;
   reactor.add(std::move(made));
+  JsApiClient::Setup setup{std::string(kFrontInboxes), kHubAnswerNs, kOfFronts, true};
+  if (!is_hub) setup.send_probe = [&front] { return front.probe_for_request(); };
   // Each of the two closes the other, so the reactor destroys both after the same turn.
-  front.api_ = &JsApiClient::open(reactor, account,
-                                  {std::string(kFrontInboxes), kHubAnswerNs, kOfFronts, true},
+  front.api_ = &JsApiClient::open(reactor, account, setup,
                                   [&front] { front.close(proto::CloseReason::client_closed); });
   return front;
 }
@@ -127,6 +128,7 @@ void Front::link_down(uint64_t link_cid) {
 
 void Front::set_line(Line line) {
   if (std::exchange(line_, line) == line) return;
+  request_probes_.clear();
   // The other servers of a cluster may not know this front's subscriptions yet, so it asks once more after a tick.
   asks_again_ = line == Line::up;
   if (line == Line::up) send_heartbeat_soon(true);
@@ -136,13 +138,25 @@ void Front::set_line(Line line) {
 
 void Front::probe_line() {
   if (!link_.after_round_trip) return;
-  if (std::exchange(awaits_round_trip_, true)) return set_line(Line::stalled);
+  const uint64_t before = std::exchange(link_progress_, link_.progress());
+  if (std::exchange(awaits_round_trip_, true))
+    return set_line(link_progress_ == before ? Line::stalled : Line::up);
   link_.after_round_trip([home = &reactor_, self = origin()] {
     auto* const front = static_cast<Front*>(home->find(self));
     if (front == nullptr) return;
     front->awaits_round_trip_ = false;
     front->set_line(Line::up);
   });
+}
+
+// A request waits for a slow link, but not for a stalled one.
+LinkProbe Front::probe_for_request() {
+  if (line_ != Line::up) return {};
+  const std::weak_ptr<bool> probe = request_probes_.emplace_back(std::make_shared<bool>());
+  link_.after_round_trip([this, probe] {
+    if (const auto token = probe.lock()) std::erase(request_probes_, token);
+  });
+  return probe;
 }
 
 size_t Front::max_payload() const {

@@ -112,6 +112,7 @@ class Front final : public InternalEndpoint {
   void on_timer();
   void set_line(Line line);
   void probe_line();
+  LinkProbe probe_for_request();
   void send_heartbeat_soon(bool asks);
   void on_heartbeat(const Heartbeat& heartbeat);
   void notify(const std::vector<OtherFront>& changed);
@@ -123,6 +124,8 @@ class Front final : public InternalEndpoint {
   JsApiClient* api_ = nullptr;  // it lives as long as this
   Line line_ = Line::down;
   HubLink link_;
+  uint64_t link_progress_ = 0;                         // at the last heartbeat
+  std::vector<std::shared_ptr<bool>> request_probes_;  // unanswered; empty unless the line is up
   std::string hub_api_;
   std::string denied_;  // a right that bans or presence need
   bool reaches_others_ = true, awaits_round_trip_ = false;

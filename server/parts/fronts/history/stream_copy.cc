@@ -75,7 +75,8 @@ js::store::CommittedState StreamCopy::state() const {
 // ---- A round.
 
 void StreamCopy::on_tick() {
-  if (round_ != nullptr && front_.reactor().now_ns() - round_->active_ns > kLostRoundNs)
+  if (round_ != nullptr && round_->worker_ns != 0 &&
+      front_.reactor().now_ns() - round_->worker_ns > kLostRoundNs)
     end_round("JetStream of this server does not answer");
   audit_.on_tick();
   watch_progress();
@@ -123,7 +124,6 @@ void StreamCopy::end_round(const std::string& fault) {
 }
 
 void StreamCopy::ask_hub(std::string_view body, std::function<void(OriginInfo)> then) {
-  round_->active_ns = front_.reactor().now_ns();
   JsApiClient& api = front_.api();
   auto replied = [this, round = std::weak_ptr(round_), then = std::move(then)](const auto& answer) {
     if (round.expired()) return;
@@ -139,12 +139,13 @@ void StreamCopy::on_worker(std::function<Result<void>(js::Manager&)> work,
   Reactor& home = front_.reactor();
   js::Manager* const manager = home.broker().jetstream->find(front_.account().name);
   if (manager == nullptr) return end_round("the account has no JetStream on this server");
-  round_->active_ns = home.now_ns();
+  round_->worker_ns = home.now_ns();
   manager->run_on_worker([this, &home, manager, round = std::weak_ptr(round_),
                           work = std::move(work), then = std::move(then)] {
     const Result<void> done = work(*manager);
     home.mailbox().post([this, round, then, fault = done ? std::string() : done.error().text] {
       if (round.expired()) return;
+      round_->worker_ns = 0;
       fault.empty() ? then() : end_round(fault);
     });
   });

@@ -43,7 +43,7 @@ class StreamCopy {
     OriginInfo origin;
     js::store::CommittedState before;  // of the copy, when the hub was asked
     int waits = 0;                     // for the copy to reach the origin's end
-    int64_t active_ns = 0;
+    int64_t worker_ns = 0;             // since when it waits for the worker; 0: it does not
     std::optional<js::Resumptions::Unchecked> resumed;  // until it is checked
     bool has_read_resumptions = false;
     PieceRules rules;

@@ -287,8 +287,14 @@ void HubRemote::tell_front(OutboundLeafLink& link) {
     return open == nullptr ||
            (publishes ? open->may_publish_at_hub(subject) : open->hears(subject));
   };
-  broker_.fronts->link_up(
-      account_, {link.cid(), link.domain(), link.max_message(), after_round_trip, allows});
+  const auto progress = [home = &home_, id = link.origin()]() -> uint64_t {
+    const Endpoint* const open = home->find(id);
+    if (open == nullptr) return 0;
+    return open->stats().traffic().in_msgs +
+           open->account().bulk_bytes.load(std::memory_order_relaxed);
+  };
+  broker_.fronts->link_up(account_, {link.cid(), link.domain(), link.max_message(),
+                                     after_round_trip, allows, progress});
 }
 
 void HubRemote::lower_max_payload(size_t refused) {
@@ -313,7 +319,8 @@ void HubRemote::discover(const LeafUrl& by, const std::vector<std::string>& urls
 }
 
 void HubRemote::on_gone(std::string_view why, int64_t pause_ns) {
-  if (connected_.load()) lost_ns_ = net::Loop::now_ns();
+  if (connected_.load())
+    lost_ns_ = net::Loop::now_ns();
   else
     dialer_.skip_address();
   connected_ = false;
