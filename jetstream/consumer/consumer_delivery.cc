@@ -18,6 +18,14 @@ constexpr size_t kTurnMessages = 256, kTurnBytes = 256 * 1024;
 
 bool is_read(const MessageRef& message, uint64_t seq) { return message->seq == seq; }
 
+// With the ack policy flow_control, only a heartbeat makes the reader acknowledge the end of a burst.
+int64_t heartbeat_interval_ns(const ConsumerRules& rules, const DeliveryState& state) {
+  constexpr int64_t kUnacknowledgedNs = 1'000'000'000;
+  const bool awaits_ack = rules.ack_policy == AckPolicy::flow_control && !state.pending().empty();
+  return awaits_ack ? std::min(rules.idle_heartbeat_ns, kUnacknowledgedNs)
+                    : rules.idle_heartbeat_ns;
+}
+
 }  // namespace
 
 // How many messages may be sent now, as far as it matters.
@@ -381,7 +389,7 @@ bool Consumer::send(const store::MessageView& message, From from) {
     send_status(taker->reply,
                 status_headers("409 Batch Completed", taker->messages_left, taker->bytes_left));
   if (config().idle_heartbeat_ns > 0)
-    extras_.make().beats_at = later(now, config().idle_heartbeat_ns);
+    extras_.make().beats_at = later(now, heartbeat_interval_ns(config(), state_));
   if (PushWindow* const flow = window()) {
     flow->sent(size);
     const bool stalls = config().ack_policy == AckPolicy::flow_control && is_full();
@@ -425,7 +433,7 @@ void Consumer::ask_for_flow() {
 
 // Sends the idle heartbeat of a push consumer.
 void Consumer::beat() {
-  const int64_t span = config().idle_heartbeat_ns;
+  const int64_t span = heartbeat_interval_ns(config(), state_);
   if (span == 0 || !heard_) return;
   const Instant now = world_.now();
   Instant& beats_at = extras_.make().beats_at;

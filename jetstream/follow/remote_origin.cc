@@ -26,12 +26,14 @@ constexpr int64_t kNsASecond = 1'000'000'000;
 struct AnsweredConfig {
   std::string durable, deliver, acks, retention;
   bool sourcing = false;
+  int64_t heartbeat_ns = 0;
   std::map<std::string, std::string, std::less<>> metadata;
 };
 constexpr JsonField<AnsweredConfig> kAnsweredConfigFields[] = {
     {"durable_name", [](JsonReader& json, AnsweredConfig& c) { json.read(c.durable); }},
     {"deliver_subject", [](JsonReader& json, AnsweredConfig& c) { json.read(c.deliver); }},
     {"ack_policy", [](JsonReader& json, AnsweredConfig& c) { json.read(c.acks); }},
+    {"idle_heartbeat", [](JsonReader& json, AnsweredConfig& c) { json.read(c.heartbeat_ns); }},
     {"sourcing", [](JsonReader& json, AnsweredConfig& c) { json.read(c.sourcing); }},
     {"metadata", [](JsonReader& json, AnsweredConfig& c) { json.read(c.metadata); }},
     {"retention", [](JsonReader& json, AnsweredConfig& c) { json.read(c.retention); }},
@@ -140,24 +142,20 @@ void RemoteOrigin::reopen(const char* why) {
   log(Settings::Say::info, "asks for '" + source_.name + "' again: " + why);
 }
 
-// Looks once a second.
 bool RemoteOrigin::is_lost() {
+  using Loss = RemoteLiveness::Loss;
   const int64_t now = world_.clock.monotonic_ns();
-  const uint64_t deliveries = wire_->deliveries();
-  if (deliveries != deliveries_) heard_ns_ = now;
-  deliveries_ = deliveries;
-  if (now < look_at_ns_) return false;
-  look_at_ns_ = now + kNsASecond;
-  const bool is_cut = !wire_->is_heard(subject_of(api::consumer_info(source_.name, "x")));
-  if (std::exchange(was_cut_, is_cut) && !is_cut) {
-    simple_ = false;  // it may be another server now
-    kept_ = Kept::unknown;
-    reopen("the line was cut");
-    return true;
+  const Loss loss = liveness_.check(now);
+  if (loss == Loss::none) {
+    if (!possible_leftovers_.empty()) look_for_leftover(now);
+    return false;
   }
-  if (!possible_leftovers_.empty()) look_for_leftover(now);
-  if (now - heard_ns_ < kSilenceNs) return false;
-  reopen(is_cut ? "the line is cut" : "its consumer is silent");
+  if (loss == Loss::link_down || loss == Loss::link_replaced) {
+    simple_ = false;  // it may be another server now
+    reopen(loss == Loss::link_down ? "the line is cut" : "the line was cut");
+  } else {
+    reopen("its consumer is silent");
+  }
   return true;
 }
 
@@ -217,7 +215,7 @@ bool RemoteOrigin::tend(const std::function<void(const Opened&)>& opened,
   if (state_ == State::open && !is_lost()) return true;
   if (state_ == State::asked) {
     hear(opened, anew);
-    if (state_ == State::asked && now - asked_ns_ > kAnswerNs) {
+    if (state_ == State::asked && liveness_.is_reply_late(asked_ns_, now)) {
       state_ = State::closed;
       if (verifying_ == Verifying::asked) verifying_ = Verifying::unanswered;
       kept_ = std::exchange(looks_, false) ? Kept::no_answer : Kept::unknown;
@@ -240,7 +238,7 @@ std::string RemoteOrigin::consumer_config(const std::string& name) const {
   config.ack_wait_ns = 22 * 3600 * kNsASecond;
   config.max_deliver = 1;
   config.idle_heartbeat_ns = kNsASecond;
-  config.inactive_threshold_ns = 10 * kNsASecond;
+  config.inactive_threshold_ns = liveness_.inactive_threshold_ns();
   config.flow_control = config.direct = true;
   config.sourcing = !simple_;
   if (is_queue()) {
@@ -249,8 +247,8 @@ std::string RemoteOrigin::consumer_config(const std::string& name) const {
     config.opt_start_time.reset();
     config.ack_policy = AckPolicy::explicitly;
     config.max_deliver = -1;
-    // The consumer outlasts a short cut, and acknowledgements do not. What comes again is acknowledged again.
-    config.ack_wait_ns = 20 * kNsASecond;
+    // Redeliveries must not fill a slow link. They only replace acknowledgements that were lost beyond this server's link.
+    config.ack_wait_ns = 1800 * kNsASecond;
     config.max_ack_pending = kMostUnacknowledged;
     config.direct = false;
   }
@@ -275,6 +273,7 @@ std::string RemoteOrigin::consumer_config(const std::string& name) const {
 }
 
 void RemoteOrigin::look_at_stream() {
+  liveness_.on_request(subject_of(api::stream_info(source_.name)));
   looks_ = wire_->ask(subject_of(api::stream_info(source_.name)),
                       "$JSC.R." + world_.settings.new_id().substr(0, 8), {}, {});
   if (looks_)
@@ -316,6 +315,7 @@ void RemoteOrigin::ask() {
   asked_ns_ = world_.clock.monotonic_ns();
   try_at_ns_ = asked_ns_ + kPauseNs;
   if (name_.needs_verifying() && verifying_ != Verifying::unanswered && !inherited_.is_marked()) {
+    liveness_.on_request(subject_of(api::consumer_info(source_.name, name_.current())));
     verifying_ = ask_for_consumer_info(name_.current()) ? Verifying::asked : Verifying::due;
     if (verifying_ == Verifying::asked) {
       state_ = State::asked;
@@ -357,6 +357,7 @@ void RemoteOrigin::ask() {
                                     .action = continues_ ? "update" : ""});
   }
   const std::string subject = subject_of(request);
+  liveness_.on_request(subject);
   if (wire_->ask(subject, "$JSC.R." + name(), headers, request.body)) {
     state_ = State::asked;
     return;
@@ -418,12 +419,11 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   // What was read before is delivered again by a consumer that lasts.
   if (reply.config->durable.empty()) last_ = std::max(last_, passed);
   opened({std::max(last_, passed), identity, is_new_stream_});
-  is_new_stream_ = was_cut_ = false;
-  heard_ns_ = world_.clock.monotonic_ns();
-  look_at_ns_ = heard_ns_ + kNsASecond;
-  deliveries_ = wire_->deliveries();
-  wire_->listen(source_.consumer ? source_.consumer->deliver_subject : reply.config->deliver,
-                is_queue());
+  is_new_stream_ = false;
+  const std::string& deliver =
+      source_.consumer ? source_.consumer->deliver_subject : reply.config->deliver;
+  liveness_.on_opened(deliver, reply.config->heartbeat_ns, asked_ns_, world_.clock.monotonic_ns());
+  wire_->listen(deliver, is_queue());
   state_ = State::open;
 }
 
@@ -508,7 +508,9 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
       if (!arrival->reply.empty()) asks_.push_back(std::move(arrival->reply));
       const bool is_beat = arrival->kind == Kind::heartbeat;
       if (is_beat && arrival->consumer_seq > consumed_) return reopen("messages are missing");
-      if (is_beat) pending_ = 0;
+      if (!is_beat) continue;
+      pending_ = 0;
+      liveness_.on_caught_up();
       continue;
     }
     if (arrival->consumer_seq != consumed_ + 1) return reopen("a message is missing");
@@ -524,6 +526,7 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
     consumed_ = arrival->consumer_seq;
     consumed_seq_ = arrival->message.seq;
     pending_ = arrival->pending;
+    if (pending_ == 0) liveness_.on_caught_up();
     if (!arrival->reply.empty()) acks_.push_back(std::move(arrival->reply));
     if (is_passed) continue;
     last_ = arrival->message.seq;

@@ -19,6 +19,7 @@
 #include "jetstream/follow/inherited_consumer.h"
 #include "jetstream/follow/origin.h"
 #include "jetstream/follow/remote_consumer_name.h"
+#include "jetstream/follow/remote_liveness.h"
 #include "jetstream/follow/remote_wire.h"
 #include "jetstream/setup/stream_setup.h"
 #include "protocol/jetstream/api_errors.h"
@@ -48,8 +49,6 @@ class RemoteOrigin {
   };
   static constexpr int64_t kPauseNs = 1'000'000'000;  // between two attempts
   static constexpr int64_t kAnswerNs = 10'000'000'000;
-  // The consumer sends a heartbeat each second.
-  static constexpr int64_t kSilenceNs = 5'000'000'000;
 
   // `world` and `stream` outlive this.
   RemoteOrigin(FollowerWorld& world, const StreamSetup& stream, const StreamSource& source);
@@ -73,7 +72,7 @@ class RemoteOrigin {
   uint64_t pending() const { return pending_; }  // messages behind the last one that was read
   uint64_t next() const { return last_ + 1; }    // the first sequence that was not read yet
   LastRead last_read() const { return start_.last_read; }
-  const std::string& leftover() const { return leftover_; }  // as in FollowReport
+  const std::string& leftover() const { return leftover_; }                // as in FollowReport
   const std::string& former_consumer() const { return former_consumer_; }  // the same
 
  private:
@@ -108,6 +107,7 @@ class RemoteOrigin {
   const StreamSetup& stream_;  // that copies
   const bool is_mirror_;
   const std::shared_ptr<RemoteWire> wire_;
+  RemoteLiveness liveness_{*wire_};
   const InheritedConsumer inherited_;
   bool continues_ = false;  // that consumer was asked for
   RemoteConsumerName name_;
@@ -131,9 +131,6 @@ class RemoteOrigin {
   int64_t consumer_ns_ = 0;    // of the open consumer, as in LastRead
   std::string deliver_to_;
   int64_t try_at_ns_ = 0, asked_ns_ = 0;
-  int64_t look_at_ns_ = 0, heard_ns_ = 0;
-  uint64_t deliveries_ = 0;
-  bool was_cut_ = false;
   uint64_t last_ = 0;  // of the origin, the last that was read
   // The last delivery of the open consumer, by its own count and by the origin's.
   uint64_t consumed_ = 0, consumed_seq_ = 0;

@@ -70,6 +70,20 @@ bool RemoteWire::is_heard(const std::string& subject) {
   return *heard;
 }
 
+LinkProbe RemoteWire::send_probe(const std::string& subject) {
+  const auto token = std::make_shared<bool>();
+  on_reactor([=](RemoteWire&, Host& host) {
+    host.visit_links(subject, [token](WatchedLink& link) { link.after_round_trip([token] {}); });
+  });
+  return token;
+}
+
+void RemoteWire::watch_links(const std::string& subject, const std::shared_ptr<LinkWatch>& watch) {
+  on_reactor([=](RemoteWire&, Host& host) {
+    host.visit_links(subject, [watch](WatchedLink& link) { link.add_watch(watch); });
+  });
+}
+
 std::optional<RemoteWire::Answer> RemoteWire::take_answer() {
   const std::lock_guard lock(mutex_);
   return std::exchange(answer_, std::nullopt);
@@ -96,6 +110,11 @@ std::optional<RemoteWire::Arrival> RemoteWire::take() {
   arrived_.pop_front();
   bytes_ -= size_of(*oldest);
   return oldest;
+}
+
+bool RemoteWire::has_arrivals() const {
+  const std::lock_guard lock(mutex_);
+  return !arrived_.empty();
 }
 
 uint64_t RemoteWire::deliveries() const {

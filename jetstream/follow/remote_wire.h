@@ -18,6 +18,8 @@
 #include "jetstream/runtime/host.h"
 #include "jetstream/store/store.h"
 #include "jetstream/stream/homes.h"
+#include "protocol/link_deadline.h"
+#include "protocol/link_watch.h"
 
 namespace pipit::js {
 
@@ -49,11 +51,15 @@ class RemoteWire final : public std::enable_shared_from_this<RemoteWire> {
   std::optional<Answer> take_answer();
   // Does anybody listen to `subject`?
   bool is_heard(const std::string& subject);
+  // These two apply to the leaf links that a request on `subject` crosses.
+  LinkProbe send_probe(const std::string& subject);
+  void watch_links(const std::string& subject, const std::shared_ptr<LinkWatch>& watch);
   // From now on what is delivered to `subject` arrives here, and nothing else does. With `acks` each message comes with
   // the subject that acknowledges it.
   void listen(const std::string& subject, bool acks = false);
   // The oldest arrival; nothing: there is none.
   std::optional<Arrival> take();
+  bool has_arrivals() const;
   // When something was last delivered, by the number of deliveries so far.
   uint64_t deliveries() const;
   void send(const std::string& subject, const std::string& headers);
