@@ -174,6 +174,16 @@ std::optional<FileStatus> file_status(const std::string& path) {
 
 std::optional<FileStatus> file_status(int descriptor) { return status_by(uv_fs_fstat, descriptor); }
 
+std::optional<int64_t> file_change_time_ns(const std::string& path) {
+  uv_fs_t request;
+  std::optional<int64_t> time;
+  if (uv_fs_stat(nullptr, &request, path.c_str(), nullptr) == 0)
+    time =
+        int64_t{request.statbuf.st_ctim.tv_sec} * 1'000'000'000 + request.statbuf.st_ctim.tv_nsec;
+  uv_fs_req_cleanup(&request);
+  return time;
+}
+
 bool is_readable(const std::string& path) { return call_fs(uv_fs_access, path.c_str(), R_OK) == 0; }
 
 Result<void> check_folder_access(const std::string& path) {

@@ -44,6 +44,8 @@ struct FileStatus {
 };
 std::optional<FileStatus> file_status(const std::string& path);
 std::optional<FileStatus> file_status(int descriptor);
+// When the file or its attributes last changed, in nanoseconds since 1970. A copy cannot preserve this time.
+std::optional<int64_t> file_change_time_ns(const std::string& path);
 
 struct DiskSize {
   uint64_t total = 0, available = 0;  // bytes; the latter for this user

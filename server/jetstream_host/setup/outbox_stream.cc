@@ -118,6 +118,16 @@ bool exceeds_file_store(const Broker& broker, const std::string& account,
   return stream != nullptr && exceeds_store_of(*stream, outbox.max_bytes);
 }
 
+OutboxStore find_outbox_store(const Broker& broker, const std::string& account,
+                              const std::string& stream) {
+  if (broker.jetstream == nullptr) return {};
+  const js::Manager* const manager = broker.jetstream->find(account);
+  const js::SetupRef found = broker.jetstream->find_stream(account, stream);
+  if (manager == nullptr || found == nullptr || manager->settings().folder == kNoDisk) return {};
+  return {js::Storage::store_folder(manager->settings().folder), found->restored_ns,
+          found->ack_when == js::AckWhen::durable};
+}
+
 void count_waiting(const Broker& broker, OutboxInfo& outbox) {
   if (broker.jetstream == nullptr) return;
   const js::SetupRef stream = broker.jetstream->find_stream(outbox.account, outbox.stream);

@@ -1,5 +1,6 @@
 // The streams of outboxes: their settings, and what happens to one whose outbox is not configured any more.
 #pragma once
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -35,5 +36,14 @@ bool is_store_read_only(const Broker& broker);
 // [the same] True if the outbox has its stream, and a max_bytes above max_file_store. The API does not check that for a
 // stream that already has this max_bytes.
 bool exceeds_file_store(const Broker& broker, const std::string& account, const LeafOutbox& outbox);
+
+struct OutboxStore {
+  std::string folder;         // of the store's files; empty: it has none, or the stream is missing
+  int64_t restored_ns = 0;    // when the stream was restored from a backup; 0: it was not
+  bool syncs_always = false;  // a confirmed write survives a power failure
+};
+// [any thread, while JetStream is open]
+OutboxStore find_outbox_store(const Broker& broker, const std::string& account,
+                              const std::string& stream);
 
 }  // namespace pipit

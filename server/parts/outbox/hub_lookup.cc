@@ -74,7 +74,8 @@ HubStreams::Stream hub_stream_of(const StreamInfo& info, bool is_clustered) {
           .republished = std::move(republished),
           .last_seq = info.last_seq,
           .is_standalone = !is_clustered,
-          .allows_batches = has_stream_flag(config, "allow_batched")};
+          .allows_batches = has_stream_flag(config, "allow_batched"),
+          .created_ns = info.created.time_since_epoch().count()};
 }
 
 }  // namespace
@@ -88,18 +89,25 @@ HubLookup::HubLookup(Reactor& home, std::string inbox, HubStreams& streams,
       events_(std::move(events)) {}
 
 void HubLookup::set_link(OutboundLeafLink* link) {
-  cancel();
+  interrupt();
   subject_requests_.clear();
   link_ = link;
   if (link != nullptr) replies_.begin_link(link->domain());
   failing_ns_ = mute_until_ns_ = 0;
 }
 
-void HubLookup::cancel() {
+void HubLookup::interrupt() {
   is_running_ = false;
   requests_.clear();
   listed_.clear();
   acknowledging_.clear();
+  for (auto& [number, step] : asked_) steps_.push_back(std::move(step));
+  scan_requests_ -= std::min(scan_requests_, asked_.size());
+  asked_.clear();
+}
+
+void HubLookup::cancel() {
+  interrupt();
   steps_.clear();
   searches_.clear();
   scan_requests_ = scan_bytes_ = largest_answer_ = 0;
@@ -196,7 +204,7 @@ bool HubLookup::fail_if_temporary(const Error& error) {
       error.api_error == static_cast<uint16_t>(js::JsErr::not_enabled_for_account))
     return false;
   const int64_t now = home_.now_ns();
-  cancel();
+  interrupt();
   if (failing_ns_ == 0) failing_ns_ = now;
   if (now - failing_ns_ > kFailingNs) mute_until_ns_ = now + kMuteNs;
   events_.on_failed(error, now - failing_ns_);
@@ -210,7 +218,7 @@ void HubLookup::time_out() {
 // ---- The list of streams.
 
 void HubLookup::begin(const std::vector<std::string>& patterns) {
-  cancel();
+  interrupt();
   is_running_ = hub_lists_ = true;
   answered_ns_ = begun_ns_ = home_.now_ns();
   for (const std::string& pattern : patterns)
@@ -244,6 +252,13 @@ void HubLookup::on_streams(const Result<MessageView>& answer) {
   // A hub that has stopped answering still has its streams.
   if (begun_ns_ >= mute_until_ns_) replies_.set_list(std::exchange(acknowledging_, {}));
   streams_.set(std::exchange(listed_, {}));
+  begin_searches();
+  run_steps();
+}
+
+void HubLookup::begin_searches() {
+  auto interrupted = std::exchange(searches_, {});
+  std::vector<Step> interrupted_steps = std::exchange(steps_, {});
   for (const auto& [subject, lowest] : events_.on_listed()) {
     // A stream that is not listed may be behind the hub, or in another account.
     const HubStreams::Stream* const stream = streams_.listed(subject);
@@ -251,10 +266,20 @@ void HubLookup::on_streams(const Result<MessageView>& answer) {
       events_.on_found(subject, {});
       continue;
     }
-    searches_.try_emplace(subject, marks_, *stream, lowest, link_->max_message());
+    const auto old = interrupted.find(subject);
+    if (old != interrupted.end() && old->second.lowest <= lowest &&
+        old->second.created_ns == stream->created_ns && old->second.last_seq <= stream->last_seq) {
+      searches_.insert(interrupted.extract(old));
+      continue;
+    }
+    searches_.try_emplace(subject, Search{{marks_, *stream, lowest, link_->max_message()},
+                                          lowest,
+                                          stream->created_ns,
+                                          stream->last_seq});
     steps_.push_back({.subject = subject});
   }
-  run_steps();
+  for (Step& step : interrupted_steps)
+    if (!interrupted.contains(step.subject)) steps_.push_back(std::move(step));
 }
 
 // ---- Messages.
@@ -266,7 +291,7 @@ void HubLookup::run_steps() {
          requests_.size() <= kAnswerBytesAtOnce / (largest_answer_ + 1)) {
     const Step step = std::move(steps_.back());
     steps_.pop_back();
-    if (SubjectSearch& search = searches_.find(step.subject)->second;
+    if (SubjectSearch& search = searches_.find(step.subject)->second.state;
         step.query.from != 0 && search.is_scanning() &&
         (++scan_requests_ > kMostScanRequests || scan_bytes_ > kMostScanBytes)) {
       advance(step.subject, search.on_unanswered());
@@ -274,8 +299,10 @@ void HubLookup::run_steps() {
     }
     js::MessageGetRequest query{.seq = step.query.from};
     (step.query.from == 0 ? query.last_by_subject : query.next_by_subject) = step.subject;
+    const uint64_t number = last_request_;
+    asked_.emplace(number, step);
     ask(requests_, js::api::get_message(streams_.listed(step.subject)->name, query),
-        [this, step](const Result<MessageView>& answer) { on_message(step, answer); });
+        [this, number](const Result<MessageView>& answer) { on_message(number, answer); });
   }
   if (!requests_.empty()) return;
   cancel();
@@ -286,15 +313,16 @@ void HubLookup::run_steps() {
 void HubLookup::advance(const std::string& subject,
                         const std::vector<SubjectSearch::Query>& queries) {
   for (const SubjectSearch::Query& query : queries) steps_.push_back({subject, query});
-  if (const auto search = searches_.find(subject); search->second.is_done())
-    events_.on_found(subject, searches_.extract(search).mapped().take_findings());
+  if (const auto search = searches_.find(subject); search->second.state.is_done())
+    events_.on_found(subject, searches_.extract(search).mapped().state.take_findings());
 }
 
-void HubLookup::on_message(const Step& step, const Result<MessageView>& answer) {
+void HubLookup::on_message(uint64_t number, const Result<MessageView>& answer) {
   const auto found = answer.ok() ? read_stored_message(answer.value().payload, kLookup)
                                  : Result<StoredMessage>(answer.error());
   if (!found.ok() && fail_if_temporary(found.error())) return;
-  SubjectSearch& search = searches_.find(step.subject)->second;
+  const Step step = std::move(asked_.extract(number).mapped());
+  SubjectSearch& search = searches_.find(step.subject)->second.state;
   const size_t bytes = answer.ok() ? answer.value().payload.size() : 0;
   largest_answer_ = std::max(largest_answer_, bytes);
   if (step.query.from != 0 && search.is_scanning()) scan_bytes_ += bytes;

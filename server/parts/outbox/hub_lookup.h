@@ -1,6 +1,7 @@
 // HubLookup: asks the JetStream API of the hub for the streams of an outbox, and for the messages that these have.
 //
-// A lookup lists the streams, and then runs a SubjectSearch for each subject that is in doubt.
+// A lookup lists the streams, and then runs a SubjectSearch for each subject that is in doubt. If the link closes or the
+// hub fails to answer, the next lookup resumes these searches.
 //
 // Lives on the reactor of the link. No callback is called inside the function that has started its request.
 #pragma once
@@ -46,6 +47,7 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
   void set_link(OutboundLeafLink* link);
   // Begins a lookup for an outbox with these subjects. It needs a link, and replaces a running lookup.
   void begin(const std::vector<std::string>& patterns);
+  // Also forgets interrupted searches. Call it before sending a message.
   void cancel();
   // Ends the running lookup, because the hub does not answer.
   void time_out();
@@ -78,13 +80,21 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
     std::string subject;
     SubjectSearch::Query query = {};
   };
+  struct Search {
+    SubjectSearch state;
+    uint64_t lowest = 0;
+    int64_t created_ns = 0;  // of the stream
+    uint64_t last_seq = 0;   // of the stream, when the search began
+  };
 
+  void interrupt();
+  void begin_searches();
   void ask(Requests& requests, const js::api::Request& request, Then then);
   void complete(std::string_view name, const Result<MessageView>& answer);
   bool fail_if_temporary(const Error& error);
   void on_streams(const Result<MessageView>& answer);
   void run_steps();
-  void on_message(const Step& step, const Result<MessageView>& answer);
+  void on_message(uint64_t number, const Result<MessageView>& answer);
   void advance(const std::string& subject, const std::vector<SubjectSearch::Query>& queries);
 
   Reactor& home_;
@@ -103,7 +113,8 @@ class HubLookup : public std::enable_shared_from_this<HubLookup> {
   std::vector<ReplyFilter::Listed> acknowledging_;  // those of `listed_` without no_ack
   ReplyFilter replies_;
   std::vector<Step> steps_;
-  std::map<std::string, SubjectSearch> searches_;  // by subject
+  std::map<uint64_t, Step> asked_;          // steps without an answer, by a rising number
+  std::map<std::string, Search> searches_;  // by subject
   // What this lookup has spent on subjects that other publishers share.
   size_t scan_requests_ = 0, scan_bytes_ = 0;
   size_t largest_answer_ = 0;  // bytes

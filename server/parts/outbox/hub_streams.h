@@ -25,6 +25,7 @@ class HubStreams {
     uint64_t last_seq = 0;
     bool is_standalone = false;   // the stream's info shows that its server is not in a cluster
     bool allows_batches = false;  // `allow_batched`
+    int64_t created_ns = 0;
   };
   // How several messages of one subject can be in flight without losing their order.
   enum class Pipelining : uint8_t { none, chain, batch };

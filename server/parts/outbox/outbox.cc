@@ -193,6 +193,7 @@ void Outbox::ask(const js::api::Request& request, const Then& then) {
 void Outbox::stop_reading() {
   if (pulled_) client_->close_subscription(std::exchange(pulled_, nullptr));
   lookup_->cancel();
+  bound_.cancel_check();
   for (const Entry* const entry : window_.all())
     if (entry->attempt > 0 && (entry->state != Entry::State::waiting || entry->may_repeat))
       marks_.suspect(entry->message);
@@ -290,37 +291,30 @@ void Outbox::take_stream(const StreamInfo& stream) {
     say(true,
         "server_name is not set; if other edges use copies of this store, give each its own "
         "server_name, or the hub discards their messages as duplicates");
-  if (name != marks_.name()) {
-    marks_ = OutboxMarks(std::move(name));
-    sent_before_ = stream.last_seq;
-    highest_done_ = 0;
-    left_before_.reset();
-  }
-  if (stream.consumers == 0) return make_consumer();
+  const auto begin = [this, name, last_seq = stream.last_seq](ConsumerConfig old) {
+    const bool is_new = name != marks_.name();
+    if (is_new) marks_ = OutboxMarks(name);
+    if (const std::string& last = old.metadata[js::kOutboxRestoredKey]; !last.empty())
+      marks_.set_restored(std::strtoull(last.c_str(), nullptr, 10));
+    if (is_new) {
+      load_bound(old.metadata[SentBound::kMetadataKey], last_seq);
+      highest_done_ = 0;
+      left_before_.reset();
+    }
+    make_consumer();
+  };
+  if (stream.consumers == 0) return begin({});
   ask(js::api::consumer_info(options_.stream, kConsumer),
-      [this](const Result<MessageView>& answer) {
+      [this, begin](const Result<MessageView>& answer) {
         if (!answer.ok()) return open_later(answer.error().text);
-        auto old = read_consumer_info(answer.value().payload, kOutbox);
+        const auto old = read_consumer_info(answer.value().payload, kOutbox);
         if (!old.ok() && old.error().code != Errc::not_found) return open_later(old.error().text);
-        if (old.ok()) {
-          const std::string& last = old.value().config.metadata[js::kOutboxRestoredKey];
-          marks_.set_restored(std::strtoull(last.c_str(), nullptr, 10));
-        }
-        make_consumer();
+        begin(old.ok() ? old.value().config : ConsumerConfig());
       });
 }
 
 void Outbox::make_consumer() {
-  ConsumerConfig config;
-  config.name = kConsumer;
-  config.description = "passes messages to the hub";
-  config.ack_wait = std::chrono::hours(24 * 365 * 10);  // outages may be long
-  config.max_ack_pending = -1;
-  if (marks_.restored() != 0)
-    config.metadata[js::kOutboxRestoredKey] = std::to_string(marks_.restored());
-  const js::api::Request create = js::api::create_consumer(
-      {.stream = options_.stream, .name = kConsumer, .config = write_consumer_config(config)});
-  ask(create, [this](Result<MessageView> answer) {
+  write_consumer(bound_.sent(), {}, [this](Result<MessageView> answer) {
     if (!answer.ok()) return open_later(answer.error().text);
     const auto consumer = read_consumer_info(answer.value().payload, kOutbox);
     // On a read-only disk both requests take effect in memory, and then fail.
@@ -349,6 +343,7 @@ void Outbox::begin_counting() {
     is_read_only_ = is_store_read_only(broker_);
     if (is_read_only_) {
       sent_before_ = stream.value().last_seq;  // so the hub is asked about each subject
+      bound_.note_sent(sent_before_);
       return begin_reading();
     }
     // If the change fails, the stream still acknowledges messages. So the outbox sends them in any case.
@@ -461,6 +456,10 @@ void Outbox::on_pulled(const MessageView& message) {
   // One that comes again was refused.
   const bool may_be_sent =
       place.value().attempt <= 1 && (taken.seq <= sent_before_ || marks_.is_suspect(taken));
+  if (!may_be_sent && bound_.select_for_check(taken.seq)) {
+    window_.add(std::move(taken), true, home_.now_ns()).hub_from = SubjectSearch::kNewestOnly;
+    return;
+  }
   const Verdict verdict = may_be_sent ? marks_.judge(taken) : Verdict::missing;
   if (verdict == Verdict::stored) return done(taken);
   if (may_be_sent && verdict == Verdict::missing)

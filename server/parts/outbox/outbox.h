@@ -19,6 +19,7 @@
 // - If a reload gives settings that the stream cannot have, it keeps the earlier ones; the log and /leafz give the reason.
 //
 //   outbox.cc           the stream, its consumer, and what is read ahead
+//   outbox_bound.cc     the stored bound of what may have been sent
 //   outbox_delivery.cc  messages on their way, and the answers of the hub
 //   outbox_batching.cc  the same for fast batches
 //   outbox_aside.cc     subjects that the hub does not take
@@ -61,6 +62,7 @@
 #include "server/parts/outbox/outbox_batches.h"
 #include "server/parts/outbox/outbox_marks.h"
 #include "server/parts/outbox/outbox_window.h"
+#include "server/parts/outbox/sent_bound.h"
 
 namespace pipit {
 
@@ -126,6 +128,12 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
     const std::lock_guard lock(mutex_);
     change(status_);
   }
+
+  // outbox_bound.cc
+  void load_bound(const std::string& record, uint64_t last_seq);
+  void write_consumer(uint64_t bound, std::string_view action, const Then& then);
+  void update_bound(uint64_t next_seq);
+  void end_bound_check(uint64_t seq_at_hub);
 
   // outbox_delivery.cc
   void pump();
@@ -203,6 +211,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   OutboxWindow window_{streams_};
   MemoryCharge window_charge_;
   OutboxMarks marks_;
+  SentBound bound_;
 
   // Reading:
   std::shared_ptr<SubscriptionState> pulled_;  // null: the consumer is not ready

@@ -84,6 +84,7 @@ void Outbox::link_down() {
   follow_batch_answers();
   not_found_.clear();
   window_.doubt();
+  pump_soon();
 }
 
 // Nothing is sent for this span, and then one message at first.
@@ -95,12 +96,14 @@ void Outbox::pause(int64_t span_ns) {
 void Outbox::pump() {
   const int64_t now = home_.now_ns();
   pull();
+  if (link_ == nullptr && pulled_ && !client_->closed()) update_bound(0);
   if (link_ == nullptr || !pulled_ || lookup_->is_running() || now < paused_until_ns_) return;
   if (client_->closed() || notice_read_only_disk()) return;
   if (window_.has_doubts() || (wants_list_ && (window_.count() > 0 || !aside_.empty()))) {
     if (window_.on_way() == 0) lookup_->begin(options_.subjects);
     return;
   }
+  lookup_->cancel();  // an interrupted search would miss the messages that are sent now
   // A subject that can pass again is not overtaken by others.
   constexpr size_t kProbed = 8;
   look_at_aside(kProbed);
@@ -132,6 +135,7 @@ size_t Outbox::room_for(const std::string& subject) const {
 
 // Whether send() will send `message` right behind `before`.
 bool Outbox::can_follow(const OutboxMessage& message, const OutboxMessage& before) {
+  if (!bound_.allows(message.seq)) return false;
   if (window_.on_way_bytes() + before.size() >= allowed_on_way_ || marks_.is_overtaken(message) ||
       message.size() + before.id.size() + OutboxMessage::kAddedBytes > room_for(message.subject))
     return false;
@@ -156,6 +160,9 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
     set_fault("the disk is read-only, and the hub cannot tell which messages it has");
     return false;
   }
+  update_bound(message.seq);
+  if (!bound_.allows(message.seq)) return false;
+  bound_.note_sent(message.seq);
   std::string headers = own_headers(message, options_.stream, marks_);
   proto::set_header(headers, "Nats-Msg-Id", message.id);
   if (const std::string mark = marks_.header_of(message); !mark.empty())

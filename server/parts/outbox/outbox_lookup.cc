@@ -46,6 +46,7 @@ std::map<std::string, uint64_t> Outbox::on_listed() {
 
 // Another lookup begins soon if messages are in doubt.
 void Outbox::on_lookup_failed(const Error& error, int64_t failing_for_ns) {
+  if (bound_.checked_seq() != 0 && hub_was_always_silent()) end_bound_check(0);
   if (!window_.has_doubts()) {
     lookup_->forget_failures();
     wants_list_ = false;
@@ -58,6 +59,10 @@ void Outbox::on_lookup_failed(const Error& error, int64_t failing_for_ns) {
 
 void Outbox::settle(const std::string& subject, OutboxMarks::Findings findings) {
   const bool covers_only_sought = findings.covers_only_sought;
+  if (std::erase(sought_[subject], bound_.checked_seq()) > 0) {
+    end_bound_check(findings.newest ? marks_.seq_in(*findings.newest) : 0);
+    if (sought_[subject].empty()) return;
+  }
   marks_.learn(subject, std::move(findings));
   uint32_t unanswered = 0;
   for (const uint64_t seq : sought_[subject]) {

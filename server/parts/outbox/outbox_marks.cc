@@ -60,6 +60,10 @@ std::optional<OutboxMarks::Mark> OutboxMarks::mark_in(std::string_view headers) 
   return read(proto::header_value(headers, kHeader).value_or(id));
 }
 
+uint64_t OutboxMarks::seq_in(std::string_view headers) const {
+  return mark_in(headers).value_or(Mark()).seq;
+}
+
 std::string OutboxMarks::id_of(const OutboxMessage& message) const {
   return text_of({message.seq, message.time_ms});
 }

@@ -42,7 +42,7 @@ class OutboxMarks {
   struct Findings {
     std::optional<std::string> newest =
         {};  // the headers of this outbox's newest message; nullopt: none, or not known
-    bool is_complete = false;  // the hub would still have a newer one
+    bool is_complete = false;                  // the hub would still have a newer one
     std::unordered_set<std::string> ids = {};  // of that message, and of those after search_after()
     bool has_all_ids = false;                  // the hub has stored no others since then
     // The search has left out older messages of the hub, so the findings apply only to the messages in doubt.
@@ -76,6 +76,8 @@ class OutboxMarks {
 
   // True if these headers have a mark of this outbox.
   bool is_own(std::string_view headers) const { return mark_in(headers).has_value(); }
+  // The sequence in that mark; 0: there is none.
+  uint64_t seq_in(std::string_view headers) const;
   // For the headers of the hub's newest message on a subject. If its mark does not cover all earlier messages, learn() needs
   // the ids of those that the hub has after the returned sequence.
   std::optional<uint64_t> search_after(std::string_view newest) const;

@@ -16,7 +16,7 @@ SubjectSearch::SubjectSearch(const OutboxMarks& marks, const HubStreams::Stream&
       max_message_(stream.max_message > 0 ? std::min(max_message, stream.max_message)
                                           : max_message),
       // A sequence beyond the stream's end belongs to an earlier stream of this name.
-      lowest_(lowest <= stream.last_seq + 1 ? lowest : 0),
+      lowest_(lowest <= stream.last_seq + 1 || lowest == kNewestOnly ? lowest : 0),
       low_(std::max<uint64_t>(lowest_, 1)) {
   findings_.is_complete = findings_.has_all_ids = stream.keeps;
 }
@@ -99,7 +99,7 @@ void SubjectSearch::begin_round() {
 }
 
 std::vector<SubjectSearch::Query> SubjectSearch::finish_query() {
-  if (--pending_ == 0 && queries_.empty() && !reads_ids_) begin_round();
+  if (--pending_ == 0 && queries_.empty() && !reads_ids_ && lowest_ != kNewestOnly) begin_round();
   pending_ += queries_.size();
   return std::exchange(queries_, {});
 }

@@ -25,6 +25,9 @@ class SubjectSearch {
     uint64_t from = 0, end = 0;
   };
 
+  // As `lowest`: the search ends after step 1, and only Findings::newest is valid.
+  static constexpr uint64_t kNewestOnly = UINT64_MAX;
+
   // `marks` outlives this. `lowest`: no message in doubt has a lower sequence at the hub; 0: unknown.
   // `max_message`: the bytes of headers and payload that the link carries.
   SubjectSearch(const OutboxMarks& marks, const HubStreams::Stream& stream, uint64_t lowest,
