@@ -106,6 +106,11 @@ bool Follower::step(const Progress::News& news) {
   }
   if ((!met_ || !met_->is_same(*origin)) && !meet(origin)) return false;
   met_ = origin;
+  if (check_.is_due()) {
+    if (const auto state = origin->store->state(origin->id))
+      check_.compare(origin->life_ns(), state.value());
+    tell(check_.error());
+  }
   const auto work = std::make_shared<Work>();
   Copies& copies = work->copies;
   const bool is_read = read(*origin, copies);
@@ -161,7 +166,7 @@ bool Follower::meet(const SetupRef& origin) {
     if (found.error().code != Errc::invalid_argument) refused(found.error());
     return false;
   }
-  tell({});
+  tell(check_.error());
   // A mirror's origin was made anew, perhaps. Its sequences are taken for those of the old one.
   if (next_ > std::max(state.value().last_seq + 1, source_.opt_start_seq))
     world_.settings.log(Settings::Say::warning,
@@ -174,6 +179,10 @@ bool Follower::meet(const SetupRef& origin) {
 
 Result<void> Follower::find_start(const SetupRef& origin, const store::CommittedState& state) {
   PIPIT_TRY(inherited_.load());
+  if (const auto own = stream_->store->state(stream_->id); own && stream_->config.mirror) {
+    PIPIT_TRY(check_.load());
+    check_.begin(own.value().last_seq, own.value().last_ts_ns);
+  }
   if (std::string fault = origin->consumers->fault(); !fault.empty())
     return Error{Errc::io, 0, "follower", std::move(fault)};
   const auto former = inherited_.find(world_.homes, origin, origin_);
@@ -218,7 +227,7 @@ void Follower::tend_inherited(const SetupRef& origin) {
   if (std::exchange(replaces_, false)) inherited_.remove(world_.homes, origin);
   if (leftover_.empty() || origin->consumers->find(leftover_) != nullptr) return;
   leftover_.clear();
-  tell({});
+  tell(check_.error());
 }
 
 // Where to begin is read from the stream, so what one before this has brought has to be committed.

@@ -152,6 +152,7 @@ class Follower : public std::enable_shared_from_this<Follower> {
 
   std::atomic<bool> started_ = false;
   const InheritedConsumer inherited_{world_.settings, *stream_, source_};
+  OriginCheck check_{world_.settings, *stream_, source_};  // of a local mirror
   bool replaces_ = false;  // that consumer holds no message that this would not hold
   std::string leftover_;   // as in FollowReport
   const std::unique_ptr<RemoteOrigin> remote_;  // null: the origin is in the same account

@@ -98,11 +98,15 @@ RemoteOrigin::RemoteOrigin(FollowerWorld& world, const StreamSetup& stream,
       wire_(std::make_shared<RemoteWire>(
           world.homes, world.homes.of(stream.name()), world.wake,
           sizes::kRemoteArrivals.within(stream.memory().limit, RemoteWire::kMostBytes))),
+      check_wire_(
+          std::make_shared<RemoteWire>(world.homes, world.homes.of(stream.name()), world.wake, 0)),
       inherited_(world.settings, stream, source_),
-      name_(world.settings, stream, source_, world.has_recovered) {}
+      name_(world.settings, stream, source_, world.has_recovered),
+      check_(world.settings, stream, source_) {}
 
 Result<void> RemoteOrigin::load() {
   PIPIT_TRY(inherited_.load());
+  PIPIT_TRY(check_.load());
   return name_.load();
 }
 
@@ -148,11 +152,14 @@ bool RemoteOrigin::is_lost() {
   const Loss loss = liveness_.check(now);
   if (loss == Loss::none) {
     if (!possible_leftovers_.empty()) look_for_leftover(now);
+    check_origin(now);
     return false;
   }
   if (loss == Loss::link_down || loss == Loss::link_replaced) {
     simple_ = false;  // it may be another server now
     reopen(loss == Loss::link_down ? "the line is cut" : "the line was cut");
+  } else if (loss == Loss::oversized) {
+    on_gap();
   } else {
     reopen("its consumer is silent");
   }
@@ -221,6 +228,7 @@ bool RemoteOrigin::tend(const std::function<void(const Opened&)>& opened,
       kept_ = std::exchange(looks_, false) ? Kept::no_answer : Kept::unknown;
     }
   }
+  if (awaits_max_payload_ && liveness_.oversized_bytes() == 0) try_at_ns_ = 0;
   if (state_ == State::closed && now >= try_at_ns_) ask();
   return state_ == State::open;
 }
@@ -312,6 +320,7 @@ void RemoteOrigin::looked(const Reply& reply, const std::function<Start()>& anew
 }
 
 void RemoteOrigin::ask() {
+  awaits_max_payload_ = false;
   asked_ns_ = world_.clock.monotonic_ns();
   try_at_ns_ = asked_ns_ + kPauseNs;
   if (name_.needs_verifying() && verifying_ != Verifying::unanswered && !inherited_.is_marked()) {
@@ -403,6 +412,12 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
       !is_mirror_ && !identity.empty() && !start_.identity.empty() && identity != start_.identity;
   is_new_stream_ = is_new_stream_ || changed;
   if (changed) last_ = 0;
+  // Other sources notice a recreated origin by its identity or its deliveries, and copy it from the start.
+  const bool needs_check = is_mirror_ || (identity.empty() && !source_.consumer && !is_queue());
+  check_.begin(needs_check && start_.has_copied ? last_ : 0, start_.last_read.message_ns);
+  if (!check_.is_due()) check_.set_behind(false);
+  has_new_identity_ = !identity.empty() && !start_.identity.empty() && identity != start_.identity;
+  if (check_.is_due()) ask_for_origin_state();
   start_.identity = identity;
   pending_ = reply.pending;
   consumed_ = consumed_seq_ = 0;
@@ -507,13 +522,13 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
     if (arrival->kind != Kind::message) {
       if (!arrival->reply.empty()) asks_.push_back(std::move(arrival->reply));
       const bool is_beat = arrival->kind == Kind::heartbeat;
-      if (is_beat && arrival->consumer_seq > consumed_) return reopen("messages are missing");
+      if (is_beat && arrival->consumer_seq > consumed_) return on_gap();
       if (!is_beat) continue;
       pending_ = 0;
-      liveness_.on_caught_up();
+      on_progress(true);
       continue;
     }
-    if (arrival->consumer_seq != consumed_ + 1) return reopen("a message is missing");
+    if (arrival->consumer_seq != consumed_ + 1) return on_gap();
     const bool is_passed = arrival->message.seq <= last_;
     // A consumer that replaces an idle one has the same subject, and its count fits, too.
     if (is_passed && source_.consumer && consumed_ == 0 && pending_ == 0)
@@ -526,9 +541,9 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
     consumed_ = arrival->consumer_seq;
     consumed_seq_ = arrival->message.seq;
     pending_ = arrival->pending;
-    if (pending_ == 0) liveness_.on_caught_up();
     if (!arrival->reply.empty()) acks_.push_back(std::move(arrival->reply));
     if (is_passed) continue;
+    on_progress(false);
     last_ = arrival->message.seq;
     start_.has_copied = true;
     start_.last_read = {arrival->message.ts_ns, consumer_ns_};
@@ -558,6 +573,7 @@ bool RemoteOrigin::has_durable() {
 
 void RemoteOrigin::close() {
   const std::lock_guard lock(mutex_);
+  check_wire_->close({});
   wire_->close(durable_.empty() ? "" : subject_of(api::delete_consumer(source_.name, durable_)));
 }
 

@@ -18,6 +18,7 @@
 #include "jetstream/config/settings.h"
 #include "jetstream/follow/inherited_consumer.h"
 #include "jetstream/follow/origin.h"
+#include "jetstream/follow/origin_check.h"
 #include "jetstream/follow/remote_consumer_name.h"
 #include "jetstream/follow/remote_liveness.h"
 #include "jetstream/follow/remote_wire.h"
@@ -68,7 +69,7 @@ class RemoteOrigin {
   // [any thread] The stream does not follow it any more.
   void close();
 
-  const std::optional<ApiError>& error() const { return error_; }
+  const std::optional<ApiError>& error() const;
   uint64_t pending() const { return pending_; }  // messages behind the last one that was read
   uint64_t next() const { return last_ + 1; }    // the first sequence that was not read yet
   LastRead last_read() const { return start_.last_read; }
@@ -101,12 +102,18 @@ class RemoteOrigin {
   void report(const ApiError& error);
   void log(Settings::Say level, const std::string& text) const;
   std::string consumer_config(const std::string& name) const;
+  // remote_origin_stalls.cc
+  void check_origin(int64_t now_ns);
+  void ask_for_origin_state();
+  void on_gap();
+  void on_progress(bool is_heartbeat);
 
   FollowerWorld& world_;
   const StreamSource source_;
   const StreamSetup& stream_;  // that copies
   const bool is_mirror_;
   const std::shared_ptr<RemoteWire> wire_;
+  const std::shared_ptr<RemoteWire> check_wire_;  // for the requests of check_origin()
   RemoteLiveness liveness_{*wire_};
   const InheritedConsumer inherited_;
   bool continues_ = false;  // that consumer was asked for
@@ -139,6 +146,13 @@ class RemoteOrigin {
   std::vector<std::string> acks_;  // of a work queue: these subjects acknowledge what was read
   std::optional<ApiError> error_;
   std::string said_;
+
+  OriginCheck check_;
+  int64_t check_at_ns_ = 0;
+  bool has_new_identity_ = false;  // and the origin has not sent its info or a delivery since
+  int gaps_ = 0;                   // since the last progress
+  bool awaits_max_payload_ = false;
+  std::optional<ApiError> gap_error_;
 
   std::mutex mutex_;     // of what follows
   std::string durable_;  // to be deleted with the stream; empty: it goes by itself

@@ -93,7 +93,7 @@ void SourceNotes::keep_only(const std::vector<StreamSource>& sources) const {
   std::set<std::string, std::less<>> kept;
   for (const StreamSource& source : sources)
     kept.insert({subject_of(source_key(source)), subject_of(key_of_mark(source)),
-                 subject_of(key_of_consumer(source))});
+                 subject_of(key_of_consumer(source)), subject_of(key_of_check(source))});
   const std::string prefix = subject_of({});
   store::SubjectFilter filter;
   filter.prefix = prefix;

@@ -42,6 +42,10 @@ class SourceNotes {
   static std::string key_of_consumer(const StreamSource& source) {
     return "** " + source_key(source);
   }
+  // Of the note that OriginCheck keeps.
+  static std::string key_of_check(const StreamSource& source) {
+    return "*** " + source_key(source);
+  }
   // `key`: source_key().
   Result<std::optional<Note>> find(std::string_view key) const;
   void write(std::string_view key, const Note& note) const;

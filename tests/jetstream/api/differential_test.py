@@ -45,10 +45,11 @@ DOMAIN = "domain: hub, strict: false"  # of every fourth episode
 
 def comparable(answer):
     """The stored headers of a copy have the identity of its origin. And nats-server may report a lag for a mirror that
-    has caught up, if the mirror was ahead of its origin.
+    has caught up, if the mirror was ahead of its origin. Only Pipit reports that such a mirror skips messages.
     """
     answer = re.sub(r'(?<="hdrs":")[^"]*',
                     lambda found: base64.b64encode(normal(base64.b64decode(found[0]))).decode(), answer)
+    answer = re.sub(r',"error":\{[^{}]*"the origin was recreated or restored[^{}]*\}', "", answer)
     return re.sub(r'(?<="mirror":\{"name":"R","lag":)\d+', "0", answer)
 
 

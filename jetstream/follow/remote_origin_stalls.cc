@@ -1,0 +1,97 @@
+// This part of RemoteOrigin finds out why a copy with a working consumer cannot advance.
+#include <utility>
+
+#include "jetstream/config/stream_config_json.h"
+#include "jetstream/follow/follower.h"
+#include "jetstream/follow/remote_origin.h"
+#include "protocol/json_reader.h"
+
+namespace pipit::js {
+namespace {
+
+int64_t read_unix_ns(proto::JsonReader& json) {
+  std::optional<proto::Timestamp> time;
+  read_timestamp(json, time);
+  return time ? time->unix_ns() : 0;
+}
+
+struct CheckedOrigin {
+  int64_t created_ns = 0;
+  store::StreamState state;
+};
+constexpr proto::JsonField<store::StreamState> kCheckedStateFields[] = {
+    {"messages", [](proto::JsonReader& json, store::StreamState& s) { json.read(s.messages); }},
+    {"first_seq", [](proto::JsonReader& json, store::StreamState& s) { json.read(s.first_seq); }},
+    {"last_seq", [](proto::JsonReader& json, store::StreamState& s) { json.read(s.last_seq); }},
+    {"first_ts",
+     [](proto::JsonReader& json, store::StreamState& s) { s.first_ts_ns = read_unix_ns(json); }},
+};
+constexpr proto::JsonShape<store::StreamState> kCheckedState{"StreamState", kCheckedStateFields};
+constexpr proto::JsonField<CheckedOrigin> kCheckedOriginFields[] = {
+    {"created",
+     [](proto::JsonReader& json, CheckedOrigin& o) { o.created_ns = read_unix_ns(json); }},
+    {"state", [](proto::JsonReader& json, CheckedOrigin& o) { json.read(o.state, kCheckedState); }},
+};
+
+}  // namespace
+
+// Copying does not wait for the stream's info, because the origin may not permit the request.
+void RemoteOrigin::check_origin(int64_t now_ns) {
+  if (!check_.is_due()) return;
+  if (const auto answer = check_wire_->take_answer()) {
+    check_wire_->listen({});
+    CheckedOrigin origin;
+    proto::JsonReader(answer->body, false)
+        .read(origin, proto::JsonShape<CheckedOrigin>{"StreamInfo", kCheckedOriginFields});
+    if (origin.created_ns != 0) check_.compare(origin.created_ns, origin.state);
+    has_new_identity_ = false;
+    check_at_ns_ = now_ns + kAnswerNs;
+  }
+  if (now_ns >= check_at_ns_) ask_for_origin_state();
+}
+
+void RemoteOrigin::ask_for_origin_state() {
+  check_at_ns_ = INT64_MAX;
+  check_wire_->ask(subject_of(api::stream_info(source_.name)),
+                   "$JSC.R." + world_.settings.new_id().substr(0, 8), {}, {});
+}
+
+// A delivery is missing. One loss is ordinary, but a message that is too large for a link is missing each time.
+void RemoteOrigin::on_gap() {
+  constexpr int kGapsToReport = 3;
+  // Each attempt transfers the message and those after it.
+  constexpr int64_t kOversizedPauseNs = 60 * kPauseNs;
+  const uint32_t bytes = liveness_.oversized_bytes();
+  reopen("a message is missing");
+  if (bytes == 0 && (liveness_.was_link_closed() || ++gaps_ < kGapsToReport)) return;
+  awaits_max_payload_ = bytes != 0;
+  try_at_ns_ = world_.clock.monotonic_ns() + (bytes != 0 ? kOversizedPauseNs : kAnswerNs);
+  const std::string cause =
+      bytes != 0 ? " has " + std::to_string(bytes) +
+                       " bytes, which exceeds max_payload: raise max_payload on this server"
+                 : " never arrives, and may exceed max_payload: raise max_payload on each server "
+                   "that it passes";
+  ApiError error = api_error(
+      is_mirror_ ? JsErr::mirror_consumer_setup_failed : JsErr::source_consumer_setup_failed,
+      "the message after sequence " + std::to_string(last_) + cause +
+          ", or delete the message at the origin");
+  if (gap_error_ != error)
+    log(Settings::Say::warning, "cannot copy '" + source_.name + "': " + error.description);
+  gap_error_ = std::move(error);
+}
+
+// The consumer has delivered a new message, or a heartbeat without a gap.
+void RemoteOrigin::on_progress(bool is_heartbeat) {
+  if (pending_ == 0) liveness_.on_caught_up();
+  gaps_ = 0;
+  gap_error_.reset();
+  if (std::exchange(has_new_identity_, false) && is_heartbeat) check_.set_behind(true);
+  if (!is_heartbeat && check_.error() && check_.is_due()) check_.set_behind(false);
+}
+
+const std::optional<ApiError>& RemoteOrigin::error() const {
+  if (error_) return error_;
+  return gap_error_ ? gap_error_ : check_.error();
+}
+
+}  // namespace pipit::js
