@@ -285,7 +285,8 @@ void judge_lost_link(const LeafnodeInfo& remote, const HealthFigures& now,
 void judge_links(const HealthFigures& now, std::vector<HealthReason>& reasons) {
   for (const LeafnodeInfo& remote : now.unconnected) judge_lost_link(remote, now, reasons);
   for (const OutboxInfo& outbox : now.outboxes) {
-    if (!outbox.fault.empty() && !has_lost_link(now, outbox))
+    if (!outbox.fault.empty() && !outbox.warning.ends_with(outbox.fault) &&
+        !has_lost_link(now, outbox))
       reasons.push_back(
           stalled_outbox(outbox.account, outbox.stream,
                          count_text(outbox.waiting, "message waits", "messages wait") +

@@ -216,18 +216,26 @@ void Outbox::open_later(const std::string& why) {
       kOutbox);
 }
 
+// The link's faults replace the fault, and health omits it while the link is down. So the cause is also a warning.
+void Outbox::report_no_stream(const std::string& why) {
+  set_warning(Warning::no_stream, why + kLosing);
+  open_later(why + kLosing);
+}
+
 void Outbox::make_stream() {
   ask(js::api::stream_info(options_.stream), [this](Result<MessageView> answer) {
     if (!answer.ok()) return open_later(answer.error().text);
     const auto there = read_stream_info(answer.value().payload, kOutbox);
-    if (!there.ok() && there.error().code != Errc::not_found) return open_later(there.error().text);
+    if (!there.ok() && there.error().code != Errc::not_found)
+      return js::JsErr{there.error().api_error} == js::JsErr::not_enabled_for_account
+                 ? report_no_stream(there.error().text)
+                 : open_later(there.error().text);
     if (there.ok() && !is_outbox_stream(there.value().config))
-      return open_later("there is another stream of this name; set `stream` of the outbox" +
-                        std::string(kLosing));
+      return report_no_stream("there is another stream of this name; set `stream` of the outbox");
     if (there.ok()) return take_stream(there.value());
     change_stream([this](const Result<StreamInfo>& stream) {
       if (!stream.ok())
-        return open_later("its stream cannot be made: " + stream.error().text + kLosing);
+        return report_no_stream("its stream cannot be made: " + stream.error().text);
       take_stream(stream.value());
     });
   });
@@ -252,13 +260,19 @@ void Outbox::change_stream_unlimited(const std::string& why, const OnStream& the
   StreamConfig config = outbox_stream(options_);
   config.max_bytes = -1;
   configure_stream(config, [this, why, then](const Result<StreamInfo>& stream) {
-    if (stream.ok())
-      set_warning(Warning::max_bytes,
-                  "its max_bytes of " + std::to_string(options_.max_bytes) +
-                      " is not applied: " + why +
-                      ". The outbox uses up to three quarters of the free storage, and then "
-                      "refuses new messages. Lower max_bytes, "
-                      "or raise the storage limit");
+    if (!stream.ok()) {
+      Error error = stream.error();
+      error.text = "its max_bytes of " + std::to_string(options_.max_bytes) + " does not fit (" +
+                   why + "), and a stream without max_bytes is refused (" + error.text +
+                   "). Lower max_bytes, or raise the storage limit";
+      return then(error);
+    }
+    set_warning(Warning::max_bytes,
+                "its max_bytes of " + std::to_string(options_.max_bytes) +
+                    " is not applied: " + why +
+                    ". The outbox uses up to three quarters of the free storage, and then "
+                    "refuses new messages. Lower max_bytes, "
+                    "or raise the storage limit");
     then(stream);
   });
 }
@@ -282,6 +296,7 @@ void Outbox::set_unchanged(const std::string& why) {
 }
 
 void Outbox::take_stream(const StreamInfo& stream) {
+  set_warning(Warning::no_stream, {});
   // This name is the same after each start. It includes the server's name, as devices may have copies of one disk.
   std::string name = proto::sha256_hex(broker_.settings()->options.server_name + ' ' + account_ +
                                        ' ' + options_.stream + ' ' +

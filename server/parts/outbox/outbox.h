@@ -90,7 +90,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   static constexpr size_t kLeastOnWay = 64u << 10;
   static constexpr std::chrono::milliseconds kTimeout{10'000};
 
-  enum class Warning : uint8_t { subjects, max_bytes, slow_backlog };
+  enum class Warning : uint8_t { subjects, max_bytes, slow_backlog, no_stream };
   using OnStream = std::function<void(const Result<StreamInfo>&)>;
 
   // outbox.cc
@@ -99,6 +99,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   std::shared_ptr<SubscriptionState> listen(const std::string& pattern,
                                             void (Outbox::*take)(const MessageView&));
   void open_later(const std::string& why);
+  void report_no_stream(const std::string& why);
   void stop_reading();
   void make_stream();
   void change_stream(const OnStream& then);
@@ -199,7 +200,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   mutable std::mutex mutex_;
   OutboxInfo status_;      // changed under mutex_
   std::string unchanged_;  // the same: why the stream still has earlier settings; empty: it has not
-  std::array<std::string, 3> warnings_;  // by Warning; changed under mutex_
+  std::array<std::string, 4> warnings_;  // by Warning; changed under mutex_
 
   // Of the reactor:
   bool stopped_ = false;
