@@ -156,7 +156,7 @@ bool RemoteOrigin::is_lost() {
     return false;
   }
   if (loss == Loss::link_down || loss == Loss::link_replaced) {
-    simple_ = false;  // it may be another server now
+    simple_ = lacks_level_5_ = false;  // it may be another server now
     reopen(loss == Loss::link_down ? "the line is cut" : "the line was cut");
   } else if (loss == Loss::oversized) {
     on_gap();
@@ -338,7 +338,8 @@ void RemoteOrigin::ask() {
   std::string headers;
   continues_ = !simple_ && !source_.consumer && inherited_.is_marked();
   if (!simple_) {
-    proto::append_header(headers, kRequiredLevelHeader, is_mirror_ || continues_ ? "4" : "5");
+    proto::append_header(headers, kRequiredLevelHeader,
+                         is_mirror_ || continues_ || lacks_level_5_ ? "4" : "5");
     // Also an empty one: the answer to a reset has the identity only if the request has this header.
     if (!is_mirror_) proto::append_header(headers, kStreamIdentity, start_.identity);
   }
@@ -454,6 +455,10 @@ void RemoteOrigin::refuse(const ApiError& error, const std::function<Start()>& a
   if (continues_ && error.is(JsErr::consumer_does_not_exist)) {
     inherited_.unmark();
     try_at_ns_ = inherited_.is_marked() ? try_at_ns_ : 0;  // a full disk keeps the mark
+    return;
+  }
+  if (error.is(JsErr::required_api_level) && !is_mirror_ && !std::exchange(lacks_level_5_, true)) {
+    try_at_ns_ = 0;
     return;
   }
   // Older servers do not know all that was asked for, and the last consumer may still have the name. A recent server

@@ -128,7 +128,8 @@ class RemoteOrigin {
   State state_ = State::closed;
   Start start_;
   bool is_new_stream_ = false;
-  bool simple_ = false;  // the origin's server knows no consumers that are made for copying
+  bool simple_ = false;         // the origin's server knows no consumers that are made for copying
+  bool lacks_level_5_ = false;  // it has such consumers, but no stream identities
   bool was_name_taken_ =
       false;  // that error has set simple_, and the stream's info has to confirm it
   Kept kept_ = Kept::unknown;
