@@ -251,6 +251,33 @@ def test_isolation():
         equal(first.next().data, b"1")
 
 
+def test_isolation_with_a_subscriber_at_the_hub():
+    """Only a service import connects two leaf nodes."""
+    accounts = ACCOUNTS.replace("APP {", "APP { imports: [ { service: { account: OTHER, subject: help } } ],")
+    accounts = accounts.replace("OTHER {", "OTHER { exports: [ { service: help } ],")
+    of_other = GENUINE_SPOKE.replace("app:app", "other:other")
+    with (
+        pipit_hub(", isolate: true", accounts=accounts) as hub,
+        genuine_spoke(leaf_port(hub), "one", binary=PIPIT) as one,
+        genuine_spoke(leaf_port(hub), "two", binary=PIPIT) as two,
+        genuine_spoke(leaf_port(hub), "three", binary=PIPIT, config=of_other) as three,
+    ):
+        here, sender, receiver, service = (NatsClient(each.ready().port()) for each in (hub, one, two, three))
+        for client, subject in ((here, "orders"), (receiver, "orders"), (service, "help")):
+            client.subscribe(subject)
+        meet(receiver, here)
+        meet(here, sender)
+        meet(service, NatsClient(hub.port(), user="other", **{"pass": "other"}))
+        sender.publish("orders", b"edge")
+        equal(here.next().data, b"edge")
+        here.publish("orders", b"hub")
+        equal(receiver.next().data, b"hub")
+        inbox = sender.new_inbox()
+        sender.publish("help", reply=inbox)
+        service.publish(service.next().reply, b"done")
+        equal(sender.answer(inbox).data, b"done")
+
+
 def test_events_of_the_system_account():
     accounts = ACCOUNTS.replace("accounts {", "system_account: SYS\naccounts { SYS { users: [ { user: sys, password: sys } ] }")
     with pipit_hub(accounts=accounts) as hub, NatsClient(hub.port(), user="sys", **{"pass": "sys"}) as operator:

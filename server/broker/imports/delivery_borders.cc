@@ -393,6 +393,10 @@ std::shared_ptr<const StreamImports> Delivery::change_imports(const Account& acc
 
 // Small payloads are copied together with their names, so the name need not lie in a slab.
 bool Delivery::to_importer(Endpoint& target, const router::SubRef& ref, const Parcel& parcel) {
+  // An isolated link receives the messages of other links only through service imports.
+  if ((parcel.origin.cid & kOfLink) != 0 && !parcel.by_import && target.is_leaf() &&
+      target.peer_info().is_isolated)
+    return false;
   publisher_ = &parcel.origin;
   if (ref.import >= router::kByLink)
     return taken_with(target, target.deliver(ref, parcel.message, parcel.slab, parcel.origin.cid),

@@ -106,7 +106,7 @@ struct LeafRemote {
   // leaf node cannot reach this server.
   bool hub = false;
   LeafOutbox outbox = {};
-  bool isolate = false;  // the hub is not told of the interest of this server's other leaf nodes
+  bool isolate = false;  // the hub gets neither interest nor messages of other leaf nodes
   LeafProxy proxy = {};
   bool ws_compression = false;  // compress a WebSocket, if the hub agrees
   LeafCompression compression = {};
@@ -151,7 +151,7 @@ struct LeafnodeOptions {
   int64_t login_timeout_ns = 0;  // time for the login of a leaf node; 0: 2 s, and longer with TLS
   std::string min_version = {};  // of NATS servers that connect, such as "2.10.0"; empty: any
   // Leaf nodes and hubs receive the subscriptions of this server's clients only, not those of
-  // other links.
+  // other links. Messages pass between links only through service imports.
   bool isolate = false;
   // Time in which the other side has to take some waiting bytes; 0: Options::write_deadline_ns
   int64_t write_deadline_ns = 0;
