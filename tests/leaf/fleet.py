@@ -1,8 +1,10 @@
 """A hub with edges that share one configuration template, and a record of the subjects that cross their links."""
 
+import base64
 import collections
 import contextlib
 import json
+import os
 import re
 import shutil
 import threading
@@ -10,10 +12,10 @@ import threading
 from tests.leaf.hub_cluster import reserve_port
 from tests.leaf.joined import PIPIT, await_links, leaf_port
 from tests.mqtt.device import Device
-from tests.support.jetstream_client import api
+from tests.support.jetstream_client import api, ask_api, await_stream
 from tests.support.line import Line
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import Missing, ServerProcess, Skipped, attempts, check
+from tests.support.server_process import Missing, ServerProcess, Skipped, attempts, check, wait_until
 
 HOUR_NS = 3600 * 10**9
 V2 = "feature_flags { js_ack_fc_v2: true }\n"
@@ -36,8 +38,8 @@ FROM_HUB = {"name": "PRICES", "external": {"api": "$JS.hub.API"}}
 
 
 class RecordedLine(Line):
-    def __init__(self, target):
-        super().__init__(target)
+    def __init__(self, target, rate=0):
+        super().__init__(target, rate)
         # Each direction of each connection has its own thread.
         self._streams = collections.defaultdict(bytearray)
         self.on_piece = lambda piece: self._streams[threading.current_thread()].extend(piece)
@@ -45,6 +47,10 @@ class RecordedLine(Line):
     def _subjects(self, verb):
         with self._lock:
             return {each.decode() for data in self._streams.values() for each in re.findall(rb"\n%s (\S+)\s" % verb, data)}
+
+    def count(self, text):
+        with self._lock:
+            return sum(data.count(text) for data in self._streams.values())
 
     def messages(self):
         return self._subjects(rb"[LH]MSG")
@@ -69,6 +75,16 @@ class Edge:
     def start(self):
         self.server.launch()
         self._connect()
+
+    def disconnect(self):
+        self.line.cut()
+        wait_until(lambda: self.server.json("/leafz")["leafnodes"] == 0)
+
+    def outbox(self):
+        return self.server.json("/leafz")["outboxes"][0]
+
+    def health(self):
+        return str(self.server.json("/overviewz")["reasons"])
 
     def device(self, name, **settings):
         return Device(self.server.port("MQTT clients"), name, **settings)
@@ -96,10 +112,12 @@ class Fleet(contextlib.ExitStack):
             self.office = NatsClient(self.hubs[0].ready().port())
             self.push(started.pop_all())
 
-    def add(self, name, image=None, binary=PIPIT, more=V2):
-        """Starts an edge, and waits for its link. `image` is a stopped edge whose disk it gets."""
-        line = self.enter_context(RecordedLine(leaf_port(self.hubs[len(self.edges) % len(self.hubs)])))
-        config = EDGE.replace("NAME", name).replace("PORT", str(line.port)) + more
+    def add(self, name, image=None, binary=PIPIT, more=V2, rate=0, edit=str):
+        """Starts an edge, and waits for its link. `image` is a stopped edge whose disk it gets.
+        `rate`: of its link, in bytes per second. `edit` changes its configuration.
+        """
+        line = self.enter_context(RecordedLine(leaf_port(self.hubs[len(self.edges) % len(self.hubs)]), rate))
+        config = edit(EDGE).replace("NAME", name).replace("PORT", str(line.port)) + more
         if image:
             store = shutil.copytree(image.server.folder / "store", image.server.folder / name)
             config = config.replace("@DIR@/store", str(store))
@@ -135,6 +153,40 @@ def store(client, messages):
     for _ in messages:
         answer = client.answer(inbox)
         check(not answer.status and "error" not in json.loads(answer.data), answer)
+
+
+def add_stream(client, name, **config):
+    return api(client, f"STREAM.CREATE.{name}", name=name, **config)
+
+
+def add_copy(client, name, kind, origin, domain="hub", **more):
+    """`kind` is "mirror" or "source"."""
+    origin = {"name": origin, "external": {"api": f"$JS.{domain}.API"}, **more}
+    add_stream(client, name, **({"mirror": origin} if kind == "mirror" else {"sources": [origin]}))
+
+
+def copy_state(client, name):
+    info = api(client, f"STREAM.INFO.{name}")
+    return info.get("mirror") or info["sources"][0]
+
+
+def copy_error(client, name):
+    return copy_state(client, name).get("error", {}).get("description", "")
+
+
+def store_random(client, subject, sizes):
+    """Returns the payloads, which a link cannot compress."""
+    payloads = [os.urandom(size) for size in sizes]
+    store(client, [(subject, each) for each in payloads])
+    return payloads
+
+
+def await_payloads(client, stream, payloads):
+    """Waits until the stream has exactly these messages. Each message has its own timeout, because links may be slow."""
+    for seq, payload in enumerate(payloads, 1):
+        wait_until(lambda seq=seq: "message" in ask_api(client, f"STREAM.MSG.GET.{stream}", seq=seq))
+        check(base64.b64decode(api(client, f"STREAM.MSG.GET.{stream}", seq=seq)["message"]["data"]) == payload, stream, seq)
+    await_stream(client, stream, messages=len(payloads))
 
 
 def fetch(client, stream, consumer, count, prefix="$JS.API"):

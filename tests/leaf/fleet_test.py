@@ -3,6 +3,7 @@
 
 Each edge has an outbox, an MQTT session, a work queue and a mirror. A seeded schedule cuts links, kills edges, fills the
 hub's streams and changes their leaders. Only the subjects in MESSAGES and INTEREST may cross a link.
+Further edges move backlogs of mixed sizes over links of 256 kbit/s and 1 Mbit/s, and transfer nothing twice.
 
     fleet_test.py PIPIT [CASE]     $SEED; $PASSES: how often each fault occurs; $OLD_PIPIT: the binary of the previous release
 """
@@ -13,8 +14,10 @@ import itertools
 import os
 import random
 import re
+import time
+from concurrent.futures import ThreadPoolExecutor
 
-from tests.leaf.fleet import FROM_HUB, Fleet, fetch, store
+from tests.leaf.fleet import FROM_HUB, Fleet, add_copy, add_stream, await_payloads, fetch, store, store_random
 from tests.leaf.joined import PIPIT, cases, is_older
 from tests.support.jetstream_client import api, await_stream
 from tests.support.nats_client import NatsClient, header_block
@@ -236,6 +239,53 @@ def test_single_nats_server():
 
 def test_cluster_of_three():
     run_fleet(genuine_server(), 3)
+
+
+def move_backlogs(fleet, edge, rate):
+    """The largest message takes longer than a consumer may be silent, and delays the replies of the other direction."""
+    name = edge.name
+    sizes = [200, 5000, 30, rate // 4] * 2 * PASSES + [min(9 * rate * PASSES, 900_000)] + [1000, 50] * 10
+    with NatsClient(fleet.hubs[0].port()) as office:
+        add_stream(office, f"up_{name}", subjects=[f"telemetry.{name}"])
+        add_stream(office, name)
+        edge.disconnect()
+        down, up = store_random(office, name, sizes), store_random(edge.client, f"telemetry.{name}", sizes)
+        edge.line.heal()
+        wait_until(lambda: edge.outbox()["sent"] > 0)
+
+        def measure(what, client, stream, payloads):
+            begin = time.monotonic()
+            await_payloads(client, stream, payloads)
+            print(f"# {what} at {rate * 8 // 1000} kbit/s: {sum(sizes) / (time.monotonic() - begin) / rate:.0%} of the rate")
+
+        measure("outbox", office, f"up_{name}", up)
+        add_copy(edge.client, "MIRROR", "mirror", name)
+        measure("mirror", edge.client, "MIRROR", down)
+        add_copy(edge.client, "SOURCE", "source", name)
+        wait_until(lambda: api(edge.client, "STREAM.INFO.SOURCE")["state"]["messages"] > 0)
+        up += store_random(edge.client, f"telemetry.{name}", [100] * 20)
+        down += store_random(office, name, [100] * 20)
+        for copy in ("SOURCE", "MIRROR"):
+            await_payloads(edge.client, copy, down)
+        await_payloads(office, f"up_{name}", up)
+    await_stream(edge.client, "OUTBOX", messages=0)
+    equal(edge.outbox()["repeated"], 0)
+    check(edge.line.moved < 3.5 * sum(sizes), edge.line.moved, "bytes have crossed the link for three times", sum(sizes))
+
+
+def run_slow_links(hub):
+    rates = [32_000, 125_000]
+    with Fleet(hub) as fleet, ThreadPoolExecutor() as pool:
+        edges = [fleet.add(f"e{rate}", rate=rate, edit=lambda text: text.replace("compression: off,", "")) for rate in rates]
+        list(pool.map(move_backlogs, [fleet] * len(rates), edges, rates))
+
+
+def test_slow_links_to_pipit():
+    run_slow_links(PIPIT)
+
+
+def test_slow_links_to_nats_server():
+    run_slow_links(genuine_server())
 
 
 def test_old_edge_and_old_hub():

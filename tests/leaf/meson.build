@@ -53,6 +53,10 @@ if get_option('jetstream')
     suite: 'genuine', protocol: 'tap', timeout: 400)
   test('outbox batches', python, args: [files('outbox_batches_test.py'), pipit], env: python_env,
     suite: 'genuine', protocol: 'tap', timeout: 400)
+  test('outbox replies', python, args: [files('outbox_replies_test.py'), pipit], env: python_env,
+    suite: 'genuine', protocol: 'tap', timeout: 400)
+  test('outbox restarts', python, args: [files('outbox_restart_test.py'), pipit], env: python_env,
+    suite: 'genuine', protocol: 'tap', timeout: 400)
   test('outbox limits', python, args: [files('outbox_limits_test.py'), pipit], env: python_env, protocol: 'tap',
     timeout: 240)
   test('outbox unordered', python, args: [files('outbox_unordered_test.py'), pipit], env: python_env,
@@ -64,6 +68,10 @@ if get_option('jetstream')
       protocol: 'tap', timeout: 400)
     test('fleet of edges, many faults', python, args: [files('fleet_test.py'), pipit],
       env: python_env + {'PASSES': '6'}, suite: ['genuine', 'deep'], protocol: 'tap', timeout: 900)
+    test('faults of copies', python, args: [files('copy_faults_test.py'), pipit], env: python_env,
+      suite: 'genuine', protocol: 'tap', timeout: 400)
+    test('hub versions', python, args: [files('hub_versions_test.py'), pipit], env: python_env,
+      suite: 'deep', protocol: 'tap', timeout: 400)
     test('neighbours of a slow link', python, args: [files('link_neighbours_test.py'), pipit], env: python_env,
       protocol: 'tap', timeout: 180)
     test('outbox mqtt', python, args: [files('outbox_mqtt_test.py'), pipit], env: python_env, protocol: 'tap',

@@ -43,7 +43,7 @@ foreach name : ['configured_streams', 'origins'] + (tls_found ? ['bans'] : [])
     env: python_env, suite: ['process', 'rooms'], protocol: 'tap', timeout: 120)
 endforeach
 if not sanitized and tls_found
-  foreach name : ['fronts', 'front_history', 'front_copies', 'presence_fronts']
+  foreach name : ['fronts', 'front_history', 'front_copies', 'front_slow_link', 'presence_fronts']
     test('rooms, ' + name.replace('_', ' '), python, args: [files(name + '_test.py'), short_minutes], env: python_env,
       suite: ['process', 'rooms'], protocol: 'tap', timeout: 300)
   endforeach

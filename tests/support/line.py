@@ -55,6 +55,9 @@ class Line:
         """Keeps all connections open, and moves no byte until heal()."""
         self._moving.clear()
 
+    def set_rate(self, rate: int) -> None:
+        self._rate = rate
+
     def heal(self) -> None:
         self._down = False
         self._moving.set()
@@ -89,6 +92,7 @@ class Line:
                 back.join()
 
     def _move(self, source: socket.socket, target: socket.socket) -> None:
+        free_at = 0.0
         with contextlib.suppress(OSError):
             while piece := source.recv(self._rate // 10 or 1 << 18):
                 if self._delay_s:
@@ -98,8 +102,10 @@ class Line:
                     self.moved += len(piece)
                     self.on_piece(piece)
                 target.sendall(piece)
-                if self._rate:
-                    time.sleep(len(piece) / self._rate)
+                if rate := self._rate:
+                    # A late wakeup does not lower the rate.
+                    free_at = max(free_at, time.monotonic() - 0.05) + len(piece) / rate
+                    time.sleep(max(free_at - time.monotonic(), 0))
         # A frozen line does not tell either that one end has gone.
         self._moving.wait()
         for end in (source, target):

@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+"""Proves that a restarted outbox searches the hub only for messages that it may have sent, that it distrusts a stale
+bound, and that a search survives reconnects. outbox_once_test.py covers stores that are replaced by a copy.
+
+    outbox_restart_test.py PIPIT [CASE]     $OLD_PIPIT: the previous release
+"""
+
+import contextlib
+import os
+import resource
+import shutil
+
+from tests.leaf.external_test import JETSTREAM_HUB, add_stream, numbers
+from tests.leaf.joined import PIPIT, alone, cases
+from tests.leaf.outbox_batches_test import READABLE, Wire
+from tests.leaf.outbox_once_test import FORGETS_S, at_hub, keep_disk, let_the_hub_forget, publish_as_others, wait_at_hub
+from tests.leaf.outbox_test import READY, cut, edge_config, kill, start, state, store, wait_empty
+from tests.support.jetstream_client import api
+from tests.support.nats_client import NatsClient
+from tests.support.server_process import ServerProcess, Skipped, check, equal, tap, wait_until
+
+QUERY = b"STREAM.MSG.GET."
+
+
+def stored_bound(client):
+    return int(api(client, "CONSUMER.INFO.OUTBOX.hub")["config"]["metadata"]["_pipit.sent"].split()[0])
+
+
+@contextlib.contextmanager
+def offline_backlog(**stream):
+    """The hub has message 0. Messages 1 to 10 were never sent."""
+    with alone(JETSTREAM_HUB, PIPIT) as (far, line):
+        there = NatsClient(far.ready().port())
+        add_stream(there, "telemetry", subjects=["telemetry.>"], duplicate_window=int(FORGETS_S * 1e9), **stream)
+        # The edge inherits that Python ignores SIGXFSZ.
+        with ServerProcess(PIPIT, config=edge_config(line, READABLE), restore_signals=False) as near:
+            near.wait_log(READY)
+            here = NatsClient(near.port())
+            store(here, 0, 1)
+            wait_empty(here)
+            cut(near, line)
+            wait_until(lambda: stored_bound(here) == 1)
+            store(here, 1, 10)
+            yield near, far, there, line
+
+
+def restart_and_check(near, far, there, line):
+    let_the_hub_forget(far, there)
+    here = start(near)
+    line.heal()
+    wait_empty(here)
+    equal([[n for n in numbers(there, "telemetry") if n >= 0], state(near)["repeated"]], [list(range(11)), 0])
+
+
+def freeze_after_the_first_message(line):
+    line.on_piece = lambda piece: line.freeze() if b"HMSG telemetry.a" in piece else None
+    line.heal()
+
+
+def test_unsent_messages_need_no_search():
+    for retention in ("limits", "workqueue"):
+        with offline_backlog(retention=retention) as (near, far, there, line):
+            publish_as_others(there, 300)
+            kill(near)
+            start(near)
+            near.stop()
+            wire = Wire(line)
+            restart_and_check(near, far, there, line)
+            check(wire.count(QUERY) <= 1, wire.count(QUERY), "queries")
+
+
+def test_a_failed_write_of_the_bound():
+    with offline_backlog() as (near, far, there, line):
+        resource.prlimit(near.pid, resource.RLIMIT_FSIZE, (0, resource.getrlimit(resource.RLIMIT_FSIZE)[1]))
+        line.heal()
+        wait_at_hub(there, 11)
+        kill(near)
+        publish_as_others(there, 20)
+        restart_and_check(near, far, there, line)
+
+
+def test_a_disk_snapshot():
+    with offline_backlog() as (near, far, there, line):
+        keep_disk(near)
+        line.heal()
+        wait_at_hub(there, 11)
+        kill(near)
+        for file in (near.folder / "js/jetstream/pipit").iterdir():
+            if file.name != "outbox-stamp":
+                file.unlink()
+        shutil.copytree(near.folder / "kept", near.folder / "js", dirs_exist_ok=True, ignore=lambda *_: ["outbox-stamp"])
+        restart_and_check(near, far, there, line)
+        near.wait_log("looks up its whole backlog")
+
+
+def test_a_downgrade():
+    if not os.environ.get("OLD_PIPIT"):
+        raise Skipped("OLD_PIPIT is not set")
+    with offline_backlog() as (near, far, there, line):
+        near.stop()
+        freeze_after_the_first_message(line)
+        with ServerProcess(os.environ["OLD_PIPIT"], config=near.config.read_text()) as old:
+            wait_at_hub(there, 2)
+            kill(old)
+        line.cut()
+        Wire(line)
+        publish_as_others(there, 20)
+        restart_and_check(near, far, there, line)
+
+
+def test_a_search_resumes():
+    """No connection lasts for the whole search."""
+    others, per_connection = 800, 200
+    with offline_backlog() as (near, far, there, line):
+        freeze_after_the_first_message(line)
+        wait_at_hub(there, 2)
+        kill(near)
+        line.cut()
+        publish_as_others(there, others)
+        let_the_hub_forget(far, there)
+        start(near)
+        connections = 0
+        while state(near)["messages"] > 0:
+            connections += 1
+            check(connections <= 3 * others // per_connection, "the search starts again")
+            wire = Wire(line, lambda: line.freeze() if wire.count(QUERY) >= per_connection else None)  # noqa: B023
+            line.heal()
+            wait_until(lambda wire=wire: wire.count(QUERY) >= per_connection or state(near)["messages"] == 0)
+            cut(near, line)
+        equal([connections > 1, at_hub(there), state(near)["repeated"]], [True, others + 11, 0])
+
+
+if __name__ == "__main__":
+    tap(cases(globals()), at_once=3)
