@@ -7,12 +7,12 @@
 
 #include "transport/platform/clock.h"
 #include "transport/platform/error.h"
-#include "transport/platform/file.h"
 #include "transport/platform/random.h"
 #include "transport/platform/system_data.h"
 #include "transport/tls_issuers.h"
 #include "transport/tls_mbedtls.h"
 #include "transport/tls_names.h"
+#include "transport/tls_pem.h"
 
 namespace pipit::net {
 namespace mbed {
@@ -82,8 +82,7 @@ Error wrong_file(const TlsContext::PlaceOf& place_of, const std::string& file, s
 // library's own functions for files do not take UTF-8 on Windows.
 template <class Parse>
 std::string parse_file(const std::string& path, Parse parse) {
-  constexpr size_t kMaxFileBytes = size_t{16} << 20;
-  auto read = read_file(path, kMaxFileBytes);
+  auto read = read_pem_source(path);
   if (!read)
     return read.error().code == Errc::exhausted ? "it is larger than 16 MiB"
                                                 : error_text(read.error().sys_errno);
@@ -106,20 +105,22 @@ Result<std::unique_ptr<mbed::Pair>> load_pair(const TlsCertificate& files,
           parse_file(files.cert_file, std::bind_front(&mbedtls_x509_crt_parse, pair->chain.get()));
       !fault.empty())
     return wrong_file(place_of, files.cert_file,
-                      "TLS certificate " + files.cert_file + ": " + fault);
+                      "TLS certificate " + pem_source_name(files.cert_file) + ": " + fault);
   if (const std::string fault =
           parse_file(files.key_file, std::bind_front(&mbed::parse_key, pair->key.get()));
       !fault.empty())
-    return wrong_file(place_of, files.key_file, "TLS key " + files.key_file + ": " + fault);
+    return wrong_file(place_of, files.key_file,
+                      "TLS key " + pem_source_name(files.key_file) + ": " + fault);
   if (mbed::check_pair(&pair->chain->pk, pair->key.get()) != 0)
-    return wrong_file(
-        place_of, files.key_file,
-        "TLS key " + files.key_file + " does not belong to certificate " + files.cert_file);
+    return wrong_file(place_of, files.key_file,
+                      "TLS key " + pem_source_name(files.key_file) +
+                          " does not belong to certificate " + pem_source_name(files.cert_file));
   const mbedtls_ecp_curve_info* const curve =
       mbedtls_ecp_curve_info_from_grp_id(mbed::curve_of(*pair->key.get()));
   if (const std::string fault = key_curve_fault(curve == nullptr ? "" : curve->name);
       !fault.empty())
-    return wrong_file(place_of, files.key_file, "TLS key " + files.key_file + ": " + fault);
+    return wrong_file(place_of, files.key_file,
+                      "TLS key " + pem_source_name(files.key_file) + ": " + fault);
   return pair;
 }
 
@@ -345,7 +346,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions& opt
     if (const std::string fault = complete_chain(own.chain.get(), options.chain_file);
         !fault.empty())
       return wrong_file(place_of, options.chain_file,
-                        "TLS chain_file " + options.chain_file + ": " + fault);
+                        "TLS chain_file " + pem_source_name(options.chain_file) + ": " + fault);
     if (mbedtls_ssl_conf_own_cert(config, own.chain.get(), own.key.get()) != 0)
       return wrong("no memory for TLS");
   }
@@ -353,7 +354,8 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions& opt
 
   if (!options.ca_file.empty())
     if (const std::string fault = load_authorities(*impl, options.ca_file); !fault.empty())
-      return wrong_file(place_of, options.ca_file, "TLS ca_file " + options.ca_file + ": " + fault);
+      return wrong_file(place_of, options.ca_file,
+                        "TLS ca_file " + pem_source_name(options.ca_file) + ": " + fault);
   if (options.verify_to_root && !options.ca_file.empty()) keep_rooted(impl->authorities.get());
   if (options.verify || options.verify_optional) {
     if (options.ca_file.empty()) return wrong("TLS 'verify' needs a 'ca_file'");
@@ -422,7 +424,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load_client(const std::str
       return wrong("the system has no list of authorities that it trusts");
     impl->asks_system = true;
   } else if (const std::string fault = load_authorities(*impl, file); !fault.empty()) {
-    return wrong("TLS authorities " + file + ": " + fault);
+    return wrong("TLS authorities " + pem_source_name(file) + ": " + fault);
   }
   mbedtls_ssl_conf_ca_chain(config, impl->authorities.get(), nullptr);
   mbedtls_ssl_conf_authmode(config, MBEDTLS_SSL_VERIFY_REQUIRED);

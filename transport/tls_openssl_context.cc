@@ -4,7 +4,6 @@
 #include <cstring>
 
 #include "transport/platform/clock.h"
-#include "transport/platform/file.h"
 #include "transport/tls_issuers.h"
 #include "transport/tls_names.h"
 #include "transport/tls_openssl.h"
@@ -71,8 +70,6 @@ constexpr const char* kSignatures =
 constexpr unsigned kOnlyNames =
     X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
 
-constexpr size_t kMaxFile = 16 * 1024 * 1024;
-
 template <size_t n>
 std::string_view theirs(const std::array<Names, n>& names, std::string_view ours) {
   const auto found =
@@ -95,12 +92,12 @@ struct Place {
   const char* what;  // "TLS key"
 
   Error wrong_file(const std::string& why) const {
-    return wrong((place_of ? place_of(file) : "") + what + " " + file + why);
+    return wrong((place_of ? place_of(file) : "") + what + " " + pem_source_name(file) + why);
   }
 };
 
 Result<std::string> contents(const Place& place) {
-  auto text = read_file(place.file, kMaxFile);
+  auto text = read_pem_source(place.file);
   if (text) return text;
   if (text.error().code == Errc::exhausted) return place.wrong_file(": it is larger than 16 MiB");
   return place.wrong_file(std::string(": ") + strerror(text.error().sys_errno));
@@ -194,7 +191,8 @@ Result<ossl::Pair> load_pair(const TlsCertificate& files, const TlsContext::Plac
                         pair.certificates[i].get());
   const bool fits = lib.X509_check_private_key(pair.own(), pair.key.get()) == 1;
   lib.ERR_clear_error();
-  if (!fits) return of_key.wrong_file(" does not belong to certificate " + files.cert_file);
+  if (!fits)
+    return of_key.wrong_file(" does not belong to certificate " + pem_source_name(files.cert_file));
   if (const std::string fault = key_curve_fault(curve_of(pair.key.get())); !fault.empty())
     return of_key.wrong_file(": " + fault);
   return pair;
@@ -472,8 +470,8 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load(const TlsOptions& opt
   const ossl::Pair& first = impl->pairs.front();
   if (lib.SSL_CTX_use_cert_and_key(context, first.own(), first.key.get(), first.between.get(), 1) !=
       1)
-    return wrong("TLS certificate " + options.certificates.front().cert_file + ": " +
-                 ossl::take_fault());
+    return wrong("TLS certificate " + pem_source_name(options.certificates.front().cert_file) +
+                 ": " + ossl::take_fault());
   PIPIT_TRY(set_authorities(options, place_of, context));
   PIPIT_TRY(set_suites(options, context, for_devices));
   PIPIT_TRY(set_curves(options, options.verify || options.verify_optional, context));
@@ -508,7 +506,8 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load_client(const std::str
     if (!pair.ok()) return pair.take_error();
     const ossl::Pair& own = impl->pairs.emplace_back(std::move(pair).value());
     if (lib.SSL_CTX_use_cert_and_key(context, own.own(), own.key.get(), own.between.get(), 1) != 1)
-      return wrong("TLS certificate " + files.cert_file + ": " + ossl::take_fault());
+      return wrong("TLS certificate " + pem_source_name(files.cert_file) + ": " +
+                   ossl::take_fault());
   }
   if (impl->pairs.size() > 1) lib.SSL_CTX_set_cert_cb(context, &choose_own_certificate, nullptr);
   if (options.insecure) {

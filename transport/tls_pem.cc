@@ -4,6 +4,7 @@
 #include <cctype>
 
 #include "protocol/base64.h"
+#include "transport/platform/file.h"
 
 namespace pipit::net {
 namespace {
@@ -44,6 +45,29 @@ std::vector<PemBlock> pem_blocks(std::string_view text) {
     blocks.push_back(pem_block(name, text.substr(body, end - body)));
     text.remove_prefix(end);
   }
+}
+
+// Damaged PEM counts as text, too, so that no error shows it as a path.
+bool is_pem_text(std::string_view source) {
+  constexpr size_t kNone = std::string_view::npos;
+  return source.find(kBegin) != kNone || source.find(kEnd) != kNone ||
+         source.find_first_of(std::string_view("\n\0", 2)) != kNone;
+}
+
+Result<std::string> read_pem_source(const std::string& source) {
+  constexpr size_t kMaxBytes = size_t{16} << 20U;
+  if (!is_pem_text(source)) return read_file(source, kMaxBytes);
+  if (source.size() > kMaxBytes) return Error{Errc::exhausted, 0, "read_pem_source", "too large"};
+  return source;
+}
+
+std::string pem_source_name(const std::string& source) {
+  if (is_pem_text(source)) return "(PEM text)";
+  // Secret stores often return a key as one line of base64, which a program may pass by mistake.
+  constexpr size_t kShortestKey = 64;
+  const bool may_be_key = source.size() >= kShortestKey && source.front() != '/' &&
+                          proto::base64_decode(source).has_value();
+  return may_be_key ? "(base64 text, not PEM)" : source;
 }
 
 }  // namespace pipit::net

@@ -4,9 +4,9 @@
 #include <cstddef>
 #include <utility>
 
-#include "transport/platform/file.h"
 #include "transport/tls_certificate.h"
 #include "transport/tls_issuers.h"
+#include "transport/tls_pem.h"
 
 namespace pipit {
 namespace {
@@ -14,9 +14,8 @@ namespace {
 using CertificateList = std::vector<std::string>;  // DER
 
 CertificateList read_certificate_list(const std::string& file) {
-  constexpr size_t kMaxBytes = size_t{16} << 20;
   if (file.empty()) return {};
-  const Result<std::string> text = net::read_file(file, kMaxBytes);
+  const Result<std::string> text = net::read_pem_source(file);
   return text.ok() ? net::certificates_in(text.value()) : CertificateList();
 }
 
@@ -38,7 +37,7 @@ class EarliestExpiries {
     const int64_t end = fields->not_after;
     const int64_t warning =
         end - std::clamp<int64_t>((end - fields->not_before) / 4, 0, kLongestWarningSeconds);
-    const CertificateExpiry expiry{what_, file, end, warning};
+    const CertificateExpiry expiry{what_, net::pem_source_name(file), end, warning};
     const bool is_first = by_end_.unix_seconds == 0;
     if (is_first || end < by_end_.unix_seconds) by_end_ = expiry;
     if (is_first || warning < by_warning_.warning_unix_seconds) by_warning_ = expiry;

@@ -56,6 +56,30 @@ std::string with_windows_lines(std::string text) {
 
 }  // namespace
 
+TEST_CASE("PEM text takes the place of each file, and no error shows it") {
+  const Issued authority = issue({.name = "authority"}), own = issue({.issuer = &authority});
+  const std::string key = own.key_pem(), secret = key.substr(key.find('\n') + 1, 64);
+  TlsOptions options{.certificates = {{own.certificate_pem(), key}},
+                     .ca_file = authority.certificate_pem(),
+                     .verify = true,
+                     .chain_file = authority.certificate_pem()};
+  CHECK(fault(options) == "");
+  TlsContext::ClientOptions client;
+  client.policy.certificates = options.certificates;
+  CHECK(TlsContext::load_client(options.ca_file, client).ok());
+  CHECK(contains(TlsContext::load_client(key).error().text, "(PEM text)"));
+  for (std::string* const field :
+       {&options.certificates[0].cert_file, &options.certificates[0].key_file, &options.ca_file}) {
+    const std::string valid = *field;
+    for (const std::string& damaged : {key.substr(0, 120), key.substr(20), secret}) {
+      *field = damaged;
+      CHECK(contains(fault(options), " text"));
+      CHECK_FALSE(contains(fault(options), secret));
+    }
+    *field = valid;
+  }
+}
+
 TEST_CASE("certificates and keys load as people bring them") {
   TlsFiles files;
   const Issued ec = issue({.issuer = &files.authority});

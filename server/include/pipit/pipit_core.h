@@ -109,8 +109,8 @@ typedef void (*pipit_on_event)(void* ctx, const pipit_event* event);
 
 /* Who runs the server, and callbacks. All fields zero: threads of its own, and no callbacks. */
 typedef struct {
-  int caller_driven; /* not 0: the program runs the server by pipit_server_poll() */
-  int dont_listen; /* not 0: open no port; only clients of this process and pipit_server_adopt() */
+  int caller_driven;      /* not 0: the program runs the server by pipit_server_poll() */
+  int dont_listen;        /* not 0: do not open the NATS client port; other configured ports open */
   struct uv_loop_s* loop; /* not null: run on this libuv loop, which has to outlive the server */
   pipit_on_log on_log;
   void* log_ctx;
@@ -353,7 +353,7 @@ typedef void (*pipit_on_connect)(void* ctx, pipit_client* client, const pipit_er
 typedef struct {
   pipit_client_options client;
   pipit_str nkey, credentials;
-  pipit_str ca_file, cert_file, key_file; /* of TLS */
+  pipit_str ca_file, cert_file, key_file; /* of TLS: paths, or PEM text */
   int tls_handshake_first;
   pipit_str inbox_prefix;
   int64_t timeout_ms;

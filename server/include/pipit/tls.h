@@ -1,4 +1,7 @@
 // pipit/tls.h -- TLS of a listener. Part of pipit/options.h.
+//
+// Each option for a TLS file, here and in other headers, takes a path or the PEM text itself. Logs, errors and
+// monitoring never show that text.
 #pragma once
 #include <pipit/abi.h>
 

@@ -2,6 +2,7 @@
 
 #include "server/config/config_bans.h"
 #include "server/config/config_origins.h"
+#include "transport/tls_pem.h"
 
 namespace pipit::static_files {
 
@@ -26,6 +27,7 @@ std::vector<std::string> private_files(const Options& options, const std::string
   // Not `store_dir` itself, which may be the folder of the site, too.
   if (!store_folder.empty()) paths.insert(paths.end(), {store_folder, store_folder + "/pipit"});
   std::erase(paths, "");
+  std::erase_if(paths, net::is_pem_text);
   return paths;
 }
 
