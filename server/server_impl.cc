@@ -322,6 +322,7 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   }
   options.on_login = broker_.options.on_login;
   options.login_headers = broker_.options.login_headers;
+  keep_run_mode(broker_.options, options);
   PIPIT_TRY(check_options(options, types_, kWhere));
   const std::lock_guard lock(reload_mutex_);
   std::string fault = unreloadable(broker_.options, options);

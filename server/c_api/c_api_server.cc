@@ -119,8 +119,6 @@ int reload_server(const char* call, pipit_server* server, pipit_str config, pipi
   if (broken(config)) return invalid(err, call, kBroken);
   auto options = read(view(config));
   if (!options.ok()) return fail(err, call, options.error());
-  const Context none(nullptr, nullptr);
-  connect_hooks(server->run_mode, none, none, options.value());
   return answer(err, call, server->server->reload(std::move(options).value()));
 }
 
@@ -153,11 +151,7 @@ int open_server(const char* call, uint32_t abi, pipit_str config, const pipit_ho
       return invalid(err, call, fault);
   auto server = Server::create_with(std::move(options).value(), *parts);
   if (!server.ok()) return fail(err, call, server.error());
-  pipit_hooks run_mode{};
-  run_mode.caller_driven = given.caller_driven;
-  run_mode.loop = given.loop;
-  run_mode.dont_listen = given.dont_listen;
-  *out = new pipit_server{std::move(server).value(), run_mode};
+  *out = new pipit_server{std::move(server).value()};
   return 0;
 }
 

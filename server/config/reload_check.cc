@@ -153,6 +153,22 @@ std::string unreloadable(const Options& was, const Options& now) {
   return error_at(place != nullptr ? place : former, "a running server cannot change " + names);
 }
 
+void keep_run_mode(const Options& running, Options& fresh) {
+  if (fresh.loop == nullptr) fresh.loop = running.loop;
+  fresh.dont_listen = fresh.dont_listen || running.dont_listen;
+  const bool is_from_file = is_as_read(fresh, fresh.reactors);
+  if (running.reactors == 0 || running.loop != nullptr) {
+    if (is_from_file || fresh.reactors == 1) fresh.reactors = running.reactors;
+    return;
+  }
+  // The program's number of threads stays, unless an edited file names one.
+  const bool is_unchanged =
+      !fresh.config_digest.empty() && fresh.config_digest == running.config_digest;
+  if (is_from_file && !is_as_read(running, running.reactors) &&
+      (is_unchanged || position_of(fresh, fresh.reactors) == nullptr))
+    fresh.reactors = running.reactors;
+}
+
 bool differ_in_users_only(const Options& was, const Options& now) {
   const auto same_fields = [&was]<class T>(const T& before, const T& after) {
     constexpr auto kTable = option_fields::kTableFor<T>;

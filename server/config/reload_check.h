@@ -13,4 +13,7 @@ std::string unreloadable(const Options& was, const Options& now);
 // True if only the lists of users and accounts, the options of accounts, or fields that concern no open connection differ.
 bool differ_in_users_only(const Options& was, const Options& now);
 
+// Copies the run mode and dont_listen, which the program has chosen, into options that do not ask for others.
+void keep_run_mode(const Options& running, Options& fresh);
+
 }  // namespace pipit

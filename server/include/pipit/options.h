@@ -171,7 +171,7 @@ struct Options {
   // Address, name and threads. `websocket`, `mqtt`, `leafnodes` and `listeners` have a host of their own.
   std::string host = "0.0.0.0";
   int port = 4222;           // -1: any free port
-  bool dont_listen = false;  // open no port: only clients of this process and of Server::adopt()
+  bool dont_listen = false;  // do not open the NATS client port; other configured ports open
   std::string client_advertise = {};
   std::string server_name = {};  // empty: the id of the server
   // The number of threads that serve connections, 1 to 64. 0: the program runs the server by

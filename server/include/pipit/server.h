@@ -142,7 +142,8 @@ class PIPIT_API Server {
   Result<void> reload_certificates() noexcept;
 
   // [any] Applies other options, all of them or none, and reads the certificates again. The
-  // callbacks and `login_headers` stay those of create(). Errc::invalid_argument names the options that a running
+  // callbacks, `login_headers`, the run mode and `dont_listen` stay those of create().
+  // Errc::invalid_argument names the options that a running
   // server cannot change, such as its ports, its name and its operators: docs/KEYS.md has
   // the list. Existing connections stay open if the new options still allow them. They keep their
   // TLS session; everything else applies to them within one iteration of their event loop. For
