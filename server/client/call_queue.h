@@ -18,6 +18,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -75,9 +76,13 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   std::atomic<bool> counts{false};  // towards the limit of its client
   std::atomic<bool> drains{false};  // drain() was called
   std::atomic<bool> behind{false};  // its Feed is read, and has a backlog: publishers should wait
-  bool is_remnant = false;          // it stands for a closed one, and only keeps Own::on_closed
-  bool drain_asked = false;         // under the link's mutex
-  bool of_handler = false;          // as in RequestOrder; set before the reactor gets it
+  // Its callback may retain messages for a long time, so they must not pin receive buffers.
+  std::atomic<bool> retains{false};
+  std::atomic<std::thread::id> reader{std::thread::id()};  // of the latest SyncSubscription::next()
+  bool is_remnant = false;    // it stands for a closed one, and only keeps Own::on_closed
+  bool drain_asked = false;   // under the link's mutex
+  bool of_handler = false;    // as in RequestOrder; set before the reactor gets it
+  bool has_priority = false;  // see PriorityScope; likewise, but the reactor may clear it
 
   // The reactor's:
   std::shared_ptr<SubscriptionState> self;  // while it needs this
@@ -108,8 +113,15 @@ struct RequestOrder {
   std::shared_ptr<Cancellation> cancellation = nullptr;  // see make_cancellable()
   std::string subject =
       {};  // of a request: for its errors, and to find it when a server refuses that subject
-  bool of_handler = false;  // it was begun while ClientLink::in_handler was set
+  bool of_handler = false;         // it was begun while ClientLink::in_handler was set
+  bool in_priority_scope = false;  // when it was begun
 
+  // [reactor] See PriorityScope.
+  bool has_priority() const {
+    if (!timer_of) return in_priority_scope;
+    const auto state = timer_of->lock();
+    return kind == Kind::timer && state != nullptr && state->has_priority;
+  }
   bool is_cancelled() const { return cancellation != nullptr && cancellation->is_cancelled(); }
 };
 

@@ -2,6 +2,7 @@
 #include "pipit/client.h"
 
 #include "server/client/cancellable.h"
+#include "server/client/client_drain.h"
 #include "server/client/client_link.h"
 #include "server/client/wait_for.h"
 
@@ -21,7 +22,6 @@ std::shared_ptr<SubscriptionState> state_of(const std::shared_ptr<ClientLink>& l
 
 constexpr const char* kPublish = "Client::publish";
 constexpr const char* kRequest = "Client::request";
-constexpr const char* kClientDrain = "Client::drain";
 
 }  // namespace
 
@@ -52,7 +52,7 @@ Result<void> Subscription::drain(std::chrono::milliseconds timeout) noexcept {
   if (state == nullptr) return no_subscription();
   const auto link = link_;
   bool begun = false;
-  auto drained = wait_for<void>(*link, timeout, "Subscription::drain", [&](auto then) {
+  auto drained = wait_behind_callbacks(*link, timeout, "Subscription::drain", [&](auto then) {
     auto started = link->drain(state, timeout, std::move(then));
     begun = started.ok();
     return started;
@@ -157,20 +157,22 @@ Result<void> Client::flush(std::chrono::milliseconds timeout, OnResult<void> on_
 }
 
 Result<void> Client::drain(std::chrono::milliseconds timeout) noexcept {
-  PIPIT_TRY(link_->may_wait(kClientDrain));
-  auto drained = wait_for<void>(*link_, timeout, kClientDrain, [&](auto then) {
-    return link_->drain_all(timeout, std::move(then));
-  });
+  PIPIT_TRY(link_->may_wait(ClientDrain::kCall));
+  const auto steps = std::make_shared<ClientDrain>(*link_, timeout);
+  auto drained =
+      steps->outcome(wait_behind_callbacks(*link_, timeout, ClientDrain::kCall, [&](auto then) {
+        return steps->start(std::move(then));
+      }));
   close();
   return drained;
 }
 Result<void> Client::drain(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept {
-  if (!on_done) return Error{Errc::invalid_argument, 0, kClientDrain, "no callback"};
+  if (!on_done) return Error{Errc::invalid_argument, 0, ClientDrain::kCall, "no callback"};
   const auto link = link_;  // the callback may destroy this Client before the call returns
   on_cancel_at_home(*link, [closes = link.get()] { closes->close(); });
-  return link->drain_all(
-      timeout, [closes = link.get(),
-                then = OnResult<void>::Function(std::move(on_done))](Result<void> drained) {
+  return std::make_shared<ClientDrain>(*link, timeout)
+      ->start([closes = link.get(),
+               then = OnResult<void>::Function(std::move(on_done))](Result<void> drained) {
         closes->close();
         then(std::move(drained));
       });

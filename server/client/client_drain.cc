@@ -1,4 +1,5 @@
-// The steps of Client::drain(): flush, drain the subscriptions, wait for the calls of their handlers, flush.
+#include "server/client/client_drain.h"
+
 #include <chrono>
 #include <cstddef>
 #include <memory>
@@ -10,7 +11,6 @@
 namespace pipit {
 namespace {
 
-constexpr const char* kDrainAllCall = "Client::drain";
 // Counting the calls instead would cost each request something.
 constexpr std::chrono::milliseconds kDrainLook{2};
 
@@ -22,48 +22,72 @@ bool is_drained_with_client(const SubscriptionState& state) {
 
 }  // namespace
 
-Result<void> ClientLink::drain_all(std::chrono::milliseconds timeout,
-                                   OnResult<void>::Function then) {
-  struct Drain {
-    OnResult<void>::Function then;
-    size_t left = 1;
-    Result<void> result = {};
-  };
-  const auto deadline = Clock::now() + bounded(timeout);
-  const auto all = std::make_shared<Drain>(Drain{std::move(then)});
-  const auto finish = [all](Result<void> flushed) {
-    if (all->result.ok() && flushed.ok()) return all->then({});
-    Error error = (all->result.ok() ? flushed : all->result).take_error();
-    error.where = kDrainAllCall;
-    all->then(std::move(error));
-  };
-  // The link runs these callbacks, so it is there.
-  const auto step = [this, all, deadline, finish](Result<void> drained) {
-    if (!drained.ok() && drained.error().code == Errc::timeout) all->result = std::move(drained);
-    if (--all->left == 0) end_drain(deadline, finish);
-  };
-  // The first flush lets the subscriptions get what this client has published before.
-  return flush(timeout, [this, all, deadline, step, finish](Result<void> flushed) {
-    if (!flushed.ok()) return finish(std::move(flushed));
-    if (client != nullptr)
-      for (const auto& state : client->live_subscriptions())
-        if (is_drained_with_client(*state) && drain(state, time_until(deadline), step).ok())
-          ++all->left;
-    step({});
-  });
+// The first flush lets the subscriptions get what this client has published before.
+Result<void> ClientDrain::start(OnResult<void>::Function then) {
+  then_ = std::move(then);
+  return link_.flush(time_until(deadline_), continuing(&ClientDrain::drain_subscriptions));
 }
 
-void ClientLink::end_drain(Clock::time_point deadline, const OnResult<void>::Function& then) {
-  Result<void> begun;
-  if (client == nullptr || !client->has_calls_of_handlers())
-    begun = flush(time_until(deadline), then);
-  else if (Clock::now() >= deadline)
-    begun = Error{Errc::timeout, 0, kDrainAllCall, "calls of handlers did not finish in time"};
-  else
-    begun = start_timer(
-        next_number(), kDrainLook,
-        [this, deadline, then](const Error&) { end_drain(deadline, then); }, kDrainAllCall);
-  if (!begun.ok()) then(std::move(begun));
+void ClientDrain::drain_subscriptions() {
+  const auto then = [self = shared_from_this()](Result<void> drained) {
+    self->on_drained(std::move(drained));
+  };
+  if (link_.client != nullptr)
+    for (const auto& state : link_.client->live_subscriptions())
+      if (is_drained_with_client(*state) && link_.drain(state, time_until(deadline_), then).ok())
+        ++draining_;
+  on_drained({});
+}
+
+void ClientDrain::on_drained(Result<void> drained) {
+  if (!drained.ok() && drained.error().code == Errc::timeout) drained_ = std::move(drained);
+  if (--draining_ > 0) return;
+  if (!drained_.ok()) return finish(drained_);
+  await_handlers();
+}
+
+void ClientDrain::await_handlers() {
+  if (link_.client != nullptr && link_.client->has_calls_of_handlers())
+    return retry(&ClientDrain::await_handlers);
+  flush_then(link_.reads.any(caller_) ? &ClientDrain::await_readers : &ClientDrain::succeed);
+}
+
+void ClientDrain::await_readers() {
+  awaits_only_readers_ = true;
+  if (link_.reads.any(caller_)) return retry(&ClientDrain::await_readers);
+  flush_then(&ClientDrain::succeed);
+}
+
+void ClientDrain::finish(Result<void> result) { then_(outcome(std::move(result))); }
+
+// Closing a connected client still sends the answers that were published since the last flush.
+Result<void> ClientDrain::outcome(Result<void> last) const {
+  if (last.ok()) return {};
+  Error error = last.take_error();
+  if (error.code == Errc::timeout && awaits_only_readers_ && link_.is_connected()) return {};
+  error.where = kCall;
+  return error;
+}
+
+OnResult<void>::Function ClientDrain::continuing(Step next) {
+  return [self = shared_from_this(), next](Result<void> flushed) {
+    if (!flushed.ok()) return self->finish(std::move(flushed));
+    (*self.*next)();
+  };
+}
+
+void ClientDrain::flush_then(Step next) {
+  if (auto begun = link_.flush(time_until(deadline_), continuing(next)); !begun.ok())
+    finish(std::move(begun));
+}
+
+void ClientDrain::retry(Step step) {
+  if (std::chrono::steady_clock::now() >= deadline_)
+    return finish(Error{Errc::timeout, 0, kCall, "calls of handlers did not finish in time"});
+  auto begun = link_.start_timer(
+      link_.next_number(), kDrainLook,
+      [self = shared_from_this(), step](const Error&) { (*self.*step)(); }, kCall);
+  if (!begun.ok()) finish(std::move(begun));
 }
 
 void ClientLink::set_busy(SubscriptionState& state, bool busy) {

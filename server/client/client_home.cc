@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "pipit/feed.h"
-#include "protocol/jetstream/ack_subject.h"
 #include "server/client/pending_request.h"
+#include "server/client/priority_scope.h"
 
 namespace pipit {
 namespace {
@@ -19,18 +19,20 @@ ClientHome::ClientHome(std::shared_ptr<ClientLink> link, net::TimerHeap& timers,
 
 ClientHome::~ClientHome() = default;
 
-size_t* ClientHome::asked_bytes(const SubscriptionState& state, std::string_view reply) {
-  if (state.own.takes_replies) return &reply_bytes_;
-  const bool pulls = state.own.gives_back || state.own.on_removed;
-  return pulls && reply.starts_with(js::kAckPrefix) ? &pulled_bytes_ : nullptr;
-}
-
-void ClientHome::push(SubscriptionState& state, const proto::Message& message, bool with_headers,
-                      const net::SlabRef& slab) {
-  inbox_.push(state, message, with_headers, slab, chunks_);
-  if (size_t* const asked = asked_bytes(state, message.reply))
+void ClientHome::push(ClientInbox& inbox, SubscriptionState& state, const proto::Message& message,
+                      bool with_headers, const net::SlabRef& slab) {
+  if (&inbox == &priority_inbox_) priority_positions_.push_back(inbox_.pushed());
+  inbox.push(state, message, with_headers, slab, chunks_);
+  if (size_t* const asked = inbox.asked_bytes(state, message.reply))
     *asked += size_of_entry(message.body().size() + (with_headers ? message.header_size : 0));
   ++state.waiting;
+}
+
+// At its memory_limit the server closes clients to free buffers, so the program's queues must not hold any of them.
+bool ClientHome::may_pin(const Inbox::Entry& entry) const {
+  if (!entry.sub->retains.load(std::memory_order_relaxed)) return true;
+  if (has_memory_limit_ && entry.slab.get()->home != nullptr) return false;
+  return entry.headers.size() + entry.payload.size() >= size_t{entry.slab.capacity()} / 8 * 7;
 }
 
 void ClientHome::run_callback(Inbox::Entry& entry) {
@@ -53,7 +55,7 @@ void ClientHome::run_callback(Inbox::Entry& entry) {
   view.reply = entry.reply;
   view.headers = entry.headers;
   view.payload = entry.payload;
-  view.slab_ = entry.slab.get();
+  if (entry.slab && may_pin(entry)) view.slab_ = entry.slab.get();
   ++state.called;
   link_->may_answer(entry.reply);
   link_->in_handler = state.acts_for_handler();
@@ -61,20 +63,33 @@ void ClientHome::run_callback(Inbox::Entry& entry) {
   link_->in_handler = false;
 }
 
-void ClientHome::pop_inbox() {
-  const Inbox::Entry& entry = inbox_.front();
+void ClientHome::run_priority(uint64_t through) {
+  while (priority_inbox_.popped() < through && !link_->closed()) {
+    {
+      Inbox::Entry& entry = priority_inbox_.front();
+      const PriorityScope priority(entry.sub->has_priority || entry.sub->own.takes_replies);
+      run_callback(entry);
+    }
+    pop(priority_inbox_);
+  }
+}
+
+void ClientHome::pop(ClientInbox& inbox) {
+  if (&inbox == &priority_inbox_) priority_positions_.pop_front();
+  const Inbox::Entry& entry = inbox.front();
   SubscriptionState& state = *entry.sub;
-  if (size_t* const asked = asked_bytes(state, entry.reply))
+  if (size_t* const asked = inbox.asked_bytes(state, entry.reply))
     *asked -= size_of_entry(entry.headers.size() + entry.payload.size());
-  inbox_.pop(chunks_);
+  inbox.pop(chunks_);
   done_with(state);
 }
 
 void ClientHome::drop_inbox() {
-  while (!inbox_.empty()) {
-    if (inbox_.front().sub->own.gives_back) give_back(inbox_.front().reply);
-    pop_inbox();
-  }
+  for (ClientInbox* const inbox : {&priority_inbox_, &inbox_})
+    while (!inbox->empty()) {
+      if (inbox->front().sub->own.gives_back) give_back(inbox->front().reply);
+      pop(*inbox);
+    }
 }
 
 // After an entry of it left the inbox.
@@ -94,6 +109,7 @@ void ClientHome::retire(SubscriptionState& state) {
         state.drains || state.closed
             ? Error{Errc::closed, 0, kWhere, "the subscription has ended"}
             : Error{Errc::denied, 0, kWhere, "the server has refused or removed the subscription"});
+    link_->reads.add_queue(state);
     link_->tell([] {});
   }
   state.self.reset();
@@ -117,6 +133,7 @@ void ClientHome::drained(SubscriptionState& state) {
   const bool closed = state.closed.load(std::memory_order_relaxed);
   if (state.busy && !closed) return;
   const uint64_t number = std::exchange(state.drain_number, 0);
+  call_soon(state.on_gone);
   if (closed)
     settle(number, Errc::closed, "the subscription was closed");
   else
@@ -166,7 +183,7 @@ void ClientHome::has_ended(SubscriptionState& state) {
   if (&state == replies_) replies_ = nullptr;  // the user has no right to it
   link_->uncount(state);
   call_soon(state.own.on_removed);
-  call_soon(state.on_gone);
+  if (state.drain_number == 0) call_soon(state.on_gone);
   drained(state);
   if (state.waiting == 0) retire(state);
 }

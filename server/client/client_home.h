@@ -3,9 +3,13 @@
 // It has what is the same for all clients: messages collect in an Inbox and go to their callbacks, requests and timers
 // wait for their end, and subscriptions drain. A derived class leads to the server: InprocClient on a reactor of this
 // process, RemoteClient over a socket. Home thread only.
+//
+// Messages for priority work (see PriorityScope) wait in a second inbox. Within one batch of callbacks, both inboxes run in the order
+// of arrival. Priority messages overtake the callbacks that the batch leaves queued.
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
@@ -13,7 +17,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "server/buffers/inbox.h"
+#include "server/client/client_inbox.h"
 #include "server/client/client_link.h"
 #include "server/client/js_api/api_window.h"
 #include "transport/timer_heap.h"
@@ -46,6 +50,7 @@ class ClientHome {
   // Whether an order is open that a handler has begun, other than the timer of a subscription.
   // The drain of a subscription counts, too: the jobs of a worker may still run.
   bool has_calls_of_handlers() const;
+  bool has_queued_callbacks() const { return !inbox_.empty(); }
   // Reports an error that no call or callback of the program gets: to `on_error`, to status(), and to the log of
   // an in-process server.
   virtual void report_failure(const Error& error) = 0;
@@ -77,15 +82,26 @@ class ClientHome {
 
   void make_changes();
   void run_command(Command& command);
-  // The counter of a message with the reply subject `reply`; null: the program has not asked for it.
-  size_t* asked_bytes(const SubscriptionState& state, std::string_view reply);
-  size_t unasked_bytes() const { return inbox_.bytes() - reply_bytes_ - pulled_bytes_; }
-  void push(SubscriptionState& state, const proto::Message& message, bool with_headers,
-            const net::SlabRef& slab);
-  // Follow it by pop_inbox(), and the last one in a row by end_callbacks().
+  size_t unasked_bytes() const { return inbox_.unasked_bytes(); }
+  // Chooses the inbox for a message that has arrived.
+  ClientInbox& route(const SubscriptionState& state, std::string_view subject) {
+    if (state.own.takes_replies) return route_reply(subject);
+    return state.has_priority ? priority_inbox_ : inbox_;
+  }
+  void push(ClientInbox& inbox, SubscriptionState& state, const proto::Message& message,
+            bool with_headers, const net::SlabRef& slab);
+  // Follow it by pop(), and the last one in a row by end_callbacks().
   void run_callback(Inbox::Entry& entry);
+  // Runs priority messages until `through` have left their inbox. Follow it by end_callbacks().
+  void run_priority(uint64_t through);
+  // Does the same for those that arrived before the first message of inbox_.
+  void run_earlier_priority() {
+    while (!priority_inbox_.empty() && priority_positions_.front() <= inbox_.popped() &&
+           !link_->closed())
+      run_priority(priority_inbox_.popped() + 1);
+  }
   void end_callbacks();
-  void pop_inbox();
+  void pop(ClientInbox& inbox);
   void drop_inbox();
   // Call this when the subscription was removed. It may destroy `state`.
   void has_ended(SubscriptionState& state);
@@ -116,14 +132,16 @@ class ClientHome {
   void end_requests();
 
   const std::shared_ptr<ClientLink> link_;
-  Inbox inbox_;
+  ClientInbox inbox_, priority_inbox_;
   ApiWindow api_window_{256};
-  // Of inbox_. What the program has asked for does not count against other messages, so that it never harms them.
-  size_t reply_bytes_ = 0, pulled_bytes_ = 0;
+  bool has_memory_limit_ = false;  // receive buffers count towards a memory_limit
 
  private:
   struct Request;
 
+  ClientInbox& route_reply(std::string_view subject);
+  // Whether a retained message may keep the buffer of `entry`, instead of being copied.
+  bool may_pin(const Inbox::Entry& entry) const;
   void send_request(Command& command);
   // False: too many subscriptions for one more, on the replies.
   bool expect_reply(RequestOrder order);
@@ -133,6 +151,7 @@ class ClientHome {
 
   net::TimerHeap& timers_;
   ChunkPool& chunks_;
+  std::deque<uint64_t> priority_positions_;  // inbox_.pushed() when each priority message arrived
   std::unordered_map<uint64_t, std::unique_ptr<Request>> requests_;
   const SubscriptionState* replies_ = nullptr;  // to the inbox of requests; null: there is none
   const void* running_ = nullptr;               // whose callback; as the link knows it

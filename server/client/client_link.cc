@@ -14,6 +14,7 @@
 #include "server/client/cancellable.h"
 #include "server/client/client_home.h"
 #include "server/client/job_scope.h"
+#include "server/client/priority_scope.h"
 #include "server/client/remote_state.h"
 #include "server/threads/callback_scope.h"
 
@@ -244,6 +245,8 @@ Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
   auto state =
       std::make_shared<SubscriptionState>(subject, queue, std::move(on_message), std::move(own));
   state->on_message.register_in(callbacks_);
+  state->retains = state->own.sync_queue != nullptr;
+  state->has_priority = state->own.sync_queue != nullptr || PriorityScope::is_active();
   const auto surplus = [] {
     return Error{Errc::exhausted, 0, kWhere, std::string(proto::err::kMaxSubscriptions)};
   };
@@ -274,6 +277,7 @@ Result<void> ClientLink::request(Outgoing out, std::chrono::milliseconds timeout
   order.timeout = bounded(timeout);
   order.on_reply = std::move(on_reply);
   order.to_api = to_api;
+  order.in_priority_scope = PriorityScope::is_active();
   const auto until_sent = hold_cancellation();
   PIPIT_TRY(make_cancellable(*this, order, where));
   const std::string reply = identity_.inbox + std::to_string(order.number);
@@ -302,6 +306,7 @@ Result<Message> ClientLink::request_and_wait(const Outgoing& out, std::chrono::m
   if (is_cut_off()) return closed_error(where);
   const auto deadline = std::chrono::steady_clock::now() + bounded(timeout);
   auto reply = std::make_shared<std::optional<Result<Message>>>();
+  const PriorityScope priority(true);
   PIPIT_TRY(request(
       out, timeout,
       [this, reply](Result<MessageView> got) {
@@ -355,6 +360,7 @@ Result<void> ClientLink::start(RequestOrder order, std::chrono::milliseconds pat
   if (closed()) return closed_error(where);
   order.on_reply.register_in(callbacks_);
   order.of_handler = here() && in_handler;
+  order.in_priority_scope = PriorityScope::is_active();
   if (here() && order.kind == RequestOrder::Kind::timer) {  // a flush follows the queued calls
     if (client == nullptr) return closed_error(where);
     PIPIT_TRY(client->check_call(where));
@@ -571,7 +577,7 @@ Result<void> ClientLink::start_drain(const std::shared_ptr<SubscriptionState>& s
       return Error{Errc::invalid_argument, 0, kDrainCall, "it ends already"};
   }
   order.on_reply.register_in(callbacks_);
-  if (here()) {
+  if (here() && (CallbackScope::here() || calls_.count() == 0)) {
     client->begin_drain(*state, std::move(order));
     change(state);
     return {};

@@ -37,6 +37,7 @@
 #include "server/client/request_hints.h"
 #include "server/client/thread_exit.h"
 #include "server/client/unanswered_jobs.h"
+#include "server/client/unfinished_reads.h"
 #include "server/threads/doorbell.h"
 #include "transport/platform/process.h"
 
@@ -102,8 +103,6 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // Calls `then` at home, soon and not inside this call; with Errc::closed if the server stops first.
   Result<void> post(OnResult<void>::Function then, const char* where,
                     std::chrono::milliseconds patience = kRoomPatience);
-  // Drains all subscriptions, waits for the calls of their handlers, and flushes.
-  Result<void> drain_all(std::chrono::milliseconds timeout, OnResult<void>::Function then);
   void close();
   // Whether this thread is the client's home.
   bool here() const { return doorbell_->here(); }
@@ -191,6 +190,7 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
 
   RequestHints hints;
   UnansweredJobs jobs;
+  UnfinishedReads reads;
   // [any thread] Reports that the job with this reply subject is in progress, unless it was answered. Never waits.
   void keep_alive(std::string_view reply);
 
@@ -205,8 +205,9 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // Something may be there to do; asked before it is looked for.
   void answer() { rung_.exchange(false, std::memory_order_acq_rel); }
   CallQueue& calls() { return calls_; }
-  // Queues a publish of the reactor's thread after earlier ones of other threads.
-  Result<void> publish_later(const Outgoing& out, const char* where);
+  // Queues a publish of the reactor's thread after the earlier calls. Threads that publish without a pause may keep the queue
+  // full, so with `uses_reserve` it may grow to twice its limit.
+  Result<void> publish_later(const Outgoing& out, const char* where, bool uses_reserve = true);
   // Call this after taking commands from the queue: wakes threads that wait for room.
   void made_room();
   // Takes the changes made by close_subscription() and close_after() since the last call.
@@ -244,8 +245,6 @@ class ClientLink : public std::enable_shared_from_this<ClientLink> {
   // Starts an order that publishes nothing.
   Result<void> start(RequestOrder order, std::chrono::milliseconds patience, const char* where);
   Result<void> start_drain(const std::shared_ptr<SubscriptionState>& state, RequestOrder order);
-  // [reactor] Flushes when no call of a handler is left.
-  void end_drain(Clock::time_point deadline, const OnResult<void>::Function& then);
   void call_home();
   Result<void> send_message(const Outgoing& out, std::unique_ptr<Command::Other> other,
                             std::chrono::milliseconds timeout, const char* where);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "server/client/client_link.h"
+#include "server/client/priority_scope.h"
 #include "server/threads/callback_scope.h"
 #include "server/threads/reactor_thread.h"
 
@@ -22,6 +23,7 @@ void ClientLink::give_up(const RequestOrder& order, Errc code, const char* text,
   if (alone) set_running(of != nullptr ? static_cast<const void*>(of.get()) : &order);
   const bool unwanted = of != nullptr && of->closed.load(std::memory_order_seq_cst);  // I2
   const bool outer = std::exchange(in_handler, order.of_handler);
+  const PriorityScope priority(order.has_priority());
   if (!unwanted && !close_asked())
     call_program([&] {
       order.on_reply.get()(Error{code, 0, "Client::request", naming_subject(text, order.subject)});

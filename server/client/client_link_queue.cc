@@ -22,10 +22,10 @@ void ClientLink::call_home() {
   if (!doorbell_->ring(shared_from_this())) end(proto::CloseReason::server_shutdown);
 }
 
-Result<void> ClientLink::publish_later(const Outgoing& out, const char* where) {
-  // Threads that publish without a pause may keep the queue full: callbacks have as much room again.
+Result<void> ClientLink::publish_later(const Outgoing& out, const char* where, bool uses_reserve) {
   std::unique_ptr<Command::Other> plain;
-  if (calls_.put(out, plain, limits_->max_pending) != CallQueue::Put::done)
+  if (calls_.put(out, plain, uses_reserve ? limits_->max_pending.load() : 0) !=
+      CallQueue::Put::done)
     return busy_error(where);
   return {};
 }

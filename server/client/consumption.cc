@@ -9,6 +9,7 @@
 #include "server/client/client_home.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
+#include "server/client/priority_scope.h"
 
 namespace pipit {
 namespace {
@@ -164,6 +165,7 @@ Result<Subscription> Consumption::begin_and_wait(const std::shared_ptr<ClientLin
     });
     return awaited;
   };
+  const PriorityScope priority(true);  // until consumer_created()
   auto subscription = begin(link, std::move(order), timeout, where);
   if (!subscription.ok()) return subscription;
   auto result = link->wait(
@@ -270,6 +272,7 @@ void Consumption::check_subscription() {
 }
 
 void Consumption::go_on() {
+  announce_beginning();
   check_subscription();
   if (ended_) return;
   if (consumer_.empty()) return find_stream();
@@ -414,6 +417,10 @@ void Consumption::ask_for_more() {
 }
 
 void Consumption::receive(const MessageView& message) {
+  if (beginning_) [[unlikely]] {
+    announce_beginning();
+    if (is_closed()) return;
+  }
   if (ended_) return;
   if (message.subject.starts_with(inbox_))
     return receive_answer(message.subject.substr(inbox_.size()), message);
@@ -495,6 +502,8 @@ void Consumption::receive_status(int64_t asked, const MessageView& message) {
 }
 
 void Consumption::all_read() {
+  announce_beginning();
+  if (is_closed()) return;
   reading_ = order_.on_read && !order_.on_read();
   if (!is_closed()) ask_for_more();
 }
@@ -514,6 +523,7 @@ void Consumption::end(const Error& error) {
   std::unique_lock lock(on_end_mutex_);
   const JetStream::OnEnd on_end = std::exchange(order_.on_end, nullptr);
   lock.unlock();
+  const PriorityScope priority(order_.of_call && PriorityScope::is_active());
   if (on_end) return on_end(told);
   if (error.code == Errc::closed || is_closed()) return;
   told.text = (order_.ordered ? "a watch or reader" : "consumer " + order_.consumer) +

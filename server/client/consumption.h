@@ -143,6 +143,8 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   void create_consumer();
   // `is_current`: it answers a request of this round.
   void consumer_created(const MessageView& message, bool is_current);
+  // Calls on_begin, if that is due.
+  void announce_beginning();
   // Whether the first consumer should be replaced before it has delivered anything.
   bool needs_replacement(const ConsumerInfo& first);
   void refused_ordered(std::string_view subject);
@@ -186,9 +188,10 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   StoredTime stream_created_;  // distinguishes streams of the same name
   std::string
       stream_identity_;  // also a restored one, which keeps its time of creation; empty on nats-server
-  uint64_t last_seq_ = 0;  // Beginning::last_seq
-  bool looked_ = false;    // look_after() was called
-  bool began_ = false;     // the server has shown that the consumer exists
+  uint64_t last_seq_ = 0;               // Beginning::last_seq
+  std::optional<Beginning> beginning_;  // that on_begin has not received yet
+  bool looked_ = false;                 // look_after() was called
+  bool began_ = false;                  // the server has shown that the consumer exists
   bool ended_ = false;
   bool reading_;          // until on_read returns true
   uint64_t backlog_ = 0;  // messages that the ordered consumer has not delivered yet

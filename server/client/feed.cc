@@ -44,6 +44,7 @@ void FeedQueue::attach(Subscription subscription) {
   const std::lock_guard lock(mutex_);
   link_ = subscription.link_;
   state_ = subscription.state_;
+  if (subscription.state_ != nullptr) subscription.state_->retains = true;
   subscription_ = std::move(subscription);
 }
 
@@ -215,13 +216,17 @@ void FeedQueue::wait(std::chrono::milliseconds timeout, Reader reader) {
       kFeedNext);
   if (!waits.ok()) return fail_reader(*own, waits.take_error());
   waiting_.emplace(timer, own);
-  // Unless close() has set another error, a reload has removed the subscription.
+  // Unless close() has set another error, a drain or a reload has removed the subscription.
   const auto on_gone = [weak = weak_from_this()] {
-    if (const auto self = weak.lock())
-      self->end({Errc::denied, 0, kFeedNext, "the subscription is no longer allowed"});
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    const auto gone = self->state_.lock();
+    self->end(gone != nullptr && gone->drains
+                  ? Error{Errc::closed, 0, kFeedNext, "the subscription was drained"}
+                  : Error{Errc::denied, 0, kFeedNext, "the subscription is no longer allowed"});
   };
   const auto state = state_.lock();
-  if (state == nullptr || !state->counts.load()) return on_gone();
+  if (state == nullptr || (!state->counts.load() && state->drain_number == 0)) return on_gone();
   if (!state->on_gone) state->on_gone = on_gone;
   if (std::exchange(state->paused, false)) state->own.on_resumed();
 }

@@ -24,6 +24,8 @@ void InprocClient::limit_backlog() {
 
 void InprocClient::pause_publisher(const Origin& publisher) {
   if (closing_) return;
+  if (std::exchange(has_filled_priority_, false))
+    return void(awaiting_priority_.pause(reactor_, origin(), publisher));
   if (!backlog_.pauses_publishers()) return void(paused_.pause(reactor_, origin(), publisher));
   if (awaiting_callbacks_.pause(reactor_, origin(), publisher)) stats_.count_stall();
   Endpoint* const source = publisher.cid != 0 && publisher.reactor == reactor_.index()
@@ -106,8 +108,9 @@ size_t InprocClient::excess_of_awaited() const {
     if (found == nullptr) continue;
     if (found->way() != kInProcess) return SIZE_MAX;
     const auto& receiver = static_cast<const InprocClient&>(*found);
-    if (!receiver.backlog_.is_full()) continue;
     const size_t pending = receiver.unasked_bytes(), limit = receiver.backlog_.limit();
+    most = std::max(most, std::max(receiver.priority_inbox_.bytes(), limit) - limit);
+    if (!receiver.backlog_.is_full()) continue;
     most = std::max<size_t>(most, pending > limit ? pending - limit : 1);
   }
   return most;

@@ -34,6 +34,7 @@ InprocClient::InprocClient(Reactor& reactor, uint32_t slot, std::shared_ptr<Clie
     late_ = std::make_unique<ConflationQueue>();
     late_->change_rules(options.slow_consumer, link_->limits().max_pending);
   }
+  has_memory_limit_ = reactor.memory().has_limit();
   limit_backlog();
   be_counted();
   take_rights();
@@ -152,11 +153,13 @@ Result<void> InprocClient::publish(const Outgoing& out, const char* where) {
   if (auto may = check_call(where); !may.ok()) return may;
   take_commands(true);  // what was asked elsewhere came first
   if (closing_) return Error{Errc::closed, 0, where, "the client is closed"};
-  if (!may_publish())
+  const bool is_paused = !may_publish();
+  // The server's own clients keep their messages, and try again.
+  if (is_paused && !link_->is_of_program)
     return Error{Errc::slow_consumer, 0, where, "a subscriber is far behind: try again later"};
-  if (link_->calls().front() != nullptr) {
+  if (is_paused || link_->calls().front() != nullptr) {
     make_due();
-    return link_->publish_later(out, where);
+    return link_->publish_later(out, where, !pauses().any() || CallbackScope::here());
   }
   send_copy(out);
   return {};
@@ -232,14 +235,23 @@ std::vector<std::shared_ptr<SubscriptionState>> InprocClient::live_subscriptions
   return all;
 }
 
+inline void InprocClient::accept(ClientInbox& inbox, SubscriptionRecord& sub,
+                                 const proto::Message& message, const net::SlabRef& slab) {
+  const bool with_headers = message.header_size > 0 && wants_.headers;
+  push(inbox, *states_[sub.slot], message, with_headers, slab);
+  make_due();
+  count_out(sub, message.reply, message.body().size() + (with_headers ? message.header_size : 0));
+}
+
 Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message& message,
                                 const net::SlabRef& slab, uint64_t origin_cid) {
   SubscriptionRecord* const sub = wanted(ref, message.subject, origin_cid);
   if (sub == nullptr) return Delivered::no;
-  const bool with_headers = message.header_size > 0 && wants_.headers;
-  if (late_ != nullptr && keep_late(ref, *sub, message)) return Delivered::yes;
   SubscriptionState& state = *states_[sub->slot];
-  const size_t* const asked = asked_bytes(state, message.reply);
+  if (&route(state, message.subject) == &priority_inbox_)
+    return deliver_priority(*sub, message, slab, origin_cid);
+  if (late_ != nullptr && keep_late(ref, *sub, message)) return Delivered::yes;
+  const size_t* const asked = inbox_.asked_bytes(state, message.reply);
   Delivered result = Delivered::yes;
   if (asked == nullptr) {
     const size_t pending = unasked_bytes() + Inbox::cost(message);
@@ -251,31 +263,48 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
       result = *judged;
     else
       return Delivered::yes;
-  } else if (asked == &reply_bytes_) {
-    result = judge_reply(message);
+  } else if (state.own.takes_replies) {
+    result = judge_reply(message, *asked);
   } else if (!is_from_consumer(message, origin_cid)) {  // another server does not pause
-    result = judge_overload(state, message, pulled_bytes_ + Inbox::cost(message))
-                 .value_or(Delivered::no);
+    result = judge_overload(state, message, *asked + Inbox::cost(message)).value_or(Delivered::no);
   }
   if (result == Delivered::no) return result;
   if (result == Delivered::behind ||
       (state.behind.load(std::memory_order_relaxed) && result == Delivered::yes &&
        !reactor_.settings().options.no_fast_producer_stall))
     result = Delivered::nearly_full;
-  push(state, message, with_headers, slab);
-  make_due();
-  count_out(*sub, message.reply, message.body().size() + (with_headers ? message.header_size : 0));
-  if (is_from_consumer(message, origin_cid) && inbox_.bytes() > pause_limit())
-    return Delivered::link_full;
-  return result;
+  accept(inbox_, *sub, message, slab);
+  if (!is_from_consumer(message, origin_cid)) return result;
+  if (asked == nullptr) has_push_consumer_ = true;
+  return consumer_backlog() > pause_limit() ? Delivered::link_full : result;
 }
 
-Delivered InprocClient::judge_reply(const proto::Message& reply) {
+Delivered InprocClient::deliver_priority(SubscriptionRecord& sub, const proto::Message& message,
+                                         const net::SlabRef& slab, uint64_t origin_cid) {
+  SubscriptionState& state = *states_[sub.slot];
+  const size_t pending = priority_inbox_.bytes() + Inbox::cost(message);
+  Delivered result = Delivered::yes;
+  if (state.own.takes_replies) {
+    result = judge_reply(message, priority_inbox_.reply_bytes);
+  } else if (pending > (is_from_consumer(message, origin_cid) ? pause_limit() : backlog_.limit())) {
+    result = Delivered::link_full;
+  } else if (state.own.sync_queue != nullptr && backlog_.limit() == SIZE_MAX) {
+    const auto judged = judge_overload(state, message, pending);
+    if (!judged) return Delivered::yes;
+    result = *judged;
+  }
+  if (result == Delivered::no) return result;
+  accept(priority_inbox_, sub, message, slab);
+  has_filled_priority_ = result == Delivered::link_full;
+  return result == Delivered::behind ? Delivered::nearly_full : result;
+}
+
+Delivered InprocClient::judge_reply(const proto::Message& reply, size_t queued_bytes) {
   const auto most = to_size(reactor_.settings().options.max_pending);
   const size_t cost = Inbox::cost(reply);
-  if (reply_bytes_ == 0) return Delivered::yes;
+  if (queued_bytes == 0) return Delivered::yes;
   const Delivered result =
-      reply_bytes_ + cost > most ? Delivered::no : check_pending(*this, reply_bytes_ + cost);
+      queued_bytes + cost > most ? Delivered::no : check_pending(*this, queued_bytes + cost);
   if (result != Delivered::no) return result;
   link_->dropped.fetch_add(1, std::memory_order_relaxed);
   drop_reply(reply.subject);
@@ -306,9 +335,18 @@ bool InprocClient::send_no_responders(const router::SubRef& ref, const proto::Me
   // The request itself may lie in the area.
   ComposeArea& area = reactor_.compose_area();
   const Composed composed = compose(out, area, true);
-  push(*states_[sub->slot], composed.message, true, composed.own ? composed.own : area.slab());
+  SubscriptionState& state = *states_[sub->slot];
+  push(route(state, message.reply), state, composed.message, true,
+       composed.own ? composed.own : area.slab());
   make_due();
   return true;
+}
+
+void InprocClient::overtake_callbacks(uint64_t through) {
+  if (priority_inbox_.popped() >= through) return;
+  slice_.start();
+  run_priority(through);
+  slice_.measure();
 }
 
 size_t InprocClient::run_callbacks(size_t budget) {
@@ -319,6 +357,11 @@ size_t InprocClient::run_callbacks(size_t budget) {
   const uint64_t through = inbox_.pushed(), commands_before = commands_run_;
   size_t ran = 0;
   const auto steps = [&] { return ran + to_size(commands_run_ - commands_before); };
+  const uint64_t priority_through = priority_inbox_.pushed();
+  if (has_left_callbacks_ && priority_inbox_.popped() < priority_through) {
+    run_priority(priority_through);
+    end_callbacks();
+  }
   if (has_notices()) [[unlikely]]
     run_notices();
   // Slices can end unevenly. Callbacks that have published far ahead let their receiver catch up, or their next publishes would
@@ -341,6 +384,7 @@ size_t InprocClient::run_callbacks(size_t budget) {
   for (; steps() < budget && inbox_.popped() < through && !closing_ && !link_->close_asked() &&
          (ran == 0 || !slice_.is_over());
        ++ran) {
+    run_earlier_priority();
     Inbox::Entry& entry = inbox_.front();
     if (late_ == nullptr && !backlog_.is_full())
       run_callback(entry);
@@ -350,9 +394,13 @@ size_t InprocClient::run_callbacks(size_t budget) {
       run_paced(entry);
     if (slice_.count() || (ran > 0 && inbox_.popped() + 1 == through))
       measure_callback(entry.subject);
-    pop_inbox();
+    pop(inbox_);
   }
-  if (!paused_.empty() && inbox_.bytes() <= pause_limit()) paused_.resume_all(reactor_, origin());
+  has_left_callbacks_ = inbox_.popped() < through || has_notices();
+  overtake_callbacks(priority_through);
+  if (!awaiting_priority_.empty()) awaiting_priority_.resume_all(reactor_, origin());
+  if (!paused_.empty() && consumer_backlog() <= pause_limit())
+    paused_.resume_all(reactor_, origin());
   if (inbox_.empty()) served().notify_room();
   if (late_ != nullptr) catch_up(ran);
   end_callbacks();
@@ -388,6 +436,7 @@ void InprocClient::on_close() {
   link_->end(reason_);
   paused_.resume_all(reactor_, origin());
   awaiting_callbacks_.resume_all(reactor_, origin());
+  awaiting_priority_.resume_all(reactor_, origin());
   // Perhaps inside a delivery or one of our callbacks: end() comes in a turn.
   make_due();
 }

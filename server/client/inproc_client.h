@@ -48,7 +48,9 @@ class InprocClient final : public Endpoint, public ClientHome {
   size_t run_callbacks(size_t budget);
   // After add_full(): runs the callbacks for which publishers wait, however many that are.
   void work_off_backlog();
-  bool waiting() const { return !inbox_.empty() || closing_ || has_notices(); }
+  bool waiting() const {
+    return !inbox_.empty() || !priority_inbox_.empty() || closing_ || has_notices();
+  }
   // Its callbacks have used up their time for this turn (CallbackPace).
   bool is_out_of_time() const;
   // A slow consumer gets one row of callbacks in a turn, so that it does not set the pace of its reactor.
@@ -60,9 +62,11 @@ class InprocClient final : public Endpoint, public ClientHome {
 
   // LastCalls: the numbers of all calls and messages that the client has got so far.
   struct Position {
-    uint64_t calls = 0, messages = 0;
+    uint64_t calls = 0, messages = 0, priority_messages = 0;
   };
-  Position position() { return {commands_run_ + link_->calls().count(), inbox_.pushed()}; }
+  Position position() {
+    return {commands_run_ + link_->calls().count(), inbox_.pushed(), priority_inbox_.pushed()};
+  }
   // Runs the queued calls up to `until`. From now on they wait neither for a subscriber that is behind nor for a link, and
   // without `may_wait` for nothing. True: they have run, and so have the callbacks unless it may not wait.
   bool finish_calls(Position until, bool may_wait);
@@ -84,9 +88,9 @@ class InprocClient final : public Endpoint, public ClientHome {
   void arm_expiry();
 
  private:
-  // A flush() that came through the queue. It is done when that many entries have left inbox_ and api_window_.
+  // A flush() that came through the queue. It is done when that many entries have left the inboxes and api_window_.
   struct Fence {
-    uint64_t messages, requests;
+    uint64_t messages, priority_messages, requests;
     uint64_t late;  // Late::number of the last message that has to move to inbox_ first; 0: none
     std::shared_ptr<FenceEnd> done;  // for a thread that waits; null: the order `number` calls back
     uint64_t number;
@@ -98,10 +102,11 @@ class InprocClient final : public Endpoint, public ClientHome {
   void on_resumed() override;
   void on_close() override;
   void on_removed(const SubscriptionRecord& sub) override;
-  ClientBacklog backlog() const override { return {pending_bytes(), 0}; }
+  // The next turn empties the priority inbox, so closing the client for it would gain nothing.
+  ClientBacklog backlog() const override { return {pending_bytes() - priority_inbox_.bytes(), 0}; }
   void count_buffers() override;
   size_t pending_bytes() const override {
-    return inbox_.bytes() + (late_ == nullptr ? 0 : late_->bytes());
+    return inbox_.bytes() + priority_inbox_.bytes() + (late_ == nullptr ? 0 : late_->bytes());
   }
 
   // ClientHome
@@ -158,10 +163,22 @@ class InprocClient final : public Endpoint, public ClientHome {
   // Those of the subscription in `slot`, and what waits before them.
   void take_late_of(uint32_t slot);
   void take_late();
-  // Consumers pause while the inbox has more.
+  // deliver() for the priority inbox, whose limits do not depend on the callbacks.
+  Delivered deliver_priority(SubscriptionRecord& sub, const proto::Message& message,
+                             const net::SlabRef& slab, uint64_t origin_cid);
+  // Queues a message for which `inbox` has room.
+  void accept(ClientInbox& inbox, SubscriptionRecord& sub, const proto::Message& message,
+              const net::SlabRef& slab);
+  // run_priority() as a part of the time slice.
+  void overtake_callbacks(uint64_t through);
+  // All consumers of the client pause together, those of workers too. So other messages count only if pushed ones are among them.
+  size_t consumer_backlog() const {
+    return has_push_consumer_ ? inbox_.bytes() : inbox_.pulled_bytes;
+  }
+  // Consumers pause while their backlog is larger.
   size_t pause_limit() const;
   // check_pending() for a reply. If there is no room for it, its request fails, and the client stays open.
-  Delivered judge_reply(const proto::Message& reply);
+  Delivered judge_reply(const proto::Message& reply, size_t queued_bytes);
   void end();
 
   // inproc_errors.cc. Notices are the calls of on_error, and the completions that had to wait for a slice.
@@ -185,11 +202,15 @@ class InprocClient final : public Endpoint, public ClientHome {
 
   PausedPublishers paused_;              // consumers, for pause_limit()
   PausedPublishers awaiting_callbacks_;  // while backlog_ pauses them
+  PausedPublishers awaiting_priority_;   // until the priority inbox has run
   CallbackBacklog backlog_;
   CallbackSlice& slice_;
   std::list<Error> errors_;          // for on_error
   std::list<uint64_t> completions_;  // numbers of orders
   LogThrottle blocking_warnings_{1}, error_lines_{100};
+  bool has_filled_priority_ = false;  // from deliver() to the pause_publisher() that follows
+  bool has_left_callbacks_ = false;   // the last batch could not run all that were queued
+  bool has_push_consumer_ = false;
   bool is_listed_as_full_ = false;
   bool has_unpaused_publisher_ = false;  // since the last work_off_backlog()
   Ending ending_ = Ending::no;

@@ -82,7 +82,9 @@ bool InprocClient::finish_calls(Position until, bool may_wait) {
   ending_ = may_wait ? Ending::patient : Ending::hurried;
   if (commands_run_ < until.calls) take_commands(false, until.calls - commands_run_);
   make_due();  // the program may have closed it
-  return commands_run_ >= until.calls && (!may_wait || inbox_.popped() >= until.messages);
+  return commands_run_ >= until.calls &&
+         (!may_wait || (inbox_.popped() >= until.messages &&
+                        priority_inbox_.popped() >= until.priority_messages));
 }
 
 void InprocClient::close_after_calls() {
@@ -117,7 +119,8 @@ void InprocClient::on_resumed() {
 
 void InprocClient::add_fence(std::shared_ptr<FenceEnd> done, uint64_t number) {
   const uint64_t late = late_ == nullptr || late_->empty() ? 0 : late_->last_number();
-  fences_.push_back({inbox_.pushed(), api_window_.pushed(), late, std::move(done), number});
+  fences_.push_back({inbox_.pushed(), priority_inbox_.pushed(), api_window_.pushed(), late,
+                     std::move(done), number});
   reactor_.mark_dirty(*this);
 }
 
@@ -127,6 +130,7 @@ void InprocClient::flush() {
   reactor_.mailbox().publish();
   while (!fences_.empty() && has_caught_up_with(fences_.front()) &&
          fences_.front().messages <= inbox_.popped() &&
+         fences_.front().priority_messages <= priority_inbox_.popped() &&
          fences_.front().requests <= api_window_.popped()) {
     finish_fence(fences_.front().done.get(), fences_.front().number, Errc::ok);
     fences_.pop_front();

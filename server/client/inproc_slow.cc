@@ -30,13 +30,11 @@ bool InprocClient::is_out_of_time() const {
 }
 
 void InprocClient::run_paced(Inbox::Entry& entry) {
-  // Filling a synchronous subscription is the server's own work, and must not make the client a slow consumer.
-  const bool is_synchronous = entry.sub->own.sync_queue != nullptr;
   const int64_t began_ns = reactor_.after(0);
   run_callback(entry);
   const int64_t taken_ns = reactor_.after(0) - began_ns;
   if (late_ != nullptr) InprocClients::of(reactor_).pace().charge(share_, taken_ns);
-  if (backlog_.is_full()) backlog_.charge(entry.bytes(), is_synchronous ? 0 : taken_ns);
+  if (backlog_.is_full()) backlog_.charge(entry.bytes(), taken_ns);
 }
 
 void InprocClient::take_late() {

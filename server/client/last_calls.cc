@@ -34,7 +34,7 @@ void LastCalls::begin(Purpose purpose, int64_t patience_ns) {
     Endpoint* const each = reactor_.at(slot);
     if (each == nullptr || each->way() != kInProcess) continue;
     InprocClient::Position until = static_cast<InprocClient*>(each)->position();
-    if (purpose == Purpose::stop) until.messages = 0;
+    if (purpose == Purpose::stop) until.messages = until.priority_messages = 0;
     awaited_.push_back({each->origin(), until});
   }
   go_on();

@@ -7,4 +7,4 @@ client_fast += files('client_link_callbacks.cc', 'job_scope.cc', 'thread_exit.cc
 client_cold += files('client_drain.cc', 'jetstream_calls.cc', 'key_value/key_value.cc', 'key_value/key_watch.cc',
   'inproc_backlog.cc', 'inproc_errors.cc', 'last_calls.cc',
   'last_purges.cc', 'ordered_consumer.cc', 'pushed_messages.cc', 'streams/jetstream.cc', 'streams/job_queues.cc', 'streams/job_runner.cc',
-  'streams/stored_reads.cc', 'streams/waiting_calls.cc')
+  'streams/stored_reads.cc', 'streams/waiting_calls.cc', 'unfinished_reads.cc')

@@ -14,9 +14,11 @@
 #include "protocol/jetstream/stream_identity.h"
 #include "protocol/json_writer.h"
 #include "protocol/subject.h"
+#include "server/client/client_home.h"
 #include "server/client/consumption.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
+#include "server/client/priority_scope.h"
 #include "server/crypto/identity.h"
 #include "transport/platform/clock.h"
 
@@ -230,6 +232,11 @@ void Consumption::consumer_created(const MessageView& message, bool is_current) 
     give_up_requests();
     return create_consumer();
   }
+  // The blocking part of a watch ends here. What follows calls the program, and so waits for earlier callbacks.
+  const auto state = subscription_.lock();
+  const bool has_overtaken = !order_.of_call && std::exchange(state->has_priority, false) &&
+                             link_.client->has_queued_callbacks();
+  const PriorityScope priority(state->has_priority);
   if (pushes_) subscribe_to_pushes();
   if (!ended_ && !std::exchange(began_, true)) {
     // A later consumer has to deliver each change from here on, not only the last one of a subject.
@@ -239,9 +246,18 @@ void Consumption::consumer_created(const MessageView& message, bool is_current) 
     }
     // First, because the program's callbacks may need a lock that a thread in begin_and_wait() holds.
     if (order_.on_start) order_.on_start({});
-    if (order_.on_begin && !is_closed()) order_.on_begin({info.value().pending, last_seq_});
+    beginning_ = Beginning{info.value().pending, last_seq_};
+    if (has_overtaken)
+      call_later(std::chrono::milliseconds(0), false);
+    else
+      announce_beginning();
   }
   if (!is_closed()) ask_for_more();
+}
+
+void Consumption::announce_beginning() {
+  const std::optional<Beginning> beginning = std::exchange(beginning_, std::nullopt);
+  if (beginning && order_.on_begin && !ended_ && !is_closed()) order_.on_begin(*beginning);
 }
 
 bool Consumption::needs_replacement(const ConsumerInfo& first) {

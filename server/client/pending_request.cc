@@ -24,16 +24,22 @@ constexpr const char* kReplyDropped =
 // A reply that came in time may still wait for its callback, and who answers on this reactor for
 // its own: they have another turn.
 void ClientHome::Request::on_timer(int64_t now_ns) {
-  if (why != nullptr) return owner.on_due(order.number);
+  const bool has_priority = order.has_priority();
+  const auto finish = [&] {
+    has_priority ? owner.complete(order.number) : owner.on_due(order.number);
+  };
+  if (why != nullptr) return finish();
+  const Inbox& inbox = has_priority ? owner.priority_inbox_ : owner.inbox_;
   // The inbox is what these two wait for.
   const bool punctual =
       order.kind == RequestOrder::Kind::flush || order.kind == RequestOrder::Kind::drain;
   const bool first = !std::exchange(late, true);
-  if (!first && last == 0 && !punctual) last = owner.inbox_.pushed();
-  if (first || owner.inbox_.popped() < last) return owner.timers_.arm(*this, now_ns);
+  if (!first && last == 0 && !punctual) last = inbox.pushed();
+  // A subscription may lose its priority meanwhile, and `last` then belongs to the other inbox.
+  if (first || (inbox.popped() < last && !inbox.empty())) return owner.timers_.arm(*this, now_ns);
   outcome = dropped ? Errc::slow_consumer : Errc::timeout;
   why = dropped ? kReplyDropped : "no reply in time";
-  owner.on_due(order.number);
+  finish();
 }
 
 // Since on_due(), a reply may have arrived, or a timer may have been cancelled and started again.
@@ -162,6 +168,17 @@ uint64_t ClientHome::number_of(std::string_view reply_subject) const {
   uint64_t number = 0;
   std::from_chars(text.data(), text.data() + text.size(), number);
   return number;
+}
+
+ClientInbox& ClientHome::route_reply(std::string_view subject) {
+  const auto found = requests_.find(number_of(subject));
+  if (found == requests_.end()) return inbox_;
+  const RequestOrder& order = found->second->order;
+  if (order.in_priority_scope) return priority_inbox_;
+  // Replies that wait behind callbacks must not keep blocking calls out of the window, unless they take much memory.
+  if (order.to_api && inbox_.reply_bytes < link_->limits().max_pending / 8)
+    api_window_.leave(order.number);
+  return inbox_;
 }
 
 void ClientHome::on_reply(const MessageView& message) {

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 
 #include "pipit/feed.h"
@@ -92,6 +93,7 @@ Result<Message> SyncSubscription::next(std::chrono::milliseconds timeout) noexce
   if (timeout.count() > 0 && !link_->may_wait(kSyncNext).ok() && !link_->cannot_answer())
     return Error{Errc::invalid_argument, 0, kSyncNext,
                  "a callback or the thread that runs the server must not wait: use try_next()"};
+  state_->reader.store(std::this_thread::get_id(), std::memory_order_relaxed);
   const auto deadline = std::chrono::steady_clock::now() + bounded(timeout);
   for (;;) {
     // Read first, so that no message from before the close is overlooked.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "server/client/client_link.h"
+#include "server/client/priority_scope.h"
 
 namespace pipit {
 
@@ -46,7 +47,18 @@ Result<T> wait_for(ClientLink& link, std::chrono::milliseconds timeout, const ch
                    const Start& start, std::string_view about = {}) {
   PIPIT_TRY(link.may_wait(where));
   AwaitedResult<T> awaited(link);
+  const PriorityScope priority(true);
   return awaited.wait(start(awaited.callback()), timeout, where, about);
+}
+
+// Does the same for a drain, whose steps must not overtake queued callbacks.
+template <class Start>
+Result<void> wait_behind_callbacks(ClientLink& link, std::chrono::milliseconds timeout,
+                                   const char* where, const Start& start) {
+  return wait_for<void>(link, timeout, where, [&](auto then) {
+    const PriorityScope priority(false);
+    return start(std::move(then));
+  });
 }
 
 }  // namespace pipit

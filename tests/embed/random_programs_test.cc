@@ -1,6 +1,6 @@
 // Proves that what works over a socket works in the process, in each way of running a server. A seed makes a program of bursts,
 // large messages, slow callbacks, synchronous subscriptions, requests, jobs, closing, draining and an end.
-// Each mode plays it, and has to keep what the headers promise:
+// Even seeds run under a memory_limit. Each mode plays the program, and has to keep what the headers promise:
 // nothing is missing, the order holds, and each completion is called once.
 //
 // $PIPIT_TEST_SEEDS is the number of programs, and $PIPIT_TEST_FIRST_SEED the first of them.
@@ -129,7 +129,9 @@ class Publishers {
 class Program {
  public:
   Program(Mode mode, uint32_t seed)
-      : ending_(static_cast<Ending>(seed % 3)), random_(seed), host_(mode, first_options(mode)) {}
+      : ending_(static_cast<Ending>(seed % 3)),
+        random_(seed),
+        host_(mode, first_options(mode, seed)) {}
 
   void play() {
     host_.call([&] { return js_.create_stream({.name = "EVENTS"}); });
@@ -138,7 +140,7 @@ class Program {
     host_.call([&] { return js_.create_consumer("JOBS", {.name = "worker"}); });
     std::array steps{&Program::burst,          &Program::large_messages, &Program::exchange,
                      &Program::requests,       &Program::jobs,           &Program::drain,
-                     &Program::slow_callbacks, &Program::synchronous};
+                     &Program::slow_callbacks, &Program::synchronous,    &Program::busy_client};
     for (size_t left = steps.size(); left > 0; --left) {
       std::swap(steps.at(left - 1), steps.at(between(0, left - 1)));
       (this->*steps.at(left - 1))();
@@ -150,9 +152,10 @@ class Program {
   enum class Ending : uint8_t { destructor, stop, lame_duck };
 
   // A client over a socket reads while its callbacks run, and only its own limit protects it.
-  Options first_options(Mode mode) const {
+  Options first_options(Mode mode, uint32_t seed) const {
     Options options = host_options(store_.path().string());
     options.max_payload = kLargestMessage;
+    if (seed % 2 == 0) options.memory_limit = 128 << 20;
     if (mode != Mode::socket) options.max_pending = kSmallMaxPending;
     return options;
   }
@@ -249,6 +252,64 @@ class Program {
     CHECK(rows.dropped() == reported);
     CHECK(rows.pending() + arrivals.reordered == 0);
     if (limits.messages == plan.messages()) CHECK(reported == 0);
+  }
+
+  // One client has slow callbacks, blocking calls, a worker and a synchronous reader that answers. It drains while they are busy.
+  void busy_client() {
+    INFO("a busy client");
+    const size_t rows = between(100, 400), asked = between(10, 60), jobs = between(2, 6),
+                 size = between(16, 2500);
+    const std::chrono::microseconds callback_time(between(100, 2000)),
+        reader_time(between(0, 3000));
+    const WorkOptions options{.concurrency = between(1, 3)};
+    Arrivals slow(1), answers(1);
+    std::atomic<size_t> sent_rows{0}, jobs_done{0};
+    std::atomic<bool> keeps_backlog{true};
+    const auto client = host_.client([](const Error& error) { FAIL_CHECK(error.text); });
+    const auto peer = host_.client();
+    JetStream js(*client, kHostPatience);
+    const Subscription busy = must(client->subscribe("busy", [&](const MessageView& row) {
+      slow.take(row.payload);
+      if (!keeps_backlog) return;
+      std::this_thread::sleep_for(callback_time);
+      while (sent_rows < slow.count + rows)
+        CHECK(client->publish("busy", numbered(0, sent_rows++)).ok());
+    }));
+    const Subscription worker =
+        must(js.work("JOBS", "worker", options, [&](const MessageView& job) {
+          CHECK(js.ack_and_wait(job).ok());
+          ++jobs_done;
+        }));
+    const Subscription heard = must(
+        peer->subscribe("answers", [&](const MessageView& each) { answers.take(each.payload); }));
+    SyncSubscription requests = must(client->subscribe_sync("ask"));
+    std::thread reader([&] {
+      while (const auto request = requests.next(kHostPatience)) {
+        std::this_thread::sleep_for(reader_time);
+        (void)client->respond(**request, request->payload);
+      }
+    });
+    host_.beside([&] {
+      CHECK(client->publish("busy", numbered(0, sent_rows++)).ok());
+      for (size_t n = 0; n < jobs; ++n) {
+        CHECK(js.publish("JOBS", "").ok());
+        CHECK(client->request("ask", "", kHostPatience).ok());
+      }
+    });
+    CHECK(host_.until([&] { return jobs_done == jobs; }));
+    host_.beside([&] {
+      for (size_t n = 0; n < asked; ++n)
+        CHECK(peer->publish("ask", numbered(0, n, size), "answers").ok());
+      CHECK(peer->flush(kHostPatience).ok());
+      keeps_backlog = false;
+      CHECK(client->drain(kHostPatience).ok());
+    });
+    reader.join();
+    CHECK(slow.count == sent_rows);
+    // The client may close while the reader works on the last request.
+    CHECK(host_.until([&] { return answers.count >= asked - 1; }));
+    CHECK(slow.misplaced + answers.misplaced == 0);
+    CHECK(host_.until([&] { return jobs_left() == 0; }));
   }
 
   // Two clients with full inboxes publish to each other in their callbacks.
@@ -406,7 +467,6 @@ class Program {
     const size_t count = between(6000, 9000), taken = between(1, 5), by_own_thread = between(0, 50);
     const bool closes = by_chance() || host_.mode() == Mode::socket;
     host_.options.max_pending = Options().max_pending;
-    if (host_.mode() == Mode::asio) host_.options.reactors = 0;  // as serve() has set it
     must(host_.server->reload(host_.options));
     add_jobs(taken);
     const auto fetched =

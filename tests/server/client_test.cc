@@ -391,8 +391,9 @@ TEST_CASE("callbacks that fall behind: the publisher is told to wait, nothing is
   Result<void> result;
   while ((result = publisher->publish("a", std::string(1000, 'x'))).ok()) ++sent;
   CHECK(result.error().code == Errc::slow_consumer);
-  CHECK(sent > 30);
-  CHECK(sent < 66);
+  // The subscriber's inbox and the publisher's queue each hold up to max_pending.
+  CHECK(sent > 66);
+  CHECK(sent < 2 * 66);
   world.settle();
   CHECK(got == sent);
   // The pause is over after a moment.

@@ -10,6 +10,7 @@
 #include "protocol/jetstream/api_requests.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/js_api/stream_records.h"
+#include "server/client/priority_scope.h"
 
 namespace pipit {
 namespace {
@@ -100,6 +101,7 @@ Result<void> Transfer::start(OnDone on_done) {
     }
   }
   if (content_->is_file && !has_caller_) on_progress_.swap(content_->on_progress);
+  const PriorityScope priority(has_caller_);
   return store_->link.post(callback(&Transfer::begin), where_, store_->timeout);
 }
 
@@ -237,9 +239,11 @@ void Transfer::run(Content::Step step) {
   running_ = true;
   ClientLink& link = store_->link;
   const std::function<void()> task = [step, content = content_, handover = handover_, &link,
-                                      self = weak_from_this(), where = where_] {
+                                      self = weak_from_this(), where = where_,
+                                      has_caller = has_caller_] {
     handover->result = (*content.*step)();
     handover->done.store(true, std::memory_order_release);
+    const PriorityScope priority(has_caller);
     (void)link.post(
         [self](const Result<void>&) {
           if (const auto transfer = self.lock()) transfer->check_step();

@@ -126,6 +126,8 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   // remote_messages.cc: messages, subscriptions and fences.
   void take_calls();
   void run_callbacks();
+  // Whether this turn only reads, because priority messages may wait in the socket behind those for slow callbacks.
+  bool reads_ahead();
   void drop_message(const SubscriptionState& state, std::string_view subject);
   void send_subscription(Subscribed& subscribed);
   void send_max(const Subscribed& subscribed);
@@ -165,6 +167,9 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   uint64_t last_ping_ = 0;                            // of send_ping() on this connection
   bool has_published_ = false;                        // since then
   bool is_slow_ = false;  // messages were dropped, and the inbox has not been empty since
+  bool has_left_callbacks_ = false;  // the last turn could not run all that were queued
+  bool has_received_ = false;        // a message, since the last turn
+  int64_t reads_until_ns_ = 0;       // see reads_ahead()
   uint64_t bulk_bytes_ = 0;
   bool closing_ = false;
   std::map<uint64_t, OpenTransfers::Purge> last_purges_;  // that close() still has to send

@@ -6,6 +6,7 @@
 
 #include "protocol/errors.h"
 #include "protocol/jetstream/ack_subject.h"
+#include "server/client/priority_scope.h"
 #include "server/client/remote/remote_client.h"
 
 namespace pipit {
@@ -14,6 +15,8 @@ namespace {
 // After callbacks have run for so long, the socket has its turn.
 constexpr int64_t kCallbacksNs = 2 * kNsPerMs;
 constexpr uint64_t kCallbacksPerClock = 16;
+// Callbacks that fill a slice with fewer calls are much slower than reading.
+constexpr uint64_t kFewCallbacks = 128;
 
 constexpr std::string_view kPublishRefused = "Permissions Violation for Publish to \"";
 
@@ -69,10 +72,12 @@ void RemoteClient::on_message(const proto::LeafArgs& args, const net::SlabRef& s
   if (found == subscribed_.end()) return;
   SubscriptionState& state = *found->second.state;
   const proto::Message& message = args.message;
-  const size_t* const asked = asked_bytes(state, message.reply);
-  const size_t waiting = asked != nullptr ? *asked : unasked_bytes();
+  has_received_ = true;
+  ClientInbox& inbox = route(state, message.subject);
+  const size_t* const asked = inbox.asked_bytes(state, message.reply);
+  const size_t waiting = asked != nullptr ? *asked : inbox.unasked_bytes();
   if (waiting == 0 || waiting + Inbox::cost(message) <= options_.max_pending)
-    push(state, message, message.header_size > 0, slab);
+    push(inbox, state, message, message.header_size > 0, slab);
   else
     drop_message(state, message.subject);
   if (++found->second.received == state.max.load(std::memory_order_relaxed) && state.live)
@@ -88,14 +93,33 @@ void RemoteClient::drop_message(const SubscriptionState& state, std::string_view
                     " are dropped: max_pending bytes wait for their callbacks"});
 }
 
+// It leaves half of the inbox free, so that the server still slows a publisher down before messages are dropped.
+bool RemoteClient::reads_ahead() {
+  return std::exchange(has_received_, false) && now_ns_ < reads_until_ns_ &&
+         inbox_.bytes() < options_.max_pending / 2;
+}
+
+// Each turn empties the priority inbox, so fences need not count its messages.
 void RemoteClient::run_callbacks() {
-  for (uint64_t ran = 1; !inbox_.empty() && !link_->closed(); ++ran) {
-    run_callback(inbox_.front());
-    pop_inbox();
-    // One slow callback is noticed at once, and quick ones do not pay for the clock.
-    const bool looks = !inbox_.empty() && (ran == 1 || ran % kCallbacksPerClock == 0);
-    if (looks && net::Loop::now_ns() - now_ns_ > kCallbacksNs) break;
+  if (has_left_callbacks_) {
+    run_priority(priority_inbox_.pushed());
+    end_callbacks();
+    send();
+    if (reads_ahead()) return;
   }
+  for (uint64_t ran = 1; !inbox_.empty() && !link_->closed(); ++ran) {
+    run_earlier_priority();
+    run_callback(inbox_.front());
+    pop(inbox_);
+    // Slow callbacks are noticed early, and quick ones do not pay for the clock.
+    if (inbox_.empty() || (ran > 4 && ran % kCallbacksPerClock != 0)) continue;
+    const int64_t ended_ns = net::Loop::now_ns();
+    if (ended_ns - now_ns_ <= kCallbacksNs) continue;
+    if (ran < kFewCallbacks) reads_until_ns_ = ended_ns + kCallbacksNs;
+    break;
+  }
+  has_left_callbacks_ = !inbox_.empty();
+  run_priority(priority_inbox_.pushed());
   end_callbacks();
   if (inbox_.empty()) is_slow_ = false;
 }
@@ -214,6 +238,7 @@ void RemoteClient::refuse_publishes() {
                   Errc::denied, "Permissions Violation for Publish to the subject of the request");
   for (const auto& state : live_subscriptions()) {
     if (!state->own.on_refused) continue;
+    const PriorityScope priority(state->has_priority);
     link_->set_running(state.get());
     link_->in_handler = state->acts_for_handler();
     for (const std::string& subject : subjects)

@@ -158,8 +158,8 @@ void Service::stop() noexcept {
 
 Result<void> Service::drain(std::chrono::milliseconds timeout) noexcept {
   if (state_ == nullptr) return no_service(kServiceDrain);
-  auto drained = wait_for<void>(state_->link(), timeout, kServiceDrain,
-                                [&](auto then) { return drain(timeout, std::move(then)); });
+  auto drained = wait_behind_callbacks(state_->link(), timeout, kServiceDrain,
+                                       [&](auto then) { return drain(timeout, std::move(then)); });
   // This thread may notice the timeout before the home thread does.
   if (!drained.ok() && drained.error().code == Errc::timeout) stop();
   return drained;

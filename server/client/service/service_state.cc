@@ -1,5 +1,6 @@
 #include "server/client/service/service_state.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "protocol/errors.h"
@@ -138,6 +139,7 @@ Result<void> ServiceState::subscribe(const std::string& subject, std::string_vie
     error.where = where;
     return error;
   }
+  made.value()->retains = true;
   lock.lock();
   if (phase_ == Phase::running) {
     subscriptions_.push_back(made.value());
@@ -177,6 +179,7 @@ ServiceRequest ServiceState::accept(const MessageView& message,
   ServiceRequest request;
   request.message_ = message.retain();
   request.call_ = std::make_unique<ServiceCall>(shared_from_this(), std::move(endpoint));
+  link_->reads.open_request();
   const std::lock_guard lock(mutex_);
   ++open_;
   return request;
@@ -207,6 +210,7 @@ void ServiceState::finish(ServiceCall& call) {
     count_service_call(call);
     if (std::exchange(call.finished, true)) return;
   }
+  link_->reads.finish_request();
   close_one();
 }
 
@@ -296,11 +300,13 @@ Result<void> ServiceState::end_drain(const char* where) {
   return {};
 }
 
-// While the service runs, only a reload removes one of its subscriptions. An instance that lacks
-// one must not go on telling clients that it is complete.
+// While the service runs, only Client::drain() or a reload removes one of its subscriptions.
+// An instance that has lost one to a reload must not go on telling clients that it is complete.
 void ServiceState::on_removed(const std::string& subject) {
   std::unique_lock lock(mutex_);
   if (phase_ != Phase::running) return;
+  if (std::ranges::any_of(subscriptions_, [](const auto& each) { return each->drains.load(); }))
+    return;
   lost_subject_ = subject;
   const bool has_on_end = on_end_ != nullptr;
   lock.unlock();

@@ -27,6 +27,7 @@
 #include "server/client/consumption.h"
 #include "server/client/jetstream_calls.h"
 #include "server/client/job_scope.h"
+#include "server/client/priority_scope.h"
 #include "server/threads/callback_scope.h"
 #include "server/threads/reactor_thread.h"
 #include "transport/start_thread.h"
@@ -118,7 +119,10 @@ Consumption::Order JobRunner::order(const JsApi& api) {
   order.on_message = [self](const MessageView& job) { self->take(job); };
   order.on_end = [self](const Error& why) { self->end(why, why.code != Errc::closed); };
   order.room = [self] { return self->room(); };
-  order.on_subscribed = [self](const auto& state) { self->subscription_ = state; };
+  order.on_subscribed = [self](const auto& state) {
+    self->subscription_ = state;
+    state->retains = true;
+  };
   order.on_described = [self](const ConsumerConfig& config) { self->described(config); };
   // Each running job owns the runner.
   order.on_closed = [weak = weak_from_this()] {
@@ -155,6 +159,7 @@ void JobRunner::take(const MessageView& job) {
     const std::unique_ptr<const bool> own(flag);
     if (!*own) self->stop();
   });
+  const PriorityScope priority(false);
   options_.executor([self, has_run] {
     if (!std::exchange(*has_run, true)) self->run(false);
   });
@@ -277,6 +282,7 @@ void JobRunner::end(const Error& why, bool is_failure) {
   if (std::exchange(ended_, true)) return;
   Error error = why;
   error.where = kWorkCall;
+  const PriorityScope priority(false);
   if (options_.on_end) return options_.on_end(error);
   error.text = "the worker of " + name_ + " has ended: " + why.text;
   if (const auto link = link_.lock(); is_failure && link->client != nullptr)
@@ -335,8 +341,10 @@ Result<Subscription> JetStream::work(std::string_view stream, std::string_view c
   Consumption::Order order = runner->order(*this);
   order.stream = stream;
   order.consumer = consumer;
-  auto begun = runner->start_threads().and_then(
-      [&] { return Consumption::begin(link_, std::move(order), timeout_, kWorkCall); });
+  auto begun = runner->start_threads().and_then([&] {
+    const PriorityScope priority(true);
+    return Consumption::begin(link_, std::move(order), timeout_, kWorkCall);
+  });
   if (!begun.ok()) runner->close();
   return begun;
 }

@@ -8,7 +8,8 @@
 //            Server::connect() was called on such a thread, it is that one, otherwise the one with the
 //            least work. Callbacks run there.
 // Threads.   Any number of threads and callbacks may use a Client at the same time. A call on the home
-//            thread takes effect at once. Calls of other threads are queued, and the calls of each
+//            thread takes effect at once, except that its publishes and requests are queued while a
+//            subscriber is far behind. Calls of other threads are queued, and the calls of each
 //            thread keep their order. A thread that waits in a call does not delay the others.
 // Queue.     It holds up to Options::max_pending bytes, including the memory of the calls themselves.
 //            If it is full, a call waits for room, for 5 seconds at most and no longer than its own
@@ -28,6 +29,8 @@
 //            callbacks the reactor serves its sockets. It cannot interrupt a callback, and logs a warning
 //            if one blocks for over 100 ms: use subscribe_sync() for such work. The log callback
 //            (Options::log) must not use a Client.
+// Order.     Blocking calls, synchronous subscriptions and the jobs of JetStream::work() may overtake queued
+//            callbacks. flush() and drain() wait for the earlier callbacks.
 // Errors.    No call throws. After the server has stopped, closed this client or was destroyed, every
 //            call returns Errc::closed. A Client and its Subscriptions may outlive the server.
 #pragma once
@@ -167,9 +170,8 @@ class PIPIT_API Client {
 
   // Publishes without copying the payload: all subscribers, and their sockets, read these bytes.
   // Returns when the message is queued, not when it is delivered. After an error the payload still
-  // belongs to the caller, and nothing was published. Errc::slow_consumer: the queue is full, or,
-  // on the home thread, a subscriber that still reads cannot keep up. Publish the message again
-  // later: an immediate retry takes CPU time that the server needs.
+  // belongs to the caller, and nothing was published. Errc::slow_consumer: the queue is full.
+  // Publish the message again later: an immediate retry takes CPU time that the server needs.
   PIPIT_ABI_TAG Result<void> publish(std::string_view subject, Payload&& payload,
                                      std::string_view reply = {}) noexcept;
   PIPIT_ABI_TAG Result<void> publish(std::string_view subject, const Headers& headers,
@@ -213,7 +215,9 @@ class PIPIT_API Client {
 
   // Drains all subscriptions, waits for the calls of this client that their callbacks have begun and for
   // those that follow from them, flushes, and closes the client, also if the time is over first
-  // (Errc::timeout). It waits for the jobs of JetStream::work(), but not for other threads of the program.
+  // (Errc::timeout). It waits for the jobs of JetStream::work(). It also waits for unanswered requests of a
+  // Service, and until each SyncSubscription is empty whose latest next() came from another thread. If only
+  // these two remain at the timeout, it succeeds, and the queues stay readable.
   // Not in a callback or on the home thread.
   Result<void> drain(std::chrono::milliseconds timeout) noexcept;
   // Does not wait. `on_done` is the last callback of the client, which is closed by then.

@@ -39,6 +39,7 @@ class PIPIT_API SyncSubscription {
   // These errors are final, and follow the last queued message:
   //   closed            the subscription was drained or closed, or its client was closed
   //   denied            the server has refused or removed the subscription; `on_error` gets the reason
+  // "No responders" arrives as an empty message whose status() is "503".
   Result<Message> next(std::chrono::milliseconds timeout) noexcept;
   // Never waits, so any thread or callback may call it. Errc::timeout: the queue is empty.
   Result<Message> try_next() noexcept { return next(std::chrono::milliseconds(0)); }

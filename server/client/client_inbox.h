@@ -1,0 +1,25 @@
+// ClientInbox: an Inbox that counts replies, pulled messages and all other messages separately. Each kind has its own limit, so
+// a flood of one kind does not displace the others. Home thread only.
+#pragma once
+#include <cstddef>
+#include <string_view>
+
+#include "protocol/jetstream/ack_subject.h"
+#include "server/buffers/inbox.h"
+#include "server/client/call_queue.h"
+
+namespace pipit {
+
+struct ClientInbox : Inbox {
+  // The counter for a message with the reply subject `reply`; null: the program has not asked for it.
+  size_t* asked_bytes(const SubscriptionState& state, std::string_view reply) {
+    if (state.own.takes_replies) return &reply_bytes;
+    const bool pulls = state.own.gives_back || state.own.on_removed;
+    return pulls && reply.starts_with(js::kAckPrefix) ? &pulled_bytes : nullptr;
+  }
+  size_t unasked_bytes() const { return bytes() - reply_bytes - pulled_bytes; }
+
+  size_t reply_bytes = 0, pulled_bytes = 0;
+};
+
+}  // namespace pipit
