@@ -68,9 +68,11 @@ int main() {
   std::printf("nats://127.0.0.1:%d\n", server.client_port());
   std::fflush(stdout);
 
-  for (Clock::time_point frame = Clock::now(); !game.over; frame += kFrame) {
+  for (Clock::time_point frame = Clock::now(); !game.over && !client->closed(); frame += kFrame) {
+    // A publish fails if the client's queue is full. The next frame sends a newer position.
     for (const auto& [name, place] : game.players)
-      if (!client->publish("game.place." + name, std::to_string(place))) return 1;
+      if (auto sent = client->publish("game.place." + name, std::to_string(place)); !sent)
+        print(sent.error());
     if (!run_until(server, frame + kFrame)) break;
   }
   std::printf("%zu players\n", game.players.size());

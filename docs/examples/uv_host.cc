@@ -22,7 +22,10 @@ struct Program {
   int ticks = 0;
 
   void tick() {
-    if (!client->publish("clock.tick", std::to_string(++ticks))) end();
+    // A publish fails if the client's queue is full. The program then skips this tick.
+    const auto sent = client->publish("clock.tick", std::to_string(++ticks));
+    if (!sent) (void)std::fprintf(stderr, "%s\n", sent.error().text.c_str());
+    if (client->closed()) end();
   }
   // The loop does the rest: it returns from uv_run() when the server and the timer are off it.
   void end() {
