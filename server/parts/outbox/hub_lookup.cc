@@ -192,8 +192,8 @@ void HubLookup::identify_stream(const std::string& stream, std::function<void()>
         using Verdict = ReplyFilter::Verdict;
         const auto error = answer.ok() ? js::read_api_error(answer.value().payload) : std::nullopt;
         if (answer.ok() ? error && error->code >= 500 : answer.error().code != Errc::denied) return;
-        const bool is_missing = error && error->is(js::JsErr::stream_not_found);
-        replies_.set_verdict(stream, is_missing ? Verdict::other_account : Verdict::accepted);
+        const bool is_there = answer.ok() && !(error && error->is(js::JsErr::stream_not_found));
+        replies_.set_verdict(stream, is_there ? Verdict::accepted : Verdict::other_account);
         then();
       });
 }

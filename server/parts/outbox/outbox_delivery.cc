@@ -9,6 +9,7 @@
 #include "protocol/jetstream/ack_subject.h"
 #include "protocol/jetstream/outbox_batch.h"
 #include "protocol/jetstream/pub_ack_text.h"
+#include "protocol/quote.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
 #include "server/client/js_api/stream_records.h"
@@ -284,7 +285,14 @@ bool Outbox::is_from_hub(const std::string& subject, uint32_t unanswered,
                          const js::PubAckText& receipt, const MessageView& message) {
   using Verdict = ReplyFilter::Verdict;
   const Verdict verdict = lookup_->replies().check(subject, receipt, message.payload);
-  if (verdict == Verdict::other_domain) return false;
+  if (verdict == Verdict::other_domain) {
+    if (unanswered >= 2)
+      set_fault("the hub's stream does not acknowledge messages on " + subject +
+                "; only the stream " + proto::quoted(receipt.stream.substr(0, 255)) +
+                " of another domain does. If the hub maps them there, remove the subject from its "
+                "own stream");
+    return false;
+  }
   const HubStreams::Stream* const listed =
       unanswered > 0 && !receipt.error ? streams_.listed(subject) : nullptr;
   // The listed stream was available between the attempts, and received neither. So the hub maps the subject to an import.
