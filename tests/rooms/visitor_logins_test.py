@@ -81,6 +81,13 @@ def test_a_wrong_claim_is_named():
         equal(log.count('gets fewer permissions: the token has no claim "rooms"'), 1)
 
 
+def test_a_wrong_claim_locks_nobody_out():
+    with running(more="max_failed_logins_per_minute: 2") as server:
+        for claims in [{"aud": "shop"}, {"sub": None}] * 5:
+            equal(first_answer(server.port(), token(**claims)), REFUSED)
+        equal(first_answer(server.port(), token()), "PONG")
+
+
 def rotation(keys, forged):
     publish_keys(RSA, EC)
     with running(keys, "max_failed_logins_per_minute: 2") as server:

@@ -328,6 +328,7 @@ void OpenIdAuthenticator::check(const LoginRef& login) {
     for (const OpenIdProvider& each : now->options.authorization.openid)
       if (denial.notice.empty() && token.value().claims.text("iss") == each.issuer)
         denial.notice = weigh(*login, token.value(), each, *now).notice;
+    denial.guess = denial.notice.empty();
     decision.answer(std::move(denial));
     return;
   }
