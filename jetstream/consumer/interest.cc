@@ -76,9 +76,15 @@ void Interest::examine_matching(store::SequenceRange range, Filter filter) {
     for (const Matching& each : std::exchange(matching_, {})) add(each.range);
 }
 
+Interest::FarRead Interest::take_far() {
+  const size_t most = budget(far_.empty() ? 0 : far_.back().last - far_.back().first);
+  return {std::exchange(far_, {}), most};
+}
+
 Interest::FarRead Interest::take_matching() {
   if (matching_.empty() || std::exchange(reads_matching_, true)) return {};
-  FarRead wanted{{matching_.front().range}, budget(0), std::move(matching_.front().filter)};
+  const Range range = matching_.front().range;
+  FarRead wanted{{range}, budget(range.last - range.first), std::move(matching_.front().filter)};
   matching_.erase(matching_.begin());
   return wanted;
 }
@@ -169,7 +175,11 @@ bool Interest::run(const StreamSetup& stream, RecentMessages& recent) {
   if (sweep_) {
     clip(*sweep_, state.value(), committed_seq);
     left = budget(0);
-    examine_near(stream, recent, *sweep_, left);
+    // read() takes the subjects of a long range from the index, so its cost does not depend on the payloads.
+    if (sweep_->first + kLookedAtMost <= sweep_->last)
+      far_.push_back(std::exchange(*sweep_, {1, 0, false}));
+    else
+      examine_near(stream, recent, *sweep_, left);
     if (sweep_->first > sweep_->last) sweep_.reset();
   }
   return !ranges_.empty() || sweep_.has_value();

@@ -91,7 +91,7 @@ class Interest {
     std::vector<Range> failed;  // tried again by the next run()
     Filter filter;              // of the FarRead
   };
-  FarRead take_far() { return {std::exchange(far_, {}), budget(0)}; }
+  FarRead take_far();
   // The same for the next piece of examine_matching(). Call it after run(). It has no ranges until the last piece is finished.
   FarRead take_matching();
   static FarMessages read(const StreamSetup& stream, const FarRead& wanted);
