@@ -181,7 +181,6 @@ void Manager::stop_waiting() {
 void Manager::begin_stop() {
   stop_waiting();
   worker_->stop();
-  requests_->abort();
   if (transfers_) transfers_->stop();
   reader_.stop();
   if (followers_) followers_->stop();

@@ -54,7 +54,7 @@ class Manager final : public StorageUser {
   void finish_requests();
   // [any thread] Whoever waits for a reactor or a commit gives up, and requests that wait are dropped.
   void stop_waiting();
-  // [any thread] The worker ends, and parked requests get an error.
+  // [any thread] Stops the worker. Queued and parked requests get no reply, because their connections close next.
   void begin_stop();
   // After begin_stop(), when no reactor has them any more: streams count for nobody, and what was in
   // memory is gone.

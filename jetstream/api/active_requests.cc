@@ -61,16 +61,6 @@ void ActiveRequests::start_all() {
   while (std::ranges::any_of(entries_, is_deferred) && commits_.await_progress()) resume();
 }
 
-void ActiveRequests::abort() {
-  for (; !entries_.empty(); entries_.pop_front()) {
-    RequestState& state = entries_.front().state;
-    if (state.phase != RequestState::Phase::finished) api_.abort(state);
-    unstarted_.erase(entries_.front().place);
-    unanswered_.erase(entries_.front().place);
-    answer_(state);
-  }
-}
-
 bool ActiveRequests::is_next(const Order& order, Place place) {
   return std::all_of(order.lower_bound({place.first, 0}), order.lower_bound(place),
                      [](const auto& earlier) { return earlier.second->may_be_overtaken; });

@@ -30,8 +30,6 @@ class ActiveRequests {
   void resume();
   // Blocks until all requests have started, or the server stops.
   void start_all();
-  // [after the worker has stopped] Answers all requests; the unfinished ones get an error.
-  void abort();
 
  private:
   using Place = std::pair<uint64_t, uint64_t>;  // the connection, and the number of the arrival

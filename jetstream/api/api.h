@@ -54,8 +54,6 @@ class Api {
   bool is_ready(RequestState& state);
   // [worker] Runs that step.
   void execute(RequestState& state);
-  // [worker] Finishes the request with an error, because the server stops.
-  void abort(RequestState& state);
   // [worker] Runs all steps of a request and its follow-up, blocks in between, and returns the response. It does not wait for parked
   // requests, so a running server uses it only for requests about whole streams.
   std::string execute(const ApiRequest& request);
@@ -112,6 +110,8 @@ class Api {
   bool defers(ApiCall& call);
   // The same, and the request also waits for the commit of the stream's writes and releases that preceded its arrival.
   bool defers_for_writes(ApiCall& call);
+  // Finishes the request with an error, because the server is shutting down.
+  void abort(RequestState& state);
   void finish(RequestState& state);
   // admission.cc: checked, and then done.
   ApiOutcome create_checked(std::string_view name, StreamConfigRequest& request, SetupRef& out);

@@ -6,6 +6,7 @@
 import json
 import signal
 import sys
+from contextlib import suppress
 from functools import partial
 
 from tests.jetstream.api import held_disk
@@ -166,17 +167,36 @@ def parked_requests_count_in_the_queue_limit():
         equal(code(ask_api(it.client, "INFO")), None)
 
 
-def a_stop_answers_parked_requests():
+def a_stop_confirms_no_parked_request_and_finishes_its_write():
     with rig() as it:
         with it.disk.holding():
             waiting = start_unanswered(it, create("c", "OTHER"), request("CONSUMER.INFO.OTHER.c"))
             it.server.send(signal.SIGINT)
-            equal([each["error"]["description"] for each in replies(waiting)], ["the server stops"] * 2)
-        it.server.end()
+            for client in waiting:
+                with suppress(ConnectionError):
+                    check(b'"error"' in client.next().data)
+                client.close()
+        equal(it.server.end()[0], 0)
+        it.server.launch()
+        it.server.ready()
+        api(it.connect(), "CONSUMER.INFO.OTHER.c")
+
+
+def an_account_answers_parked_requests_before_it_loses_jetstream():
+    accounts = "accounts { A { jetstream: enabled, users: [{user: a, password: p}] } }\nno_auth_user: a\n"
+    with rig(more=accounts) as it:
+        with it.disk.holding():
+            waiting = start_unanswered(it, create("c", "OTHER"), request("CONSUMER.INFO.OTHER.c"))
+            (config,) = it.server.folder.glob("*.conf")
+            config.write_text(config.read_text().replace("jetstream: enabled,", ""))
+            it.server.send(signal.SIGHUP)
+            wait_until(lambda: b"OTHER" not in it.other.request("$JS.API.STREAM.NAMES").data)
+        equal([each["name"] for each in replies(waiting)], ["c", "c"])
 
 
 tap([(case.__name__.replace("_", " "), case) for case in (
     reads_wait_for_an_earlier_publish, reads_do_not_reveal_a_failed_publish,
     a_new_consumer_is_invisible_until_its_commit, not_found_waits_for_the_deletion, a_failed_fsync_fails_the_writes,
     a_connection_keeps_its_order, a_stream_is_replaced_under_parked_requests, waiting_accounts_occupy_no_threads,
-    parked_requests_count_in_the_queue_limit, a_stop_answers_parked_requests)])
+    parked_requests_count_in_the_queue_limit, a_stop_confirms_no_parked_request_and_finishes_its_write,
+    an_account_answers_parked_requests_before_it_loses_jetstream)])

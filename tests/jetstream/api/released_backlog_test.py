@@ -117,20 +117,26 @@ def the_previous_release_opens_the_store():
             equal([(each["name"], each["num_pending"]) for each in consumers], [("neighbour", KEPT)])
 
 
-def a_discarded_mqtt_session_leaves_none():
+def mqtt_sessions_leave_none():
     config = CONFIG % "@DIR@/js" + 'mqtt { listen: "127.0.0.1:-1" }'
     with ServerProcess(sys.argv[1], config=config) as server, Caller(server.ready().port()) as client:
         port = server.port("MQTT clients")
-        for name in ("old", "kept"):
-            device = Device(port, name, clean=False)
-            device.subscribe(name, qos=1)
-            device.goodbye()
+        discarded, staying = Device(port, "discarded", clean=False), Device(port, "staying", clean=False)
+        discarded.subscribe("old", qos=1)
+        discarded.goodbye()
+        staying.subscribe("kept", qos=1)
+        staying.goodbye()
         sender = Device(port, "sender")
         for topic in ["old"] * 600 + ["kept"]:
             sender.publish(topic, "x", qos=1)
-        sender.goodbye()
-        Device(port, "old", clean=True).goodbye()
-        equal(api(client, "STREAM.INFO.$MQTT_msgs")["state"]["messages"], 1)
+
+        # The CONNACK does not wait for the deletion, but the next session must not see the backlog.
+        Device(port, "discarded", clean=True).goodbye()
+        successor = Device(port, "discarded", clean=False)
+        successor.subscribe("old", qos=1)
+        await_stream(client, "$MQTT_msgs", messages=1)
+        sender.publish("old", "fresh", qos=1)
+        equal(successor.next().payload, b"fresh")
 
 
 tap([(f"{name} survives a kill", partial(is_gone_with_the_reply, each)) for name, each in RELEASES.items()] +
@@ -143,4 +149,4 @@ tap([(f"{name} survives a kill", partial(is_gone_with_the_reply, each)) for name
     [(case.__name__.replace("_", " "), case) for case in (
         an_expired_consumer_leaves_none, a_start_finishes_an_interrupted_deletion,
         a_mirror_keeps_what_it_has_not_copied, the_previous_release_opens_the_store,
-        a_discarded_mqtt_session_leaves_none)])
+        mqtt_sessions_leave_none)])
