@@ -103,19 +103,19 @@ void Storage::tell_recovery() const {
   if (report.cut_batch)
     settings_.log(
         Settings::Say::warning,
-        "JetStream store: the process ended while it wrote; what had not been acknowledged "
-        "of its last batch was cut off");
+        "JetStream store: the previous run ended during a write; discarded the unacknowledged "
+        "part of its last batch");
   if (report.repaired_definitions > 0)
     settings_.log(Settings::Say::warning,
                   "JetStream store: " + std::to_string(report.repaired_definitions) +
-                      " damaged definitions were written again from their second copies");
+                      " damaged definitions were restored from their second copies");
   const bool has_lost = report.damaged_tail ||
                         report.damaged_places + report.damaged_bodies + report.missing_segments > 0;
   const std::string found = std::to_string(report.damaged_places) + " places, " +
                             std::to_string(report.damaged_bodies) + " messages, " +
                             std::to_string(report.missing_segments) + " missing segments, " +
                             std::to_string(report.damaged_checkpoints) + " checkpoints" +
-                            (report.damaged_tail ? "; the end of what was written" : "");
+                            (report.damaged_tail ? "; the end of the log is damaged" : "");
   if (has_lost || report.damaged_checkpoints > 0)
     settings_.log(Settings::Say::warning, "JetStream store: damage was found: " + found);
   if (const std::string files = files_set_aside(); !files.empty())
@@ -161,8 +161,8 @@ void Storage::start_clock() {
       newest_ns = std::max(newest_ns, state.value().last_ts_ns);
   if (clock_.start_behind(newest_ns))
     settings_.log(Settings::Say::warning,
-                  "The system's clock is behind the newest message: JetStream's time goes on from "
-                  "there, slowly, until the clock has caught up");
+                  "The system clock is behind the newest message; JetStream timestamps advance "
+                  "slowly from that message until the clock catches up");
 }
 
 // Nobody said how much streams may hold.
@@ -220,7 +220,7 @@ void Storage::failed(store::Ticket from, store::Ticket through, const Error& err
   for (StorageUser* const each : users_) each->failed(from, through, error);
   settings_.log(Settings::Say::error, "JetStream store: " + error.text + "; " +
                                           std::to_string(through - from + 1) +
-                                          " messages and other changes were taken back");
+                                          " messages and other changes were rolled back");
 }
 
 void Storage::lost(store::StreamId id, store::SequenceRange range) {
@@ -232,7 +232,7 @@ void Storage::lost(store::StreamId id, store::SequenceRange range) {
   const std::string stream = name.account.empty() ? "stream number " + std::to_string(id)
                                                   : "stream " + std::string(name.stream);
   settings_.log(Settings::Say::error,
-                "JetStream store: damage took " +
+                "JetStream store: corruption destroyed " +
                     std::string(kind.empty() ? "messages " : "records ") +
                     std::to_string(range.first) + " to " + std::to_string(range.last) + " of " +
                     (kind.empty() ? stream : "the " + kind + " of " + stream));
@@ -252,7 +252,7 @@ void Storage::write_state_again() {
 }
 
 void Storage::writable_again() {
-  settings_.log(Settings::Say::info, "JetStream store: the disk takes writes again");
+  settings_.log(Settings::Say::info, "JetStream store: the disk is writable again");
   write_state_again();
 }
 
@@ -268,10 +268,10 @@ void Storage::displaced(const Error* why) {
   const std::string folder = store_folder(settings_.folder);
   if (why != nullptr)
     settings_.log(Settings::Say::error, "JetStream store " + folder + ": " + why->text +
-                                            "; messages are refused until it is there again");
+                                            "; messages are rejected until the folder is restored");
   else
     settings_.log(Settings::Say::info,
-                  "JetStream store " + folder + " is there again; messages are stored");
+                  "JetStream store " + folder + " is available again, and accepts messages");
 }
 
 uint64_t Storage::lost_messages() const {

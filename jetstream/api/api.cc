@@ -197,8 +197,8 @@ void Api::execute(RequestState& state) {
 
 void Api::abort(RequestState& state) {
   state.has_failed = true;
-  state.response =
-      ApiEndpoints::refuse(*state.endpoint, api_error(JsErr::store_failed, "the server stops"));
+  state.response = ApiEndpoints::refuse(
+      *state.endpoint, api_error(JsErr::store_failed, "the server is shutting down"));
   finish(state);
 }
 

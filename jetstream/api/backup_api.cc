@@ -15,7 +15,8 @@ namespace {
 constexpr size_t kStatesAtOnce = 16;  // a reactor tells in one go
 
 Error too_many_transfers() {
-  return {Errc::exhausted, 0, "backup", "too many snapshots and restores are under way"};
+  return {Errc::exhausted, 0, "backup",
+          "too many snapshots and restores are in progress; retry later"};
 }
 
 std::string outcome_of(const Result<void>& outcome) {
@@ -77,8 +78,7 @@ std::optional<ApiError> BackupApi::snapshot(const SetupRef& stream, const ChunkS
     advise_(snapshot_began(settings_, clock_.wall_ns(), stream->name(), state));
     if (!transfers_.start([this, stream, backup, wish] { send(stream, *backup, wish); }))
       settings_.log(Settings::Say::error, "Snapshot for stream '" + settings_.account + " > " +
-                                              stream->name() +
-                                              "' failed: there is no thread for it");
+                                              stream->name() + "' failed: cannot start a thread");
   };
   return {};
 }
@@ -116,7 +116,7 @@ std::optional<ApiError> BackupApi::restore(const SetupRef& stream, std::string& 
   deliver_subject = "$JS.SNAPSHOT.RESTORE." + stream->name() + '.' + settings_.new_id();
   const auto chunks = std::make_shared<ChunkReceiver>(transfers_, settings_.is_importing());
   const Host::Subscription subscription = transfers_.subscribe(deliver_subject, chunks);
-  if (subscription == 0) return failed({Errc::closed, 0, "restore", "the server stops"});
+  if (subscription == 0) return failed({Errc::closed, 0, "restore", "the server is shutting down"});
   settings_.log(Settings::Say::info,
                 "Starting restore for stream '" + settings_.account + " > " + stream->name() + "'");
   advise_(restore_began(settings_, clock_.wall_ns(), stream->name()));

@@ -90,7 +90,8 @@ std::optional<ApiError> bound_consumer(std::string_view headers, std::string_vie
       keep_permit(config.is_push() ? headers : std::string_view(), server_id, config);
     return std::nullopt;
   }
-  if (user->identity.empty()) return not_permitted("a user without an identity has no consumers");
+  if (user->identity.empty())
+    return not_permitted("a user without an identity may not create consumers");
   if (config.is_durable() || !config.is_counted())
     return not_permitted("this user may create only ephemeral consumers");
   const auto is_too_long = [](int64_t wait_ns) { return wait_ns > kLongestAckWaitNs; };
@@ -121,14 +122,14 @@ std::optional<ApiError> check_owner(std::string_view headers, const ConsumerSetu
 std::optional<ApiError> check_destination(std::string_view headers, std::string_view subject) {
   const std::optional<proto::BoundedUser> user = proto::BoundedUser::of(headers);
   if (!user || user->may_send_to(subject)) return std::nullopt;
-  return not_permitted(proto::quoted(subject) + " is none of the reply subjects of this user");
+  return not_permitted(proto::quoted(subject) + " is not one of this user's reply subjects");
 }
 
 std::optional<ApiError> check_destinations(std::string_view headers, const StreamConfig& config) {
   if (!proto::BoundedUser::of(headers)) return std::nullopt;
   if ((config.mirror && names_subjects(*config.mirror)) ||
       std::ranges::any_of(config.sources, names_subjects))
-    return not_permitted("a mirror or source of this user has neither `external` nor `consumer`");
+    return not_permitted("this user may not set `external` or `consumer` in a mirror or source");
   if (config.metadata.contains(kDeadLettersKey))
     return not_permitted("this user may not set pipit.dead_letters_of");
   if (config.republish) return check_destination(headers, config.republish->destination);

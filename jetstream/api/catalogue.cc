@@ -91,8 +91,9 @@ void Catalogue::tell_recovered(const StreamSetup& stream, int64_t took_ns) const
 // One stream that cannot be opened is no reason to keep the others from their users.
 void Catalogue::set_aside(StreamSetup stream, const std::string& kept_as, const std::string& why) {
   ++settings_.recovery->opened;
-  settings_.log(Settings::Say::error,
-                "Stream " + shown(kept_as) + " is set aside, with all it has stored: " + why);
+  settings_.log(
+      Settings::Say::error,
+      "Stream " + shown(kept_as) + " is set aside; it stays offline and keeps its data: " + why);
   const StoredName stored = read_stored_name(kept_as);
   if (stored.account.empty()) return;  // no request can mean it
   const std::string name(stored.stream);
@@ -279,7 +280,7 @@ std::optional<ApiError> Catalogue::create(StreamConfig config, int64_t now_ns, S
   const auto opened = std::make_shared<bool>(false);
   if (!homes_.run(homes_.of(setup->name()),
                   [opened, setup](Shard& shard) { *opened = shard.open(setup); }))
-    return api_error(JsErr::stream_create, "the server stops");
+    return api_error(JsErr::stream_create, "the server is shutting down");
   if (!*opened) {
     // Nobody was told of it: the next start does not find it either.
     (void)setup->store->delete_stream(setup->id);
@@ -312,7 +313,7 @@ std::optional<ApiError> Catalogue::update(const StreamSetup& old, StreamConfig c
   if (auto opened = open_internal(*setup); !opened)
     return stream_error(JsErr::stream_update, opened.error());
   if (!homes_.run(homes_.of(setup->name()), [setup](Shard& shard) { shard.update(setup); }))
-    return api_error(JsErr::stream_update, "the server stops");
+    return api_error(JsErr::stream_update, "the server is shutting down");
   if (setup->config.allow_msg_ttl && !old.config.allow_msg_ttl)
     homes_.await_backfill(setup->name());
   keep(setup);
@@ -332,7 +333,7 @@ std::optional<ApiError> Catalogue::remove(const StreamSetup& stream) {
   if (!homes_.run(home, [name](Shard& shard) {
         if (Stream* const there = shard.find(name)) there->stop_listening();
       }))
-    return api_error(JsErr::stream_delete, "the server stops");
+    return api_error(JsErr::stream_delete, "the server is shutting down");
   const AckWhen when = stream.ack_when == AckWhen::at_once ? AckWhen::at_once
                        : settings_.sync_always             ? AckWhen::durable
                                                            : AckWhen::written;

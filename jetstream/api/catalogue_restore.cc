@@ -45,7 +45,7 @@ ApiError restore_error(const Error& error) {
 bool Catalogue::drop_if_unfinished(store::StreamId id, const std::string& name) {
   const auto settings = stores_.file.settings(id);
   if (!settings || settings.value().config != kUnfinished) return false;
-  settings_.log(Settings::Say::warning, "A stream whose restore did not end is removed: " + name);
+  settings_.log(Settings::Say::warning, "Removed a stream whose restore was interrupted: " + name);
   if (stores_.file.delete_stream(id)) stores_.file_internal.drop(id);
   return true;
 }
@@ -110,7 +110,8 @@ std::optional<ApiError> Catalogue::finish_restore(const Restored& restored, Setu
   homes_.run(homes_.of(setup->name()), [opened, setup, consumers](Shard& shard) {
     *opened = shard.open(setup, consumers.get());
   });
-  if (!*opened) return failed({Errc::closed, 0, "restore", "its subjects are refused"});
+  if (!*opened)
+    return failed({Errc::closed, 0, "restore", "cannot subscribe to the stream's subjects"});
   set_aside_.erase(setup->name());
   keep(setup);
   out = setup;

@@ -8,7 +8,7 @@ namespace {
 
 constexpr size_t kMaxFailureRanges = 64;
 
-Error stopped_error() { return {Errc::closed, 0, "JetStream", "the server stops"}; }
+Error stopped_error() { return {Errc::closed, 0, "JetStream", "the server is shutting down"}; }
 
 }  // namespace
 

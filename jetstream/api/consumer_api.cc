@@ -134,7 +134,7 @@ std::optional<ApiError> ConsumerApi::apply(
         if (applied->ticket && applied->ticket.value() == 0)
           announce_change(shard, applied->change);
       }))
-    return api_error(JsErr::consumer_store_failed, "the server stops");
+    return api_error(JsErr::consumer_store_failed, "the server is shutting down");
   change.swept = applied->change.swept;
   if (!applied->ticket) {
     const Error& error = applied->ticket.error();

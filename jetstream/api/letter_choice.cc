@@ -26,7 +26,7 @@ Result<std::vector<uint64_t>> list_candidates(const StreamSetup& receiver,
     if (request.from_seq != 0 || request.to_seq != 0 || !request.filter.empty())
       return invalid("seqs cannot be combined with from_seq, to_seq or filter");
     if (std::ranges::any_of(*request.seqs, [](int64_t seq) { return seq < 1; }))
-      return invalid("sequences begin with 1");
+      return invalid("sequences start at 1");
     std::vector<uint64_t> seqs(request.seqs->begin(), request.seqs->end());
     std::ranges::sort(seqs);
     seqs.erase(std::unique(seqs.begin(), seqs.end()), seqs.end());

@@ -52,7 +52,7 @@ Result<uint64_t> EntryReader::number() {
   for (uint32_t shift = 0; shift < 64; shift += 7) {
     const auto next = byte();
     if (!next) return next.error();
-    if (!next.value()) return archive_fault("it is truncated");
+    if (!next.value()) return archive_fault("the backup is truncated");
     value |= uint64_t{*next.value() & 0x7fu} << shift;
     if (*next.value() < 0x80) return value;
   }
@@ -65,7 +65,7 @@ Result<void> EntryReader::fill(char* out, size_t size) {
   at_ += here;
   const auto rest = read_all(from_, out + here, size - here);
   if (!rest) return rest.error();
-  if (rest.value() < size - here) return archive_fault("it is truncated");
+  if (rest.value() < size - here) return archive_fault("the backup is truncated");
   return {};
 }
 
@@ -80,7 +80,7 @@ Result<std::optional<EntryHead>> EntryReader::next() {
     char magic[kArchiveMagic.size()];
     PIPIT_TRY(fill(magic, sizeof magic));
     if (std::string_view(magic, sizeof magic) != kArchiveMagic)
-      return archive_fault("it is no backup of a stream");
+      return archive_fault("the data is not a stream backup");
   }
   const auto first = byte();
   if (!first) return first.error();
@@ -96,7 +96,7 @@ Result<std::optional<EntryHead>> EntryReader::next() {
   }
   constexpr uint64_t kSizeMost = uint64_t{1} << 62;
   if (name_size > kNameMost || head.header_size > kSizeMost || head.payload_size > kSizeMost)
-    return archive_fault("an entry has an impossible size");
+    return archive_fault("a backup entry has an invalid size");
   head.time_ns = static_cast<int64_t>(time >> 1 ^ (~(time & 1) + 1));
   head.name.resize(to_size(name_size));
   PIPIT_TRY(fill(head.name.data(), head.name.size()));

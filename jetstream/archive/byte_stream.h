@@ -55,7 +55,7 @@ inline Result<void> read_exactly(ByteSource& source, uint64_t size, std::string&
     out.resize(before + step);
     const auto have = read_all(source, out.data() + before, step);
     if (!have) return have.error();
-    if (have.value() < step) return archive_fault("it is truncated");
+    if (have.value() < step) return archive_fault("the backup is truncated");
   }
   return {};
 }
@@ -70,7 +70,7 @@ inline Result<void> read_rest(ByteSource& source, uint64_t most, std::string& ou
     const auto have = read_all(source, out.data() + before, kStep);
     if (!have) return have.error();
     out.resize(before + have.value());
-    if (out.size() > most) return archive_fault("it has too many bytes");
+    if (out.size() > most) return archive_fault("the data exceeds the size limit");
     if (have.value() < kStep) return {};
   }
 }

@@ -62,13 +62,13 @@ Result<size_t> S2Decoder::read_head(std::string_view head, size_t most) {
   most_ = most;
   const size_t size = little_endian(head.data() + 1, 3);
   if (kind_ == kBegins ? size != kS2Name.size() : !begun_)
-    return archive_fault("it is not compressed with S2 or Snappy");
+    return archive_fault("the data is not compressed with S2 or Snappy");
   const bool has_content = kind_ == kCompressed || kind_ == kPlain;
   if (!has_content && kind_ <= kLastUnknown)
-    return archive_fault("it has a chunk of an unknown kind");
+    return archive_fault("a compressed chunk has an unknown type");
   if ((has_content && size < kChecksum) ||
       size > (kind_ == kPlain ? most + kChecksum : most + most / 4))
-    return archive_fault("it has a chunk of an impossible size");
+    return archive_fault("a compressed chunk has an invalid size");
   return size;
 }
 
@@ -76,7 +76,7 @@ Result<void> S2Decoder::read_body(std::string_view body, std::string& out) {
   out.clear();
   if (kind_ == kBegins) {
     if (body != kS2Name && body != kSnappyName)
-      return archive_fault("it is not compressed with S2 or Snappy");
+      return archive_fault("the data is not compressed with S2 or Snappy");
     begun_ = true;
   }
   // Others are padding, or an index for readers that seek.
@@ -90,7 +90,7 @@ Result<void> S2Decoder::read_body(std::string_view body, std::string& out) {
   }
   if (masked_checksum(out) == little_endian(body.data(), kChecksum)) return {};
   out.clear();
-  return archive_fault("a checksum is wrong: it was changed or damaged");
+  return archive_fault("a checksum is wrong: the data was changed or damaged");
 }
 
 Result<void> S2Writer::write(std::string_view bytes) {
@@ -133,7 +133,7 @@ Result<void> S2Reader::take(size_t size) {
   chunk_.resize(size);
   const auto have = read_all(from_, chunk_.data(), size);
   if (!have) return have.error();
-  if (have.value() < size) return archive_fault("it ends in the middle of a chunk");
+  if (have.value() < size) return archive_fault("the data ends in the middle of a chunk");
   return {};
 }
 
@@ -143,7 +143,7 @@ Result<bool> S2Reader::next_chunk() {
   const auto have = read_all(from_, head, sizeof head);
   if (!have) return have.error();
   if (have.value() == 0) return false;
-  if (have.value() < sizeof head) return archive_fault("it ends in the middle of a chunk");
+  if (have.value() < sizeof head) return archive_fault("the data ends in the middle of a chunk");
   const auto size = decoder_.read_head({head, sizeof head}, kS2ChunkMax);
   if (!size) return size.error();
   PIPIT_TRY(take(size.value()));

@@ -61,13 +61,13 @@ Result<void> TarReader::read_content(uint64_t size, std::string& out) {
 }
 
 Result<bool> TarReader::next(TarFile& file, uint64_t most) {
-  const auto fault = [] { return archive_fault("it is no backup of a stream"); };
+  const auto fault = [] { return archive_fault("the data is not a stream backup"); };
   std::string path;  // that a record in front has given
   for (;;) {
     std::string block(kTarBlock, '\0');
     const auto have = read_all(from_, block.data(), block.size());
     if (!have) return have.error();
-    if (have.value() == 0) return archive_fault("it is truncated");
+    if (have.value() == 0) return archive_fault("the backup is truncated");
     if (have.value() < block.size()) return fault();
     if (std::all_of(block.begin(), block.end(), [](char c) { return c == '\0'; })) return false;
     const auto size = octal(text_field(block, 124, 12));
@@ -81,7 +81,7 @@ Result<bool> TarReader::next(TarFile& file, uint64_t most) {
       continue;
     }
     if (kind != '0' && kind != '\0') return fault();
-    if (*size > most) return archive_fault("a file in it is larger than allowed");
+    if (*size > most) return archive_fault("a file in the backup is larger than allowed");
     file.name = path;
     if (path.empty()) {
       const std::string_view folder = text_field(block, 345, 155);

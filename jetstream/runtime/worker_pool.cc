@@ -96,8 +96,8 @@ std::string WorkerPool::call_another() {
   const Clock::time_point now = Clock::now();
   if (complained_ != Clock::time_point() && now - complained_ < kComplainEvery) return {};
   complained_ = now;
-  return thread.error().text + "; work waits for the " + std::to_string(threads_.size()) +
-         " that run";
+  return thread.error().text + "; continuing with " + std::to_string(threads_.size()) +
+         " worker threads";
 }
 
 void WorkerPool::run() {

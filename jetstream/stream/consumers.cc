@@ -363,7 +363,8 @@ void Consumers::advise(const Advisory& advisory) {
 Result<store::Ticket> Consumers::reset(std::string_view name, uint64_t seq,
                                        const ConsumerStart& start) {
   Consumer* const one = find(name);
-  if (one == nullptr) return Error{Errc::invalid_argument, 0, "consumer", "it has gone"};
+  if (one == nullptr)
+    return Error{Errc::invalid_argument, 0, "consumer", "the consumer no longer exists"};
   rouse(*one);
   release(*one, seq);
   release_skipped();
@@ -374,7 +375,8 @@ Result<store::Ticket> Consumers::reset(std::string_view name, uint64_t seq,
 
 Result<store::Ticket> Consumers::update(ConsumerRef consumer, bool is_stored) {
   Consumer* const one = find(consumer->name());
-  if (one == nullptr) return Error{Errc::invalid_argument, 0, "consumer", "it has gone"};
+  if (one == nullptr)
+    return Error{Errc::invalid_argument, 0, "consumer", "the consumer no longer exists"};
   if (std::string fault = one->check_update(*consumer); !fault.empty())
     return Error{Errc::conflict, 0, "consumer", std::move(fault)};
   log_ignored_key(*consumer);

@@ -113,7 +113,8 @@ void Consumers::find_receivers(bool is_deleted) {
 Result<store::Ticket> Consumers::replay(std::string_view name, ReplayOrder& order) {
   Consumer* const one = find(name);
   if (one == nullptr || !one->replay(order))
-    return Error{Errc::invalid_argument, 0, "consumer", "it has gone, or has no receiver any more"};
+    return Error{Errc::invalid_argument, 0, "consumer",
+                 "the consumer or its dead-letter stream no longer exists"};
   wake(*one);
   return save(*one, Consumer::Save::awaited);
 }

@@ -13,7 +13,7 @@ void check_pair(Homes& homes, const SetupRef& receiver, const std::string& name)
     const std::string_view why = origin ? why_no_letters(*receiver, origin->setup()) : "";
     if (!why.empty())
       shard.settings().log(Settings::Say::warning, "Stream " + proto::quoted(receiver->name()) +
-                                                       " can never take the dead letters of " +
+                                                       " cannot store the dead letters of " +
                                                        proto::quoted(name) + ": " +
                                                        std::string(why));
   });

@@ -22,7 +22,7 @@ std::string Receivers::conflict_of(const StreamConfig& config) const {
     };
     if (const auto other = by_entry_.find(entry);
         other != by_entry_.end() && other->second->name() != config.name)
-      return about(" has the receiver " + proto::quoted(other->second->name()) + " already");
+      return about(" already has the dead-letter stream " + proto::quoted(other->second->name()));
     std::vector<std::string_view> ahead{std::string_view(entry).substr(0, entry.find('.'))};
     while (!ahead.empty()) {
       const std::string_view name = ahead.back();

@@ -60,13 +60,13 @@ void write_archived_state(proto::JsonWriter& json, const ArchivedState& state) {
 Result<ArchivedState> read_archived_state(std::string_view text) {
   const proto::JsonScan scan = proto::scan_json(text);
   if (scan.end != proto::JsonScan::End::value)
-    return archive::archive_fault("the state of the stream is no JSON");
+    return archive::archive_fault("the state of the stream is not valid JSON");
   ArchivedState state;
   JsonReader reader(text.substr(0, scan.size), false);
   reader.read(state, kState);
   if (!reader.fault().empty())
     return archive::archive_fault("the state of the stream: " + reader.fault());
-  if (!is_possible(state)) return archive::archive_fault("the state of the stream is impossible");
+  if (!is_possible(state)) return archive::archive_fault("the state of the stream is inconsistent");
   return state;
 }
 

@@ -76,7 +76,7 @@ class EntriesOfBackup {
   Result<void> next(uint64_t most) {
     auto head = entries_.next();
     if (!head) return head.take_error();
-    if (!head.value()) return archive_fault("it is truncated");
+    if (!head.value()) return archive_fault("the backup is truncated");
     head_ = std::move(*head.value());
     return entries_.read_body(body_, most);
   }
@@ -114,7 +114,8 @@ Result<void> read_files(archive::ByteSource& from, RestoreSink& to) {
     if (!more) return more.error();
     if (!more.value()) return stream.end();
     // The server that wrote it could not go on.
-    if (file.name == "errors.txt") return archive_fault("it is incomplete: " + file.content);
+    if (file.name == "errors.txt")
+      return archive_fault("the backup is incomplete: " + file.content);
     PIPIT_TRY(stream.take(file.name, std::move(file.content)));
   }
 }
@@ -127,7 +128,7 @@ Result<void> read_backup(archive::ByteSource& from, RestoreSink& to) {
   const auto have = archive::read_all(plain, begin.data(), begin.size());
   if (!have) return have.error();
   begin.resize(have.value());
-  if (begin.empty()) return archive_fault("it is empty");
+  if (begin.empty()) return archive_fault("the backup is empty");
   const bool is_new = begin == archive::kArchiveMagic;
   Replayed all(std::move(begin), plain);
   if (is_new) return EntriesOfBackup(all, to).read();

@@ -45,13 +45,14 @@ Result<bool> ChunkReceiver::next() {
       return Error{Errc::invalid_argument, 0, "restore", "a chunk came without a reply subject"};
     if (too_many_)
       return Error{Errc::invalid_argument, 0, "restore",
-                   "chunks came faster than they were answered"};
+                   "the client sent chunks without waiting for their replies"};
     if (looks == kLooksForChunk && !is_patient_)
-      return Error{Errc::timeout, 0, "restore", "it is stalled: the client sends nothing"};
+      return Error{Errc::timeout, 0, "restore",
+                   "the restore is stalled: timed out waiting for the next chunk"};
     const auto has_news = [this] { return !waiting_.empty() || without_reply_; };
     if (arrived_.wait_for(lock, kLookForEnd, has_news)) continue;
     lock.unlock();
-    if (!transfers_.rest()) return Error{Errc::closed, 0, "restore", "the server stops"};
+    if (!transfers_.rest()) return Error{Errc::closed, 0, "restore", "the server is shutting down"};
     lock.lock();
   }
   current_ = std::move(waiting_.front());

@@ -12,7 +12,7 @@ namespace {
 constexpr std::string_view kNoListener = "no interest", kNoAnswer = "no flow response";
 
 Error nobody_listens() { return {Errc::closed, 0, "snapshot", std::string(kNoListener)}; }
-Error server_stops() { return {Errc::closed, 0, "snapshot", "the server stops"}; }
+Error server_stops() { return {Errc::closed, 0, "snapshot", "the server is shutting down"}; }
 
 size_t size_or(int64_t asked, int64_t usual, int64_t most) {
   constexpr int64_t kLeast = 1024;

@@ -42,7 +42,7 @@ NewStream::NewStream(SetupRef stream, const Settings& settings, int64_t now_ns, 
 
 Result<void> NewStream::wait_for_disk() {
   while (stream_->store->is_behind())
-    if (!rest_()) return Error{Errc::closed, 0, "restore", "the server stops"};
+    if (!rest_()) return Error{Errc::closed, 0, "restore", "the server is shutting down"};
   return {};
 }
 
@@ -82,7 +82,7 @@ Result<void> NewStream::message(const ArchivedMessage& message) {
   if (stream_->schedules != 0 &&
       !schedules_.replay(
           *stream_, {message.seq, message.ts_ns, message.subject, message.headers, {}}, now_ns_))
-    return Error{Errc::io, 0, "restore", "the disk cannot read what was restored"};
+    return Error{Errc::io, 0, "restore", "cannot read the restored messages from the disk"};
   return {};
 }
 
@@ -96,7 +96,8 @@ Result<void> NewStream::removed(store::SequenceRange range) {
 }
 
 Result<void> NewStream::consumer(ArchivedConsumer consumer) {
-  if (consumers_.size() == kConsumersMost) return archive_fault("it has too many consumers");
+  if (consumers_.size() == kConsumersMost)
+    return archive_fault("the backup has too many consumers");
   consumers_.push_back(std::move(consumer));
   return {};
 }

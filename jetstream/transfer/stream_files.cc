@@ -203,7 +203,7 @@ Result<void> StreamFiles::emit(const std::string& name, const ConsumerFiles& fil
     if (state)
       consumer->state = values_of(state.value());
     else
-      PIPIT_TRY(damaged("how far consumer " + name + " is cannot be read, so it begins anew"));
+      PIPIT_TRY(damaged("the position of consumer " + name + " cannot be read, so it starts over"));
   }
   return to_.consumer(std::move(*consumer));
 }

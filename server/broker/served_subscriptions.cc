@@ -18,7 +18,7 @@ SubscribeError ServedSubscriptions::begin(const SubscriptionRecord& sub,
   const bool is_mqtt = client_.way().protocol == Protocol::mqtt;
   const std::string why = served.inner.empty() ? "a number or the subject is missing"
                           : sub.queue_size > 0 ? "it cannot have a queue group"
-                          : is_mqtt            ? "it is not for clients of MQTT"
+                          : is_mqtt            ? "it is not available to MQTT clients"
                           : service == nullptr ? "the server does not offer it"
                                                : service->begin(client_, sub, served);
   if (why.empty()) return {};

@@ -118,7 +118,7 @@ Login Settings::login(WayIn way, const Credentials& given) const {
     // Without any of them only the token of an OpenID provider lets somebody in.
     login.known = (!rules.user.empty() || !rules.password.empty() || !rules.token.empty()) &&
                   !(in_process && options.authorization.proxy_required);
-    login.refusal = "it has sent no token of an OpenID provider";
+    login.refusal = "the client sent no OpenID token";
     login.secret = Secret{rules.user, rules.password, rules.token};
     login.proxy_required = options.authorization.proxy_required;
     if (rules.token.empty()) login.identity = identity_of({}, rules.user);
@@ -140,12 +140,12 @@ Login Settings::login(WayIn way, const Credentials& given) const {
   else if (!may_use(*user, way))
     login.refusal = "the user may not connect this way";
   else if (in_process && user->proxy_required)
-    login.refusal = "the user needs a proxy";
+    login.refusal = "the user must connect through a trusted proxy";
   // A user that a certificate or a listener stands for has no password, and must not log in by its name alone.
   else if (!by_key && !unnamed && login.user != default_user &&
            (certificate_users_of(way).alone_vouch_for(*user) ||
             (user->password.empty() && is_user_of_a_listener(options, login.user))))
-    login.refusal = "the user logs in only by its certificate or its listener";
+    login.refusal = "the user can log in only with a certificate, or as a listener's default user";
   login.known = login.refusal.empty();
   if (!login.known) return login;
   if (by_key && login.user != default_user)

@@ -189,7 +189,7 @@ def test_chunks_that_are_not_valid():
         (S2_BEGIN + plain(b'INFO {"compression":"s2_fast"}\r\n'), b"Authorization Violation"),
         (login + chunk(0, b"\x80\x80\x08"), "a compressed block is corrupt"),  # says 128 KiB, and has none
         (login + chunk(0, b"\x81\x80\x80\x02"), "a compressed block is larger than the format allows"),
-        (login + b"\x01\xff\xff\xff", "it has a chunk of an impossible size"),
+        (login + b"\x01\xff\xff\xff", "a compressed chunk has an invalid size"),
     ):
         config = hub_config(', compression { mode: auto, rtt: ["1h"] }, authorization { timeout: "1h" }')
         with ServerProcess(PIPIT, config=config) as hub:

@@ -45,7 +45,7 @@ void close_slow_consumer(Endpoint& client, proto::CloseReason reason, std::strin
   if (client.way() == kInProcess) {
     level = LogLevel::error;
     if (cause.empty()) line += ": its callbacks are too slow for its messages";
-    line += "; this client of the program is closed for good; ";
+    line += "; this in-process client is closed permanently; ";
     line += kSlowClientRemedy;
   }
   client.say(level, line);

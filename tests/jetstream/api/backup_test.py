@@ -230,7 +230,7 @@ def killed(pipit):
             equal(api(client, "STREAM.NAMES")["streams"], ["S"])
             for one, same in zip(known, seen(client)):
                 equal(one, same)
-        server.wait_log("A stream whose restore did not end is removed: .*HALF")
+        server.wait_log("Removed a stream whose restore was interrupted: .*HALF")
 
 
 def schedules(pipit):

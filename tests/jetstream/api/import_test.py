@@ -310,7 +310,7 @@ def damaged(genuine, pipit):
         (streams / "C/meta.inf").unlink()
         status, said = run_import(pipit, old.folder / "js", new.folder / "js")
         check("A: 198 messages, 2 consumers; 2 messages are damaged and left out: 100, 150\n" in said, said)
-        check("B: 200 messages, 1 consumers; consumer c cannot be read; how far consumer d is cannot be read" in said,
+        check("B: 200 messages, 1 consumers; consumer c cannot be read; the position of consumer d cannot be read" in said,
               said)
         check(f"C: not taken: its definition is missing ({streams}/C/meta.inf)" in said, said)
         check("2 of 3 streams are there, 2 of them not whole" in said, said)
@@ -339,7 +339,7 @@ def refused(genuine, pipit):
         equal((status, said.count("is larger than any block")), (1, 1))
         new.launch()
         new.ready()
-        check("restore did not end" not in new.stop()[1], "it began")
+        check("restore was interrupted" not in new.stop()[1], "it began")
         status, said = run_import(pipit, old.folder / "js", new.folder / "js", "--nats_config", "/nowhere")
         equal(status, 2)
         check("/nowhere" in said, said)

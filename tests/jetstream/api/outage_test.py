@@ -75,7 +75,7 @@ def drain(client, count):
 def terminated_jobs_outlive_their_receiver(server, client):
     client.queue()
     client.receiver(storage="memory")
-    server.wait_log(r'"D" can never take the dead letters of "Q": it is in memory')
+    server.wait_log(r'"D" cannot store the dead letters of "Q": it is in memory')
     check("in memory" in reason(server, "dead_letters_refused")["more"])
     client.consumer()
     wait_until(lambda: "in memory, and the jobs are on the disk. 0 jobs wait" in reason(server, "dead_letters_refused")["more"])

@@ -135,7 +135,7 @@ def displaced(pipit, change, undo, told):
         if not undo:
             return
         undo(folder)
-        server.wait_log("is there again")
+        server.wait_log("is available again")
         wait_until(lambda: publish(client) is None)
         equal(health(server), (200, {"status": "ok"}))
 

@@ -123,7 +123,7 @@ def a_loss_that_the_stream_has_passed():
             client.request("other", b"y" * BLOCK)
         spoil(server, b"message 0.", 4)
         check(b"error" in client.request("$JS.API.STREAM.MSG.GET.S", b'{"seq":1}').data)
-        server.wait_log("damage took messages 1 to 1")
+        server.wait_log("corruption destroyed messages 1 to 1")
         server.stop()
         sealed = set(server.folder.rglob("*.seg"))
         client = start(server)
