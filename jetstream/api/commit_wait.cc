@@ -21,6 +21,8 @@ bool CommitWait::wake() {
 }
 
 void CommitWait::failed(const FailedTickets& tickets) {
+  // Storage also reports failures without tickets, which must not enter the history.
+  if (tickets.through == 0 || tickets.from > tickets.through) return;
   {
     const std::lock_guard lock(mutex_);
     // Merging can make a very old ticket look failed, but never a failed one look committed.

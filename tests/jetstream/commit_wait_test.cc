@@ -37,5 +37,19 @@ TEST_CASE("a change is waited for as it was promised: written, or durable") {
   CHECK(commits.wait(5, AckWhen::durable, 7).error().code == Errc::closed);
 }
 
+TEST_CASE(
+    "a failed ticket stays failed after many later failures, and a pending one has no outcome") {
+  CommitWait commits;
+  for (store::Ticket ticket = 10; ticket < 1000; ticket += 2) {
+    commits.failed({ticket, ticket, kFailed});
+    commits.failed({1, 0, kFailed});
+  }
+  commits.durable(1000);
+  CHECK(commits.wait(9, AckWhen::durable).ok());
+  CHECK(!commits.wait(10, AckWhen::durable).ok());
+  CHECK(commits.wait(997, AckWhen::durable).ok());
+  CHECK(!commits.outcome(1001, AckWhen::durable).has_value());
+}
+
 }  // namespace
 }  // namespace pipit::js::commit_wait_test
