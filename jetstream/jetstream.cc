@@ -40,7 +40,7 @@ Manager& JetStream::add(Settings settings, const Reactors& reactors) {
   Shared& manager = managers_[account];
   if (manager != nullptr) retired_.push_back({std::move(manager)});
   manager = std::move(made);
-  if (stops_) manager->begin_stop();  // whoever ends all of them waits for this thread
+  if (stops_) manager->begin_stop();  // JetStream::begin_stop() waits for this thread
   return *manager;
 }
 
@@ -60,7 +60,7 @@ void JetStream::destroy(Manager& manager) {
   const std::lock_guard lock(mutex_);
   for (Retired& each : retired_) {
     each.is_unused = each.is_unused || each.manager.get() == &manager;
-    // If another thread has just asked for all of them, the next call destroys it.
+    // If another thread still holds a reference, the next call destroys the manager.
     if (each.is_unused && each.manager.use_count() == 1) unused.push_back(std::move(each.manager));
   }
   std::erase_if(retired_, [](const Retired& each) { return each.manager == nullptr; });

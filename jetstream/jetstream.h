@@ -1,7 +1,8 @@
-// JetStream: that of a server. One storage, and a Manager for each account that has JetStream. Start here.
+// JetStream: the top-level object of a server's JetStream. It owns one Storage, and a Manager for
+// each account that has JetStream. Start here.
 //
-// Order.   open(); add() accounts before the reactors run, or whenever; started() when they run;
-//          begin_stop() before they close; destroyed when they have ended, which closes the store.
+// Call open() first, add() at any time, started() once the reactors run, and begin_stop() before
+// they close. Destroy it after they have ended, which closes the store.
 #pragma once
 #include <functional>
 #include <map>
@@ -26,22 +27,24 @@ class JetStream {
   static Result<std::unique_ptr<JetStream>> open(Settings settings);
   ~JetStream();
 
-  // [any thread] Of an account that is to get JetStream, or to lose it. False: it has it, or is about to
-  // get it; it is losing it already. Who is told true does it.
+  // [any thread] These reserve the task of enabling or disabling JetStream for an account. A caller
+  // that gets true must carry it out. False means that it is already done or in progress.
   bool claim(const std::string& account);
   bool disclaim(const Manager& manager);
-  // `settings`: those of settings(), with the account and its limits. Manager::bring_back() follows.
+  // `settings` is a copy of settings() with the account and its limits. Call Manager::bring_back()
+  // next.
   Manager& add(Settings settings, const Reactors& reactors);
-  // [the thread of later()] Its hosts have closed. Streams on the disk stay, those in memory go.
+  // [the thread of later()] Call it after the manager's hosts have closed. It keeps file streams,
+  // and deletes memory streams.
   void retire(Manager& manager);
   // [the thread of later()] Destroys a Manager that has retired, when no task of a reactor refers to it any more.
   void destroy(Manager& manager);
-  // [any thread] Runs `task` on a thread that may wait for reactors, unless all ends before.
+  // [any thread] Runs `task` on a thread that may wait for reactors, unless JetStream stops first.
   void later(std::function<void()> task);
 
   // [any thread] The reactors run: requests of the API are executed from now on.
   void started();
-  // [any thread] Nothing new: threads end, but for the store's.
+  // [any thread] Stops accepting work, and ends all threads except the store's.
   void begin_stop();
 
   // [any thread] Limits of accounts may have changed.
@@ -53,7 +56,7 @@ class JetStream {
   std::vector<Manager*> all() const;  // by name
   const Settings& settings() const { return storage_->settings(); }
   const Storage& storage() const { return *storage_; }
-  // [any thread] True while so much waits for writes or reads of the disk that publishers to streams have to pause.
+  // [any thread] True while the backlog of disk writes or reads requires publishers to pause.
   bool is_behind() const;
   void set_batch_limits(const BatchLimits& limits) {
     storage_->batches().atomic.set_limits(limits);
@@ -68,18 +71,19 @@ class JetStream {
   int64_t reserved(StorageKind kind) const { return storage_->stores().reserved.of(kind); }
   // [any thread] The names of all streams on the disk by their accounts, also of accounts without JetStream.
   std::map<std::string, std::vector<std::string>> streams_on_disk() const;
-  // [any thread] All who hold the result for an account share one object, whether the account has JetStream now or not.
+  // [any thread] All callers share one object per account, whether or not the account has JetStream
+  // now.
   std::shared_ptr<PublishResults> publish_results(const std::string& account);
 
  private:
-  // Another thread may destroy a Manager that nobody shares.
+  // Holding this pointer keeps other threads from destroying the Manager.
   using Shared = std::shared_ptr<Manager>;
   std::vector<Shared> share_all() const;
 
   explicit JetStream(std::unique_ptr<Storage> storage);
 
   std::unique_ptr<Storage> storage_;
-  mutable std::mutex mutex_;  // of what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::set<std::string> claimed_;
   std::set<const Manager*> leaving_;  // from disclaim() to retire(); the name may be claimed again
   std::map<std::string, Shared, std::less<>> managers_;
@@ -90,7 +94,7 @@ class JetStream {
   };
   std::vector<Retired> retired_;
   bool changes_began_ = false, stops_ = false;
-  Worker changes_;  // of later(), from the first task on
+  Worker changes_;  // runs later(); starts with its first task
 };
 
 }  // namespace pipit::js

@@ -92,7 +92,8 @@ Result<void> Storage::open_store() {
     return Error{Errc::io, error.code().value(), "jetstream",
                  "cannot start a thread: " + error.code().message()};
   }
-  // Whatever comes later, these have a thread. Followers get one with the first mirror or source.
+  // These pools start a thread now, in case the system has none later. Followers get theirs with
+  // the first mirror or source.
   for (WorkerPool* const pool : {&pools_.requests, &pools_.reads, &pools_.changes})
     PIPIT_TRY(pool->start());
   return {};
@@ -165,7 +166,7 @@ void Storage::start_clock() {
                   "slowly from that message until the clock catches up");
 }
 
-// Nobody said how much streams may hold.
+// Chooses the storage limit if the configuration sets none.
 void Storage::find_limit() {
   uint64_t held = 0;
   for (const auto& [id, name] : file_->streams())

@@ -1,9 +1,9 @@
-// Storage: what all accounts of a server keep their streams in. One store on disk for all of them, so
-// that one sync is for whoever publishes, and one in memory. A stream is called "ACCOUNT NAME" there:
-// those of an account that has no JetStream stay as they are until it has it again.
+// Storage: the file store and the memory store, which all accounts of a server share, so that one
+// fsync serves all publishers. The store names a stream "ACCOUNT NAME". The streams of an account
+// without JetStream stay untouched until it is enabled again.
 //
-// Order.   open(); add() whoever uses it; end_thread() before any of them goes.
-// Threads. As marked.
+// Call open() first, then add() for each user, and end_thread() before destroying a user that is
+// still registered. Each function states its thread.
 #pragma once
 #include <cstdint>
 #include <deque>
@@ -35,10 +35,10 @@ namespace pipit::js {
 class StorageUser {
  public:
   virtual ~StorageUser() = default;
-  // More is written, or durable, since it expected that.
+  // The store has written or synced more since the user called Storage::expect().
   virtual void more_is_safe() = 0;
   virtual void failed(store::Ticket from, store::Ticket through, const Error& error) = 0;
-  // Damage took messages of this stream, which may be another's.
+  // Corruption has destroyed messages of this stream, which may belong to another account.
   virtual void lost(store::StreamId stream, store::SequenceRange range) = 0;
 };
 
@@ -49,8 +49,8 @@ class Storage final : public store::StoreListener {
     AccountRoom file, memory;
   };
 
-  // The threads that all accounts share, by what they do: a request may wait long for a disk, and a read must not wait
-  // for requests.
+  // The thread pools that all accounts share. They are separate because a request may block on the
+  // disk, and reads must not queue behind it.
   struct Pools {
     explicit Pools(const std::function<void(const std::string&)>& complain)
         : requests(8, complain), reads(4, complain), followers(2, complain), changes(1, complain) {}
@@ -73,19 +73,19 @@ class Storage final : public store::StoreListener {
   ServerBatches& batches() { return batches_; }
   const store::DiskActivity& disk_activity() const { return disk_activity_; }
   Pools& pools() { return pools_; }
-  // [any thread] The same ones for the same account; they stay.
+  // [any thread] Returns the same object for an account during the life of the Storage.
   Rooms& rooms(const std::string& account);
 
-  // How far the store on disk is.
+  // The file store's latest written and durable tickets.
   const Commits& commits() const { return commits_; }
-  // [any thread] It stays until remove() or end_thread().
+  // [any thread] Registers `user` until remove() or end_thread().
   void add(StorageUser& user);
   // [any thread, not in a call of a StorageUser] Returns when no call of `user` runs any more; none follows.
   void remove(StorageUser& user);
-  // [any thread] It is told once, of the next commit. So those who wait for nothing cost a commit nothing,
-  // however many they are. Whoever looks at commits() behind this misses none.
+  // [any thread] Notifies `user` once, at the next commit, so idle users add no cost to a commit. A
+  // caller that reads commits() after this call misses no commit.
   void expect(StorageUser& user);
-  // Writes and closes the store. Nobody hears of anything any more.
+  // Flushes and closes the store. Users receive no further calls.
   void end_thread() { store_thread_.reset(); }
 
   // [any thread] Why messages cannot be stored now; nullopt: the last write succeeded.
@@ -99,7 +99,7 @@ class Storage final : public store::StoreListener {
   // [the same] Names the files that a start has set aside, and that still wait for a repair. Empty: there are none.
   std::string files_set_aside() const;
   std::string repair_command() const;
-  uint64_t lost_messages() const;  // that damage took, of all streams that there are
+  uint64_t lost_messages() const;  // lost to corruption, in all existing streams
 
   // StoreListener
   void written(store::Ticket through) override;
@@ -130,9 +130,9 @@ class Storage final : public store::StoreListener {
   std::mutex rooms_mutex_;
   std::map<std::string, Rooms> rooms_;  // outlive the stores
   Commits commits_;
-  std::mutex users_mutex_;  // of what follows
+  std::mutex users_mutex_;  // guards the members below
   std::vector<StorageUser*> users_, expecting_;
-  std::mutex telling_mutex_;  // of `told_`; locked before the other one
+  std::mutex telling_mutex_;  // guards `told_`; lock it before `users_mutex_`
   std::vector<StorageUser*> told_;
   store::DiskActivity disk_activity_;
   std::unique_ptr<store::Vfs> vfs_;

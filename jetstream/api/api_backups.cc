@@ -1,4 +1,4 @@
-// Requests for backups of streams, and for streams from backups.
+// The API requests that back up and restore streams.
 #include "jetstream/api/api.h"
 #include "jetstream/api/backup_api.h"
 #include "jetstream/api/bounded_users.h"

@@ -72,7 +72,7 @@ void write_consumer(proto::JsonWriter& json, const Settings& settings, const Str
 
 namespace {
 
-// How a request names what it wants to make, and what its subject says about it.
+// The names and the filter in the subject of a consumer creation request.
 struct NamedInSubject {
   std::string_view stream, consumer, filter;
   bool durable = false;
@@ -92,10 +92,10 @@ NamedInSubject read_create_subject(std::string_view endpoint) {
   return named;
 }
 
-// Does the request say the same as its subject? Fills in the name.
+// Checks that the request's body agrees with its subject, and fills in the consumer's name.
 ApiOutcome check_subject(const NamedInSubject& named, ConsumerConfigRequest& request) {
   ConsumerConfig& config = request.config;
-  const bool ephemeral = named.consumer.empty();  // the form that names none
+  const bool ephemeral = named.consumer.empty();  // the subject names no consumer
   const std::string_view name = ephemeral ? std::string_view(config.name) : named.consumer;
   if (named.stream != request.stream_name) return api_error(JsErr::stream_mismatch);
   if (name.find_first_of("\\/") != name.npos)
@@ -112,7 +112,7 @@ ApiOutcome check_subject(const NamedInSubject& named, ConsumerConfigRequest& req
   return {};
 }
 
-// Those that are listed, by name.
+// Returns the consumers that listings show, sorted by name.
 std::vector<ConsumerRef> listed(const StreamSetup& stream) {
   std::vector<ConsumerRef> all = stream.consumers->all();
   std::erase_if(all, [](const ConsumerRef& each) { return !each->rules().is_counted(); });
@@ -125,9 +125,9 @@ std::string identity_block(std::string_view identity) {
   return block;
 }
 
-// A server that copies the stream names its consumer alike each time. Where messages stay only until they are consumed, the
-// consumer has to last until the copy is safe, and continues at its old place; elsewhere each one is new. True: an old
-// one continues.
+// A remote mirror or source always uses the same consumer name. In a work queue or interest stream,
+// that consumer has to last until the copy is stored, and resumes at its old position. In other
+// streams, each request creates a new one. Returns true if an existing consumer resumes.
 bool adapt_to_copier(const StreamSetup& stream, const Settings& settings, ConsumerConfig& config) {
   if (!config.direct || !config.sourcing || config.name.empty()) return false;
   if (stream.config.retention == Retention::limits) {

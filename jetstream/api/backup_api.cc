@@ -12,7 +12,7 @@
 namespace pipit::js {
 namespace {
 
-constexpr size_t kStatesAtOnce = 16;  // a reactor tells in one go
+constexpr size_t kStatesAtOnce = 16;  // per task on the reactor
 
 Error too_many_transfers() {
   return {Errc::exhausted, 0, "backup",
@@ -25,7 +25,7 @@ std::string outcome_of(const Result<void>& outcome) {
 
 }  // namespace
 
-// Each as it is now. Those that have gone meanwhile are left out.
+// Returns the current state of each consumer, without those deleted meanwhile.
 std::vector<ArchivedConsumer> BackupApi::consumers_of(const SetupRef& stream) {
   std::vector<ArchivedConsumer> consumers;
   const std::vector<ConsumerRef> all = stream->consumers->all();
@@ -67,7 +67,8 @@ std::optional<ApiError> BackupApi::snapshot(const SetupRef& stream, const ChunkS
   if (!state) return failed(state.error());
   if (const auto subjects = stream->store->subject_count(stream->id))
     state.value().subjects = subjects.value();
-  // Behind the messages: what was acknowledged until now need not be delivered again.
+  // Consumers are read after the message snapshot, so messages acknowledged until now are not
+  // redelivered.
   if (consumers) backup->consumers = consumers_of(stream);
   state.value().consumers = backup->consumers.size();
   backup->state = out.state = state.value();

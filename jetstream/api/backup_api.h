@@ -1,7 +1,8 @@
-// BackupApi: streams handed to clients as backups, and made of them. A request is answered at once; what
-// follows runs on a thread of its own (transfer/), and comes back to the worker when a stream is to appear.
+// BackupApi: sends stream backups to clients, and restores streams from backups. It answers each
+// request immediately. The transfer then runs on its own thread (transfer/), and returns to the
+// worker to publish a restored stream.
 //
-// [worker], but for what Transfers runs.
+// [worker], except for the functions that Transfers runs.
 #pragma once
 #include <functional>
 #include <memory>
@@ -33,16 +34,16 @@ class BackupApi {
         transfers_(transfers),
         advise_(std::move(advise)) {}
 
-  // Begins a backup: what it holds is settled when this returns. `begin` hands it over; to be called when
-  // the request was answered.
+  // Starts a backup, whose contents are fixed when snapshot() returns. Call `begin` after the reply
+  // to start sending it.
   struct Snapshot {
     ArchivedState state;
     std::function<void()> begin;
   };
   std::optional<ApiError> snapshot(const SetupRef& stream, const ChunkSender::Wish& wish,
                                    bool consumers, Snapshot& out);
-  // Waits for the backup of `stream`, which begin_restore() has made. Where its chunks are to be
-  // published.
+  // Starts receiving the backup of `stream`, which begin_restore() has created. Sets
+  // `deliver_subject` to the subject for its chunks.
   std::optional<ApiError> restore(const SetupRef& stream, std::string& deliver_subject);
 
  private:

@@ -26,7 +26,8 @@ ApiError not_permitted(std::string_view what) {
   return error;
 }
 
-// The official clients leave a push consumer behind after each list of keys and each object. False: there is no such one.
+// Deletes one of the push consumers that the official clients leave behind after listing keys or
+// reading an object. Returns false if there is none.
 bool remove_abandoned(std::string_view owner, const Catalogue& catalogue, ConsumerApi& consumers) {
   for (const auto& [name, stream] : catalogue.by_name()) {
     if (stream->consumers->count_of_owner(owner) == 0) continue;

@@ -25,7 +25,7 @@ std::optional<ApiError> check_owner(std::string_view headers, const ConsumerSetu
 std::optional<ApiError> check_destination(std::string_view headers, std::string_view subject);
 // Checks where a stream republishes, where its mirror and sources are delivered, and that it receives no dead letters.
 std::optional<ApiError> check_destinations(std::string_view headers, const StreamConfig& config);
-// A backup may contain any consumers, and messages in any name.
+// A backup can contain arbitrary consumers, and messages that claim any sender.
 std::optional<ApiError> check_restore(std::string_view headers);
 std::optional<ApiError> check_replay(std::string_view headers);
 

@@ -1,4 +1,5 @@
-// Streams that come from a backup: filled while nobody sees them, and then there at once.
+// Restores streams from backups. A stream stays hidden while it is filled, and then appears
+// atomically.
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -19,7 +20,7 @@ bool is_noted(const StreamSetup& stream, const ConsumerRules& consumer) {
   return stream.config.storage != StorageKind::memory && !consumer.mem_storage && !consumer.direct;
 }
 
-// In the store, before the stream is one: a crash in between leaves neither.
+// Stores the consumers before the stream becomes visible, so a crash in between leaves neither.
 Result<void> note_consumers(const StreamSetup& stream, RestoredConsumers& consumers) {
   for (RestoredConsumer& each : consumers) {
     if (!is_noted(stream, each.consumer->rules())) continue;
@@ -41,7 +42,7 @@ ApiError restore_error(const Error& error) {
 
 }  // namespace
 
-// Before anything is known of the others: what belongs to it is an orphan then.
+// Deletes a stream whose restore was interrupted, together with its internal streams.
 bool Catalogue::drop_if_unfinished(store::StreamId id, const std::string& name) {
   const auto settings = stores_.file.settings(id);
   if (!settings || settings.value().config != kUnfinished) return false;
@@ -57,7 +58,7 @@ std::optional<ApiError> Catalogue::begin_restore(StreamConfig config, int64_t no
   setup->created_ns = now_ns;
   derive(*setup);
   setup->store = setup->config.storage == StorageKind::memory ? &stores_.memory : &stores_.file;
-  store::StreamSettings settings;  // limits would remove what is to be counted first
+  store::StreamSettings settings;  // no limits yet: they would evict during the restore
   settings.async = true;           // synced once, at the end
   settings.compress = setup->config.compression != Compression::none;
   settings.duplicate_window_ns = setup->config.duplicate_window_ns;
@@ -94,7 +95,7 @@ std::optional<ApiError> Catalogue::finish_restore(const Restored& restored, Setu
   commits_.begin();
   const auto consumers = std::make_shared<RestoredConsumers>(restored.consumers);
   if (auto noted = note_consumers(*setup, *consumers); !noted) return failed(noted.error());
-  // The disk may have failed before, and taken the end of it back.
+  // An earlier disk failure may have rolled back the last messages.
   const auto state = setup->store->state(setup->id);
   if (!state) return failed(state.error());
   if (state.value().last_seq != restored.last_seq)

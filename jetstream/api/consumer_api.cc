@@ -20,11 +20,12 @@
 namespace pipit::js {
 namespace {
 
-// How long an ephemeral consumer lives without use, if it does not say.
+// The default inactive_threshold of an ephemeral consumer.
 constexpr int64_t kUnusedNs = 5'000'000'000;
 constexpr size_t kNameLetters = 8;
 
-// The server writes it, and it changes with the user's rate and with the id of the user's server.
+// Comparisons ignore the permit, because the server writes it, and it changes with the user's rate
+// and server id.
 ConsumerConfig without_permit(ConsumerConfig config) {
   config.metadata.erase(std::string(kPermitKey));
   return config;
@@ -42,7 +43,7 @@ std::optional<ApiError> check_partition(const StreamSetup& stream, const Consume
   return {};
 }
 
-// A job has one consumer, which has to say that it is done.
+// In a work queue, each message has one consumer, which must acknowledge it.
 std::optional<ApiError> check_workqueue(const StreamSetup& stream, const ConsumerConfig& config) {
   if (stream.config.retention != Retention::workqueue || !config.is_counted()) return {};
   if (config.ack_policy != AckPolicy::explicitly && config.ack_policy != AckPolicy::flow_control)
@@ -202,7 +203,7 @@ std::optional<ApiError> ConsumerApi::create(ConsumerChange& change, ConsumerConf
   const ConsumerContext context{stream->config, settings_.account_limits(),
                                 settings_.consumer_limits(), request.pedantic};
   const ConsumerRef& old = change.before;
-  // Of one that is there only PAUSE changes this.
+  // Only CONSUMER.PAUSE changes the pause of an existing consumer.
   if (old != nullptr) config.pause_until = old->rules().pause_until;
   set_static_metadata(config);
   if (auto fault = check_consumer(context, config)) return fault;
@@ -265,11 +266,11 @@ void ConsumerApi::begin(const SetupRef& stream, const ConsumerRef& consumer) {
         there->consumers().begin(consumer->name());
     });
   };
-  // In the turn after the answer's, which has shown that to all reactors.
+  // Delivery starts one turn after the reply, when all reactors can see that reply.
   homes_.post(0, [&homes = homes_, deliver] { homes.post(0, deliver); });
 }
 
-// Does anybody listen where a push consumer delivers?
+// True if the push consumer's deliver subject has a subscriber.
 bool ConsumerApi::is_heard(const SetupRef& stream, const ConsumerRef& consumer) {
   const auto heard = std::make_shared<bool>(false);
   homes_.run(homes_.of(stream->name()), [heard, stream, consumer](Shard& shard) {

@@ -1,7 +1,8 @@
-// ConsumerApi: makes, changes, deletes and looks at the consumers of one account, on their streams'
-// reactors. It does not wait for the disk: the caller waits for the ticket of a ConsumerChange, and then calls complete().
+// ConsumerApi: creates, updates, deletes and inspects the consumers of one account, on their
+// streams' reactors. It does not wait for the disk: the caller waits for the ticket of a
+// ConsumerChange, and then calls complete().
 //
-// One thread, the worker of the API, except for look_now(), look_at_all() and stats().
+// Only the API worker calls it, except for look_now(), look_at_all() and stats().
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -25,11 +26,11 @@
 
 namespace pipit::js {
 
-// A consumer, and how far it is.
+// A consumer and its delivery progress.
 struct ConsumerState {
   ConsumerRef consumer;
   ConsumerReport report;
-  uint64_t pending = 0;             // messages that it has still to deliver
+  uint64_t pending = 0;             // undelivered messages
   std::optional<Error> fault = {};  // why ConsumerApi::look() could not count them
 };
 
@@ -54,7 +55,7 @@ struct StreamStats {
   std::vector<ConsumerStats> consumers;
 };
 
-// How many messages a consumer has still to deliver. Asks the store; any thread.
+// [any thread] Counts a consumer's undelivered messages in the store.
 Result<uint64_t> count_pending(const StreamSetup& stream, const ConsumerReport& report);
 
 class Consumers;
@@ -64,7 +65,8 @@ class ConsumerApi {
   ConsumerApi(const Settings& settings, CommitWait& commits, Homes& homes, store::Clock& clock)
       : settings_(settings), commits_(commits), homes_(homes), clock_(clock) {}
 
-  // `request.config.name` is what it is to be called, or empty. Nothing: done. `by_server`: as in HostMessage.
+  // Creates or updates a consumer. An empty `request.config.name` gets a generated name. Returns
+  // nothing on success. For `by_server`, see HostMessage.
   std::optional<ApiError> create(ConsumerChange& change, ConsumerConfigRequest request,
                                  bool by_server);
   // Call it when the ticket of a change other than remove() has committed or failed. Publishes the advisories and lets a new pull
@@ -74,8 +76,8 @@ class ConsumerApi {
   void await_changes(const StreamSetup* stream, Awaited& awaited);
   // Returns a signal that is set when all backlogs that the stream's consumers have released so far are gone. May be null.
   Awaited::Signal await_releases(const SetupRef& stream);
-  // Lets a new push consumer deliver, behind what was posted to the first reactor before: a program
-  // expects the answer to its request before the first message.
+  // Starts a new push consumer after the tasks already posted to the first reactor, because clients
+  // expect the API reply before the first message.
   void begin(const SetupRef& stream, const ConsumerRef& consumer);
   // Messages of the stream were deleted. `seq`: the one that a client has deleted; 0: the server has deleted them.
   void messages_went(const SetupRef& stream, uint64_t seq = 0);
@@ -88,7 +90,7 @@ class ConsumerApi {
   // [the reactor of `there`] The same without a wait. False also if the request would have to wait for anything.
   bool look_now(Stream& there, const StreamSetup& stream, const ConsumerRef& consumer,
                 ConsumerState& out) const;
-  // All of these streams, by the name of the stream, then by their own.
+  // Consumers by stream name, each list sorted by consumer name.
   using Survey = std::map<std::string, std::vector<ConsumerState>, std::less<>>;
   // [a thread that may wait for reactors and the disk] Call settle_all() first, so that earlier publishes count.
   Survey look_at_all(const std::vector<SetupRef>& streams) const;
@@ -99,11 +101,12 @@ class ConsumerApi {
   static Result<store::Ticket> forget(ConsumerChange& change);
   // `is_forgotten`: the ticket of forget() has committed.
   std::optional<ApiError> remove(ConsumerChange& change, bool is_forgotten);
-  // It begins anew with the message `seq`; 0: behind its ack floor, and `seq` says where that is.
+  // Restarts delivery at `seq`. If `seq` is 0, it restarts after the ack floor, and sets `seq` to
+  // that position.
   std::optional<ApiError> reset(ConsumerChange& change, uint64_t& seq);
   // Updates the figures of `order`.
   std::optional<ApiError> replay(ConsumerChange& change, ReplayOrder& order);
-  // Nothing: no pause any more.
+  // An empty `until` ends the pause.
   std::optional<ApiError> pause(ConsumerChange& change, std::optional<proto::Timestamp> until);
 
  private:

@@ -10,7 +10,7 @@
 namespace pipit::js {
 namespace {
 
-// The stream's reactor looks at so many before it does something else.
+// The number of consumers that one reactor task inspects.
 constexpr size_t kSurveyStep = 128;
 
 // Calls `read`, a member of Consumers, for each consumer of `streams` on its reactor. Then calls `accept` on this thread with

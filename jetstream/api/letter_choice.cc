@@ -12,11 +12,11 @@
 namespace pipit::js {
 namespace {
 
-// Other requests of the API wait meanwhile.
+// These limit the work, because other API requests wait meanwhile.
 constexpr size_t kExaminedLetters = 50'000;
 constexpr uint64_t kExaminedBytes = uint64_t{256} << 20, kChosenSubjectBytes = uint64_t{1} << 20;
 
-// The sequences to examine as they rise, and one more if there are too many.
+// Returns the sequences to examine in ascending order, plus one more if they exceed the limit.
 Result<std::vector<uint64_t>> list_candidates(const StreamSetup& receiver,
                                               const ReplayRequest& request) {
   const auto invalid = [](const char* text) {

@@ -1,4 +1,5 @@
-// Finds the dead letters that a replay request asks for. It reads the receiver, so it may wait for the disk. Any thread.
+// Finds the dead letters that a replay request selects. It reads the dead-letter stream, so it may
+// block on the disk. Any thread.
 #pragma once
 #include <string_view>
 
@@ -8,7 +9,8 @@
 
 namespace pipit::js {
 
-// The work is bounded: ReplayOrder::next_seq says where it has stopped. Errc::invalid_argument: the request makes no sense.
+// The work is bounded; ReplayOrder::next_seq is where it stopped. Returns Errc::invalid_argument
+// for an invalid request.
 Result<ReplayOrder> choose_letters(const StreamSetup& receiver, const StreamSetup& origin,
                                    std::string_view consumer, const ReplayRequest& request);
 

@@ -1,7 +1,9 @@
-// QuickInfo: answers CONSUMER.INFO on the reactor of the stream, if nothing has to be waited for. Clients ask this often, and
-// the changes between threads cost more than the answer. In every other case the worker answers, with the same text.
+// QuickInfo: answers CONSUMER.INFO on the stream's reactor if that needs no wait. Clients send this
+// request often, and switching threads costs more than the reply. Otherwise the worker sends the
+// same reply.
 //
-// Requests keep their order: this takes one only while the worker has nothing to do, and the worker waits until it is answered.
+// Requests keep their order: QuickInfo takes one only while the worker is idle, and the worker
+// waits until it is answered.
 #pragma once
 #include <functional>
 #include <string>
@@ -18,7 +20,8 @@ class QuickInfo {
   // [any thread] Sends the response to a request.
   using Answer = std::function<void(const ApiRequest&, std::string response)>;
 
-  // All of them outlive this, and this outlives the tasks that it posts: Worker::finish() waits for them.
+  // The arguments outlive this object, which outlives the tasks that it posts: Worker::finish()
+  // waits for them.
   QuickInfo(Api& api, Catalogue& catalogue, Worker& worker, Answer answer)
       : api_(api), catalogue_(catalogue), worker_(worker), answer_(std::move(answer)) {}
 

@@ -1,7 +1,7 @@
-// Requester: who sent a request of the API, for the advisory about it. The server is asked while the client still
-// waits for its answer, as many a tool hangs up behind that.
+// Requester: identifies the sender of an API request for the audit advisory. The lookup starts
+// before the reply is sent, because many tools disconnect right after the reply.
 //
-// [home 0] All calls but the constructor.
+// [home 0] All calls except the constructor.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -20,7 +20,7 @@ class Requester : public std::enable_shared_from_this<Requester> {
   explicit Requester(const HostMessage& request) : from_(request.from), headers_(request.headers) {}
   // Asks the host, unless that was done before.
   void look_up(Host& host);
-  // The same, and has `tell` called with what Host::describe() says, now or later.
+  // Calls look_up(), and passes the result of Host::describe() to `tell`, now or later.
   void when_known(Host& host, Tell tell);
 
  private:

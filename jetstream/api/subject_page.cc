@@ -16,7 +16,7 @@ uint64_t bytes_in_page(std::string_view subject) {
   return 2 * sizeof(SubjectPage::Subject) + 4 * subject.size();
 }
 
-// The first subjects behind `after`, sorted.
+// Returns the first subjects after `after`, sorted.
 Result<SubjectPage> first_subjects(const SubjectPage::List& list, std::string_view after,
                                    uint64_t count, uint64_t max_bytes,
                                    const std::function<void()>& pause) {

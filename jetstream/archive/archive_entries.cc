@@ -85,7 +85,7 @@ Result<std::optional<EntryHead>> EntryReader::next() {
   const auto first = byte();
   if (!first) return first.error();
   if (!first.value()) return std::optional<EntryHead>();
-  --at_;  // it is the first of a number
+  --at_;  // that byte begins a number
   EntryHead head;
   uint64_t name_size = 0, time = 0;
   for (uint64_t* const field :

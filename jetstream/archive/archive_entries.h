@@ -28,7 +28,7 @@ class EntryWriter {
 
   Result<void> write(std::string_view name, int64_t time_ns, uint64_t seq, std::string_view header,
                      std::string_view payload);
-  // Without it a reader takes the archive for a truncated one.
+  // Writes the end marker, without which a reader considers the archive truncated.
   Result<void> end() { return write({}, 0, 0, {}, {}); }
 
  private:
@@ -42,10 +42,11 @@ class EntryReader {
   // `from` outlives this.
   explicit EntryReader(ByteSource& from) : from_(from) {}
 
-  // The next entry's head; nothing: the end of the bytes, which is no end of an archive.
+  // Returns the next entry's header, or nothing at the end of the input. That alone does not mean
+  // that the archive is complete.
   Result<std::optional<EntryHead>> next();
-  // The whole body of the entry that next() has come to. A body of more than `most` bytes
-  // is a fault, told before any of it is read.
+  // Reads the body of the entry that next() returned. Fails without reading if the body exceeds
+  // `most` bytes.
   Result<void> read_body(std::string& out, uint64_t most);
 
  private:

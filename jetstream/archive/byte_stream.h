@@ -1,5 +1,5 @@
-// ByteSource and ByteSink: bytes from wherever they come, to wherever they go, in order. What reads or
-// writes an archive knows no more of files, clients and sockets. One thread at a time.
+// ByteSource and ByteSink: sequential input and output. They keep archive readers and writers
+// independent of files, clients and sockets. One thread at a time.
 #pragma once
 #include <pipit/result.h>
 
@@ -15,15 +15,14 @@ namespace pipit::js::archive {
 class ByteSource {
  public:
   virtual ~ByteSource() = default;
-  // Fills the front of `out`, which has room for `size` bytes, and says how much of it: at least one
-  // byte; 0: the end. May wait.
+  // Reads up to `size` bytes into `out`, and returns their number, or 0 at the end. May block.
   virtual Result<size_t> read(char* out, size_t size) = 0;
 };
 
 class ByteSink {
  public:
   virtual ~ByteSink() = default;
-  // Takes all of it. May wait.
+  // Writes all bytes. May block.
   virtual Result<void> write(std::string_view bytes) = 0;
 };
 
@@ -32,7 +31,7 @@ inline Error archive_fault(std::string text) {
   return {Errc::invalid_argument, 0, "archive", std::move(text)};
 }
 
-// As many bytes as there is room for, or fewer at the end.
+// Reads `size` bytes, or fewer at the end of the input.
 inline Result<size_t> read_all(ByteSource& source, char* out, size_t size) {
   size_t have = 0;
   while (have < size) {
@@ -44,8 +43,8 @@ inline Result<size_t> read_all(ByteSource& source, char* out, size_t size) {
   return have;
 }
 
-// Replaces `out` by the next `size` bytes; fewer are a fault. Takes the memory as they come, as whoever says
-// `size` may lie.
+// Replaces `out` with the next `size` bytes, or fails if the input is shorter. It allocates as the
+// bytes arrive, because `size` is untrusted.
 inline Result<void> read_exactly(ByteSource& source, uint64_t size, std::string& out) {
   constexpr uint64_t kStep = 1u << 20;
   out.clear();
@@ -60,7 +59,7 @@ inline Result<void> read_exactly(ByteSource& source, uint64_t size, std::string&
   return {};
 }
 
-// ... by all that is left. More than `most` bytes are a fault.
+// Replaces `out` with the remaining input. Fails if that exceeds `most` bytes.
 inline Result<void> read_rest(ByteSource& source, uint64_t most, std::string& out) {
   constexpr size_t kStep = 1u << 20;
   out.clear();

@@ -4,8 +4,8 @@
 
 namespace pipit::js::archive {
 
-// Numbers of what is pending are told from the ack floor on, times from the latest one back; the first
-// version told times from the earliest on.
+// Pending sequences are relative to the ack floor. Timestamps count back from the latest one; in
+// version 1 they count from the earliest.
 Result<ConsumerFile> read_consumer_file(std::string_view bytes) {
   constexpr uint64_t kMagic = 22;
   constexpr int64_t kSecondNs = 1'000'000'000, kSecondsMost = int64_t{1} << 33;

@@ -1,4 +1,4 @@
-// How far a consumer is, as nats-server keeps it in a file (o.dat). Bytes from anywhere. Pure.
+// Parses nats-server's consumer state file (o.dat). The input is untrusted. Pure.
 #pragma once
 #include <cstdint>
 #include <string_view>

@@ -8,7 +8,7 @@
 namespace pipit::js::archive {
 namespace {
 
-// Eight bytes a step: table k says what a byte does that k others follow.
+// Slicing-by-8: table k has the contribution of a byte that is followed by k more bytes.
 using CrcTables = std::array<std::array<uint32_t, 256>, 8>;
 
 constexpr CrcTables make_crc_tables() {

@@ -67,7 +67,7 @@ void HighwayHash::add(std::string_view bytes) {
   rest_size_ = bytes.size();
 }
 
-// Fewer bytes than a packet has.
+// Hashes the final, partial packet.
 void HighwayHash::take_rest() {
   const size_t size = rest_size_, odd = size & 3, whole = size - odd;
   for (size_t i = 0; i < v0_.size(); ++i) {

@@ -1,4 +1,4 @@
-// HighwayHash with 64 bits, by which nats-server knows whether its files are whole. Pure.
+// 64-bit HighwayHash, the checksum in nats-server's files. Pure.
 #pragma once
 #include <array>
 #include <cstddef>

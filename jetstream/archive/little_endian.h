@@ -1,5 +1,5 @@
-// Numbers as the files of nats-server have them: of fixed size with the lowest byte first, and of few bytes
-// with seven bits in each (Go's varints). After the first fault every number is 0. Pure.
+// Reads the numbers in nats-server's files: fixed-size little-endian integers, and Go's varints.
+// After the first error, every number is 0. Pure.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -35,7 +35,7 @@ class NumberReader {
     const uint64_t folded = varint();
     return static_cast<int64_t>(folded >> 1 ^ (~(folded & 1) + 1));
   }
-  // Empty if there are not so many.
+  // Returns an empty view if fewer bytes remain.
   std::string_view take(size_t bytes) {
     if (bytes > rest_.size()) {
       fail();

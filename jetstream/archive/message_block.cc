@@ -21,7 +21,7 @@ Result<void> decompress_block(std::string& block) {
   constexpr std::string_view kCompressed("cmp\1", 4);
   if (!block.starts_with(kCompressed)) return {};
   NumberReader head(std::string_view(block).substr(kCompressed.size()));
-  (void)head.varint();  // how much it was
+  (void)head.varint();  // the uncompressed size
   const std::string_view body = head.rest();
   if (!head.ok() || body.size() < kChecksumBytes)
     return archive_fault("a message block is damaged");
@@ -84,8 +84,9 @@ Result<bool> BlockReader::next(BlockRecord& record) {
   return true;
 }
 
-// Most often the length of the damaged record is right, and the next one begins behind it. Else every place may be a
-// beginning; lengths that are none could make that endless, so the bytes that are hashed for it have a limit.
+// Usually the damaged record's length is intact, and leads to the next record. Otherwise any offset
+// may start a record. Bogus lengths could make that search very slow, so the number of hashed bytes
+// is limited.
 bool BlockReader::skip_damage() {
   constexpr uint64_t kReadAgainMost = 16;  // times the rest of the block
   uint64_t left = kReadAgainMost * rest_.size();

@@ -1,6 +1,6 @@
-// A message block, the file in which nats-server stores messages (N.blk). Records
-// come one after the other, each with a checksum; a deletion is a record of its own, in whatever block was
-// written at that time. Bytes from anywhere. Pure.
+// Parses a message block, the file in which nats-server stores messages (N.blk). It is a sequence
+// of checksummed records. A deletion is a separate record in the block that was current at that
+// time. The input is untrusted. Pure.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -11,14 +11,14 @@
 
 namespace pipit::js::archive {
 
-// More than any block has, which holds at least one message.
+// An upper bound for the size of a block, even one that holds a very large message.
 inline constexpr uint64_t kBlockMost = 256u << 20;
 
 struct BlockRecord {
   enum class Kind : uint8_t {
     message,
-    hole,      // the sequence was given out, and its message overwritten
-    deletion,  // the message of this sequence was deleted; it lies in front, or is gone already
+    hole,      // the sequence was assigned, and its message erased
+    deletion,  // deletes an earlier message, which may already be gone
   };
   Kind kind = Kind::message;
   uint64_t seq = 0;

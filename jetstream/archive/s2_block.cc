@@ -10,7 +10,7 @@
 namespace pipit::js::archive {
 namespace {
 
-// The compressed bytes that are left. What is missing reads as 0 and is remembered.
+// The remaining compressed input. A read past its end returns 0, and records the error.
 class BlockBytes {
  public:
   explicit BlockBytes(std::string_view bytes) : left_(bytes) {}
@@ -45,7 +45,7 @@ class BlockBytes {
 
 enum Tag : uint8_t { kLiteral = 0, kCopy1 = 1, kCopy2 = 2, kCopy4 = 3 };
 
-// How long a copy is that repeats the last offset.
+// Returns the length of a copy that reuses the previous offset.
 size_t repeated_length(uint32_t code, BlockBytes& in) {
   constexpr size_t kShortest = 4;
   if (code < 5) return code + kShortest;
@@ -59,7 +59,7 @@ void copy_forwards(char* to, size_t offset, size_t length) {
     std::memcpy(to, from, length);
     return;
   }
-  // It repeats what it writes.
+  // The ranges overlap, so the copy reads bytes that it has just written.
   for (size_t i = 0; i < length; ++i) to[i] = from[i];
 }
 

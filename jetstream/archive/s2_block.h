@@ -1,6 +1,6 @@
-// A block of S2, the superset of Snappy by klauspost/compress: Snappy's elements, and copies that
-// repeat the offset of the copy before. Debian has no library for it. Bytes from anywhere: what is no
-// block is an error, never more. Pure.
+// Decodes a block of S2, the superset of Snappy by klauspost/compress. It adds copies that reuse
+// the previous copy's offset. Debian has no library for it. The input is untrusted: an invalid
+// block only causes an error. Pure.
 #pragma once
 #include <pipit/result.h>
 
@@ -10,7 +10,8 @@
 
 namespace pipit::js::archive {
 
-// Replaces `out` by what `block` holds. Errc::invalid_argument: it is none, or holds more than `most`.
+// Decompresses `block` into `out`. Returns Errc::invalid_argument if it is invalid, or expands to
+// more than `most` bytes.
 Result<void> decode_s2_block(std::string_view block, size_t most, std::string& out);
 
 }  // namespace pipit::js::archive

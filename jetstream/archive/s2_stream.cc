@@ -20,7 +20,7 @@ constexpr size_t kChunkHead = S2Decoder::kHeadSize, kChecksum = 4;
 enum ChunkKind : uint8_t {
   kCompressed = 0x00,
   kPlain = 0x01,
-  kLastUnknown = 0x7f,  // of those that may not be left out
+  kLastUnknown = 0x7f,  // the last type that a reader must not skip
   kBegins = 0xff,
 };
 
@@ -128,7 +128,7 @@ Result<size_t> S2Reader::read(char* out, size_t size) {
   return part;
 }
 
-// The next bytes of the compressed stream into chunk_.
+// Reads the next `size` compressed bytes into chunk_.
 Result<void> S2Reader::take(size_t size) {
   chunk_.resize(size);
   const auto have = read_all(from_, chunk_.data(), size);
@@ -137,7 +137,7 @@ Result<void> S2Reader::take(size_t size) {
   return {};
 }
 
-// False: the end.
+// Returns false at the end of the input.
 Result<bool> S2Reader::next_chunk() {
   char head[kChunkHead];
   const auto have = read_all(from_, head, sizeof head);

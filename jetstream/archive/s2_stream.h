@@ -1,5 +1,5 @@
-// The framing format of Snappy and S2: chunks, each with its kind, its size and a checksum of what it
-// holds. Written with libsnappy, whose blocks are S2's too; read whoever wrote it.
+// The framing format of Snappy and S2: each chunk has a type, a size and a checksum of its
+// contents. The writer uses libsnappy, whose blocks are valid S2. The reader accepts both formats.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -10,7 +10,7 @@
 
 namespace pipit::js::archive {
 
-// Uncompressed bytes of one chunk at most, by the format.
+// The format's limit for the uncompressed size of a chunk.
 inline constexpr size_t kS2ChunkMax = 4u << 20;
 
 // The first chunk of a stream.
@@ -36,7 +36,7 @@ class S2Decoder {
   bool begun_ = false;
 };
 
-// Compresses what is written, in chunks of 1 MiB. Not safe at the destructor: end() writes the rest.
+// Compresses its input in chunks of 1 MiB. Call end() to flush; the destructor does not.
 class S2Writer final : public ByteSink {
  public:
   // `to` outlives this.

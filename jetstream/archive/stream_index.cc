@@ -103,7 +103,7 @@ Result<std::vector<BlockIndex>> read_stream_index(std::string_view bytes, std::s
     block.last_seq = numbers.varint();
     (void)numbers.varint();
     const uint64_t deleted = numbers.varint();
-    if (version >= 2) (void)numbers.varint();  // messages that live for a time
+    if (version >= 2) (void)numbers.varint();  // messages with a TTL
     if (version >= 3) (void)numbers.varint();  // schedules
     if (deleted > 0) read_set(numbers, block);
   }

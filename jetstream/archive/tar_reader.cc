@@ -35,7 +35,8 @@ bool has_right_sum(std::string_view block) {
   return octal(text_field(block, kSumAt, kSumSize)) == sum;
 }
 
-// "LENGTH KEY=VALUE\n", one after the other. False: it is something else.
+// Parses a series of "LENGTH KEY=VALUE\n" records. Returns false if they are malformed or
+// unsupported.
 bool read_pax(std::string_view records, std::string& path) {
   while (!records.empty()) {
     size_t size = 0;
@@ -62,7 +63,7 @@ Result<void> TarReader::read_content(uint64_t size, std::string& out) {
 
 Result<bool> TarReader::next(TarFile& file, uint64_t most) {
   const auto fault = [] { return archive_fault("the data is not a stream backup"); };
-  std::string path;  // that a record in front has given
+  std::string path;  // from a preceding PAX record
   for (;;) {
     std::string block(kTarBlock, '\0');
     const auto have = read_all(from_, block.data(), block.size());

@@ -1,6 +1,6 @@
-// Files of a tar archive in the order in which they lie there (USTAR, with PAX records for long names). Reads
-// what Go's archive/tar writes for nats-server; folders and links are no part of a backup. Bytes from
-// anywhere.
+// Reads the files of a tar archive in order (USTAR, with PAX records for long names). It supports
+// what Go's archive/tar writes for nats-server; backups contain no folders or links. The input is
+// untrusted.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -18,7 +18,7 @@ class TarReader {
   // `from` outlives this.
   explicit TarReader(ByteSource& from) : from_(from) {}
 
-  // False: the end of the archive. A file of more than `most` bytes is a fault.
+  // Returns false at the end of the archive. Fails if a file exceeds `most` bytes.
   Result<bool> next(TarFile& file, uint64_t most);
 
  private:

@@ -84,7 +84,7 @@ void WorkerPool::make_ready(Job& job) {
   ready_.push_back(&job);
 }
 
-// There is work for one more thread.
+// Wakes or starts a thread for a ready job.
 std::string WorkerPool::call_another() {
   changed_.notify_one();
   if (idle_ >= ready_.size() || stop_ || threads_.size() >= most_) return {};

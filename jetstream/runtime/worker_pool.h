@@ -49,7 +49,7 @@ class WorkerPool {
 
     const std::function<Next()> step_;
     std::atomic<WorkerPool*> pool_{nullptr};
-    // Of the pool's mutex:
+    // Guarded by the pool's mutex:
     State state_ = State::idle;
     bool woken_ = false;  // while it was running
     bool ended_ = false;
@@ -58,7 +58,7 @@ class WorkerPool {
 
   // `most`: the upper limit of threads. `complain` gets a line for the log if a thread cannot be started.
   WorkerPool(size_t most, std::function<void(const std::string& line)> complain);
-  // All jobs have ended before.
+  // All jobs must have ended.
   ~WorkerPool();
   // Starts the first thread now, so that work is done even if the system has no threads later. Without this call it
   // starts when the first job has work. Errc::io: the system has no more threads.
@@ -74,7 +74,7 @@ class WorkerPool {
 
   const size_t most_;
   const std::function<void(const std::string&)> complain_;
-  mutable std::mutex mutex_;  // of what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::condition_variable changed_, step_ended_;
   std::deque<Job*> ready_;
   TimerQueue<Job> timers_;  // of idle jobs, by Clock

@@ -14,7 +14,7 @@ namespace pipit::js {
 
 class AdvisoryStreams {
  public:
-  // Any stream that is new or has changed.
+  // Call it for every new or updated stream.
   void put(const SetupRef& stream);
   void remove(const std::string& name);
   // The stream that stores the advisories of this consumer; null: none does.

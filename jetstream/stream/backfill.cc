@@ -19,7 +19,7 @@ namespace {
 constexpr std::string_view kBackfillKind = "backfill";
 // The subjects of the marks. An entry has the subject of its message, which contains no blank.
 constexpr std::string_view kTtlMark = "find ttls", kScheduleMark = "find schedules";
-// How soon it tries again what the store has refused, or has not committed yet.
+// The retry delay for work that the store has refused, or has not committed yet.
 constexpr int64_t kBackfillRestNs = 100'000'000;
 
 bool holds_messages(store::Store& store, store::StreamId id) {

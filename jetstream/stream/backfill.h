@@ -27,7 +27,8 @@ class Backfill {
 
   explicit Backfill(Shard& shard) : shard_(shard) {}
 
-  // At the start, after an update, and when the store took back what was under way. `entries`: what find() returns.
+  // Call it at startup, after an update, and after the store has rolled back uncommitted writes.
+  // `entries` is the result of find().
   void look_again(const StreamSetup& setup, store::StreamId entries);
   // Does a bounded part of what is due. False: nothing was due.
   bool run(const SetupRef& setup, int64_t now_ns, Schedules& schedules,
@@ -41,14 +42,14 @@ class Backfill {
   bool is_finished() const { return next_ns_ == 0 && piece_ == nullptr; }
 
  private:
-  // Their sequences in the internal stream; 0: there is none.
+  // The sequences of the marks in the internal stream; 0 for a missing mark.
   struct Marks {
     uint64_t ttls = 0, schedules = 0;
     friend bool operator==(const Marks&, const Marks&) = default;
   };
   struct Piece;
 
-  // These return when they want to run again; 0: not by time.
+  // These return the time of their next run, or 0 if they need no timer.
   int64_t scan(const SetupRef& setup, int64_t now_ns, Schedules& schedules,
                const Expiry::Append& append);
   int64_t expire(const StreamSetup& setup, int64_t now_ns, const Expiry::Append& append) const;

@@ -34,7 +34,7 @@ struct CountedSearch {
   MemoryCharge charge;
 };
 
-// The last token but `behind`.
+// Returns the token that is `behind` positions before the last one.
 std::string_view token_before_end(std::string_view subject, int behind) {
   for (; behind > 0; --behind) subject = subject.substr(0, subject.rfind('.'));
   return subject.substr(subject.rfind('.') + 1);
@@ -131,7 +131,7 @@ void Consumers::open(const RestoredConsumers& restored) {
 }
 
 void Consumers::stream_changed() {
-  // What nobody had yet stays in a work queue.
+  // A work queue keeps the messages that no consumer has received.
   if (stream().config.retention == Retention::interest) interest_.examine({1, UINT64_MAX});
   shard_.deliver_soon(stream_);
 }
@@ -234,7 +234,7 @@ void Consumers::consumed(uint64_t seq) {
   shard_.deliver_soon(stream_);
 }
 
-// True: there is more.
+// Returns true if work remains.
 bool Consumers::clean_up() {
   if (sweep_ && sweep_->run(recent_, all_.size())) retry_later();
   if (far_reads_ == kFarReadsAtOnce) return false;
@@ -340,7 +340,7 @@ Result<store::Ticket> Consumers::add(ConsumerRef consumer, const ConsumerStart& 
   DeliveryState state(consumer->rules().ack_policy, start.told_seq);
   auto one =
       std::make_shared<Consumer>(*this, std::move(consumer), std::move(state), MessageFeed(start));
-  find_receiver(*one);  // its first note may have to say that it has one
+  find_receiver(*one);  // its first note may record the dead-letter stream
   auto kept = save(*one, Consumer::Save::awaited);
   if (!kept) return kept;
   if (is_held) held_.insert(one.get());
@@ -500,7 +500,7 @@ std::optional<std::string> Consumers::state_of(std::string_view name) {
 std::optional<ConsumerReport> Consumers::report(std::string_view name) {
   if (remember_messages()) have_gone();
   if (look_at_) look_for_gone();
-  // Who has asked for a message, and then for this, finds it delivered.
+  // Deliver first, so that the report includes the results of earlier pull requests.
   if ((!awake_.empty() || has_arrived_) && !stream_.rolls_up() && run())
     shard_.deliver_soon(stream_);
   Consumer* const one = find(name);
@@ -541,7 +541,7 @@ bool Consumers::receive(const HostMessage& message) {
     return true;
   }
   Consumer* const one = find(consumer_of_ack(message.subject, subscriptions_.scope()));
-  // Without acknowledgements nobody listens to them.
+  // A consumer with AckPolicy::none does not accept acknowledgements.
   if (one == nullptr || one->setup().rules().ack_policy == AckPolicy::none ||
       is_foreign(*one, message))
     return false;
@@ -582,7 +582,7 @@ void Consumers::arrived() {
 // Reads the new messages, hands each to the consumers that take it, and wakes only those. So none of them has to look at
 // the messages of the others. It wakes all if that is cheaper, or if a read would wait for the disk.
 void Consumers::wake_matching() {
-  // Costs, in looks at a consumer: of reading a message, and of running a consumer.
+  // The costs of reading a message and of running a consumer, relative to checking one consumer.
   constexpr uint64_t kReadCost = 4, kRunCost = 64;
   // Limits the memory of the messages that are handed over. Consumers read further ones themselves.
   constexpr size_t kHandedBytesMost = 1u << 20;

@@ -42,19 +42,19 @@ class Consumers final : public Receiver, public Consumer::World {
   Consumers(Shard& shard, Stream& stream);
   ~Consumers() override;
 
-  // Brings back those that the store remembers. [start] If the disk fails, it tries again on another thread. Until then the stream
-  // keeps all messages, and ConsumerList::fault() says why.
+  // [start] Recovers the stored consumers. After a disk error, it retries on another thread. Until
+  // then the stream keeps all messages, and ConsumerList::fault() has the cause.
   void open();
-  // The same with those of a backup. The store remembers them already, if it is to.
+  // Opens the consumers of a backup. The persistent ones are already in the store.
   void open(const RestoredConsumers& restored);
-  // All of them go: with the stream, or with the server.
+  // Ends all consumers, because the stream closes.
   void close();
 
   // Answers the waiting pull requests. If the consumers have many notes, stores their whole states to speed up the next start.
   void server_stops();
 
-  // For the worker of the API. The ticket to wait for.
-  // A push consumer waits for begin(). With `is_held`, any consumer does, even if it receives pull requests.
+  // For the API worker. These changes return the ticket to wait for. A push consumer waits for
+  // begin(). With `is_held`, any consumer does, even if it receives pull requests.
   Result<store::Ticket> add(ConsumerRef consumer, const ConsumerStart& start, bool is_held = false);
   void begin(std::string_view name);
   // Errc::conflict: the consumer refuses this change now. `is_stored`: the store already has this configuration.
@@ -64,15 +64,16 @@ class Consumers final : public Receiver, public Consumer::World {
   void narrow(std::string_view name, const std::optional<std::vector<std::string>>& removed,
               const std::vector<std::string>& added);
   Result<store::Ticket> reset(std::string_view name, uint64_t seq, const ConsumerStart& start);
-  // Nothing: there is none of that name. `is_forgotten`: the caller has committed ConsumerLog::forget() for it.
+  // Returns nothing if the consumer does not exist. `is_forgotten`: the caller has committed
+  // ConsumerLog::forget() for it.
   std::optional<Result<store::Ticket>> remove(std::string_view name, bool is_forgotten = false);
-  // Gives these letters of its receiver back to a consumer.
+  // Returns the order's dead letters to a consumer for redelivery.
   Result<store::Ticket> replay(std::string_view name, ReplayOrder& order);
-  // The entries of a receiver of dead letters have changed, or it is about to be deleted.
+  // Call it when a dead-letter stream changes its list of origins, or is about to be deleted.
   void find_receivers(bool is_deleted);
-  // False: there is none of that name.
+  // Returns false if the consumer does not exist.
   bool unpin(std::string_view name, std::string_view group);
-  // Some were deleted.
+  // Call it after messages were deleted.
   void messages_went();
   // Called after a commit. If messages were removed, schedules a check of the unacknowledged ones.
   void have_gone();
@@ -85,9 +86,9 @@ class Consumers final : public Receiver, public Consumer::World {
   void after_clean_up(std::function<void()> then);
   // Created at its first use.
   BacklogSweep& sweep();
-  // True if some consumers remember single messages: then call have_gone().
+  // True if any consumer tracks individual messages, so the stream has to call have_gone().
   bool remember_messages() const { return !remembering_.empty(); }
-  // How far it is, as DeliveryState encodes it. Nothing: there is none of that name.
+  // Returns the consumer's encoded DeliveryState, or nothing if it does not exist.
   std::optional<std::string> state_of(std::string_view name);
   std::optional<ConsumerReport> report(std::string_view name);
   std::optional<ConsumerStats> stats(std::string_view name) const;
@@ -96,13 +97,13 @@ class Consumers final : public Receiver, public Consumer::World {
 
   bool receive(const HostMessage& message) override;
 
-  // Somebody wants the next message.
+  // True if a consumer or Interest waits for the next committed message.
   bool want_new() const {
     return !hungry_.empty() || !selective_.empty() || interest_.awaits_commit();
   }
-  // There are new ones, which can be read.
+  // Call it when new messages are committed.
   void arrived();
-  // Is a message of this subject for anybody, here or in another stream?
+  // True if a consumer, mirror or source needs messages with this subject.
   bool wants(std::string_view subject) const;
   // Has Interest examine these messages.
   void done(store::SequenceRange range) override;
@@ -112,16 +113,17 @@ class Consumers final : public Receiver, public Consumer::World {
 
   // After a clock step: stores the deadlines again, and moves the end of each pause to its date.
   void clock_was_set();
-  // The store took back what was under way.
+  // Call it after the store has rolled back uncommitted writes.
   void look_again() { lost_ = true; }
-  // The deletion of the stream has failed. Meanwhile the store has answered no question about it.
+  // Call it after a failed deletion of the stream, during which the store rejected all reads.
   void wake_all();
 
-  // [Stream, late in a turn] Delivers, and writes down what has changed. True: there is more to do.
+  // [Stream, late in a turn] Delivers messages, and stores changed states. Returns true if work
+  // remains.
   bool run();
   // [Shard] Lets a consumer from the TurnQueue deliver ahead of the others. run() has to follow in the same turn.
   void give_turn(Consumer& consumer);
-  // When run() is wanted at the latest; none: not before something happens.
+  // The deadline for the next run(); none if only an event can cause work.
   Instant next_at() const {
     return earlier(Instant(timers_.next_ns()),
                    earlier(earlier(look_at_, retry_at_), gaps_.next_at));
@@ -207,10 +209,10 @@ class Consumers final : public Receiver, public Consumer::World {
   // removes such a message. These members say where release_skipped() can find one.
   std::map<std::string, store::SequenceRange, std::less<>> skipped_;  // by consumer
   mutable bool needs_full_sweep_ = false;
-  std::set<Consumer*> remembering_;  // they remember single messages
+  std::set<Consumer*> remembering_;  // they track individual messages
   TimerQueue<Consumer> timers_;
-  Instant look_at_;    // when to look which of their messages have gone; none: none has
-  Instant looked_at_;  // not before this, as others have work, too
+  Instant look_at_;    // when to check those for deletions; none: no need
+  Instant looked_at_;  // the earliest time for that check, to limit its cost
   uint64_t removals_ = UINT64_MAX;  // of the stream, as have_gone() last saw them
   // The search for deleted messages in the middle of the stream, among those that consumers remember. It runs on
   // another thread, for some thousand messages at a time.
@@ -228,7 +230,7 @@ class Consumers final : public Receiver, public Consumer::World {
   bool may_summarize_ =
       true;  // false after a summary, or if the notes have a consumer that could not be read
   bool is_unread_ = false;  // the stored consumers are not known yet
-  Instant retry_at_;        // when to repeat what the disk has failed
+  Instant retry_at_;        // when to retry after a disk error
   uint8_t far_reads_ = 0;   // of clean_up(), on another thread
 };
 

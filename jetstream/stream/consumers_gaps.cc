@@ -48,7 +48,7 @@ void Consumers::after_clean_up(std::function<void()> then) {
   shard_.reader().read(shard_.home(), [then = std::move(then)] { return then; });
 }
 
-// Those before the stream's first message need no search.
+// Deletions before the stream's first message need no search.
 void Consumers::want_gaps() {
   const auto state = stream().store->committed(stream().id);
   if (!state || state.value().gapless_from <= state.value().first_seq) return;
@@ -93,7 +93,7 @@ void Consumers::found_gaps(uint64_t from, uint64_t through, const std::vector<ui
   gaps_.next_at = now + kRestTimes * (now - std::exchange(gaps_.began_at, {})) + 1;
   gaps_.from = through < from ? 0 : through + 1;
   shard_.deliver_soon(stream_);
-  if (through < from) return;  // it failed, and is repeated when more have left
+  if (through < from) return;  // it failed; the next deletion repeats the search
   std::vector<store::SequenceRange> gaps;
   uint64_t next = from;
   for (const uint64_t seq : there) {

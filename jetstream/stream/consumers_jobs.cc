@@ -30,7 +30,7 @@ LetterOrderRef finish_abandoned(Consumers& consumers, LetterOrder& order) {
   return deletions;
 }
 
-// `shard` is that of the origin. An order that has a refusal already only returns.
+// `shard` belongs to the origin stream. An order that is already refused is only handed back.
 void carry_out(Shard& shard, const SetupRef& origin, const std::weak_ptr<Consumer>& who,
                const LetterOrderRef& order) {
   const auto finish = [&shard, origin, who, order] {

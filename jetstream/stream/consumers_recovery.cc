@@ -1,4 +1,4 @@
-// This part of Consumers brings back the consumers that the store remembers.
+// This part of Consumers recovers the stored consumers.
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -125,7 +125,7 @@ void Consumers::take_recovered(Recovered& recovered) {
     ConsumerLog(*stream.store, recovered.notes).drop_note(each.note);
   }
   want_gaps();
-  // A crash may have come between an acknowledgement and what follows from it.
+  // A crash may have occurred between an acknowledgement and the deletion of its message.
   if (!recovered.is_cleaned) done({1, std::min(farthest, needed_from - 1)});
   // Later messages may belong to a consumer that ended with the previous process.
   if (!recovered.is_cleaned && needed_from == UINT64_MAX && state && state.value().messages > 0 &&

@@ -14,7 +14,8 @@ struct JobStreams {
   AdvisoryStreams advisories = {};
   Receivers receivers = {};
 
-  // [worker] Any stream that is new or has changed. Both wait until the consumers concerned know of it.
+  // [worker] Call put() for every new or updated stream. Both functions wait until the affected
+  // consumers have seen the change.
   void put(const SetupRef& stream);
   void remove(const std::string& name);
 };

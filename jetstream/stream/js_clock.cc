@@ -8,7 +8,7 @@
 namespace pipit::js {
 namespace {
 
-// Two clocks are read one after the other: less than that is no step of one.
+// The two clocks are read at different moments, so a smaller difference does not count as a step.
 constexpr int64_t kSmallestStepNs = 1'000'000;
 
 }  // namespace

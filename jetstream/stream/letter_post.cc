@@ -23,7 +23,7 @@ using Fate = LetterOrder::Fate;
 
 constexpr size_t kOrderBytes = size_t{1} << 20, kShortOrderBytes = size_t{16} << 10;
 
-// An abandoned order may have more than are carried out at once.
+// An abandoned order may have more items than one round handles.
 std::span<LetterOrder::Item> first_items(LetterOrder& order) {
   return {order.items.data(), std::min(order.items.size(), kLettersAtOnce)};
 }
@@ -85,10 +85,11 @@ Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order, J
   const std::string id = std::to_string(origin.created_ns) + '.' +
                          std::to_string(order.consumer->created_ns()) + '.' +
                          std::to_string(death.number);
-  // No id of a publisher begins with a line end.
+  // A publisher's message id cannot begin with a newline.
   std::string key = '\n' + id + ' ' + std::to_string(death.seq) + ' ' + origin.name() + ' ' +
                     order.consumer->name();
-  // The number is the date of the death. If the clock was set back since, the letter has an earlier one.
+  // The number is the time at which the job failed. If the clock was set back since, the dead
+  // letter has an earlier timestamp.
   auto died_ns = static_cast<int64_t>(death.number);
   if (const auto state = receiver.store->state(receiver.id); state && state.value().last_ts_ns != 0)
     died_ns = std::min(died_ns, state.value().last_ts_ns);
@@ -123,7 +124,7 @@ Result<void> write_letter(const StreamSetup& origin, const LetterOrder& order, J
   return {};
 }
 
-// Without a wait for the disk, so false may be wrong.
+// It does not wait for the disk, so it may return false for a deleted message.
 bool is_deleted(const StreamSetup& home, uint64_t seq) {
   return home.store->read_now(home.id, seq).is_gone();
 }

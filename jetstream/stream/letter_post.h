@@ -1,8 +1,9 @@
-// Step 2 of consumer/jobs.h: reads the jobs of a LetterOrder on a thread that may wait, and has the receiver store their
-// letters on its reactor.
+// Step 2 of consumer/jobs.h: reads the jobs of a LetterOrder on a thread that may block, and stores
+// their dead letters on the dead-letter stream's reactor.
 //
-// The store keeps an id in the record of each letter, so no crash leaves one without the other. A letter whose id the store
-// knows is not written again. Ids outlive deleted letters by kLetterIdLifeNs, whatever the receiver's duplicate_window is.
+// Each dead letter's record contains an id, so a crash cannot separate the two. A dead letter whose
+// id the store knows is not written again. Ids outlive deleted dead letters by kLetterIdLifeNs,
+// regardless of the stream's duplicate_window.
 #pragma once
 #include <functional>
 #include <optional>
@@ -15,11 +16,12 @@
 
 namespace pipit::js {
 
-// Only the server may say that a message is a dead letter, so a receiver removes from other messages every line that a client
-// could take for a header of one. Nothing: the block has no such line.
+// Only the server may mark a message as a dead letter. This removes every line that a client could
+// mistake for a dead-letter header. Returns nothing if the block has no such line.
 std::optional<std::string> without_letter_headers(std::string_view block);
 
-// `done` is called on the receiver's reactor, when the order has its results; never if the server stops first.
+// Calls `done` on the dead-letter stream's reactor when the order has its results, unless the
+// server stops first.
 void post_letters(Homes& homes, DirectReader& reader, const SetupRef& origin,
                   const LetterOrderRef& order, const std::function<void()>& done);
 

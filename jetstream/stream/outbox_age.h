@@ -21,14 +21,14 @@ class OutboxAge {
   // With more steps between its messages, the oldest messages expire late.
   static constexpr size_t kStepsMost = 256;
 
-  // Continues from what the store remembers. `clock` outlives this.
+  // Loads the stored clock steps. `clock` outlives this object.
   OutboxAge(const StreamSetup& setup, JsClock& clock);
   // [start] True if the stream has messages from before a step, whose timestamps do not tell their age.
   static bool has_steps(const StreamSetup& setup) {
     const auto shifts = read(setup);
     return !shifts || !shifts.value().empty();
   }
-  // False: the disk has not yet given out what the store remembers, so no message may expire.
+  // Returns false if the stored steps could not be read yet; no message may expire until then.
   bool load(const StreamSetup& setup);
 
   // The date, after all steps up to it were noted. Each new message needs it as its timestamp.

@@ -17,12 +17,13 @@ namespace pipit::js {
 
 class Receivers {
  public:
-  // The names of streams whose consumers may have another receiver now.
+  // The names of streams whose consumers may now have a different dead-letter stream.
   using Origins = std::set<std::string>;
 
-  // Why this stream may not have its entries: another receiver has one, or they form a cycle. Empty: it may.
+  // Returns an error text if another dead-letter stream already lists one of these origins, or if
+  // they form a cycle; otherwise an empty string.
   std::string find_conflict(const StreamConfig& config) const;
-  // Any stream that is new or has changed. One with a conflict receives nothing.
+  // Call it for every new or updated stream. A stream with a conflict receives no dead letters.
   Origins put(const SetupRef& stream);
   Origins remove(std::string_view name);
   LetterStreams find(const StreamSetup& stream, const ConsumerSetup& consumer) const;

@@ -137,7 +137,8 @@ void RollupNotes::tend(const SetupRef& setup, Instant now) {
   if (!next_at_ || next_at_ > now) return;
   next_at_ = {};
   if (unfinished_ == nullptr) {
-    // The deletions have to be safe first, or a power cut could leave the removal of the notes alone.
+    // The deletions must commit first. Otherwise a power failure could lose them, but keep the
+    // removal of their notes.
     shard_.when_settled(
         setup->ack_when, std::exchange(ticket_, 0),
         [&shard = shard_, setup, through = latest(*setup), failures = shard_.known_failures()] {

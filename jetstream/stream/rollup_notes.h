@@ -28,7 +28,8 @@ class RollupNotes {
            has_work(setup, publish, is_alone);
   }
 
-  // Call it right before messages that need a note are appended with these sequences. After an error they must not be.
+  // Call it right before appending messages that need a note at these sequences. After an error, do
+  // not append them.
   Result<void> write(const StreamSetup& setup, store::SequenceRange seqs);
   // Call it with the result of each step that deletes for such a message. True: it has worked.
   bool count(const Result<store::Receipt>& deleted);
@@ -41,7 +42,7 @@ class RollupNotes {
   bool has_unfinished() const { return unfinished_ != nullptr; }
   // Removes the notes of finished rollups, and has a worker continue unfinished ones. Not during a long rollup.
   void tend(const SetupRef& setup, Instant now);
-  // When tend() is wanted; none: not before something happens.
+  // When to call tend(); none if only an event can cause work.
   Instant next_at() const { return next_at_; }
 
  private:

@@ -23,7 +23,7 @@ bool account_has_room(const StreamSetup& stream, uint64_t more) {
   return stream.account == nullptr || stream.account->takes(more);
 }
 
-// By how much a stream grows at most if it gets `bytes`: not beyond its own max_bytes.
+// Returns the most that `bytes` can add to a stream, given its max_bytes.
 uint64_t growth_of(const StreamSetup& stream, uint64_t bytes) {
   if (bytes == 0 || stream.config.max_bytes <= 0) return bytes;
   const auto state = stream.store->state_now(stream.id);

@@ -10,14 +10,14 @@
 
 namespace pipit::js {
 
-// The server's limit only. As on nats-server streams may end a message above it: one that is full makes
-// room for the next message only when that is there.
+// Checks only the server's limit. As in nats-server, streams may exceed it by one message, because
+// a full stream evicts only after the append.
 bool has_room(const StreamSetup& stream);
 // Both limits, for messages that are stored together: each one needs room after those before it. Nothing: there is room.
 // For more than one message, hold ServerBatches::storing until they are appended.
 std::optional<JsErr> find_limit_reached(const StreamSetup& stream,
                                         std::span<const store::NewMessage> messages);
-// The same refusal in the form of a store's.
+// Converts that refusal to a store error.
 inline Error limit_error(JsErr full) {
   return {Errc::exhausted, 0, "JetStream", api_error(full).description};
 }

@@ -1,6 +1,6 @@
-// Stream: publishes for which something has to be read from the disk, or searched for long. A worker does that first, and
-// whatever comes to this stream meanwhile is done afterwards, in its order. The publish is then checked and stored in one step,
-// as any other.
+// Stream: publishes whose checks need a disk read or a long search. A worker does that lookup
+// first, and the stream defers all later input in order. The publish is then checked and stored in
+// one step, like any other.
 #include <algorithm>
 #include <memory>
 
@@ -140,7 +140,8 @@ void Stream::do_behind(std::function<void()> task) {
 
 void Stream::do_deferred() {
   for (size_t i = 0; i < kDoneAtOnce && !suspended_ && !deferred_.empty(); ++i) {
-    // It stays in front meanwhile, so that what it brings about waits behind the others.
+    // The entry stays at the front while it runs, so that any work that it causes queues behind the
+    // other entries.
     const Deferred next = std::move(deferred_.front());
     deferred_.front().run = nullptr;
     next.run();
@@ -155,7 +156,7 @@ void Stream::do_deferred() {
   if (!suspended_ && !deferred_.empty()) shard_.tend_at(*this, shard_.clock().now());
 }
 
-// Gets are answered, and whoever waits for publishes goes on; these are no more for this stream.
+// Answers deferred gets and releases waiting callers. Deferred publishes are no longer stored.
 void Stream::end_deferred() {
   if (deferred_.empty()) return;
   shard_.defers(-1);

@@ -1,5 +1,6 @@
-// Stream: publishes that are traced. What becomes of one is found out by the same checks before it is taken, so that
-// others pay nothing for it. The texts are those of nats-server's own errors, which are not its API's.
+// Stream: traced publishes. The stream predicts the outcome by running its checks in advance, so
+// untraced publishes pay nothing. The texts are nats-server's internal errors, which differ from
+// its API errors.
 #include <memory>
 #include <string>
 #include <utility>
@@ -15,7 +16,7 @@ namespace {
 
 using Asked = PublishHeader;
 
-// A description names its value behind a colon.
+// Returns the value after the colon in an error's description.
 std::string value_in(const ApiError& error) {
   const size_t colon = error.description.find(": ");
   return colon == std::string::npos ? "" : error.description.substr(colon + 2);

@@ -38,7 +38,7 @@ std::optional<uint64_t> sequence_of(std::string_view key) {
   return seq;
 }
 
-// False: something is not what it should be.
+// Returns false if the state is malformed.
 bool read_state(const dom::object& object, DeliveryState::Values& state) {
   if (!read_pair(object, "delivered", state.delivered) ||
       !read_pair(object, "ack_floor", state.ack_floor))
@@ -69,7 +69,7 @@ std::string write_archived_consumer(const ArchivedConsumer& consumer) {
   std::string text;
   proto::JsonWriter json(text);
   json.begin_object();
-  if (consumer.created_ns != 0)  // nats-server passes over it
+  if (consumer.created_ns != 0)  // nats-server ignores this field
     json.field("created", proto::format_unix_ns(consumer.created_ns));
   json.key("config");
   write_consumer_config(json, consumer.config);

@@ -1,4 +1,4 @@
-// A consumer as a backup holds it since nats-server 2.15: its configuration, and how far it is, in one
+// A consumer in the backup format of nats-server 2.15: its configuration and delivery state in one
 // JSON object. Pure.
 #pragma once
 #include <cstdint>
@@ -17,7 +17,8 @@ struct ArchivedConsumer {
 };
 
 std::string write_archived_consumer(const ArchivedConsumer& consumer);
-// `name`: as the entry says it. Errc::invalid_argument: the text is no consumer.
+// `name` comes from the archive entry. Returns Errc::invalid_argument if the text is not a valid
+// consumer.
 Result<ArchivedConsumer> read_archived_consumer(std::string_view name, std::string_view text);
 
 }  // namespace pipit::js

@@ -6,7 +6,7 @@
 namespace pipit::js {
 namespace {
 
-// The members that all of them have around their own.
+// Writes the fields that all backup advisories share, around the specific ones.
 template <class Own>
 Advisory backup_advisory(const Settings& settings, int64_t now_ns, const std::string& stream,
                          const char* subject, const char* kind, const Own& own,

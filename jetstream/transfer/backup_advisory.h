@@ -1,5 +1,5 @@
-// Advisories about backups: one when it begins, one at the end. Bytes and order of members as
-// nats-server 2.15. Pure, but for ids.
+// The advisories for the start and the end of a backup or restore. Their JSON matches nats-server
+// 2.15, including the field order. Pure, except for generating ids.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -13,11 +13,11 @@ namespace pipit::js {
 
 Advisory snapshot_began(const Settings& settings, int64_t now_ns, const std::string& stream,
                         const ArchivedState& state);
-// `error`: empty if it went well.
+// `error` is empty on success.
 Advisory snapshot_ended(const Settings& settings, int64_t start_ns, int64_t now_ns,
                         const std::string& stream, std::string_view error);
 Advisory restore_began(const Settings& settings, int64_t now_ns, const std::string& stream);
-// `bytes`: that have come.
+// `bytes` is the amount received.
 Advisory restore_ended(const Settings& settings, int64_t start_ns, int64_t now_ns,
                        const std::string& stream, uint64_t bytes);
 

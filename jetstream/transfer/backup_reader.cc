@@ -21,7 +21,7 @@ using archive::archive_fault;
 constexpr uint64_t kMessageMost = 64u << 20;    // as large as max_payload may be
 constexpr uint64_t kConsumerMost = 128u << 20;  // with a million messages pending
 
-// A source whose first bytes were looked at already.
+// A source that first returns the bytes that were read ahead.
 class Replayed final : public archive::ByteSource {
  public:
   Replayed(std::string begin, archive::ByteSource& rest) : begin_(std::move(begin)), rest_(rest) {}
@@ -72,7 +72,7 @@ class EntriesOfBackup {
   }
 
  private:
-  // The next entry with its body, which has to be there.
+  // Reads the next entry and its body. Fails if there is none.
   Result<void> next(uint64_t most) {
     auto head = entries_.next();
     if (!head) return head.take_error();
@@ -113,7 +113,7 @@ Result<void> read_files(archive::ByteSource& from, RestoreSink& to) {
     const auto more = files.next(file, archive::kBlockMost);
     if (!more) return more.error();
     if (!more.value()) return stream.end();
-    // The server that wrote it could not go on.
+    // This file means that the server failed while it wrote the backup.
     if (file.name == "errors.txt")
       return archive_fault("the backup is incomplete: " + file.content);
     PIPIT_TRY(stream.take(file.name, std::move(file.content)));

@@ -1,13 +1,14 @@
-// Reads a stream's backup, in the format of nats-server 2.15 or in the one before. The bytes may come
-// from anybody: what is no backup, or not all of one, is an error.
+// Reads a stream's backup, in the format of nats-server 2.15 or the previous one. The input is
+// untrusted: an invalid or incomplete backup causes an error.
 #pragma once
 #include "jetstream/archive/byte_stream.h"
 #include "jetstream/transfer/restore_sink.h"
 
 namespace pipit::js {
 
-// `from`: as it was written, compressed. Errc::invalid_argument: it is no whole backup. Other errors
-// are those of `from` and `to`. Returns at the end of the backup; there may be more in `from`.
+// `from` supplies the compressed backup. Returns Errc::invalid_argument if it is invalid or
+// incomplete; other errors come from `from` and `to`. It stops at the end of the backup, even if
+// `from` has more bytes.
 Result<void> read_backup(archive::ByteSource& from, RestoreSink& to);
 
 }  // namespace pipit::js

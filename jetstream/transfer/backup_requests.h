@@ -12,7 +12,7 @@ namespace pipit::js {
 struct SnapshotRequest {
   std::string deliver_subject;
   bool no_consumers = false;
-  int64_t chunk_size = 0, window_size = 0;  // 0: the usual ones
+  int64_t chunk_size = 0, window_size = 0;  // 0: the default
 };
 std::string read_snapshot_request(std::string_view body, bool strict, SnapshotRequest& out);
 

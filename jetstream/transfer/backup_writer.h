@@ -1,5 +1,5 @@
-// A stream's backup in the format of nats-server 2.15: its state, its consumers, and its messages as
-// they were at one moment, though the stream goes on.
+// Writes a stream's backup in the format of nats-server 2.15: its state, its consumers, and a
+// snapshot of its messages. The stream stays writable meanwhile.
 #pragma once
 #include <cstdint>
 #include <memory>
@@ -20,7 +20,8 @@ struct Backup {
   uint64_t written_messages = 0;
 };
 
-// The state of what `messages` holds; `now`: what the store says of the stream at about that time.
+// Computes the state of the snapshot `messages`. `now` is the stream's state at about the same
+// time.
 Result<ArchivedState> state_of_snapshot(store::Snapshot& messages, const store::StreamState& now);
 
 // Reads the store and writes into `to`, both of which may wait.

@@ -35,7 +35,7 @@ void ChunkReceiver::answer_current() {
   if (std::exchange(has_current_, false)) transfers_.publish(std::move(current_.reply), {}, {});
 }
 
-// False: the client has said that it was the last one.
+// Returns false after the client's last chunk.
 Result<bool> ChunkReceiver::next() {
   if (ended_) return false;
   answer_current();

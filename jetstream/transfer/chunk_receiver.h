@@ -1,7 +1,8 @@
-// ChunkReceiver: a backup as a client hands it over: in chunks, each answered by an empty message when it
-// was read, and an empty one at the end. A client that sends nothing for 5 s has gone.
+// ChunkReceiver: receives a backup from a client in chunks. It acknowledges each chunk with an
+// empty message after reading it. An empty chunk ends the backup. It times out if the client sends
+// nothing for 5 s.
 //
-// receive() on the reactor, all else on the transfer's thread.
+// receive() runs on the reactor, and everything else on the transfer's thread.
 #pragma once
 #include <condition_variable>
 #include <deque>
@@ -23,12 +24,12 @@ class ChunkReceiver final : public archive::ByteSource, public Receiver {
 
   bool receive(const HostMessage& message) override;
 
-  // Errc::timeout: nothing has come for too long.
+  // Returns Errc::timeout if the next chunk does not arrive in time.
   Result<size_t> read(char* out, size_t size) override;
-  // Reads on to the end, whatever comes.
+  // Discards the remaining chunks.
   Result<void> read_to_end();
-  // Where the client learns how it went: the reply of the last message, or of the next one that comes.
-  // Empty: there is none.
+  // Returns the subject for the restore's result: the reply subject of the last message, or of the
+  // next one to arrive. Empty if there is none.
   std::string last_reply();
   uint64_t bytes() const { return bytes_; }
 

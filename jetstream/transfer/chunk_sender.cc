@@ -49,7 +49,7 @@ Result<void> ChunkSender::write(std::string_view bytes) {
 
 Result<void> ChunkSender::wait_for_listener() {
   constexpr int kRests = 1000;  // 2 s
-  // The pattern by which a client hears answers may match the subject of the chunks, too.
+  // The client's wildcard inbox subscription may also match the chunks' subject.
   for (int rests = 0; !is_heard(Listener::literal); ++rests) {
     if (rests == kRests) return is_heard() ? Result<void>() : nobody_listens();
     if (!transfers_.rest()) return server_stops();

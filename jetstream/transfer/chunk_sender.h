@@ -1,8 +1,8 @@
-// ChunkSender: hands a backup to a client in chunks, as nats-server does. The client answers each with an
-// empty message; so many bytes are on their way at most as it has asked for. Who does not answer for 5 s,
-// or does not listen any more, gets no more.
+// ChunkSender: sends a backup to a client in chunks, as nats-server does. The client acknowledges
+// each with an empty message, and its window limits the bytes in flight. The transfer ends if the
+// client unsubscribes, or does not answer for 5 s.
 //
-// write() and end() on the transfer's thread, receive() on the reactor.
+// write() and end() run on the transfer's thread, and receive() on the reactor.
 #pragma once
 #include <condition_variable>
 #include <memory>
@@ -19,15 +19,15 @@ class ChunkSender final : public archive::ByteSink, public Receiver {
  public:
   struct Wish {
     std::string to;                           // where chunks are published
-    int64_t chunk_size = 0, window_size = 0;  // 0: the usual ones
+    int64_t chunk_size = 0, window_size = 0;  // 0: the default
   };
-  // `answers`: the subject where answers come, without its last tokens.
+  // `answers` is the prefix of the acknowledgements' subjects.
   ChunkSender(Transfers& transfers, const Wish& wish, std::string answers);
 
-  // Waits until somebody listens: clients may do so when their request was answered.
+  // Waits for a subscriber, because clients may subscribe only after the API reply.
   Result<void> wait_for_listener();
   Result<void> write(std::string_view bytes) override;
-  // The rest, and a last message which says how it went.
+  // Sends the remaining bytes, and then a message with the outcome.
   void end(const Result<void>& outcome);
 
   bool receive(const HostMessage& message) override;

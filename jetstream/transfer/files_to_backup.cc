@@ -13,14 +13,15 @@
 namespace pipit::js {
 namespace {
 
-// The first time: all but the messages.
+// The first pass, which collects everything except the messages.
 struct Survey final : RestoreSink {
   FilesSurvey result;
   const uint64_t asked;
   const std::function<void(const ArchivedMessage&)>& on_message;
   store::SequenceSet messages;
   store::SequenceRange run{1, 0};  // of messages, not in the set yet
-  // Some of the newest, with their times: later files may say that the last ones were deleted.
+  // The newest sequences and their timestamps. It keeps several, because later files may delete the
+  // last ones.
   std::deque<std::pair<uint64_t, int64_t>> newest;
 
   Survey(uint64_t seq, const std::function<void(const ArchivedMessage&)>& each)
@@ -58,7 +59,7 @@ struct Survey final : RestoreSink {
   }
 };
 
-// The second time: the messages that are still there.
+// The second pass, which copies the messages that were not deleted.
 struct MessageCopy final : RestoreSink {
   const FilesSurvey& survey;
   archive::EntryWriter& entries;
@@ -75,7 +76,7 @@ struct MessageCopy final : RestoreSink {
   Result<void> reaches(uint64_t) override { return {}; }
 };
 
-// What of `all` is not in `without`, one range after the other.
+// Visits the ranges of `all` that are not in `without`, in order.
 template <class Visit>
 void visit_rest(store::SequenceRange all, const store::SequenceSet& without, const Visit& visit) {
   for (uint64_t seq = without.next_absent(all.first); seq <= all.last;) {
@@ -86,7 +87,7 @@ void visit_rest(store::SequenceRange all, const store::SequenceSet& without, con
   }
 }
 
-// Blocks by their numbers.
+// Sorts block files by their numbers.
 bool comes_before(const std::string& a, const std::string& b) {
   return a.size() != b.size() ? a.size() < b.size() : a < b;
 }

@@ -1,5 +1,5 @@
-// Makes a backup in today's format of the files in which nats-server keeps a stream. They are read twice, as
-// deletions lie behind what they delete; no more than a block of them is in memory.
+// Converts nats-server's files of a stream to a backup in the current format. It reads them twice,
+// because deletions follow the messages that they delete. Only one block is in memory at a time.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -17,7 +17,7 @@ namespace pipit::js {
 class FileFolder {
  public:
   virtual ~FileFolder() = default;
-  // Paths from the folder of the stream on.
+  // Returns paths relative to the stream's folder.
   virtual std::vector<std::string> names() = 0;
   virtual Result<std::string> read(const std::string& name) = 0;
 };

@@ -49,11 +49,13 @@ Result<void> NewStream::wait_for_disk() {
 Result<void> NewStream::message(const ArchivedMessage& message) {
   const auto at = [&] { return "message " + std::to_string(message.seq); };
   if (message.seq <= last_seq_) return archive_fault(at() + " is out of order");
-  // Others get it as it is, in the lines of the protocol. A stream also stores what is published with a wildcard.
+  // The subject is later written into protocol lines unescaped. Wildcards are valid, because
+  // streams store such publishes too.
   if (!proto::is_valid_subject(message.subject))
     return archive_fault(at() + " has an invalid subject");
   const StreamConfig& config = stream_->config;
-  // A stream that moves keeps what it had stored before its limit was lowered. Dead letters have no such limit.
+  // An imported stream keeps messages from before its limit was lowered. Dead letters have no such
+  // limit.
   if (!is_moved_ && !(stream_->receives_letters && letter::read(message.headers)) &&
       proto::exceeds_limit(message.headers, message.headers.size() + message.payload.size(),
                            config.max_msg_size))
@@ -90,7 +92,7 @@ Result<void> NewStream::removed(store::SequenceRange range) {
   if (range.first > last_seq_) return {};
   range.last = std::min(range.last, last_seq_);
   const auto removed = stream_->store->remove(stream_->id, range, false);
-  // There may be none.
+  // The range may have no messages.
   if (!removed && removed.error().code != Errc::invalid_argument) return removed.error();
   return {};
 }

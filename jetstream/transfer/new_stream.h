@@ -1,9 +1,9 @@
-// NewStream: fills a stream that nobody sees yet with what a backup says of it, and keeps its consumers
-// until it is complete. Messages keep their sequences and times; ids, times to live and schedules are
-// found in their headers again. The stream has no limits while it is filled.
+// NewStream: fills a hidden stream from a backup, and collects its consumers until the restore is
+// complete. Messages keep their sequences and timestamps; ids, TTLs and schedules are recovered
+// from their headers. The stream has no limits meanwhile.
 //
-// The store marks it as unfinished, and the next start deletes such a stream. One change of its settings makes it a
-// stream, together with its consumers.
+// The store marks the stream as unfinished, so that the next start deletes it. A single update of
+// its settings then makes it visible, together with its consumers.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -19,7 +19,7 @@ namespace pipit::js {
 
 class NewStream final : public RestoreSink {
  public:
-  // Waits a moment, for the disk; false: it is to end.
+  // Waits briefly for the disk. Returns false if the restore has to stop.
   using Rest = std::function<bool()>;
 
   // `now_ns`: what has expired by then is left out. An import keeps what nats-server has stored, whatever the limits of the

@@ -1,5 +1,5 @@
-// RestoreSink: what a backup says, one thing after the other, whatever its format. Who reads a backup
-// checks that it is whole; the sink checks what a stream cannot be.
+// RestoreSink: receives the contents of a backup in order, independent of its format. The reader
+// checks that the backup is complete, and the sink checks that the contents are valid for a stream.
 #pragma once
 #include <cstdint>
 #include <string_view>
@@ -18,18 +18,20 @@ struct ArchivedMessage {
 class RestoreSink {
  public:
   virtual ~RestoreSink() = default;
-  // Sequences rise. Those between two messages hold none.
+  // Messages arrive in ascending order. Skipped sequences have no message.
   virtual Result<void> message(const ArchivedMessage& message) = 0;
-  // Messages of these sequences were deleted, whether they came or not; none of them comes any more.
+  // These sequences were deleted, whether or not message() has received them. It will not receive
+  // them later.
   virtual Result<void> removed(store::SequenceRange range) = 0;
   virtual Result<void> consumer(ArchivedConsumer consumer) = 0;
-  // When the stream was made. Not every backup says so.
+  // The stream's creation time, which some backups lack.
   virtual void created(int64_t ts_ns) = 0;
   // See ArchivedState::is_moved.
   virtual void moved() {}
   // Each message that nats-server's files still have, also a deleted one. Sequences rise.
   virtual void found(const ArchivedMessage& /*message*/) {}
-  // The stream's last sequence, and when it was given out. Comes before reaches() of that sequence, if at all.
+  // The stream's last sequence and its timestamp. If called, it precedes reaches() for that
+  // sequence.
   virtual void ended(uint64_t /*last_seq*/, int64_t /*ts_ns*/) {}
   // The stream's last sequence is at least this.
   virtual Result<void> reaches(uint64_t last_seq) = 0;

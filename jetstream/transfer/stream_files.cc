@@ -13,7 +13,7 @@
 namespace pipit::js {
 namespace {
 
-// N of "msgs/N.blk"; nothing: it is called otherwise.
+// Returns the N of "msgs/N.blk", or nothing for another name.
 std::optional<uint32_t> number_in_name(std::string_view name, std::string_view end) {
   constexpr std::string_view kFolder = "msgs/";
   if (!name.starts_with(kFolder) || !name.ends_with(end)) return {};
@@ -35,7 +35,7 @@ DeliveryState::Values values_of(const archive::ConsumerFile& file) {
   return values;
 }
 
-// Where one begins that never wrote how far it is.
+// Returns the position of a consumer that has never stored its state.
 uint64_t before_first(const ConsumerConfig& consumer, uint64_t last_seq) {
   switch (consumer.deliver_policy) {
     case DeliverPolicy::by_start_sequence:
@@ -51,7 +51,8 @@ uint64_t before_first(const ConsumerConfig& consumer, uint64_t last_seq) {
 
 }  // namespace
 
-// Its members stand side by side there, where Pipit's have an object of their own.
+// nats-server puts the configuration's fields at the top level, whereas Pipit nests them in an
+// object.
 std::optional<ArchivedConsumer> read_consumer_definition(std::string_view text) {
   simdjson::dom::parser parser;
   simdjson::dom::object object;
@@ -90,7 +91,7 @@ Result<void> StreamFiles::take(std::string_view name, std::string content) {
 }
 
 Result<void> StreamFiles::take_block(uint32_t number, std::string block) {
-  // Bytes of it are missing then, so the record in which they were is damaged, too.
+  // A damaged chunk leaves a gap, so the record that spans it is found as damaged, too.
   if (auto plain = archive::decompress_block(block); !plain && damage_ == Damage::refuse)
     return plain;
   block_ = number;
@@ -139,10 +140,10 @@ Result<void> StreamFiles::take_record(const archive::BlockRecord& record) {
   return to_.message(message);
 }
 
-// It may come before its block or behind it.
+// An index may precede or follow its block.
 Result<void> StreamFiles::take_block_index(uint32_t number, std::string_view bytes) {
   const auto index = archive::read_block_index(bytes);
-  if (!index) return {};  // it is made anew of the block
+  if (!index) return {};  // the block alone is sufficient
   reach(index.value().last_seq, index.value().last_ts_ns);
   // The index does not list messages deleted at the front of a block.
   const uint64_t first = number == block_ ? block_first_ : last_ + 1;
@@ -151,11 +152,11 @@ Result<void> StreamFiles::take_block_index(uint32_t number, std::string_view byt
   return {};
 }
 
-// It may be older than the last blocks: what it says was deleted is.
+// The index may be older than the last blocks, but its deletions remain valid.
 Result<void> StreamFiles::take_index(std::string_view bytes) {
   const auto blocks = archive::read_stream_index(bytes, stream_);
   if (!blocks) return {};
-  uint64_t before = 0;  // of the block in front
+  uint64_t before = 0;  // of the previous block
   for (const archive::BlockIndex& block : blocks.value()) {
     if (before + 1 < block.first_seq) PIPIT_TRY(remove({before + 1, block.first_seq - 1}));
     for (const auto& [from, through] : block.deleted) PIPIT_TRY(remove({from, through}));

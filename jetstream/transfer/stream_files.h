@@ -1,6 +1,6 @@
-// StreamFiles: the files in which nats-server keeps one stream, as they lie in its store directory and in
-// backups before 2.15. They are handed over one by one, blocks by their numbers; the sink learns what they
-// say.
+// StreamFiles: parses nats-server's files of one stream, from its store directory or from a backup
+// older than 2.15. The caller passes them one by one, with blocks in numerical order, and the sink
+// receives their contents.
 #pragma once
 #include <cstdint>
 #include <deque>
@@ -26,10 +26,10 @@ class StreamFiles {
   StreamFiles(RestoreSink& to, std::string stream, Damage damage)
       : to_(to), stream_(std::move(stream)), damage_(damage) {}
 
-  // `name` from the stream's folder on: "msgs/1.blk", "obs/NAME/o.dat". Files that need not be known are
-  // passed over, those that cannot be read refused.
+  // `name` is relative to the stream's folder: "msgs/1.blk", "obs/NAME/o.dat". It skips irrelevant
+  // files, and rejects unreadable ones.
   Result<void> take(std::string_view name, std::string content);
-  // There is no other one.
+  // Call it after the last file.
   Result<void> end();
 
   uint64_t messages() const { return messages_; }
@@ -57,11 +57,11 @@ class StreamFiles {
   RestoreSink& to_;
   const std::string stream_;
   const Damage damage_;
-  uint64_t last_ = 0;                       // of the messages
-  uint64_t reaches_ = 0;                    // sequences were given out up to here
-  int64_t last_ts_ns_ = 0;                  // the latest time that is known of them
-  store::SequenceRange removals_{1, 0};     // gathered, as they follow each other
-  std::deque<store::SequenceRange> early_;  // of messages that are still to come
+  uint64_t last_ = 0;                       // the latest message's sequence
+  uint64_t reaches_ = 0;                    // the highest assigned sequence
+  int64_t last_ts_ns_ = 0;                  // the latest known timestamp
+  store::SequenceRange removals_{1, 0};     // merges adjacent removals
+  std::deque<store::SequenceRange> early_;  // removals of messages not read yet
   uint32_t block_ = 0;                      // the latest one, and its first message
   uint64_t block_first_ = 0;
   std::map<std::string, ConsumerFiles, std::less<>> consumers_;
@@ -72,7 +72,7 @@ class StreamFiles {
   std::vector<std::string> damaged_consumers_;
 };
 
-// Nothing: the text is no consumer's definition of nats-server's (obs/NAME/meta.inf).
+// Parses obs/NAME/meta.inf. Returns nothing if the text is not a valid consumer definition.
 std::optional<ArchivedConsumer> read_consumer_definition(std::string_view text);
 
 }  // namespace pipit::js

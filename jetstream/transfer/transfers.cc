@@ -62,7 +62,7 @@ bool Transfers::rest() {
 bool Transfers::run_on_worker(std::function<void()> fn) {
   const auto done = std::make_shared<bool>(false);
   push_(std::move(fn));
-  // Another task, as the worker tells what has changed when the first has ended.
+  // This is a separate task, because the worker publishes its advisories after the first one.
   push_([this, done] {
     const std::lock_guard lock(mutex_);
     *done = true;
@@ -91,7 +91,7 @@ void Transfers::unsubscribe(Host::Subscription subscription,
   const bool ran = homes_.run(kHome, [subscription](Shard& shard) {
     if (shard.host() != nullptr && subscription != 0) shard.host()->unsubscribe(subscription);
   });
-  if (!ran) return;  // the reactor may still know it
+  if (!ran) return;  // the reactor may still refer to the receiver
   const std::lock_guard lock(mutex_);
   std::erase(listening_, receiver);
 }

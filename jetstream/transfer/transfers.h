@@ -1,8 +1,8 @@
-// Transfers: backups on their way to clients, and from them. Each has a thread of its own, as it waits
-// for the disk and for its client, and ends with the server at the latest.
+// Transfers: the running backups and restores. Each has its own thread, because it blocks on the
+// disk and on its client. All end when the server stops.
 //
-// A transfer listens on the first reactor, and changes streams on the worker of the API; this is how it
-// gets there.
+// Through this class, a transfer subscribes on the first reactor, and changes streams on the API
+// worker.
 #pragma once
 #include <condition_variable>
 #include <functional>
@@ -20,7 +20,7 @@ namespace pipit::js {
 
 class Transfers {
  public:
-  // The reactor that they listen and publish on.
+  // The reactor on which transfers subscribe and publish.
   static constexpr size_t kHome = 0;
 
   // `push`: runs something on the worker of the API, soon, or never if the server stops.
@@ -29,14 +29,15 @@ class Transfers {
       : homes_(homes), push_(std::move(push)), memory_(memory) {}
   ~Transfers() { stop(); }
 
-  // [worker] Too many are under way for another one.
+  // [worker] True if the limit of concurrent transfers is reached.
   bool is_full();
-  // [worker] Runs `work` on a thread. False: that, or the server stops.
+  // [worker] Runs `work` on a new thread. Returns false if it cannot start another transfer, or the
+  // server is stopping.
   bool start(std::function<void()> work);
-  // [any thread] Their threads end soon, and are waited for. Idempotent. [not one of them]
+  // [any thread except a transfer's] Stops all transfers, and joins their threads. Idempotent.
   void stop();
 
-  // The rest is for their threads.
+  // The transfers' threads call the following functions.
 
   // Waits a moment; false: the server stops.
   bool rest();
@@ -46,7 +47,7 @@ class Transfers {
   Host::Subscription subscribe(const std::string& subject,
                                const std::shared_ptr<Receiver>& receiver);
   void unsubscribe(Host::Subscription subscription, const std::shared_ptr<Receiver>& receiver);
-  // Publishes an answer; in order.
+  // Publishes a reply. Calls keep their order.
   void publish(std::string subject, std::string headers, std::string payload);
 
   Homes& homes() { return homes_; }
@@ -65,7 +66,7 @@ class Transfers {
   std::condition_variable changed_;
   bool stopped_ = false;
   std::list<Running> running_;
-  std::vector<std::shared_ptr<Receiver>> listening_;  // that a reactor may still know
+  std::vector<std::shared_ptr<Receiver>> listening_;  // a reactor may still refer to these
 };
 
 }  // namespace pipit::js

@@ -42,7 +42,7 @@ struct ClientDetails {
   int64_t issued_ns = 0;                     // LoginGrant::issued_ns
   SenderSettings sender;                     // LoginGrant::sender
   bool tls_first = false;
-  bool token = false;  // it has sent one
+  bool token = false;  // the client has sent a token
 };
 
 }  // namespace pipit

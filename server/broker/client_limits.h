@@ -1,5 +1,5 @@
-// ClientLimits: what clients in the process are checked against, on whatever thread they call. One
-// for all clients of an account; they outlive the server, so they share it.
+// ClientLimits: the limits that in-process clients check on their calling thread. All clients of an
+// account share ownership of one object, because they can outlive the server.
 #pragma once
 #include <atomic>
 #include <cstddef>
@@ -20,7 +20,7 @@ struct ClientLimits {
     change(options, account);
   }
 
-  // [one thread at a time] From now on, also for clients that are there.
+  // [one thread at a time] Also applies to existing clients.
   void change(const Options& now, const AccountLimits& account) {
     max_pending = to_size(now.max_pending);
     const int64_t payload = lower_limit(now.max_payload, account.max_payload);

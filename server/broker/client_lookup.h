@@ -1,4 +1,4 @@
-// Finds a client, and describes it to itself.
+// Finds a client by its id, and builds the user info that a client can request.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -10,8 +10,8 @@ namespace pipit {
 struct Broker;
 class Endpoint;
 
-// [reactor 0] Has `act` done on the reactor of the client or leaf node `cid`, and `then` called here with what it has
-// returned; nothing: there is no such client.
+// [reactor 0] Runs `act` on the reactor of the client or leaf node `cid`. Then calls `then` on
+// reactor 0 with the result, or with nothing if there is no such client.
 void with_client(Broker& broker, uint64_t cid, std::function<std::string(Endpoint&)> act,
                  std::function<void(std::optional<std::string>)> then);
 

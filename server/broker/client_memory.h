@@ -37,9 +37,9 @@ class ClientMemory {
   std::string await_login(const Endpoint& client, size_t bytes, const Exemption& is_exempt);
   // Call it when the account and the rights of `client` are set.
   std::string log_in(const Endpoint& client, const Login& login, const Exemption& is_exempt);
-  // Only tests. `text_bytes`: of subject, queue and sid.
+  // Checks without charging. `text_bytes` is the size of the subject, queue and sid.
   std::string check_subscription(const Endpoint& client, size_t text_bytes);
-  // Null: there is no limit, or it is no such client.
+  // Returns null if there is no memory limit, or the client has no owner.
   std::shared_ptr<MemoryOwner> owner_of(const Endpoint& client) const;
 
   // ---- Any endpoint.
@@ -47,14 +47,14 @@ class ClientMemory {
   // After add_subscription(): a trie has grown by `bytes` for it.
   void add_to_trie(const Endpoint& endpoint, const SubscriptionRecord& sub, size_t bytes);
   void remove_subscription(const Endpoint& endpoint, const SubscriptionRecord& sub, bool is_served);
-  // It is being destroyed.
+  // Call it when the endpoint is destroyed.
   void forget(const Endpoint& endpoint);
   void count_endpoints(size_t count);
 
   // ---- Before a client is known.
   void count_tls(size_t streams, size_t handshakes);
   void count_request_heads(size_t bytes) { heads_.set(bytes); }
-  // False: the refusal is counted.
+  // Returns false, and counts the refusal, if there is no memory for a handshake.
   bool admits_handshake() const;
 
  private:

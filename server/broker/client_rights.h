@@ -26,7 +26,7 @@ class ClientRights {
   bool may_publish(std::string_view subject, Reactor& reactor) {
     return access_ == nullptr || check_publish(subject, reactor);
   }
-  // True if it may publish there by its own right, not only as an answer.
+  // True if the permissions allow this publish without `allow_responses`.
   bool has_lasting_right(std::string_view subject, Reactor& reactor) const;
   // A message with this reply subject was delivered, so `allow_responses` may permit an answer. `reply` may be empty.
   void expect_answer(std::string_view reply, Reactor& reactor) {

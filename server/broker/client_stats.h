@@ -49,7 +49,7 @@ class ClientStats {
   void copy_to(ConnectionSnapshot& snapshot) const;
 
   int64_t start_ns, stop_ns = 0;
-  int64_t last_activity_ns;  // messages and subscriptions; PING and PONG are none
+  int64_t last_activity_ns;  // of messages and subscriptions, but not PING or PONG
   int64_t rtt_ns = 0;
 
  private:

@@ -15,7 +15,7 @@ void ClientSubscriptions::set_limit(int64_t most) {
 }
 
 SubscribeError ClientSubscriptions::check_limits(std::string_view subject) const {
-  // A client in the process was checked on the thread that called.
+  // An in-process client was checked on its calling thread.
   if (!owner_.is_client() || owner_.way() == kInProcess) return {};
   if (const uint32_t max_tokens = owner_.reactor().settings().options.max_sub_tokens;
       max_tokens > 0) {

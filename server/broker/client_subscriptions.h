@@ -32,7 +32,7 @@ struct SubscribeError {
   };
   Kind kind = Kind::none;
   std::string text = {};   // of the -ERR
-  std::string cause = {};  // only Kind::service: its own words, without the subject
+  std::string cause = {};  // only Kind::service: the reason without the subject
 
   explicit operator bool() const { return kind != Kind::none; }
 };

@@ -23,7 +23,7 @@ class ClockWatch {
 
  private:
   const std::function<void(int64_t)> on_step_;
-  std::mutex mutex_;  // of changes of the offset
+  std::mutex mutex_;  // guards changes of the offset
   std::atomic<int64_t> offset_ns_;
   std::atomic<int64_t> untaken_ns_{0};
 };

@@ -9,11 +9,12 @@ enum class Delivered : uint8_t {
   yes,
   // Delivered, and the publisher has to pause, because this subscriber is far behind:
   behind,       // it still reads
-  nearly_full,  // it still reads, and its buffer is nearly full; or it is a client in the process
+  nearly_full,  // it reads, but its buffer is nearly full; or it is in-process
   stopped,      // it has read nothing for a while
   // Delivered, and the publisher has to pause until fewer messages wait for the disk.
   flooding,
-  // Delivered to a client for which much waits. The publisher is passed to Endpoint::pause_publisher().
+  // Delivered to a client with a large backlog. The publisher is passed to
+  // Endpoint::pause_publisher().
   link_full,
 };
 

@@ -54,7 +54,7 @@ class BanService {
                                     std::optional<int64_t> issued_ns) const = 0;
 };
 
-// The clients in the process that live on one reactor. Called on its thread.
+// The in-process clients of one reactor. Called on its thread.
 class LocalClients {
  public:
   virtual ~LocalClients() = default;
@@ -80,20 +80,22 @@ class SubscriptionService {
   // accepted, end() follows, and `client`, `sub` and the views of `served` are valid until then.
   virtual std::string begin(Endpoint& client, const SubscriptionRecord& sub,
                             const ServedSubject& served) = 0;
-  // By UNSUB, its maximum, a close, the loss of the right, or ServedSubscriptions::end(). May be called inside a delivery.
+  // The subscription has ended by UNSUB, its message limit, a close, a lost permission, or
+  // ServedSubscriptions::end(). May be called inside a delivery.
   virtual void end(Endpoint& client, const SubscriptionRecord& sub) = 0;
   // A reload was applied to all endpoints of the reactor.
   virtual void on_settings() = 0;
-  // The client has other rights, which still allow `sub`.
+  // The client's permissions have changed, and still allow `sub`.
   virtual void on_rights(Endpoint&, const SubscriptionRecord&) {}
-  // Endpoint::has_room() has said no, and may say yes now.
+  // Endpoint::has_room() returned false earlier, and may return true now.
   virtual void on_room(Endpoint&) {}
   // Only for presence, and for any subscription of a client: whether it counts from now on. It may be repeated, with
   // another identity of the client, and may be called inside a delivery.
   virtual void count(Endpoint&, const SubscriptionRecord&, [[maybe_unused]] bool is_present) {}
   // False: requests of this account are routed like other messages.
   virtual bool answers(const Account&) const { return false; }
-  // The client has the right to it. `served.inner` may be empty. The views end with the call.
+  // Handles a permitted request. `served.inner` may be empty. The views are valid only during the
+  // call.
   virtual void request(Endpoint&, const ServedSubject&, [[maybe_unused]] std::string_view reply) {}
 };
 

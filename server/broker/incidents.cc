@@ -34,7 +34,7 @@ void Incidents::login_failed(std::string_view ip, std::string_view user, int64_t
   guessers_.reserve(kAddresses);
   auto found = std::ranges::find(guessers_, address, &KeptGuesser::ip);
   if (found == guessers_.end()) {
-    // Whoever guesses from very many addresses must not hide who guesses very often from one.
+    // Single failures from many addresses must not evict an address with many failures.
     if (guessers_.size() == kAddresses)
       guessers_.erase(std::ranges::min_element(guessers_, {}, [&](const KeptGuesser& each) {
         return std::pair(each.recent(now_ns, minute_ns_), each.last_ns);

@@ -1,8 +1,8 @@
-// Incidents: what went wrong lately and no counter tells: which clients were cut off, from which addresses logins
-// failed, whether connections were refused, what a start or a reload could not apply, and which parts fail.
-// Monitoring shows it.
+// Incidents: recent problems that counters cannot describe: disconnected slow consumers, addresses
+// with failed logins, refused connections, settings that a start or reload could not apply, and
+// failing parts. Monitoring shows them.
 //
-// Any thread. Its lock is taken only to record an incident, and when monitoring reads them.
+// Any thread. The lock is taken only to record an incident, and when monitoring reads them.
 #pragma once
 #include <array>
 #include <chrono>
@@ -67,7 +67,7 @@ class Incidents {
   void login_failed(std::string_view ip, std::string_view user, int64_t now_ns);
   // The system has no more descriptors or memory for connections.
   void accept_failed(int sys_errno, int64_t now_ns);
-  // Empty: the last one was taken.
+  // An empty `error` means that the reload succeeded.
   void reloaded(std::string error);
   // Replaces those of `account`.
   void set_unapplied_streams(std::string_view account, const std::vector<UnappliedStream>& streams);
@@ -78,7 +78,7 @@ class Incidents {
   // ends the failure. So does a day without a call, because the part may be gone.
   void set_failure(const std::string& what, const std::string& why);
 
-  // What happened after the one with this number; 0: all that is remembered.
+  // Returns the disconnections after this number; 0 returns all recorded ones.
   std::vector<CutOff> cut_off_since(uint64_t number) const;
   std::vector<Guesser> guessers() const;
   struct Refusal {
@@ -125,7 +125,7 @@ class Incidents {
   };
 
   const int64_t minute_ns_;
-  mutable std::mutex mutex_;         // of what follows
+  mutable std::mutex mutex_;         // guards the members below
   std::vector<KeptCutOff> cut_off_;  // oldest first
   uint64_t cut_off_count_ = 0;
   std::vector<KeptGuesser> guessers_;

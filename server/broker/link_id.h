@@ -39,7 +39,7 @@ constexpr uint64_t link_id(uint64_t number, uint32_t cluster, bool of_hub, bool 
   return number | kOfLink | uint64_t{cluster} << kClusterShift | (of_hub ? kOfHub : 0) |
          (of_fronts ? kOfFronts : 0);
 }
-// What monitoring and the log show.
+// The connection id that monitoring and the log show.
 constexpr uint64_t shown_number(uint64_t cid) { return cid & ((uint64_t{1} << kClusterShift) - 1); }
 
 constexpr uint32_t cluster_of(uint64_t cid) {

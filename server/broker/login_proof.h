@@ -25,7 +25,7 @@ class LoginProof {
  public:
   struct State {
     bool holds = true;
-    std::string_view error;  // told to the client if it is over, a static text; empty: nothing
+    std::string_view error;  // static text for the client if the login has ended; else empty
     proto::CloseReason reason = proto::CloseReason::client_closed;
     int64_t expires_ns = 0;                               // Unix time; 0: never
     std::string_view expired = proto::err::kAuthExpired;  // told to the client at that time
@@ -34,13 +34,14 @@ class LoginProof {
   LoginProof() = default;
   virtual ~LoginProof() = default;
   LoginProof(const LoginProof&) = delete;
-  // [any reactor] At this Unix time. Asked again after Reactor::check_logins().
+  // [any reactor] Returns the login's state at this Unix time. Called again after
+  // Reactor::check_logins().
   virtual State now(int64_t unix_ns) const = 0;
-  // The name of a user who logs in by a key; empty: the key is all there is.
+  // The name of a user who logs in with a key; empty if the user has no name.
   virtual std::string_view user_name() const { return {}; }
   // What presence shows of the user beside its name: a JSON object, or empty.
   virtual std::string_view presence_data() const { return {}; }
-  // Null: the login rests on no JWT of a user.
+  // Returns null if the login is not based on a user JWT.
   virtual const UserJwtFacts* jwt_facts() const { return nullptr; }
   // [any reactor] After a reload: whether the new settings would accept the client, with the same
   // rights or those of rights().
@@ -54,7 +55,8 @@ class LoginProof {
                               [[maybe_unused]] const Settings& now) const {
     return false;
   }
-  // Those that a login would get now. Null: all, or they never change in place. An error says why it would be refused.
+  // Returns the permissions that a login would get now, or why it would be refused. Null means
+  // unrestricted, or that they never change in place.
   virtual Result<Rights> rights(const Settings&) const { return Rights(); }
 };
 

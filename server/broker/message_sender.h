@@ -23,7 +23,8 @@ class Reactor;
 
 // What a publisher keeps between messages, so that one without rules pays no more than a branch.
 struct SenderRules {
-  // 1 if is_named, or it has a `reply` list or a rate. No bool, so that it shares a branch with the size of the headers.
+  // 1 if is_named is set, or the publisher has a `reply` list or a rate. It is an integer so that
+  // one branch can test it together with the header size.
   uint8_t any = 0;
   bool is_named : 1 = false;    // the server writes its identity into Pipit-User
   bool is_trusted : 1 = false;  // its own Pipit-User stays

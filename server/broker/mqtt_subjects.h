@@ -11,10 +11,10 @@ namespace pipit {
 
 inline constexpr std::string_view kMqttSubjects = "$MQTT.", kMqttQueued = "$MQTT.msgs.",
                                   kMqttRetained = "$MQTT.rmsgs.";
-// Has the QoS of the publisher, on each message of an MQTT client.
+// This header carries the publisher's QoS on each message from an MQTT client.
 inline constexpr std::string_view kMqttQosHeader = "Nmqtt-Pub";
 
-// The subject of the message that `subject` is a copy of. Empty: it is no copy.
+// Returns the subject of the original message, or an empty view if `subject` is not that of a copy.
 constexpr std::string_view original_of_mqtt_copy(std::string_view subject) {
   if (subject.starts_with(kMqttQueued)) return subject.substr(kMqttQueued.size());
   if (subject.starts_with(kMqttRetained)) return subject.substr(kMqttRetained.size());

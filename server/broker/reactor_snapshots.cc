@@ -12,7 +12,7 @@
 namespace pipit {
 namespace {
 
-// As SnapshotPlace::work.
+// In the units of SnapshotPlace::work.
 constexpr size_t kSnapshotWorkPerTurn = 4096, kWorkOfSlot = 8, kWorkOfConnection = 8;
 
 struct SnapshotCollection {

@@ -30,7 +30,7 @@ struct ServedSubject {
   bool is_count = false;        // of Kind::presence
   bool wants_mark = false;      // of Kind::last and Kind::after
   bool is_time = false;         // of Kind::after: `sequence` is in Unix milliseconds
-  std::string_view inner = {};  // empty: the subject lacks a part, or a number is not one
+  std::string_view inner = {};  // empty if a token is missing, or a number is invalid
   std::string_view stream = {};
   uint64_t stream_id = 0, sequence = 0, count = 0;
 
@@ -43,7 +43,7 @@ struct ServedSubject {
     return subject.starts_with(kBefore) ? read(subject) : ServedSubject();
   }
   explicit operator bool() const { return kind != Kind::none; }
-  // `subject`: the whole one, which a rule may deny, too.
+  // `subject` is the complete subject, which a rule may also deny.
   bool is_allowed(const PermissionSet& rights, std::string_view subject) const;
 
  private:

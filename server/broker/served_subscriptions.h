@@ -19,7 +19,8 @@ struct Outgoing;
 
 class ServedSubscriptions {
  public:
-  // Bytes that may wait for a client in the process before Endpoint::has_room() returns false.
+  // The bytes that may be pending for an in-process client before Endpoint::has_room() returns
+  // false.
   static constexpr size_t kWindow = size_t{64} << 10;
 
   explicit ServedSubscriptions(Endpoint& client) : client_(client) {}

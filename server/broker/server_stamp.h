@@ -1,5 +1,5 @@
-// ServerStamp: which server says something, and when: the "server" of everything that the system account
-// gets. One thread.
+// ServerStamp: writes the "server" field of system account messages, which has the server's
+// identity and the time. One thread.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -15,11 +15,12 @@ class ServerStamp {
  public:
   explicit ServerStamp(const Broker& broker) : broker_(broker) {}
 
-  // An object.
+  // Writes the stamp as a JSON object.
   void write(proto::JsonWriter& json);
-  // The beginning of an event's JSON, up to the comma behind "server". `type`: "client_connect".
+  // Returns the start of an event's JSON, through the comma after "server". An example of `type` is
+  // "client_connect".
   std::string begin_event(std::string_view type);
-  // The part of it that a request for identities alone gets.
+  // Writes only the fields that identify the server.
   void write_identity(proto::JsonWriter& json) const;
 
  private:

@@ -1,5 +1,5 @@
-// SystemEvents: whom endpoints tell of clients that come and go, for messages in the system account. Any
-// reactor calls.
+// SystemEvents: endpoints report connects and disconnects to this interface, which publishes them
+// in the system account. Any reactor may call it.
 #pragma once
 #include <string>
 
@@ -14,17 +14,18 @@ namespace pipit {
 class SystemEvents {
  public:
   virtual ~SystemEvents() = default;
-  // Does anybody listen there? Else nobody need be told, and nothing be gathered for it.
+  // False if the events have no subscriber, so callers can skip collecting and reporting them.
   virtual bool wanted() const = 0;
   // `jwt` may be null.
   virtual void client_changed(ConnectionEvent::Kind kind, ConnectionSnapshot client,
                               const UserJwtFacts* jwt) = 0;
-  // The auth callout in `account` was asked about a client that is refused. Call it whatever wanted() says.
+  // Reports that the auth callout in `account` was consulted for a refused client. Call it
+  // regardless of wanted().
   virtual void callout_refused(const std::string& account, ConnectionSnapshot client,
                                std::string reason) = 0;
-  // [reactor 0] The "server" of a message that tells of something.
+  // [reactor 0] Writes the "server" field of an event.
   virtual void write_stamp(proto::JsonWriter& json) = 0;
-  // It has a client more, or one less.
+  // The account's number of clients has changed.
   virtual void account_changed(const Account& account) = 0;
 };
 

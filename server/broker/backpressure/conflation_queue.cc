@@ -25,7 +25,7 @@ void copy_late(const proto::Message& message, HeldMessage& to) {
   to.message = copy.write(at);
 }
 
-// With what the allocator adds.
+// Includes the allocator's overhead.
 size_t bytes_of(const ConflationQueue::Late& late) {
   return sizeof late + sizeof(net::Slab) + 16 + late.held.slab.capacity();
 }

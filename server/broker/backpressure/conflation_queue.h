@@ -59,7 +59,7 @@ class ConflationQueue {
   ConflationQueue() = default;
   ConflationQueue(const ConflationQueue&) = delete;
 
-  // From now on. What waits already is not affected.
+  // Applies to future messages only.
   void change_rules(std::vector<SlowConsumerRule> rules, size_t max_bytes) {
     rules_ = std::move(rules);
     max_bytes_ = max_bytes;
@@ -69,7 +69,8 @@ class ConflationQueue {
   // See above. `sub` is the subscription in `ref`.
   bool keep(const router::SubRef& ref, const SubscriptionRecord& sub, const proto::Message& message,
             int64_t now_ns);
-  // Messages to this subject must arrive, until kMaxReplies others are expected. Those to "_INBOX..." always must.
+  // Replies to this subject are never dropped, until kMaxReplies newer ones are expected. Messages
+  // to "_INBOX..." are never dropped either.
   void expect_reply(std::string_view subject);
   // False: no message waits for the subscription in this slot.
   bool has_any_of(uint32_t slot) const;
@@ -83,7 +84,7 @@ class ConflationQueue {
     return next().front();
   }
   void pop();
-  // Of memory.
+  // The memory that the queue uses.
   size_t bytes() const { return newest_.bytes + oldest_.bytes; }
   // How many were dropped since the last call.
   uint64_t take_dropped() { return std::exchange(dropped_, 0); }
@@ -91,7 +92,7 @@ class ConflationQueue {
  private:
   // The rule for this message. SlowConsumer::disconnect: it must arrive.
   SlowConsumer action_for(const SubscriptionRecord& sub, const proto::Message& message) const;
-  // An empty one owns no memory: most readers keep up.
+  // An empty queue allocates nothing, because most readers keep up.
   class Queue {
    public:
     bool empty() const { return head_ == all_.size(); }
@@ -101,7 +102,7 @@ class ConflationQueue {
     const Late& front() const { return all_[head_]; }
     void push(Late&& late);
     void pop();
-    std::vector<Late> take();  // all, and is empty then
+    std::vector<Late> take();  // moves all messages out
 
     size_t bytes = 0;
 
@@ -109,7 +110,7 @@ class ConflationQueue {
     std::vector<Late> all_;
     size_t head_ = 0;  // what is before it was popped
   };
-  // Of a message in newest_: a subscription gets each subject once.
+  // Identifies a message in newest_, which has one per subscription and subject.
   struct Key {
     uint32_t generation;
     std::string_view subject;

@@ -1,5 +1,5 @@
-// DiskWaits: how often and how long the publishers of one reactor were read no further, because the disk had not taken
-// what they had published. One thread.
+// DiskWaits: counts how often and how long the publishers of one reactor were paused because the
+// disk was behind. One thread.
 #pragma once
 #include <algorithm>
 #include <cstdint>

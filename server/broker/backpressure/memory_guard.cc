@@ -100,7 +100,7 @@ void MemoryGuard::free_spares_later() {
   if (!timer_.armed()) reactor_.timers().arm(timer_, reactor_.now_ns() + kReturnEveryNs);
 }
 
-// The turn that follows arms the timer again if there is still much.
+// The next turn arms the timer again if much spare memory remains.
 void MemoryGuard::on_timer() {
   next_report_ns_ = 0;
   reactor_.chunks().free_kept();
@@ -210,7 +210,7 @@ void MemoryGuard::join_round() {
   round_growth_ = growth();
 }
 
-// If another reactor has begun one, the end of that round is still to be posted here.
+// If another reactor has started a round, it will also post the end of that round here.
 void MemoryGuard::begin_round() {
   join_round();
   if (!reactor_.broker().memory_round.exchange(true)) post_step(std::make_shared<Round>());

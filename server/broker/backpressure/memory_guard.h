@@ -50,7 +50,7 @@ class MemoryGuard {
   size_t read_size() const { return read_size_; }
   // Publishers slow down for a client with so many pending bytes, also if max_pending is far away.
   size_t stall_size() const { return stall_size_; }
-  // An endpoint is paused from now on, or no longer.
+  // Call it when an endpoint is paused or resumed.
   void count_paused(bool paused);
 
   // Only with a limit: `endpoint` has `bytes` of buffers outside of slabs now. Call it with 0 before it is destroyed.
@@ -74,7 +74,7 @@ class MemoryGuard {
   void on_timer();
   void report();
   void weigh_after_growth();
-  // Returns MemoryLedger::excess() after all that costs no client its connection.
+  // Frees all memory that it can without closing a client, and returns MemoryLedger::excess().
   int64_t make_room();
   Survey survey();
   // Closes clients of at least `least_weight` until the excess is down to `allowed` bytes, or this reactor has freed `enough`

@@ -20,7 +20,8 @@ class Reactor;
 class PausedPublishers {
  public:
   bool empty() const { return by_cid_ == nullptr; }
-  // May be called inside a delivery, like the others. False: it is paused already, or is no endpoint.
+  // Like the other methods, it may be called inside a delivery. Returns false if the publisher is
+  // already paused, or is not an endpoint.
   bool pause(Reactor& reactor, const Origin& receiver, const Origin& publisher);
   void resume_all(Reactor& reactor, const Origin& receiver);
   // Resumes the leaf links among them. They are not paused again before resume_all().

@@ -20,8 +20,8 @@ enum class Pause : uint8_t {
   rate,           // the client has used up its rate
   trace,          // many of its traces are not sent yet
   upload,         // it waits in the UploadQueue
-  full_link,      // a leaf link, or a client in the process, has no room for its messages
-  full_inbox,     // the latter, if the publisher is a client in the process, too
+  full_link,      // a leaf link or an in-process client has no room for its messages
+  full_inbox,     // the latter, if the publisher is in-process too
   mqtt_session,   // the answer to its last packet waits for its session
   mqtt_store,     // many of its MQTT messages are not stored yet
   http_request,   // much has arrived behind an HTTP request that is not answered yet
@@ -58,7 +58,7 @@ class Pauses final : private net::Timer {
   bool has_other_than(Pause one, Pause other) const {
     return (reasons_ & ~(bit(one) | bit(other))) != 0;
   }
-  // True during a pause that is no sign of a dead peer, although its PONG waits unread for long.
+  // True during a pause that can leave a live peer's PONG unread for a long time.
   bool may_last_long() const {
     return has(Pause::rate) || has(Pause::full_link) || has(Pause::upload);
   }
@@ -70,7 +70,7 @@ class Pauses final : private net::Timer {
 
   // Pauses for kStallNs, unless it has stalled kStalls times since allow_stalls().
   void stall();
-  // Counts `taken` stalls from now on, in place of those so far.
+  // Resets the stall count to `taken`.
   void allow_stalls(uint8_t taken = 0) { stalls_taken_ = taken; }
   void never_stall() { stalls_taken_ = kStalls; }
   uint8_t stalls_taken() const { return stalls_taken_; }
@@ -78,7 +78,7 @@ class Pauses final : private net::Timer {
   // Pauses until Reactor::disk_is_behind() is false.
   void wait_for_disk();
 
-  // Pauses until link_has_room() was called as often.
+  // Pauses until each call has a matching link_has_room().
   void wait_for_link();
   void link_has_room();
   // Numbers the messages that had a subscriber. A link sees by a gap that some of them went elsewhere.

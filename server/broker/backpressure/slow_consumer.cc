@@ -41,7 +41,7 @@ void close_slow_consumer(Endpoint& client, proto::CloseReason reason, std::strin
   const MessageCount lost = client.pending_messages();
   if (client.is_link()) line += "; " + lost_text(lost);
   LogLevel level = client.is_link() ? LogLevel::warning : LogLevel::info;
-  // Other clients connect again.
+  // Clients on sockets reconnect, but an in-process client stays closed.
   if (client.way() == kInProcess) {
     level = LogLevel::error;
     if (cause.empty()) line += ": its callbacks are too slow for its messages";

@@ -14,10 +14,10 @@ struct Delivery::AccountHop {
   Account* account;
   std::string to;
   Named named;
-  size_t parent = 0;  // the first leg is its own
+  size_t parent = 0;  // the first hop is its own parent
   uint32_t depth = 0;
-  std::shared_ptr<const ServiceRoute> route;  // that it came by; null: as it was published
-  std::string reply;                          // made for its service
+  std::shared_ptr<const ServiceRoute> route;  // null in the publisher's account
+  std::string reply;                          // generated for the service
   ClientInfo asker;
   router::MatchRef match;
   std::vector<Picked> picked;
@@ -25,9 +25,9 @@ struct Delivery::AccountHop {
   bool answers = false;  // to a reply subject that somebody else chose
   bool taken = false;
   bool traced = false;  // see delivery_trace.cc
-  bool ends = false;    // it is not delivered here, nor further
+  bool ends = false;    // it is neither delivered nor forwarded
 
-  // Somebody on another reactor has it, as far as is known here.
+  // True if the message goes to another reactor, as far as this one knows.
   bool goes_elsewhere() const {
     return std::ranges::any_of(match->slices,
                                [this](const router::ReactorSlice& slice) {

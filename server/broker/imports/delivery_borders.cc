@@ -1,5 +1,4 @@
-// Delivery across the borders of accounts: service imports and the answers to their requests, and
-// subscribers who import a stream.
+// Delivery across account boundaries: service imports, their replies, and stream imports.
 #include <algorithm>
 #include <utility>
 
@@ -19,12 +18,12 @@
 namespace pipit {
 namespace {
 
-// Nobody chains so many services, nor sends one message to so many.
+// These limits are far above any realistic chain or fan-out of services.
 constexpr uint32_t kMaxDepth = 64;
 constexpr size_t kMaxLegs = 4096;
 constexpr std::string_view kRequestInfo = "Nats-Request-Info";
 constexpr std::string_view kJetStream = "$JS.", kAdvisories = "$JS.EVENT.";
-// Whoever acknowledges does so by an import of its own.
+// Acknowledgements use their own import, so this reply subject is not replaced.
 constexpr std::string_view kAckReply = "$JS.ACK.";
 
 bool needs_import_mark(const Endpoint* publisher, const proto::Message& message) {
@@ -91,7 +90,7 @@ const Delivery::Named* Delivery::map(const Mappings& mappings, const proto::Mess
                                      const net::SlabRef& slab) {
   std::string subject;
   if (!mappings.apply(message.subject, subject, reactor_.random())) return nullptr;
-  mapped_ = {};  // gives its bytes back
+  mapped_ = {};  // frees its buffer
   mapped_ = named(message, slab, subject, message.reply, message.headers());
   return &mapped_;
 }
@@ -176,7 +175,7 @@ void Delivery::expand(std::deque<AccountHop>& legs, size_t at, Endpoint* publish
 void Delivery::add_request(std::deque<AccountHop>& legs, size_t at,
                            std::shared_ptr<const ServiceRoute> route, Endpoint* publisher) {
   const AccountHop& from = legs[at];
-  // The same service twice is a circle that nobody noticed.
+  // Reaching the same service twice means an undetected import cycle.
   for (size_t i = at; legs[i].route != nullptr; i = legs[i].parent)
     if (is_same_service(*legs[i].route, *route)) return;
   AccountHop next;
@@ -241,7 +240,7 @@ void Delivery::add_answer(std::deque<AccountHop>& legs, size_t at, Endpoint* pub
   next.parent = at;
   next.depth = from.depth + 1;
   next.to = expected->reply;
-  // An answer that asks back is answered the same way.
+  // A reply that has its own reply subject is mapped like a request.
   if (!message.reply.empty() && !message.reply.starts_with(kAckReply))
     next.reply = expect({expected->asker, from.account, std::string(message.reply),
                          std::string(message.subject), expected->route, nullptr});
@@ -342,7 +341,7 @@ void Delivery::forget(const std::string& reply) {
          latency_json(*expected->sample, ServiceStatus::no_responders, nullptr, reactor_)});
 }
 
-// Maybe inside a delivery: what is measured is published by the timer.
+// This may run inside a delivery, so the timer publishes the latency samples.
 void Delivery::abandon_answers(const Account& account, std::string_view pattern) {
   const auto is_heard = [&account](const std::string& reply) {
     return static_cast<bool>(account.interest.match(reply));

@@ -1,10 +1,11 @@
-// ReplyMap: requests that crossed the border of an account, until they are answered. The service
-// is given a reply subject of its own, "_R_.<6>.<6>", which names the reactor and stands for what the
-// asker gave.
+// ReplyMap: the unanswered requests that have crossed an account boundary. The service gets a
+// generated reply subject, "_R_.<6>.<6>", which identifies the reactor and replaces the requester's
+// reply subject.
 //
-// One a reactor, for requests that were published there. An answer may come on any other, so a lock
-// guards it. What is not answered in time is forgotten, and so is the oldest of an import beyond
-// kMaxOfImport. While the map may not grow under `memory_limit`, the import with the most requests forgets its oldest.
+// Each reactor has one map, for the requests published there. A lock guards it, because a reply can
+// arrive on any reactor. The map drops a request when it times out, and an import's oldest request
+// beyond kMaxOfImport. If `memory_limit` prevents growth, the import with the most requests drops
+// its oldest.
 #pragma once
 #include <atomic>
 #include <cstddef>
@@ -28,10 +29,10 @@ namespace pipit {
 
 struct Account;
 
-// A request whose service is measured.
+// A request that is sampled for latency tracking.
 struct LatencySample {
   int64_t wall_ns = 0, since_ns = 0;  // when it was sent: Unix time, and monotonic
-  int64_t rtt_ns = 0;                 // of who asks
+  int64_t rtt_ns = 0;                 // of the requester
   std::string requestor, headers;     // JSON
 };
 
@@ -42,9 +43,9 @@ class ReplyMap {
 
   struct Expected {
     Account* service = nullptr;  // where the answer is published
-    Account* asker = nullptr;    // where it goes on
-    std::string reply;           // there
-    std::string subject;         // of the request, there
+    Account* asker = nullptr;    // the requester's account
+    std::string reply;           // in that account
+    std::string subject;         // of the request, in that account
     std::shared_ptr<const ServiceRoute> route;
     std::unique_ptr<LatencySample> sample;  // null: not measured
   };
@@ -58,33 +59,33 @@ class ReplyMap {
   // What all reply subjects of this reactor begin with: "_R_.<6>.". Another server needs interest in it to answer.
   const std::string& root() const { return root_; }
 
-  // On which reactor such a reply subject was made; nothing: it is none.
+  // Returns the reactor that generated this reply subject, or nothing for any other subject.
   static std::optional<uint16_t> reactor_of(std::string_view reply);
-  // How long after the request, or the answer before, one may come.
+  // The timeout for a reply, counted from the request or the previous reply.
   static int64_t threshold_ns(const ServiceRoute& route);
-  // [its reactor] The reply subject that stands for it.
+  // [its reactor] Registers a request, and returns its generated reply subject.
   std::string add(Expected expected, Random& random, int64_t now_ns);
-  // [any thread] An answer was published to `reply` in `service`. Nothing: nobody waits for it. With
-  // `last` no other may follow. `sample` is with the first answer only.
+  // [any thread] Looks up a reply that was published to `reply` in `service`. Returns nothing if no
+  // request expects it. `last` removes the request. Only the first reply carries `sample`.
   std::optional<Expected> answered(std::string_view reply, const Account& service, bool last,
                                    int64_t now_ns);
   // [any thread] The account and the subject to which answered() would send it on. It changes nothing.
   std::optional<std::pair<Account*, std::string>> way_back(std::string_view reply,
                                                            const Account& service) const;
-  // [any thread] Nobody will answer.
+  // [any thread] Removes a request that will get no reply.
   std::optional<Expected> forget(std::string_view reply);
-  // [its reactor] What the first asker of a request that nobody took had said, if `reply` was made
-  // here. Forgets it.
+  // [its reactor] Removes a request that found no responder, and returns the original requester's
+  // subjects, if this map generated `reply`.
   std::optional<Asked> asked(std::string_view reply);
-  // [its reactor] Whether a request waits whose service is measured.
+  // [its reactor] True if a sampled request is waiting.
   bool measures() const { return measured_.load(std::memory_order_relaxed) != 0; }
-  // [its reactor] Takes out those of them whose asker listened in `account` to `pattern`, and nobody
-  // does any more.
+  // [its reactor] Removes and returns the sampled requests whose reply subject in `account` matches
+  // `pattern`, and has no subscriber left.
   std::vector<Expected> abandoned(const Account& account, std::string_view pattern,
                                   const std::function<bool(const std::string& reply)>& is_heard);
-  // [its reactor] Takes out what is too late.
+  // [its reactor] Removes and returns the requests that have timed out.
   std::vector<Expected> expired(int64_t now_ns);
-  // [its reactor] When to call expired(); nothing: there is nothing.
+  // [its reactor] When to call expired(); nothing if the map is empty.
   std::optional<int64_t> next_deadline_ns() const;
 
  private:
@@ -105,7 +106,7 @@ class ReplyMap {
   mutable std::mutex mutex_;
   MemoryCharge charge_;
   std::unordered_map<const ServiceRoute*, Entries> by_route_;
-  std::unordered_map<std::string_view, Entries::iterator> by_reply_;  // texts lie in the entries
+  std::unordered_map<std::string_view, Entries::iterator> by_reply_;  // keys view the entries
 };
 
 }  // namespace pipit

@@ -12,7 +12,7 @@ enum class Line : uint8_t {
   up,
 };
 
-// The log gets a line when it begins.
+// A problem of the front-end server, which is logged when it begins.
 struct Trouble {
   std::string text;                  // one sentence without figures and without a full stop
   std::string more = {}, todo = {};  // sentences: the details, and what to do about it
@@ -25,7 +25,7 @@ struct CopyStatus {
   std::string stream;
   uint64_t lag = 0;          // sequences that the hub had and the copy lacks
   int64_t compared_ns = 0;   // Unix time at which the hub last reported its state; 0: never
-  bool is_complete = false;  // the first copy is
+  bool is_complete = false;  // the initial copy has finished
 };
 
 struct OtherFront {

@@ -30,7 +30,7 @@ MessageTrace::Egress egress_of(Endpoint& target, const router::SubRef& ref,
   if (target.closing() || sub == nullptr)
     egress.error = target.closing() ? "Not delivered because client is closed"
                                     : "Not delivered because subscription is closed";
-  // Without it, this may be a client of another account that has got the place of the subscriber.
+  // If the subscription is gone, a client of another account may have reused the subscriber's slot.
   if (sub == nullptr) return egress;
   egress.cid = target.cid();
   egress.client = target.details().name;
@@ -84,7 +84,7 @@ void Delivery::trace_leg(std::deque<AccountHop>& legs, size_t at, MessageTrace& 
   leg.ends = !leg.traced && trace.only();
   std::string destination(TraceRequest::kDisabled);
   if (leg.traced) {
-    // The service does not see what the asker calls it; nobody listens to this name.
+    // The service must not see the requester's trace subject, so it gets a generated one.
     destination =
         answers_.add({leg.account, from.account, trace.destination(), from.to, leg.route, nullptr},
                      reactor_.random(), reactor_.now_ns());
@@ -123,7 +123,7 @@ bool Delivery::traced_to_one(Endpoint& target, const router::SubRef& ref, const 
   return taken;
 }
 
-// A stream, or somebody else of the server's own, of whom a trace does not tell.
+// Delivers to a stream or another internal endpoint, which a trace does not list as a subscriber.
 bool Delivery::traced_to_server(Endpoint& target, const router::SubRef& ref, const Parcel& parcel) {
   MessageTrace& trace = MessageTrace::of(parcel.slab);
   // The header stops a second trace when the stream delivers the message later.

@@ -18,14 +18,14 @@ namespace {
 // subscriptions could fill the memory otherwise.
 constexpr size_t kMaxEvents = 8 * 1024 * 1024;
 
-// One step of the way, as JSON. Texts that are empty are left out.
+// One trace event in JSON. It omits empty texts.
 class TraceEvent {
  public:
   TraceEvent(const Broker& broker, std::string_view type) : json_(text_) {
     json_.begin_object().field("type", type);
     json_.field("ts", proto::format_unix_ns(broker.wall_ns(Instant(net::Loop::now_ns()))));
   }
-  // `kind`: a client's.
+  // The `kind` 0 means a client.
   TraceEvent& client(uint64_t cid, std::string_view name) {
     json_.field("kind", 0).field("cid", cid);
     return say("name", name);
@@ -125,7 +125,7 @@ void MessageTrace::add(const std::string& event) {
 }
 
 void MessageTrace::done() {
-  // acq_rel: who sends it sees what the others have added.
+  // acq_rel: the last contributor sees the events of all others.
   if (waiting_.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
   broker_.reactors[0]->mailbox().post([trace = shared_from_this()] { trace->send(); });
 }
@@ -137,7 +137,7 @@ void MessageTrace::send() {
       if (Endpoint* const waiting = home.find(publisher)) waiting->pauses().resume(Pause::trace);
     });
   }
-  // A slow subscriber may keep the message for long, and this with it.
+  // Free the events now, because a slow subscriber can keep the message and this trace alive.
   std::string events = std::exchange(events_, {});
   if (left_out_ > 0)
     events += "," + TraceEvent(broker_, "eg")

@@ -1,8 +1,9 @@
-// MessageTrace: what becomes of one message, told by a message to the subject that its headers name. Reactors
-// that deliver the message add what they do, in any order. The trace is sent by the last one that is done. It ends
-// with the number of events that it has no room for.
+// MessageTrace: records what happens to one message, and publishes that to the subject named in its
+// headers. The delivering reactors add events in any order, and the last one to finish causes the
+// trace to be sent. If events do not fit, the trace ends with their number.
 //
-// Any thread. Each slab that holds the message keeps it alive, and so does whoever still has to add something.
+// Any thread. Each slab that holds the message keeps the trace alive, as does each pending
+// contributor.
 #pragma once
 #include <atomic>
 #include <cstddef>
@@ -26,7 +27,7 @@ class MessageTrace : public std::enable_shared_from_this<MessageTrace> {
  public:
   using Ref = std::shared_ptr<MessageTrace>;
   using Named = HeldMessage;
-  // How the message came.
+  // How the message entered the server.
   struct Ingress {
     Account* account = nullptr;
     Origin publisher;
@@ -37,14 +38,14 @@ class MessageTrace : public std::enable_shared_from_this<MessageTrace> {
     bool only = false;             // the message is not to be delivered
     std::string_view error = {};   // why it is refused
   };
-  // A subscriber, and why it does not get the message; empty: it does.
+  // A subscriber, with an error text if it does not receive the message.
   struct Egress {
-    uint64_t cid = 0;  // 0: it has gone, and the rest is not known
+    uint64_t cid = 0;  // 0: it has disconnected, so the rest is unknown
     std::string client, subscription, queue;
     std::string_view error;
   };
 
-  // Whoever makes it calls done() in the end.
+  // The creator must call done().
   MessageTrace(Broker& broker, const Ingress& from);
   // A copy of the message with these headers, in a slab from which of() finds the trace.
   Named hold(const proto::Message& message, std::string_view headers);
@@ -56,17 +57,17 @@ class MessageTrace : public std::enable_shared_from_this<MessageTrace> {
   const std::string& destination() const { return destination_; }
 
   void mapped(std::string_view to);
-  // A stream or a service brings it to another account.
+  // Records that a stream or service import carries the message into another account.
   void exported(const Account& to, std::string_view subject);
   void imported(const Account& to, std::string_view from, std::string_view subject);
   void delivered(const Account& to, const Egress& egress);
-  // Empty: `subject` of a message that is refused, `error` of any other.
+  // `subject` is empty for a refused message, and `error` is empty for any other.
   void stored(std::string_view stream, std::string_view subject, bool no_interest,
               std::string_view error);
 
-  // Pause::trace is to be ended. Before done().
+  // Makes the trace end the publisher's Pause::trace when it is sent. Call it before done().
   void hold_publisher() { publisher_waits_ = true; }
-  // Somebody more will add something, and call done() when that is done.
+  // Registers another contributor, which must call done().
   void expect() { waiting_.fetch_add(1, std::memory_order_relaxed); }
   void done();
 
@@ -83,8 +84,8 @@ class MessageTrace : public std::enable_shared_from_this<MessageTrace> {
   const size_t size_;          // of the message
   bool publisher_waits_ = false;
   std::mutex mutex_;
-  std::string events_;   // JSON, each behind a comma; under the mutex, as the next
-  size_t left_out_ = 0;  // events, as the trace would be too large
+  std::string events_;   // JSON, a comma before each; guarded like the next member
+  size_t left_out_ = 0;  // events that did not fit
   std::atomic<uint32_t> waiting_{1};
 };
 

@@ -23,7 +23,7 @@ class PublishTracer {
   enum class Action : uint8_t {
     none,    // publish the message without a trace
     trace,   // call start()
-    drop,    // it asks only for a trace, whose destination is no valid subject
+    drop,    // it is trace-only, and its destination is invalid
     refuse,  // the publisher may not publish to the destination
   };
   struct Decision {

@@ -43,7 +43,7 @@ std::optional<unsigned> hex_number(std::string_view text) {
   return number;
 }
 
-// The lines of a header block by which tracing asks to be sampled.
+// The distributed-tracing headers that can request a latency sample.
 class TraceHeaders {
  public:
   explicit TraceHeaders(std::string_view block) {
@@ -60,7 +60,7 @@ class TraceHeaders {
     }
   }
 
-  // JSON of what asked for it; empty: nothing did.
+  // Returns the headers that request a sample as JSON, or an empty string if none does.
   std::string sampled() const {
     if (const auto uber = find("Uber-Trace-Id")) {
       const auto parts = split_at(*uber, ':');
@@ -86,7 +86,7 @@ class TraceHeaders {
   }
 
  private:
-  // As Go writes the names of headers.
+  // Capitalises a header name as Go does.
   static std::string canonical(std::string_view name) {
     std::string text = proto::lowered(name);
     bool begins = true;

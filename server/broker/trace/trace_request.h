@@ -1,4 +1,5 @@
-// TraceRequest: what the headers of a message say about its trace (ADR-41). Views into the block.
+// TraceRequest: the trace options in a message's headers (ADR-41). Its views point into the header
+// block.
 #pragma once
 #include <string>
 #include <string_view>
@@ -7,12 +8,12 @@ namespace pipit {
 
 struct TraceRequest {
   static constexpr std::string_view kDestination = "Nats-Trace-Dest";
-  // In its place once the rest of the way is not to be traced.
+  // Replaces the destination to stop any further tracing of the message.
   static constexpr std::string_view kDisabled = "trace disabled";
 
   explicit TraceRequest(std::string_view headers);
 
-  std::string_view destination;  // where the trace goes; empty: not said
+  std::string_view destination;  // the trace's subject; empty: not given
   bool only = false;             // the message itself is not to be delivered; needs a destination
   bool sampled = false;          // `traceparent` asks for a trace, and no destination is given
 };
