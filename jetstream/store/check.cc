@@ -80,7 +80,7 @@ class Checker {
   Result<void> check_active(const Segment& segment) {
     const std::string name = SegmentFiles::data_name(segment.id);
     if (!names_.contains(name)) {
-      tell(Finding::Kind::loss, name, "the segment that was written to is missing");
+      tell(Finding::Kind::loss, name, "the active segment is missing");
       return {};
     }
     const auto mark = load_mark(vfs_, segment.format.key);
@@ -134,19 +134,18 @@ class Checker {
     if (places + bodies > 0)
       tell(Finding::Kind::loss, name,
            std::to_string(places) + " damaged places and " + std::to_string(bodies) +
-               " damaged records behind the checkpoint; the next start settles them");
+               " damaged records after the checkpoint; the next start reports them as lost");
     else if (mark && (mark->number > scan.batch().number ||
                       (mark->number == scan.batch().number && !scan.whole_tail())))
       tell(Finding::Kind::loss, name,
-           "the last batch was acknowledged and is not whole; the next start reports what is gone");
+           "the last batch was acknowledged but is incomplete; the next start reports the loss");
     else if (view.size() < segment.capacity || !has_header)
       tell(Finding::Kind::loss, name,
-           has_header ? "it is shorter than it was: messages behind its end may be gone"
-                      : "its header is damaged: messages may be gone");
+           has_header ? "the file is truncated: messages may be lost"
+                      : "its header is damaged: messages may be lost");
     else if (!scan.whole_tail())
       tell(Finding::Kind::note, name,
-           "the last batch is not whole, as a kill or a power cut leaves one that nobody was told "
-           "of");
+           "the last batch is incomplete, which is normal after a kill or a power failure");
     return {};
   }
 
@@ -270,7 +269,7 @@ class Checker {
         const SequenceRange range{part->first_seq, part->last_seq};
         tell(Finding::Kind::loss, file,
              why + "; stream " + stream->name + ": messages " + span_of(range) +
-                 "; --repair restores what other segments have of them");
+                 "; --repair restores those that survive in other segments");
       }
     }
   }
@@ -317,10 +316,10 @@ class Checker {
       }
       tell(Finding::Kind::note, name,
            name.ends_with(SegmentFiles::kDamagedSuffix)
-               ? "put aside because of damage; nothing needs it"
+               ? "set aside because of damage; you can delete it"
            : name.ends_with(".seg") ? "the checkpoint does not list it; a start deletes it, or "
                                       "sets it aside if segments are missing"
-                                    : "belongs to nothing any more");
+                                    : "no longer used by the store");
     }
   }
 

@@ -159,7 +159,7 @@ std::string State::encode(int64_t now_ns) const {
 }
 
 Result<void> State::decode(std::string_view bytes) {
-  const Error broken{Errc::io, 0, "checkpoint", "the checkpoint contradicts itself"};
+  const Error broken{Errc::io, 0, "checkpoint", "the checkpoint is inconsistent"};
   Reader reader(bytes);
   next_segment = reader.number<uint64_t>();
   next_stream = reader.number<StreamId>();

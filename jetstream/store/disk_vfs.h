@@ -34,9 +34,10 @@ class DiskVfs : public Vfs {
   static constexpr const char* kLockName = "lock";
 
   void warn_of_unsynced_names(const std::string& path) {
-    warnings_.push_back("the file system of " + path +
-                        " cannot sync directories: a power cut may take files that were made "
-                        "just before");
+    warnings_.push_back(
+        "the file system of " + path +
+        " cannot sync directories: a power failure may lose files that were created "
+        "just before");
   }
 
   std::vector<std::string> warnings_;

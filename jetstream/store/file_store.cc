@@ -82,7 +82,7 @@ Result<void> FileStore::admit(size_t bytes) {
   // A large message is not refused for the few that are usually under way.
   if (pending_bytes_ > std::min<uint64_t>(options_.pending_bytes / 16, most / 4) ||
       bytes > kMaxRecord + kMostAroundRecord)
-    return Error{Errc::slow_consumer, 0, "store", "too much is waiting for the disk"};
+    return Error{Errc::slow_consumer, 0, "store", "too many writes are waiting for the disk"};
   return {};
 }
 
@@ -179,7 +179,7 @@ Result<Receipt> FileStore::create_stream(std::string_view name, const StreamSett
   if (names_.empty())
     for (const auto& [other, stream] : state_.streams) names_.insert(stream->name);
   if (names_.contains(std::string(name)))
-    return Error{Errc::invalid_argument, 0, "store", "there is a stream of that name"};
+    return Error{Errc::invalid_argument, 0, "store", "a stream with that name already exists"};
   Record record;
   record.kind = RecordKind::stream_put;
   record.stream = state_.next_stream;
@@ -363,7 +363,7 @@ Result<Receipt> FileStore::append_group(StreamId id, std::span<const NewMessage>
   }
   Stream& stream = *found.value();
   if (messages.empty())
-    return Error{Errc::invalid_argument, 0, "store", "a group has at least one message"};
+    return Error{Errc::invalid_argument, 0, "store", "a batch needs at least one message"};
   if (place && (stream.last_seq != place->expected_last || place->seq <= stream.last_seq))
     return not_the_last();
   PIPIT_TRY(check_sequences(place ? place->seq - 1 : stream.last_seq, messages.size()));

@@ -78,7 +78,7 @@ Result<Receipt> MemoryStore::create_stream(std::string_view name, const StreamSe
   PIPIT_TRY(check_name(name));
   const std::lock_guard lock(mutex_);
   if (!names_.emplace(name).second)
-    return Error{Errc::invalid_argument, 0, "store", "there is a stream of that name"};
+    return Error{Errc::invalid_argument, 0, "store", "a stream with that name already exists"};
   auto guarded = std::make_shared<GuardedStream>(counted_, memory_, pages_);
   guarded->stream.name = name;
   guarded->stream.settings = settings;
@@ -185,7 +185,7 @@ Result<Receipt> MemoryStore::append_all(StreamId id, std::span<const NewMessage>
   if (!held) return held.take_error();
   const Hold& stream = held.value();
   if (messages.empty())
-    return Error{Errc::invalid_argument, 0, "store", "a group has at least one message"};
+    return Error{Errc::invalid_argument, 0, "store", "a batch needs at least one message"};
   PIPIT_TRY(check_sequences(stream->last_seq, messages.size()));
   PIPIT_TRY(stream->admit(messages));
   const int64_t now = clock_.wall_ns();
@@ -394,7 +394,7 @@ Result<uint64_t> MemoryStore::find_last_match_now(StreamId id, const SubjectFilt
   auto newest = stream->look_back(filter, {known.through + 1, stream->last_seq}, kLookedAtMost);
   // Else the one that was known, or what is before it if it went.
   if (newest == uint64_t{0}) newest = stream->look_back(filter, {1, known.newest}, kLookedAtMost);
-  if (!newest) return Error{Errc::timeout, 0, "store", "it would have to look at much"};
+  if (!newest) return Error{Errc::timeout, 0, "store", "the search would take too long"};
   stream->remember(filter, {*newest, stream->last_seq});
   return *newest;
 }

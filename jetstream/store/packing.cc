@@ -33,7 +33,7 @@ Result<void> unpack(Record& record, std::string& buffer) {
       LZ4_decompress_safe(record.packed.data(), buffer.data(),
                           static_cast<int>(record.packed.size()), static_cast<int>(buffer.size()));
   if (size < 0 || static_cast<uint32_t>(size) != record.packed_total)
-    return Error{Errc::io, 0, "store", "a message cannot be unpacked"};
+    return Error{Errc::io, 0, "store", "cannot decompress a stored message"};
   record.headers = std::string_view(buffer).substr(0, record.packed_headers);
   record.payload = std::string_view(buffer).substr(record.packed_headers);
   return {};

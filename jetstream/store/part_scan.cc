@@ -8,7 +8,7 @@ namespace {
 constexpr uint32_t kEntriesAtOnce = 1024;
 
 Error names_no_subject() {
-  return {Errc::io, 0, "index", "an entry names a subject that is not there"};
+  return {Errc::io, 0, "index", "an index entry refers to a missing subject"};
 }
 
 }  // namespace

@@ -391,7 +391,7 @@ Result<uint64_t> FileStore::find_last_match_near(StreamId id, const SubjectFilte
   if (newest && newest.value() == uint64_t{0})
     newest = look_back(id, filter, {1, before.newest}, kLookedAtMost, patience);
   if (!newest) return newest.take_error();
-  if (!newest.value()) return Error{Errc::timeout, 0, "store", "it would have to look at much"};
+  if (!newest.value()) return Error{Errc::timeout, 0, "store", "the search would take too long"};
   now.newest = *newest.value();
   remember(id, filter, now);
   return now.newest;

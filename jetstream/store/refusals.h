@@ -16,7 +16,7 @@ inline Error being_deleted() {
 }
 inline Error no_such_message() { return {Errc::invalid_argument, 0, "store", "no message found"}; }
 inline Error too_slow() {
-  return {Errc::timeout, 0, "store", "it would have to wait for the disk"};
+  return {Errc::timeout, 0, "store", "the read would have to wait for the disk"};
 }
 
 // For an error of a call with Patience::now. Only a call that may wait repairs damage, or reports it.
@@ -25,7 +25,7 @@ inline bool needs_patience(const Error& error) {
 }
 
 inline Error not_the_last() {
-  return {Errc::invalid_argument, 0, "store", "the last sequence is another one"};
+  return {Errc::invalid_argument, 0, "store", "the stream's last sequence has changed"};
 }
 
 // A group's last one; what is behind every message has a sequence, too.
@@ -49,13 +49,13 @@ inline Result<void> admits(const StreamSettings& limits, uint64_t messages, uint
 
 inline Result<void> check_subject(std::string_view subject) {
   if (subject.empty() || subject.size() > 0xffff)
-    return Error{Errc::invalid_argument, 0, "store", "a subject has 1 to 65535 bytes"};
+    return Error{Errc::invalid_argument, 0, "store", "a subject must have 1 to 65535 bytes"};
   return {};
 }
 
 inline Result<void> check_name(std::string_view name) {
   if (name.empty() || name.size() > 0xffff)
-    return Error{Errc::invalid_argument, 0, "store", "a stream's name has 1 to 65535 bytes"};
+    return Error{Errc::invalid_argument, 0, "store", "a stream name must have 1 to 65535 bytes"};
   return {};
 }
 

@@ -23,7 +23,9 @@ std::string name_of(uint64_t id, const char* kind) {
   return name;
 }
 
-Error would_wait() { return {Errc::timeout, 0, "store", "it would have to wait for the disk"}; }
+Error would_wait() {
+  return {Errc::timeout, 0, "store", "the read would have to wait for the disk"};
+}
 Error damaged(const char* what) { return {Errc::io, 0, "store", what}; }
 
 // Stands for an index file that the disk cannot create, so that the index is made in memory.
@@ -125,7 +127,8 @@ Result<std::shared_ptr<Index>> SegmentFiles::index(const std::shared_ptr<Segment
   }
   auto index = index_file->part(stream, patience);
   if (!index) index = std::make_shared<LiveIndex>();
-  if (index->size() > count) return damaged("the index of a segment knows more than there was");
+  if (index->size() > count)
+    return damaged("a segment's index has more messages than the checkpoint");
   if (index->size() < count) {
     std::unique_lock lock(mutex_);
     const bool noted = incomplete_.insert(segment).second;

@@ -36,7 +36,7 @@ Result<StreamList> read_stream_list(Vfs& vfs) {
     return list;
   }
   State state([](const Part&, StreamId, Patience) -> Result<std::shared_ptr<Index>> {
-    return Error{Errc::io, 0, "store", "no index is read here"};
+    return Error{Errc::io, 0, "store", "indexes are unavailable while listing streams"};
   });
   PIPIT_TRY(state.decode(loaded.value().checkpoint->body));
   for (const auto& [id, stream] : state.streams) list.streams[id] = stream->settings;

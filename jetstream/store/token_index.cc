@@ -47,7 +47,8 @@ struct TokenColumns {
     for (std::string& column : columns) column.resize(all.size());
     for (; rows < all.size(); ++rows) {
       const SubjectRow& row = all[rows];
-      if (row.text_at > texts.size()) return Error{Errc::io, 0, "index", "a row has no text"};
+      if (row.text_at > texts.size())
+        return Error{Errc::io, 0, "index", "an index row has no subject"};
       visit_tokens(texts.substr(row.text_at, row.text_size),
                    [&](size_t position, std::string_view token) {
                      if (columns.size() == 2 * position)

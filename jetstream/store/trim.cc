@@ -132,7 +132,7 @@ Result<void> FileStore::trim_subjects(StreamId id, Ticket& through) {
     if (!stream) return stream.take_error();
     // Newer messages may be gone that counted, or the limit itself.
     if (taken_back_ != taken_back || stream.value()->settings.max_msgs_per_subject != most)
-      return refused("the limits did not last");
+      return refused("the stream's new limits were rolled back");
     auto removed = put_removals(*stream.value(), ranges, false);
     if (!removed) return removed.take_error();
     through = removed.value().through;

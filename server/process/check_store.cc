@@ -85,7 +85,7 @@ int check_store(const std::string& program, const std::vector<std::string>& args
     if (report.error().sys_errno == EIO && !gives_up)
       std::fprintf(
           stderr,
-          "If the error stays, --repair --give-up-unreadable gives up what cannot be read.\n");
+          "If the error persists, --repair --give-up-unreadable discards the unreadable data.\n");
     return kUnchecked;
   }
   for (const store::Finding& finding : report.value().findings)

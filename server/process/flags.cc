@@ -299,7 +299,7 @@ std::string flag_advice(std::string_view name) {
 }
 
 std::string command_advice(std::string_view word) {
-  if (is_boolean_text(word)) return "; a switch takes its value behind '=', as in -js=true";
+  if (is_boolean_text(word)) return "; a switch takes its value after '=', as in -js=true";
   if (word.find_first_of("./\\") != word.npos) return "; a configuration file is given with -c";
   if (word == "start" || word == "run" || word == "serve" || word == "server")
     return "; the server starts without a command";

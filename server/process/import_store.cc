@@ -68,9 +68,9 @@ int import_store(const std::string& program, const ImportSource& source, Options
     return kNothing;
   };
   if (options.jetstream.store_dir == kNoDisk)
-    return fail("the store_dir \":memory:\" would keep nothing of the import; name a folder");
+    return fail("the store_dir \":memory:\" would discard the import; specify a folder");
   const std::vector<NatsStream> streams = find_nats_streams(folder);
-  if (streams.empty()) return fail("there are no streams of a nats-server in " + folder);
+  if (streams.empty()) return fail("found no nats-server streams in " + folder);
   if (const std::string user = find_user_of(folder, streams); !user.empty())
     return fail("the store is in use by " + user + "; stop it first");
   if (std::error_code none; !std::filesystem::exists("/proc/self/fd", none))
@@ -114,7 +114,7 @@ int import_store(const std::string& program, const ImportSource& source, Options
       const auto copied = copier.copy(stream);
       progress.clear();
       std::printf("%s: %s\n", stream.full_name().c_str(),
-                  (copied ? copied.value().text : "not taken: " + copied.error().text).c_str());
+                  (copied ? copied.value().text : "not imported: " + copied.error().text).c_str());
       taken += copied.ok();
       whole += copied.ok() && !copied.value().damaged;
     }
@@ -126,8 +126,8 @@ int import_store(const std::string& program, const ImportSource& source, Options
       std::fprintf(stderr, "%s: %s\n", program.c_str(), written.error().text.c_str());
   }
   const std::string losses =
-      taken == whole ? "" : ", " + std::to_string(taken - whole) + " of them not whole";
-  std::printf("%llu of %llu streams are there%s (%s); nothing in %s was changed\n",
+      taken == whole ? "" : ", " + std::to_string(taken - whole) + " of them incomplete";
+  std::printf("%llu of %llu streams imported%s (%s); nothing in %s was changed\n",
               static_cast<unsigned long long>(taken),
               static_cast<unsigned long long>(streams.size()), losses.c_str(),
               told_size(bytes).c_str(), folder.c_str());

@@ -33,7 +33,7 @@ void warn_of_changes(const ProcessOptions& was, const ProcessOptions& now,
   const auto compare = [&](const auto& field) {
     if (field.on_reload == OnReload::refused && !(was.*field.member == now.*field.member))
       warnings.push_back(place_of(now, now.*field.member) + field.name +
-                         " changes with the next start only");
+                         " changes only after a restart");
   };
   option_fields::kTableFor<ProcessOptions>([&](const auto&... field) { (compare(field), ...); });
 }
@@ -69,7 +69,7 @@ Result<void> reload(Server& server, const Flags& flags, const Options& running,
   if (!faults.errors.empty()) {
     why = faults.errors.front();
     if (const size_t more = faults.errors.size() - 1; more > 0)
-      why += " (-t tells " + std::to_string(more) + " more)";
+      why += " (-t lists " + std::to_string(more) + " more)";
   } else if (auto result = apply_options(server, std::move(fresh), warnings); result.ok()) {
     process = std::move(now);
     return {};

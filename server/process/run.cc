@@ -97,8 +97,7 @@ int signal_servers(const std::string& program, const std::string& command) {
         std::pair{"reload", Signal::reload}, std::pair{"ldm", Signal::lame_duck}})
     if (name == known) signal = value;
   if (!signal) {
-    std::fprintf(stderr,
-                 "%s: unknown signal \"%s\"; there are reload, reopen, ldm, term, quit and stop\n",
+    std::fprintf(stderr, "%s: unknown signal \"%s\"; use reload, reopen, ldm, term, quit or stop\n",
                  program.c_str(), name.c_str());
     return kExitFailed;
   }
@@ -216,7 +215,7 @@ void announce_clients(const Server& server, const Options& shown, const Say& say
     say(LogLevel::info, "PROXY protocol enabled for client connections");
     if (shown.trusted_proxies.empty())
       say(LogLevel::warning,
-          "Without trusted_proxies any client may name any address as its own by a PROXY protocol "
+          "Without trusted_proxies any client can claim any address with a PROXY protocol "
           "header");
   }
   if (shown.tls.enabled() || shown.tls.ended_by_proxy) {
@@ -292,10 +291,10 @@ Result<void> write_pid(const ProcessOptions& process) {
 void change_files(const ProcessOptions& was, const ProcessOptions& now, LogFile& log) {
   if (!log.has(log_settings(now))) {
     const std::string& place = now.log_file.empty() ? now.remote_syslog : now.log_file;
-    if (!now.log_file.empty()) log.write(LogLevel::info, "The log goes on in " + now.log_file);
+    if (!now.log_file.empty()) log.write(LogLevel::info, "Logging continues in " + now.log_file);
     if (const auto changed = log.change(log_settings(now)); !changed.ok())
       log.write(LogLevel::error,
-                place_of(now, place) + changed.error().text + "; the log goes on here");
+                place_of(now, place) + changed.error().text + "; logging continues here");
   }
   if (now.pid_file != was.pid_file && !now.pid_file.empty())
     if (const auto written = write_pid(now); !written.ok())
@@ -344,9 +343,10 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
     const std::lock_guard lock(reload_mutex);
     std::vector<std::string> warnings;
     const ProcessOptions was = process;
-    auto reloaded = running == nullptr
-                        ? Result<void>(Error{Errc::closed, 0, "reload", "the server does not run"})
-                        : reload(*running, flags, shown, process, warnings);
+    auto reloaded =
+        running == nullptr
+            ? Result<void>(Error{Errc::closed, 0, "reload", "the server is not running"})
+            : reload(*running, flags, shown, process, warnings);
     return_free_memory();
     if (reloaded.ok()) change_files(was, process, log);
     for (const std::string& text : warnings) say(LogLevel::warning, text);
@@ -364,7 +364,7 @@ int serve(Options options, ProcessOptions process, const Flags& flags,
   say(LogLevel::info, std::string("  Git:      [") + built_commit() + "]");
   if (memory_limit != 0)
     say(LogLevel::info, "  Memory:   at most " + megabytes_text(memory_limit) +
-                            (shown.memory_limit == 0 ? ", by the control group" : ""));
+                            (shown.memory_limit == 0 ? ", from the cgroup limit" : ""));
   for (const std::string& text : notices) say(LogLevel::warning, text);
   // The person or service that starts the server may not be watching its log.
   const auto fail = [&](const std::string& why) {
@@ -513,8 +513,8 @@ int run_program(int argc, char** argv, int64_t health_minute_ns) {
   else if (flags.test_config)
     faults.errors.push_back("the -t option requires a configuration file, given with -c");
   if (!faults.errors.empty() && mosquitto::is_mosquitto_config(flags.config_file))
-    faults.errors = {flags.config_file + " is a configuration of Mosquitto; translate it: " +
-                     program + " import " + flags.config_file + " > pipit.conf"};
+    faults.errors = {flags.config_file + " is a Mosquitto configuration; convert it: " + program +
+                     " import " + flags.config_file + " > pipit.conf"};
   if (!flags.test_reload.empty() && !flags.test_config)
     faults.errors.push_back("--test_reload can only be used together with -t");
   apply_flags(flags, options, process);

@@ -182,7 +182,7 @@ def the_control_group_sets_the_default():
             with ServerProcess("unshare", config=clients.LISTENERS + config, args=args) as server:
                 equal(server.ready().json("/varz")["memory"]["limit"], limit_mb * MB)
                 log = server.stop()[1]
-                equal("at most 48.0 MB, by the control group" in log, "-1" not in config)
+                equal("at most 48.0 MB, from the cgroup limit" in log, "-1" not in config)
                 equal("a memory_limit of 48.0 MB is too little" in log, warns)
 
 

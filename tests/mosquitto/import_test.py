@@ -133,7 +133,7 @@ def case_settings_and_included_files_also_as_windows_saves_them():
         equal((saved.text, saved.log), (plain.text, plain.log))
     saved = Imported(conf, lambda text: text.encode("cp1252"), **files)
     equal((saved.status, saved.text), (2, ""))
-    check("@/passwd:1: error: this is no text in UTF-8" in saved.log, saved.log)
+    check("@/passwd:1: error: the file is not valid UTF-8" in saved.log, saved.log)
 
 
 def case_without_a_listener_only_this_machine_is_served():
@@ -151,17 +151,17 @@ def case_files_of_a_container_are_found_beside_the_configuration():
 
 def case_nothing_is_printed_if_a_restriction_may_be_missed():
     for conf, acl, error in (
-        ("acl_fiel @/acl\n", "", "mosquitto.conf:1: error: the line begins with no option"),
+        ("acl_fiel @/acl\n", "", "mosquitto.conf:1: error: this is not an option"),
         ("acl_file @/gone\n", "", "gone: error: cannot be read: No such file"),
         ("include_dir @/gone\n", "", "mosquitto.conf:1: error: cannot read"),
         ("allow_anonymous no\n", "", "mosquitto.conf:1: error: allow_anonymous needs true or false"),
         ("listener 70000\n", "", "mosquitto.conf:1: error: listener needs a number"),
         ("acl_file @/acl\nacl_file @/acl\n", "", "mosquitto.conf:2: error: acl_file needs to be given only once"),
         ("acl_file @/acl\nper_listener_settings true\n", "", "mosquitto.conf:2: error: per_listener_settings needs"),
-        ("acl_file @/acl\n", "topic #\ntopic denied a\n", 'acl:2: error: "denied" is none of'),
-        ("acl_file @/acl\n", "topic deny a/#/b\n", 'acl:1: error: "a/#/b" is no topic filter'),
+        ("acl_file @/acl\n", "topic #\ntopic denied a\n", 'acl:2: error: "denied" is not read, write'),
+        ("acl_file @/acl\n", "topic deny a/#/b\n", 'acl:1: error: "a/#/b" is not a valid topic filter'),
         ("acl_file @/acl\n", "user\ntopic #\n", "acl:1: error: expected `user NAME`"),
-        ("listener 1883\ncrlfile @/acl\n", "", "error: no listener is left"),
+        ("listener 1883\ncrlfile @/acl\n", "", "error: none of the listeners can be imported"),
     ):
         imported = Imported(conf, acl=acl)
         equal((conf, imported.status, imported.text), (conf, 2, ""))

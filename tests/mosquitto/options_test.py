@@ -76,7 +76,7 @@ def case_each_option_in_the_manual_of_mosquitto_is_known() -> None:
     keys = set(re.findall(r"^\.PP\n\\fB([a-z][a-z0-9_]*(?:\\&\.3)?)", gzip.decompress(manual.read_bytes()).decode(), re.MULTILINE))
     check(len(keys) > 80, keys)
     for key in keys - {"mosquitto"}:
-        check("no option" not in Imported(OPEN + key.replace("\\&", "") + " 1\n").log, key)
+        check("not an option" not in Imported(OPEN + key.replace("\\&", "") + " 1\n").log, key)
 
 
 def rights(conf: str) -> dict[tuple[str, str | None], list[str]]:

@@ -269,7 +269,7 @@ def log_to_syslog():
                                        rf"\[{server.pid}\]: .*\n", line), line)
                 equal(server.stop(signal.SIGINT), (0, ""))
     code, _, said = run("--remote_syslog", "ftp://x", *LOCAL)
-    equal((code, said), (1, "pipit: error connecting to syslog at ftp://x: udp://, tcp:// or unix:// is due\n"))
+    equal((code, said), (1, "pipit: error connecting to syslog at ftp://x: expected udp://, tcp:// or unix://\n"))
 
 
 def a_stop_closes_clients_before_streams():
@@ -310,7 +310,7 @@ def hangup_says_what_it_cannot():
                           ("max_payload: 5, port: 1", "2:17: .*cannot change port"),
                           ("max_payload: 5, max_pending: 4", "2:1: .*; see .*:2:17"),
                           ("max_payload: x", "2:1: "), ("max_payload: 5 {", "2:16: "),
-                          ("max_payload: x, port: y", r"2:1: .* \(-t tells 1 more\)")):
+                          ("max_payload: x, port: y", r"2:1: .* \(-t lists 1 more\)")):
             server.config.write_text(f'listen: "127.0.0.1:-1"\n{text}\n')
             server.send(signal.SIGHUP)
             server.wait_log(r"\[ERR\] Failed to reload server configuration: \S+/server\.conf:" + why +
@@ -328,7 +328,7 @@ def hangup_warns_of_what_it_takes():
         server.wait_log(r"Reloaded server configuration\n")
         server.wait_log(alone, 2)
         server.wait_log(r"\[WRN\] \S+/server\.conf:4:1: a '}' too many is ignored\n")
-        server.wait_log(r"\[WRN\] \S+/server\.conf:3:1: ports_file_dir changes with the next start only\n")
+        server.wait_log(r"\[WRN\] \S+/server\.conf:3:1: ports_file_dir changes only after a restart\n")
 
 
 def hangup_reloads():

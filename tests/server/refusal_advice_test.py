@@ -14,8 +14,8 @@ from tests.support.server_process import ServerProcess, check, tap
 STREAM = "jetstream { streams: [ { name: A, %s } ] }"
 USER = "authorization { users: [ { user: a, %s } ] }"
 CONFIGURATIONS = [
-    ("listener 1883 127.0.0.1\nallow_anonymous true", "of Mosquitto; translate it: pipit import "),
-    ("# Debian's\npersistence true\ninclude_dir /etc/mosquitto/conf.d", "of Mosquitto; translate it: pipit import "),
+    ("listener 1883 127.0.0.1\nallow_anonymous true", "Mosquitto configuration; convert it: pipit import "),
+    ("# Debian's\npersistence true\ninclude_dir /etc/mosquitto/conf.d", "Mosquitto configuration; convert it: pipit import "),
     ("mqtt { port: 1883, allow_anonymous: true }", "an option of Mosquitto"),
     ('cluster { port: 6222, routes: ["nats://127.0.0.1:6223"] }', "as a leaf node"),
     ("gateway { name: g }", "as a leaf node"),

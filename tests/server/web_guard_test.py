@@ -262,7 +262,7 @@ def proxied(binary):
         port = server.ready().port()
         server.wait_log("PROXY protocol enabled for client connections")
         if binary == PIPIT:
-            server.wait_log("Without trusted_proxies any client may name any address")
+            server.wait_log("Without trusted_proxies any client can claim any address")
         for header in (text_header("192.0.2.1"), binary_header("2001:db8::5"), binary_header("192.0.2.3", b"\x04\0\0"),
                        text_header("::ffff:192.0.2.4", "TCP6", "::1"), b"PROXY UNKNOWN\r\n", b"PROXY UNKNOWN a b c\r\n",
                        binary_header("192.0.2.5", command=0x20), b""):

@@ -321,7 +321,7 @@ Result<void> PosixVfs::check_place(std::span<const std::string> files) {
   const std::pair<uint64_t, uint64_t> id(there.st_dev, there.st_ino);
   const bool same_id = here.st_dev == there.st_dev && here.st_ino == there.st_ino;
   if (!same_id && id != place_id_ && !is_same_folder())
-    return displaced("another folder is in the place of the store's");
+    return displaced("another folder has replaced the store's folder");
   place_id_ = id;
   for (const std::string& file : files)
     if (::fstatat(directory_, file.c_str(), &there, AT_SYMLINK_NOFOLLOW) != 0 && errno == ENOENT)

@@ -356,7 +356,7 @@ class WindowsVfs final : public DiskVfs {
       return displaced("the folder of the store was removed, renamed or unmounted");
     if (fault != 0) return {};  // other errors do not say whether the directory is there
     if (const std::wstring now = final_path(there); !now.empty() && now != folder_)
-      return displaced("another folder is in the place of the store's");
+      return displaced("another folder has replaced the store's folder");
     for (const std::string& file : files)
       if (GetFileAttributesW(path_of(file).c_str()) == INVALID_FILE_ATTRIBUTES &&
           is_missing(GetLastError()))

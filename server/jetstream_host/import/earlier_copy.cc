@@ -83,7 +83,7 @@ std::string EarlierCopy::lack(Client& client, const js::FilesSurvey& files) cons
   if (files.messages > 0 && !all_expired && !has_newest())
     return "messages up to " + std::to_string(files.newest_seq) + " may be missing";
   if (last_seq_ < files.last_seq)
-    return "nats-server has counted its messages up to " + std::to_string(files.last_seq);
+    return "its last sequence in nats-server is " + std::to_string(files.last_seq);
   if (last_seq_ == files.last_seq && messages_ > files.messages)
     return "it has messages that nats-server has deleted";
   for (const js::ArchivedConsumer& consumer : files.consumers) {
@@ -93,7 +93,7 @@ std::string EarlierCopy::lack(Client& client, const js::FilesSurvey& files) cons
     if (known == consumers_.end()) return "consumer " + name + " is missing";
     if (known->second.delivered < consumer.state.delivered.consumer ||
         known->second.acked < consumer.state.ack_floor.consumer)
-      return "consumer " + name + " is further in nats-server";
+      return "consumer " + name + " has advanced further in nats-server";
   }
   return {};
 }

@@ -110,7 +110,7 @@ Result<std::string> EncryptedFiles::read(const std::string& name) {
   if (const std::string error = net::crypto_library_error(); !error.empty())
     return Error{Errc::not_built, 0, "import", "it is encrypted, and " + error};
   const auto key = open_key(key_file.value(), secrets_, account_ + place.name);
-  if (!key) return Error{Errc::denied, 0, "import", "no key that was given opens it"};
+  if (!key) return Error{Errc::denied, 0, "import", "none of the given keys decrypts it"};
   if (name.ends_with(".blk")) {
     if (key->cipher.apply_stream(key->nonce, file)) return content;
     return Error{Errc::denied, 0, "import", name + " cannot be decrypted"};

@@ -49,7 +49,8 @@ std::string missing_account(const Options& options, const std::string& account) 
   if (has_streams(options, account)) return {};
   const auto& names = options.accounts;
   if (account == kGlobalAccount)
-    return "the global account has no JetStream in the configuration, as others have it";
+    return "the global account has no JetStream, because the configuration enables it for other "
+           "accounts";
   if (std::find(names.begin(), names.end(), account) != names.end())
     return "account " + account + " has no JetStream; add " + entry(account) +
            " to the configuration";

@@ -154,7 +154,7 @@ Result<StreamCopier::Copied> StreamCopier::copy(const NatsStream& stream) {
     if (!verdict) return verdict.error();
     if (verdict.value() == EarlierCopy::Verdict::complete) {
       on_read_(stream.bytes);
-      return with_damage("is there already", survey.value());
+      return with_damage("already imported", survey.value());
     }
     PIPIT_TRY(JetStream(client, kAnswerWithin).delete_stream(stream.name));
   }
@@ -178,7 +178,7 @@ Result<StreamCopier::Copied> StreamCopier::copy(const NatsStream& stream) {
   if (replicas > 1) text += ", one replica instead of " + std::to_string(replicas);
   for (const std::string& origin :
        positions.write(folder, survey.value(), manager->settings(), *copy))
-    text += "; the files do not tell how far " + origin +
+    text += "; the files do not record how far " + origin +
             " was copied, so that source continues as on nats-server";
   if (stream.encrypted)
     text +=

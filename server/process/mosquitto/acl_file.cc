@@ -94,9 +94,9 @@ void AclFile::take_rule(const SourceLine& line, std::string_view text, std::vect
              writes = access == "write" || access == "readwrite";
   if (!reads && !writes && access != "deny")
     return files_.fail(line.place,
-                       proto::quoted(access) + " is none of read, write, readwrite and deny");
+                       proto::quoted(access) + " is not read, write, readwrite or deny");
   if (!proto::mqtt::is_valid_filter(topic))
-    return files_.fail(line.place, proto::quoted(topic) + " is no topic filter");
+    return files_.fail(line.place, proto::quoted(topic) + " is not a valid topic filter");
   rules.push_back({line.place, std::string(topic), reads, writes});
 }
 
@@ -123,7 +123,7 @@ void AclFile::add_pattern(const Rule& rule, std::string_view user, const Permiss
       !ClientNames{user, {}}.values("name()").value_or(std::vector<std::string>()).empty();
   if (has_name && !fits) {
     files_.warn(rule.place, "the name " + proto::quoted(user) +
-                                " cannot stand for %u, so this user may do less");
+                                " cannot replace %u, so this user gets fewer permissions");
     if (allows) return;
   }
   for (const std::string& subject : subjects_of(rule, rule.topic, true)) {

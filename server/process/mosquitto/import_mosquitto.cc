@@ -237,7 +237,7 @@ void advise(const MosquittoConfig& config, const ImportedLogins& logins, SourceF
   if (config.persistence)
     files.advise("Mosquitto's sessions and retained messages are not imported.");
   if (config.max_payload == 0)
-    files.advise("A message may have 8 MiB, unless you raise max_payload.");
+    files.advise("Messages are limited to 8 MiB, unless you raise max_payload.");
   files.advise("A message that is too large closes the connection of its publisher.");
   files.advise("A full queue loses its oldest messages, and not the new ones.");
 }
@@ -251,7 +251,7 @@ int import_files(const std::vector<std::string>& args, SourceFiles& files) {
   const MosquittoConfig config = read_mosquitto_config(path, files);
   if (files.has_failed()) return kExitNothingPrinted;
   const ImportedLogins logins = import_logins(config, files);
-  if (logins.listeners.empty()) files.fail(path, "no listener is left");
+  if (logins.listeners.empty()) files.fail(path, "none of the listeners can be imported");
   if (files.has_failed()) return kExitNothingPrinted;
   const std::string text = config_text(config, logins);
   warn_of_faults(text, files);

@@ -18,7 +18,8 @@ namespace {
 
 // Why Pipit cannot protect the listener as Mosquitto does. Empty: it can.
 std::string obstacle_of(const Listener& listener) {
-  if (!listener.obstacle.empty()) return "without " + listener.obstacle + " it would allow more";
+  if (!listener.obstacle.empty())
+    return "without " + listener.obstacle + " it would grant more access";
   if (listener.cert_file.empty() != listener.key_file.empty())
     return "it needs both certfile and keyfile";
   if (listener.require_certificate && (listener.cert_file.empty() || listener.ca_file.empty()))

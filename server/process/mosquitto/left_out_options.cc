@@ -32,18 +32,18 @@ constexpr LeftOutRow kLeftOutRows[] = {
      kOff},
     {"allow_zero_length_clientid", {change, "a client without an id gets one"}, kOn},
     {"auto_id_prefix listener_auto_id_prefix",
-     {change, "the ids that Pipit gives begin with auto-"},
+     {change, "generated client ids begin with auto-"},
      "auto-"},
-    {"capath", {change, "Pipit reads authorities and the chain from files, so name a cafile"}},
+    {"capath", {change, "Pipit reads CA certificates from a file, so set cafile"}},
     {"check_retain_source",
-     {change, "a retained message stays when its publisher loses the right to it"},
+     {change, "a retained message stays when its publisher loses permission for the topic"},
      kOff},
     {"ciphers ciphers_tls1.3 dhparamfile",
      {change, "Pipit has its own cipher_suites, and all of them use ECDHE"}},
     {"disable_client_cert_date_checks", {change, "expired certificates are refused"}, kOff},
     {"enable_control_api", {change, "nothing answers on $CONTROL/"}, kOff},
     {"global_max_clients",
-     {change, "Pipit limits connections and absent sessions separately"},
+     {change, "Pipit limits connections and offline sessions separately"},
      "-1"},
     {"http_dir", {change, "no files are served until you set `files` in the block `websocket`"}},
     {"max_inflight_bytes max_queued_bytes",
@@ -52,10 +52,10 @@ constexpr LeftOutRow kLeftOutRows[] = {
     {"max_keepalive", {change, "each client keeps the keep-alive that it asks for"}, "0 65535"},
     {"max_topic_alias", {change, "a client may use 32 aliases"}, "10 32"},
     {"memory_limit",
-     {change, "Pipit's own memory_limit counts differently, so choose it anew"},
+     {change, "Pipit's own memory_limit counts differently, so choose a new value"},
      "0"},
     {"psk_file", {change, "Pipit has no pre-shared keys"}},
-    {"queue_qos0_messages", {change, "absent clients miss the messages with QoS 0"}, kOff},
+    {"queue_qos0_messages", {change, "offline clients miss QoS 0 messages"}, kOff},
     {"sys_interval", {change, "the topics of $SYS are published every 10 seconds"}, "10"},
     {"upgrade_outgoing_qos", {change, "a message keeps the QoS of its publisher"}, kOff},
 
@@ -71,7 +71,7 @@ constexpr LeftOutRow kLeftOutRows[] = {
 std::optional<LeftOut> left_out(std::string_view key, std::string_view word) {
   for (const LeftOutRow& row : kLeftOutRows)
     if (is_one_of(key, row.keys))
-      return is_one_of(word, row.usual) ? LeftOut{none, "Pipit works that way without it"}
+      return is_one_of(word, row.usual) ? LeftOut{none, "this is Pipit's default behaviour"}
                                         : row.result;
   return std::nullopt;
 }

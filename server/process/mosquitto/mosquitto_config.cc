@@ -57,12 +57,12 @@ class MosquittoReader {
       config_.listeners.insert(config_.listeners.begin(), default_);
     } else {
       for (const std::string& place : default_lines_)
-        files_.warn(place, "left out: it stands before the first listener");
+        files_.warn(place, "left out: it comes before the first listener");
     }
     std::erase_if(config_.listeners, [this](const Listener& listener) {
       if (listener.http_api)
         files_.note(listener.place,
-                    "this listener is left out: Pipit has its own monitoring, by the key `http`");
+                    "this listener is left out: Pipit has its own monitoring; see the key `http`");
       return listener.http_api;
     });
     for (Listener& listener : config_.listeners) {
@@ -156,7 +156,7 @@ class MosquittoReader {
   std::string tls_file() {
     std::string file = path();
     if (std::error_code ignored; !std::filesystem::exists(system_path(file), ignored))
-      files_.warn(line_->place, "Pipit will need " + proto::quoted(file) + ", which is not here");
+      files_.warn(line_->place, "Pipit will need " + proto::quoted(file) + ", which is missing");
     return file;
   }
 
@@ -200,12 +200,11 @@ class MosquittoReader {
       if (found->effect == LeftOut::Effect::obstacle) current().obstacle = key_;
       return warn(found->why);
     }
-    files_.fail(
-        line_->place,
-        is_of_nats
-            ? "this is not how Mosquitto writes an option. A configuration of nats-server "
-              "needs no import: start Pipit with -c and that file"
-            : "the line begins with no option of Mosquitto 2.0 or 2.1; correct or remove it");
+    files_.fail(line_->place,
+                is_of_nats
+                    ? "this is not how Mosquitto writes an option. A configuration of nats-server "
+                      "needs no import: start Pipit with -c and that file"
+                    : "this is not an option of Mosquitto 2.0 or 2.1; correct or remove it");
   }
 
   bool take_listener() {
@@ -260,7 +259,7 @@ class MosquittoReader {
     } else if (key_ == "tls_version" && is_one_of(word_, "tlsv1.2 tlsv1.3")) {
       current().min_tls_version = word_.substr(word_.find('1'));
     } else if (key_ == "tls_version") {
-      warn("Pipit has TLS 1.2 and 1.3");
+      warn("Pipit supports only TLS 1.2 and 1.3");
     } else {
       return false;
     }
@@ -270,7 +269,7 @@ class MosquittoReader {
   bool take_security() {
     if (key_ == "per_listener_settings") {
       if (boolean() && !per_listener_ && has_security_)
-        refuse("to stand before all options about logins");
+        refuse("to come before all authentication options");
       per_listener_ = boolean();
       was_per_listener_ |= per_listener_;
     } else if (key_ == "allow_anonymous") {
@@ -284,7 +283,7 @@ class MosquittoReader {
       file = path();
     } else if (key_ == "clientid_prefixes") {
       global_.is_unknown = true;
-      warn("Pipit cannot tell whom it lets in, so it lets in nobody there");
+      warn("Pipit cannot tell which clients it admits, so it rejects all clients there");
     } else if (key_ == "use_username_as_clientid") {
       if (!boolean()) return true;
       config_.username_as_client_id = current().username_as_client_id = true;

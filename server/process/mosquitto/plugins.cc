@@ -51,7 +51,7 @@ void Plugins::apply(Security& security) const {
     if (plugin.kind == Kind::store) continue;
     std::string& file = plugin.kind == Kind::acl_file ? security.acl_file : security.password_file;
     const std::string_view fault =
-        plugin.kind == Kind::unknown           ? "cannot tell whom this plugin lets in"
+        plugin.kind == Kind::unknown           ? "cannot tell which clients this plugin admits"
         : plugin.file.empty()                  ? "finds no file for this plugin"
         : !file.empty() && file != plugin.file ? "reads only one such file for a listener"
                                                : "";
@@ -61,7 +61,7 @@ void Plugins::apply(Security& security) const {
     }
     security.is_unknown = true;
     files_.warn(plugin.place,
-                std::string("Pipit ").append(fault).append(", so it lets in nobody there"));
+                std::string("Pipit ").append(fault).append(", so it rejects all clients there"));
   }
 }
 

@@ -57,7 +57,7 @@ std::vector<SourceLine> SourceFiles::read(const std::string& path) {
     if (text.empty() || text.front() == '#') continue;
     std::string place = path + ":" + std::to_string(number);
     if (!is_plain_utf8(text)) {
-      fail(place, "this is no text in UTF-8: save the file with that encoding");
+      fail(place, "the file is not valid UTF-8: save the file with that encoding");
       return {};
     }
     lines.push_back({std::move(place), std::string(text)});

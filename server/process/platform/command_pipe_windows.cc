@@ -128,7 +128,7 @@ Result<void> request_reload(int server) {
   std::string answer;
   if (const int error = send_command(server, Signal::reload, answer); error != 0)
     return Error{Errc::io, error, kWhere, std::string("cannot signal: ") + std::strerror(error)};
-  if (answer.empty()) return Error{Errc::closed, 0, kWhere, "the server has ended"};
+  if (answer.empty()) return Error{Errc::closed, 0, kWhere, "the server has exited"};
   if (answer.front() == kDone) return {};
   return Error{Errc::invalid_config, 0, kWhere, answer.substr(1)};
 }

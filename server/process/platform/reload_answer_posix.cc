@@ -76,7 +76,7 @@ Result<void> request_reload(int server) {
   for (int waited = 0; heard || waited < kPatienceMs; waited += kLookMs) {
     if (net::wait_for_socket(socket.fd(), net::Ready::to_read, -1, kLookMs) != 0) {
       if (kill(server, 0) == 0) continue;
-      return Error{Errc::closed, 0, kReloadWhere, "the server has ended"};
+      return Error{Errc::closed, 0, kReloadWhere, "the server has exited"};
     }
     const ptrdiff_t size =
         net::receive_bytes(socket.fd(), std::as_writable_bytes(std::span(answer)));
@@ -87,8 +87,7 @@ Result<void> request_reload(int server) {
                    answer.substr(1, static_cast<size_t>(size) - 1)};
     heard = true;
   }
-  return Error{Errc::timeout, 0, kReloadWhere,
-               "the server does not say whether it took the configuration"};
+  return Error{Errc::timeout, 0, kReloadWhere, "the server did not confirm the reload"};
 }
 
 ReloadAnswer::ReloadAnswer(std::vector<std::string> answer_to) : answer_to_(std::move(answer_to)) {

@@ -54,7 +54,8 @@ Result<int> open_local(const std::string& path, const std::string& address) {
 
 Result<int> open_remote(std::string_view host_port, int type, const std::string& address) {
   const auto where = parse_host_port(host_port);
-  if (!where || !where->port || *where->port < 1) return syslog_error(address, "host:port is due");
+  if (!where || !where->port || *where->port < 1)
+    return syslog_error(address, "expected host:port");
   const auto found =
       net::resolve(where->host, static_cast<uint16_t>(*where->port), net::Resolve::all);
   if (!found) return syslog_error(address, found.error().text);
@@ -74,7 +75,7 @@ Result<int> open_syslog(const std::string& address) {
   if (network == "unix") return open_local(rest, address);
   if (network == "udp") return open_remote(rest, SOCK_DGRAM, address);
   if (network == "tcp") return open_remote(rest, SOCK_STREAM, address);
-  return syslog_error(address, "udp://, tcp:// or unix:// is due");
+  return syslog_error(address, "expected udp://, tcp:// or unix://");
 }
 
 std::string syslog_line(int64_t when_ns, LogLevel level, std::string_view text, bool remote) {

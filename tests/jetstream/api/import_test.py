@@ -84,11 +84,11 @@ def streams(genuine, pipit):
         old.stop()
         source = digest(old.folder)
         status, said = run_import(pipit, old.folder / "js", new.folder / "js")
-        check((status, said.count("not taken")) == (0, 0), status, said)
+        check((status, said.count("not imported")) == (0, 0), status, said)
         check("JOBS: 17 messages, 1 consumers\n" in said, said)
-        check(f"{len(all_names)} of {len(all_names)} streams are there" in said, said)
+        check(f"{len(all_names)} of {len(all_names)} streams imported" in said, said)
         status, said = run_import(pipit, old.folder / "js" / "jetstream", new.folder / "js")
-        equal((status, said.count("is there already")), (0, len(all_names)))
+        equal((status, said.count("already imported")), (0, len(all_names)))
         equal(digest(old.folder), source)
         new.launch()
         with NatsClient(new.ready().port()) as client:
@@ -143,16 +143,16 @@ def sealed(genuine, pipit, cipher):
         status, said = to_new()
         equal((status, said.count("it is encrypted; name the configuration")), (1, len(all_names)))
         status, said = to_new(PIPIT_IMPORT_KEY="another")
-        equal((status, said.count("no key that was given opens it")), (1, len(all_names)))
+        equal((status, said.count("none of the given keys decrypts it")), (1, len(all_names)))
         status, said = to_new("--nats_config", old.config)
-        check("B > JOBS: not taken: account B has no JetStream; add" in said, said)
-        check(f"C > JOBS: not taken: there is no account C; add \"accounts {{ C {{ jetstream: enabled }} }}\" to "
+        check("B > JOBS: not imported: account B has no JetStream; add" in said, said)
+        check(f"C > JOBS: not imported: there is no account C; add \"accounts {{ C {{ jetstream: enabled }} }}\" to "
               f"{new.config}\n" in said, said)
-        check((status, said.count("not taken")) == (1, 2), status, said)
+        check((status, said.count("not imported")) == (1, 2), status, said)
         check("damaged" not in said and "a secret" not in said, said)
         equal(said.count("this copy is plaintext"), len(all_names))
         status, said = to_new(PIPIT_IMPORT_KEY="a secret")
-        equal(said.count("is there already"), len(all_names))
+        equal(said.count("already imported"), len(all_names))
         new.launch()
         with login(new.ready(), "a") as client:
             equal(names(client), all_names)
@@ -211,10 +211,10 @@ def rehearsed(genuine, pipit):
             api(client, "STREAM.MSG.DELETE.BLOCKS", {"seq": 95})
             client.flush()
         status, said = again()
-        check((status, said.count("in place of"), said.count("is there already")) == (0, 3, count - 3), status, said)
+        check((status, said.count("in place of"), said.count("already imported")) == (0, 3, count - 3), status, said)
         with NatsClient(old.ready().port()) as client:
             before = [seen(client, name) for name in ("BLOCKS", "EMPTY", "S")]
-        equal(again()[1].count("is there already"), count)
+        equal(again()[1].count("already imported"), count)
         new.launch()
         with NatsClient(new.ready().port()) as client:
             equal([seen(client, name) for name in ("BLOCKS", "EMPTY", "S")], before)
@@ -225,7 +225,7 @@ def rehearsed(genuine, pipit):
             client.request("e", b"newer")
         status, said = again()
         equal(status, 1)
-        check("EMPTY: not taken: it was used here since it was imported, and messages up to 9 may be missing" in said,
+        check("EMPTY: not imported: it was used here since it was imported, and messages up to 9 may be missing" in said,
               said)
         new.launch()
         with NatsClient(new.ready().port()) as client:
@@ -235,7 +235,7 @@ def rehearsed(genuine, pipit):
         new.stop()
         with NatsClient(old.ready().port()) as client:
             client.request("b.1", b"newer")
-        check("BLOCKS: not taken: it was used here" in again()[1], "the import replaced a stream with a new consumer")
+        check("BLOCKS: not imported: it was used here" in again()[1], "the import replaced a stream with a new consumer")
         new.launch()
         with NatsClient(new.ready().port()) as client:
             equal(api(client, "CONSUMER.INFO.BLOCKS.mine")["name"], "mine")
@@ -277,9 +277,9 @@ def changed_without_messages(genuine, pipit):
         check(all("in place of" in lines[name] for name in ("ACKED", "ANEW", "SETTING")), said)
         # An update gives a stream of nats-server 2.9 a new time of creation, so it counts as another one.
         check("in place of" in lines["SUBJECTS"] or "name already in use" in lines["SUBJECTS"], said)
-        equal(lines["SAME"], "is there already")
-        check(lines["PURGED"].startswith("not taken") and "nats-server has deleted" in lines["PURGED"], said)
-        check(lines["USED"].startswith("not taken") and "consumer second is missing" in lines["USED"], said)
+        equal(lines["SAME"], "already imported")
+        check(lines["PURGED"].startswith("not imported") and "nats-server has deleted" in lines["PURGED"], said)
+        check(lines["USED"].startswith("not imported") and "consumer second is missing" in lines["USED"], said)
         equal(status, 1)
 
 
@@ -312,8 +312,8 @@ def damaged(genuine, pipit):
         check("A: 198 messages, 2 consumers; 2 messages are damaged and left out: 100, 150\n" in said, said)
         check("B: 200 messages, 1 consumers; consumer c cannot be read; the position of consumer d cannot be read" in said,
               said)
-        check(f"C: not taken: its definition is missing ({streams}/C/meta.inf)" in said, said)
-        check("2 of 3 streams are there, 2 of them not whole" in said, said)
+        check(f"C: not imported: its definition is missing ({streams}/C/meta.inf)" in said, said)
+        check("2 of 3 streams imported, 2 of them incomplete" in said, said)
         equal(status, 1)
         new.launch()
         with NatsClient(new.ready().port()) as client:
@@ -345,7 +345,7 @@ def refused(genuine, pipit):
         check("/nowhere" in said, said)
         status, said = run_import(pipit, new.folder, new.folder / "js")
         equal(status, 2)
-        check("there are no streams of a nats-server" in said, said)
+        check("found no nats-server streams" in said, said)
 
 
 def main():

@@ -181,7 +181,7 @@ def without_checkpoints(pipit):
 def main():
     pipit = os.path.realpath(sys.argv[1])
     removed = "the folder of the store was removed, renamed or unmounted"
-    other = "another folder is in the place of the store's"
+    other = "another folder has replaced the store's folder"
     tap([("the store is found where monitoring shows it", partial(as_shown, pipit)),
          ("without store_dir a domain has a folder of its own", partial(by_domain, pipit)),
          ("the log names streams that accounts have put out of reach", partial(out_of_reach, pipit)),
