@@ -78,7 +78,7 @@ std::string read_tokens(const ConsumerRules& config, std::optional<KeyTokens>& t
     if (status != std::errc() || end != item.data() + item.size() ||
         position <= (tokens->empty() ? 0 : tokens->back()))
       return excerpt(item) +
-             " is not valid: give \"subject\", or positions of tokens that rise from 1, such as "
+             " is not valid: use \"subject\", or ascending token positions from 1, such as "
              "\"2,3\"";
     tokens->push_back(position);
   }
@@ -91,10 +91,10 @@ std::string read_origins(const StreamConfig& config, std::vector<std::string_vie
       !fault.empty() || items.empty())
     return fault;
   if (config.mirror) return "a mirror cannot receive dead letters";
-  if (config.allow_msg_counter) return "a stream of counters cannot receive dead letters";
+  if (config.allow_msg_counter) return "a counter stream cannot receive dead letters";
   if (config.retention == Retention::interest)
     return "a stream with interest retention cannot receive dead letters";
-  if (is_servers_own(config)) return "a stream of MQTT or of an outbox cannot receive dead letters";
+  if (is_servers_own(config)) return "an MQTT or outbox stream cannot receive dead letters";
   const auto is_name = [](std::string_view name) {
     return is_valid_asset_name(name) && name.size() <= kNameBytesMax;
   };

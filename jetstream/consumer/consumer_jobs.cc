@@ -54,7 +54,7 @@ std::string Consumer::check_update(const ConsumerSetup& setup) const {
       setup.filter().patterns() == filter().patterns())
     return {};
   return "metadata " + std::string(kParallelKeysKey) +
-         ": neither it nor the filters can be updated while jobs are pending or held";
+         ": neither this key nor the filters can be updated while jobs are pending or held";
 }
 
 void Consumer::restore_jobs(std::string_view records, int64_t ahead_ns) {

@@ -275,7 +275,7 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage,
     const std::string name(message.subject);
     auto all = read_all(std::string_view(message.payload).substr(1));
     if (!all || all->config.name != name) {
-      seen.fault = "the state of " + name + " has an unknown form";
+      seen.fault = "the state of " + name + " has an unknown format";
       return;
     }
     all->written_ns = message.ts_ns;

@@ -58,7 +58,7 @@ bool Jobs::set_receivers(LetterStreams streams) {
   for (const uint64_t id : homeless) drop_replay(id);
   if (!receiver && parked() > 0) release_dying();
   if (!receiver && former && state_.given_up() > 0)
-    log(" has lost the receiver " + proto::quoted(former->name()) + "; " +
+    log(" has lost its dead-letter stream " + proto::quoted(former->name()) + "; " +
         std::to_string(state_.given_up()) + " failed jobs wait for another one");
   return !homeless.empty();
 }

@@ -100,8 +100,8 @@ std::optional<ApiError> check_schedule_permit(std::string_view headers,
   ApiError error = api_error(JsErr::bad_request);
   error.code = 403;
   error.description =
-      "permissions violation: a schedule of this user repeats or copies later messages only on the "
-      "user's own server";
+      "permissions violation: this user may create a schedule that repeats, or that copies later "
+      "messages, only on the user's own server";
   return error;
 }
 

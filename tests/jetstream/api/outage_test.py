@@ -88,7 +88,7 @@ def terminated_jobs_outlive_their_receiver(server, client):
     client.end(jobs[1:2], "+TERM second")
     check("number 2 of Q" in reason(server, "dead_letters_refused")["todo"])
     client.api("STREAM.DELETE.D")
-    server.wait_log(r'has lost the receiver "D"; 1 failed')
+    server.wait_log(r'has lost its dead-letter stream "D"; 1 failed')
     client = restart(server)
     client.end(jobs[2:3], "+TERM third")
     equal(figures(client, "given_up", "dying", "num_ack_pending", "num_redelivered"), [2, 0, 1, 0])
