@@ -80,6 +80,7 @@ void Consumer::update(ConsumerRef setup) {
   // A new threshold counts from the update, as in nats-server.
   if (setup->rules().inactive_threshold_ns != config().inactive_threshold_ns)
     waiting_.is_active(world_.now());
+  if (!filters) setup->filter().remember(filter().latest_count());
   setup_ = std::move(setup);
   rules_ = &setup_->rules();
   has_permit_ = !setup_->permit().empty();

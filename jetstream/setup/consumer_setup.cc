@@ -80,14 +80,18 @@ store::SubjectFilter ConsumerFilter::for_store() const {
 
 Result<store::Counted> ConsumerFilter::count(store::Store& store, store::StreamId stream,
                                              uint64_t from, store::Patience patience) const {
-  store::Counted before;
-  copy_count(latest_, before);
-  auto counted = store.count_again(stream, for_store(), from, before, patience);
+  auto counted = store.count_again(stream, for_store(), from, latest_count(), patience);
   if (counted) remember(counted.value());
   return counted;
 }
 
 void ConsumerFilter::remember(const store::Counted& counted) const { copy_count(counted, latest_); }
+
+store::Counted ConsumerFilter::latest_count() const {
+  store::Counted counted;
+  copy_count(latest_, counted);
+  return counted;
+}
 
 void ConsumerFilter::copy_count(const store::Counted& from, store::Counted& to) const {
   while (is_copied_.test_and_set(std::memory_order_acquire)) std::this_thread::yield();

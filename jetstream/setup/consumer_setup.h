@@ -50,6 +50,7 @@ class ConsumerFilter {
                                store::Patience patience = store::Patience::wait) const;
   // [any thread] Makes count() continue from this count of the same subjects.
   void remember(const store::Counted& counted) const;
+  store::Counted latest_count() const;  // [any thread]
 
  private:
   struct Several {

@@ -30,6 +30,7 @@ def reports(it, scale, is_queue):
         equal([each["num_pending"] for each in it.api("CONSUMER.LIST.S")["consumers"]], pending)
 
     for name, ask in ROUNDS * [("info", lambda: equal(it.api("CONSUMER.INFO.S.C1")["num_pending"], pending[1])),
+                               ("repeated creation", lambda: it.consumer("S", "C1", filter_subject="S.*.kind1")),
                                ("list", listed), ("metrics", lambda: equal(it.server.get("/metrics")[0], 200))]:
         with it.measure(name, writes=False):
             # C0 works, and C1 stands still. In a full stream, C1 loses one message for each new one.
