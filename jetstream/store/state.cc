@@ -458,8 +458,10 @@ void State::let_go(std::span<const UndoStep> undo) {
       leaving.erase_through(step.seq);
       continue;
     }
-    stream.removals.add({step.seq, step.seq});
     const size_t i = stream.part_at(step.seq);
+    // An expiry of the whole part may have recorded the message already.
+    if (i < stream.parts.size() && !stream.parts[i]->leaving.contains(step.seq)) continue;
+    stream.removals.add({step.seq, step.seq});
     if (i < stream.parts.size()) stream.parts[i]->leaving.erase(step.seq);
   }
 }
