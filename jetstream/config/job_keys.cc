@@ -133,7 +133,7 @@ std::string find_unknown_key(const Metadata& metadata, std::span<const std::stri
         count += key.find(other.substr(i, 2), kOwnPrefix.size()) != key.npos;
       return count;
     };
-    return "metadata " + excerpt(key) + " is unknown here; the nearest key is " +
+    return "metadata " + excerpt(key) + ": the key is unknown; the closest one is " +
            std::string(*std::ranges::max_element(known, {}, shared_pairs));
   }
   return {};

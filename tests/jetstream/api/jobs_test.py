@@ -143,7 +143,7 @@ def bad_values_are_refused_by_the_name_of_their_key(server, client):
             error = client.consumer(**config)["error"]
             check(error["err_code"] == 10012 and key in error["description"], config, error)
     check("error" not in client.consumer(metadata={DELAYS: " 0 , 24h", KEYS: "1 , 3", "pipit.nack_delay": "1s"}))
-    server.wait_log(r'ignores metadata "pipit.nack_delay" is unknown here; the nearest key is pipit.nak_delays')
+    server.wait_log(r'ignores metadata "pipit.nack_delay": the key is unknown; the closest one is pipit.nak_delays')
     check("error" not in client.receiver("Q , LATER.c") and "error" not in client.receiver("D", name="E"))
     for of, config in [("a b", {}), ("A.b.c", {}), ("A,", {}), ("$MQTT_msgs", {}), ("F", {}), ("Q", {}),
                        (",".join(f"S{n}" for n in range(65)), {}), ("A", {"retention": "interest"}),
