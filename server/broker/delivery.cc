@@ -37,8 +37,9 @@ bool is_pull_request(const proto::Message& message) {
 
 Delivery::Delivery(Reactor& reactor)
     : reactor_(reactor),
-      match_memory_(sizes::kMatchCaches.within(reactor.broker().memory.limit(), kMaxMatchMemory) /
-                    std::max(reactor.broker().options.reactors, 1U)),
+      match_memory_(
+          sizes::kMatchCaches.within(reactor.broker().memory.limit(), router::kMatchMemoryBytes) /
+          std::max(reactor.broker().options.reactors, 1U)),
       domain_(domain_of(reactor.broker().options.jetstream)),
       answers_(
           reactor.index(), reactor.random(),
@@ -70,7 +71,8 @@ void Delivery::begin() {
 router::MatchCache& Delivery::new_cache(const Account& account) {
   if (caches_.size() <= account.index) caches_.resize(account.index + 1);
   caches_[account.index] = std::make_unique<router::MatchCache>(
-      account.interest, reactor_.broker().options.disable_sublist_cache ? 1 : 64 * 1024,
+      account.interest,
+      reactor_.broker().options.disable_sublist_cache ? 1 : router::kMatchCacheEntries,
       &match_memory_);
   return *caches_[account.index];
 }

@@ -282,8 +282,6 @@ class Delivery {
   }
   router::MatchCache& new_cache(const Account& account);
 
-  // The memory limit for the match caches of all reactors together.
-  static constexpr uint64_t kMaxMatchMemory = 32 * 1024 * 1024;
   router::MatchMemory match_memory_;
   std::vector<std::unique_ptr<router::MatchCache>>
       caches_;  // by Account::index; null: not needed yet

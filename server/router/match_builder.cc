@@ -98,21 +98,45 @@ void merge(std::vector<NamedGroup>& named, std::vector<QueueGroup>& groups) {
 
 }  // namespace
 
-void MatchBuilder::fill(MatchResult& result) const {
+void MatchBuilder::fill(MatchResult& result, GroupLists* shared) const {
   PIPIT_ASSERT(result.plain.empty() && result.groups.empty());
   result.has_literal = has_literal;
-  std::vector<NamedGroup> named;
+  MatchBuilder with_groups;
   for_each_leaf([&](const Leaf& leaf) {
     append(result.plain, leaf);
-    if (!leaf.is_crowd) return;
+    if (leaf.is_crowd && !leaf.crowd()->groups.load(std::memory_order_acquire).empty())
+      with_groups.add(&leaf);
+  });
+  sort_by_reactor(result.plain);
+  slice(result.plain, result.slices);
+  // A reused result keeps its previous list alive until the lookup is over.
+  result.group_list = with_groups.empty() ? nullptr : with_groups.find_groups(shared);
+  if (result.group_list) result.groups = *result.group_list;
+}
+
+std::shared_ptr<const GroupList> MatchBuilder::find_groups(GroupLists* shared) const {
+  if (shared == nullptr) return merge_groups();
+  shared->begin_key();
+  for_each_leaf([&](const Leaf& leaf) {
+    shared->add_to_key(leaf.crowd()->groups_version.load(std::memory_order_acquire));
+  });
+  std::weak_ptr<const GroupList>& slot = shared->slot();
+  std::shared_ptr<const GroupList> list = slot.lock();
+  if (!list) slot = list = merge_groups();
+  return list;
+}
+
+std::shared_ptr<const GroupList> MatchBuilder::merge_groups() const {
+  std::vector<NamedGroup> named;
+  for_each_leaf([&](const Leaf& leaf) {
     for_each_child(leaf.crowd()->groups, [&](Link child) {
       const std::string_view name = child.leaf()->text(), queue = queue_of(name);
       named.push_back({queue, queue == name ? std::string_view() : name, &leaf, child.leaf()});
     });
   });
-  sort_by_reactor(result.plain);
-  slice(result.plain, result.slices);
-  merge(named, result.groups);
+  auto list = std::make_shared<GroupList>();
+  merge(named, *list);
+  return list;
 }
 
 }  // namespace pipit::router

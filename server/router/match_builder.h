@@ -2,10 +2,12 @@
 // stack, and not after the reader's stay in the epoch: the leaves are in the trie.
 #pragma once
 #include <array>
+#include <memory>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "server/router/group_lists.h"
 #include "server/router/match_result.h"
 #include "server/router/trie_node.h"
 
@@ -21,11 +23,14 @@ class MatchBuilder {
   }
   bool empty() const { return size_ == 0; }
   // Requires: `result` is empty; what its vectors can hold is used again.
-  void fill(MatchResult& result) const;
+  void fill(MatchResult& result, GroupLists* shared) const;
 
   bool has_literal = false;  // as in MatchResult
 
  private:
+  std::shared_ptr<const GroupList> find_groups(GroupLists* shared) const;
+  std::shared_ptr<const GroupList> merge_groups() const;
+
   template <typename Visit>
   void for_each_leaf(Visit visit) const {
     for (size_t i = 0; i < size_; ++i) visit(*first_[i]);

@@ -12,6 +12,7 @@
 
 #include <xxhash.h>
 
+#include "server/router/group_lists.h"
 #include "server/router/prefetch.h"
 
 namespace pipit::router {
@@ -27,6 +28,8 @@ constexpr uint32_t kFreePart = 256;
 // An inbox that is looked up so often in a row gets an entry, although it shares its result with
 // other inboxes: a pull request's gets hundreds of messages, and an entry is found without hashing.
 constexpr uint32_t kBusyRepeats = 16;
+// A full cache admits one of this many candidates. Frequent subjects still get in soon.
+constexpr uint32_t kCandidatesWhenFull = 24;
 // A result larger than this is not worth holding on to only to use its memory again.
 constexpr size_t kSpareMembers = 4096;
 // A set has a protected and a probation half. New entries come into the second and get into the
@@ -144,10 +147,12 @@ struct Walked {
   }
 };
 
+// Counts shared queue groups in full, because any one entry can keep them alive.
 uint64_t result_bytes(const MatchResult& result) {
   uint64_t bytes = sizeof(MatchResult) + result.plain.capacity() * sizeof(SubRef) +
                    result.slices.capacity() * sizeof(ReactorSlice) +
-                   result.groups.capacity() * sizeof(QueueGroup);
+                   result.groups.size() * sizeof(QueueGroup);
+  if (result.group_list) bytes += GroupLists::kBytesPerList;
   for (const QueueGroup& group : result.groups)
     bytes +=
         group.name.capacity() + group.share.capacity() + group.members.capacity() * sizeof(SubRef);
@@ -184,6 +189,7 @@ struct MatchCache::Impl {
   const MatchResult* missed(std::string_view subject, uint64_t hash, uint64_t version);
 
   Set& set_of(uint64_t hash) { return sets[hash & (sets.size() - 1)]; }
+  bool admits(uint64_t hash);
   MatchRef walk(std::string_view subject);
   const MatchResult* walk_only(std::string_view subject, uint64_t version);
   void keep(Entry* entry);
@@ -206,6 +212,8 @@ struct MatchCache::Impl {
   uint32_t turn = 0;         // which way of a half gives way next
   CacheStats stats;
   Passers passers;
+  uint32_t candidates = 0;  // while the cache was full
+  GroupLists group_lists;
   Entry* last = nullptr;  // the entry found last, if it is still kept
   MatchRef nobody{new MatchResult};
   std::array<MatchRef, 8> singles;  // recent results that have one subscriber
@@ -299,9 +307,7 @@ const MatchResult* MatchCache::Impl::missed(std::string_view subject, uint64_t h
     ++stats.hits;
     return walked.result;
   }
-  const bool is_free = stats.entries < std::max(ways * max_sets / kFreePart, ways);
-  if (subject.size() > kLongestSubject || hash == seldom_hash ||
-      (!is_free && !is_busy && !passers.came_by(hash)))
+  if (subject.size() > kLongestSubject || hash == seldom_hash || (!is_busy && !admits(hash)))
     return walk_only(subject, version);
   void* block = ::operator new(sizeof(Entry) + subject.size());
   auto* entry = new (block) Entry{};
@@ -318,8 +324,16 @@ const MatchResult* MatchCache::Impl::missed(std::string_view subject, uint64_t h
   return remember(entry);
 }
 
+bool MatchCache::Impl::admits(uint64_t hash) {
+  const bool is_free = stats.entries < std::max(ways * max_sets / kFreePart, ways);
+  if (!is_free && !passers.came_by(hash)) return false;
+  const bool is_full =
+      memory.is_full() || (sets.size() == max_sets && set_of(hash).free_way(ways) == ways);
+  return !is_full || ++candidates % kCandidatesWhenFull == 0;
+}
+
 MatchRef MatchCache::Impl::walk(std::string_view subject) {
-  MatchRef result = trie.match(subject);
+  MatchRef result = trie.match(subject, &group_lists);
   if (!result) return MatchRef::share(&*nobody);
   if (result->plain.size() != 1 || !result->groups.empty()) return result;
   // One subscription with a wildcard may get very many subjects. Their entries share its result.
@@ -337,19 +351,14 @@ const MatchResult* MatchCache::Impl::walk_only(std::string_view subject, uint64_
       result->plain.capacity() > kSpareMembers) {
     passing.owner = MatchRef(result = new MatchResult);
   }
-  size_t begins = 0;
-  for (size_t left = trie.match_into(subject, *result); left > 0; --left) {
-    begins = subject.find('.', begins) + 1;
-    if (begins == 0) return result;  // every token decides
-  }
+  const size_t begins = trie.match_into(subject, *result, &group_lists);
   if (begins == 0) return result;
-  const auto dots = count_dots(subject.substr(begins));
-  if (!dots) return result;
-  passing.begins = subject.substr(0, begins);
-  passing.dots = *dots;
-  passing.version = version;
   Walked& kept = of_many[of_many_turn++ % of_many.size()];
-  std::swap(passing, kept);
+  kept.begins = subject.substr(0, begins);
+  kept.dots = static_cast<size_t>(std::ranges::count(subject.substr(begins), '.'));
+  kept.version = version;
+  std::swap(passing.result, kept.result);
+  std::swap(passing.owner, kept.owner);
   return kept.result;
 }
 
@@ -412,6 +421,7 @@ void MatchCache::Impl::count_tables() {
 
 void MatchCache::Impl::drop_tables() {
   sets = {};
+  group_lists = {};
   passers.forget();
   count_tables();
 }

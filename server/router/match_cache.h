@@ -2,7 +2,8 @@
 //
 // Bounded: a cache has at most `capacity` entries, and a new one evicts within its set. All caches
 // of a reactor share the bytes of a MatchMemory. An entry whose stamp no longer holds is walked
-// again; a subject without subscribers is remembered, too (the empty result).
+// again; a subject without subscribers is remembered, too (the empty result). A full cache admits
+// only a sample of new subjects, because replacing an entry costs several walks.
 //
 // Inboxes and acknowledgements have a new subject each time. If no client has subscribed to single ones of them, one
 // search answers for all subjects that begin with the same tokens and have as many.
@@ -16,6 +17,10 @@
 
 namespace pipit::router {
 
+// The server's settings. Its reactors divide the bytes equally; memory_limit can lower them.
+inline constexpr uint32_t kMatchCacheEntries = 64 * 1024;
+inline constexpr uint64_t kMatchMemoryBytes = 32 * 1024 * 1024;
+
 struct CacheStats {
   uint64_t lookups = 0, hits = 0;
   uint64_t entries = 0;
@@ -28,7 +33,7 @@ class MatchCache {
  public:
   // Memory comes as entries come; an unused cache costs next to nothing. `memory` outlives the
   // cache. Null: it has 1 KiB for each entry of its capacity.
-  explicit MatchCache(const SubjectTrie& trie, uint32_t capacity = 64 * 1024,
+  explicit MatchCache(const SubjectTrie& trie, uint32_t capacity = kMatchCacheEntries,
                       MatchMemory* memory = nullptr);
   ~MatchCache();
   MatchCache(const MatchCache&) = delete;
@@ -61,6 +66,8 @@ class MatchMemory {
 
  private:
   friend struct MatchCache::Impl;
+  // True a little before make_room() evicts, so that an eviction does not reopen the caches.
+  bool is_full() const { return bytes_ > max_ - max_ / 8; }
   void make_room(const void* spared);
 
   uint64_t max_;

@@ -5,6 +5,7 @@
 #pragma once
 #include <atomic>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -41,19 +42,22 @@ struct QueueGroup {
   }
 };
 
+using GroupList = std::vector<QueueGroup>;
+
 struct ReactorSlice {
   uint16_t reactor;
   uint32_t begin, end;  // into MatchResult::plain
 };
 
 struct MatchResult {
-  std::vector<SubRef> plain;         // sorted by reactor
-  std::vector<ReactorSlice> slices;  // one per reactor that has plain members, ascending
-  std::vector<QueueGroup> groups;    // one per queue name
+  std::vector<SubRef> plain;           // sorted by reactor
+  std::vector<ReactorSlice> slices;    // one per reactor that has plain members, ascending
+  std::span<const QueueGroup> groups;  // one per queue name
   mutable std::atomic<uint32_t> refs{1};
   bool has_literal = false;  // a subscription names the subject without wildcards
   // The record of the first subscriber that got a message. Only for prefetching, by the reactor whose cache has this result.
   mutable const void* first_record = nullptr;
+  std::shared_ptr<const GroupList> group_list;  // owns `groups`; other results may share it
 
   bool empty() const { return plain.empty() && groups.empty(); }
   // Whoever wants it is on this reactor, and in no queue group. False if nobody does.

@@ -196,28 +196,29 @@ bool SubjectTrie::remove(std::string_view subject, std::string_view queue, SubRe
   return true;
 }
 
-MatchRef SubjectTrie::match(std::string_view subject) const {
+MatchRef SubjectTrie::match(std::string_view subject, GroupLists* shared) const {
   TokenPath path;
   MatchBuilder found;
   if (path.split(subject, impl_->seed)) walk(impl_->writer.root(), path, found);
   if (found.empty()) return {};
   auto* result = new MatchResult;
   MatchRef owner(result);
-  found.fill(*result);
+  found.fill(*result, shared);
   if (result->empty()) owner.reset();
   return owner;
 }
 
-size_t SubjectTrie::match_into(std::string_view subject, MatchResult& result) const {
+size_t SubjectTrie::match_into(std::string_view subject, MatchResult& result,
+                               GroupLists* shared) const {
   result.plain.clear();
   result.slices.clear();
-  result.groups.clear();
+  result.groups = {};
   TokenPath path;
   MatchBuilder found;
   size_t deciding = SIZE_MAX;  // it may be the last one that makes it invalid
   if (path.split(subject, impl_->seed)) deciding = walk(impl_->writer.root(), path, found);
-  found.fill(result);
-  return deciding;
+  found.fill(result, shared);
+  return deciding < path.size() ? subject.size() - path.tail(deciding).size() : 0;
 }
 
 bool SubjectTrie::has_literal(std::string_view subject, std::string_view queue) const {

@@ -24,6 +24,8 @@
 
 namespace pipit::router {
 
+class GroupLists;
+
 struct TrieStats {
   uint64_t subscriptions = 0, inserts = 0, removes = 0;
   uint64_t bytes = 0;  // memory held by nodes and arrays
@@ -44,11 +46,13 @@ class SubjectTrie {
   bool remove(std::string_view subject, std::string_view queue, SubRef ref);
 
   // [reader] Everybody interested in the literal `subject`, grouped by reactor; null if nobody.
-  MatchRef match(std::string_view subject) const;
-  // [reader] The same into a result that the caller owns alone; its memory is used again. How many
-  // tokens have decided: every subject that begins with these, and has as many in all, has the same
-  // result.
-  size_t match_into(std::string_view subject, MatchResult& result) const;
+  // With `shared`, the result reuses the queue groups of an earlier result if they are unchanged.
+  MatchRef match(std::string_view subject, GroupLists* shared = nullptr) const;
+  // [reader] The same into a result that the caller owns alone; its memory is used again. Returns the
+  // length of the prefix that has decided, with its final dot: every subject with this prefix and as
+  // many tokens has the same result. Returns 0 if there is no such prefix.
+  size_t match_into(std::string_view subject, MatchResult& result,
+                    GroupLists* shared = nullptr) const;
   // [reader] True if a subscription names exactly `subject`, without wildcards, and is in the group `queue`, or in no
   // group if that is empty.
   bool has_literal(std::string_view subject, std::string_view queue) const;

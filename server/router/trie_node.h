@@ -93,6 +93,9 @@ struct SoloLeaf : Leaf {
 struct CrowdLeaf : Leaf {
   RefSetLink plain;
   LinkSlot groups;  // Leaf or ChildTable: one leaf per queue group, its text the group's name
+  // Unique within the trie. The writer stores a new value (release) after each change of a group,
+  // so members that a reader copies after loading it (acquire) are at least that recent.
+  std::atomic<uint64_t> groups_version;
 };
 
 inline SoloLeaf* Leaf::solo() { return static_cast<SoloLeaf*>(this); }

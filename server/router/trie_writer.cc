@@ -133,6 +133,7 @@ void TrieWriter::join(LinkSlot& slot, std::string_view queue, SubRef ref) {
       join(*group, {}, ref);
     else
       add_child<kGroup>(crowd->groups, Link(make_solo(queue, ref)), hash, seed_, memory_);
+    renew_groups_version(crowd);
   }
   if (leaf->is_crowd) return;
   publish(slot, Link(crowd));
@@ -153,8 +154,9 @@ TrieWriter::Left TrieWriter::leave(LinkSlot& slot, std::string_view queue, SubRe
     if (group == nullptr) return Left::kNotThere;
     Leaf* members = peek(*group).leaf();
     const Left left = leave(*group, {}, ref);
+    if (left == Left::kEmpty) drop_child(crowd->groups, group, memory_);
+    renew_groups_version(crowd);
     if (left != Left::kEmpty) return left;
-    drop_child(crowd->groups, group, memory_);
     retire_leaf(members);  // T3
   }
 
@@ -230,6 +232,7 @@ CrowdLeaf* TrieWriter::make_crowd(std::string_view text) {
   auto* leaf = new (memory_.take(sizeof(CrowdLeaf) + text.size())) CrowdLeaf{};
   leaf->text_size = static_cast<uint32_t>(text.size()) & kTextSizeMask;
   leaf->is_crowd = 1;
+  renew_groups_version(leaf);
   if (!text.empty()) std::memcpy(static_cast<void*>(leaf + 1), text.data(), text.size());
   return leaf;
 }
@@ -257,6 +260,10 @@ void TrieWriter::retire_leaf(Leaf* leaf) {
     if (RefSet* set = leaf->crowd()->plain.load(std::memory_order_relaxed); set != nullptr)
       dispose(set, true, memory_);
   memory_.retire(leaf, leaf_bytes(leaf));
+}
+
+void TrieWriter::renew_groups_version(CrowdLeaf* crowd) {
+  crowd->groups_version.store(++groups_version_, std::memory_order_release);
 }
 
 }  // namespace pipit::router

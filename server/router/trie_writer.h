@@ -56,10 +56,12 @@ class TrieWriter {
   Leaf* make_leaf(std::string_view text, std::string_view queue, SubRef ref);
   Leaf* copy_leaf(const Leaf* leaf, std::string_view text);
   void retire_leaf(Leaf* leaf);
+  void renew_groups_version(CrowdLeaf* crowd);
 
   const uint64_t seed_;
   TrieMemory memory_;
   Node* root_;
+  uint64_t groups_version_ = 0;
   std::vector<Step> steps_;  // of one removal; kept for its memory
 };
 

@@ -210,6 +210,41 @@ TEST_CASE("caches share a limit, and what nobody asks for is removed first") {
   CHECK(memory.bytes() <= kMax);
 }
 
+TEST_CASE("a full cache keeps its entries under a cycle of more subjects, and adopts a new one") {
+  Epoch epoch;
+  const SubjectTrie trie(epoch);
+  MatchMemory memory(128 * 1024);
+  MatchCache cache(trie, 4096, &memory);
+  const auto hits_of_round = [&](const std::string& prefix, int subjects) {
+    const uint64_t before = cache.stats().hits;
+    for (int i = 0; i < subjects; ++i) cache.find(prefix + std::to_string(i));
+    return cache.stats().hits - before;
+  };
+  for (int round = 0; round < 6; ++round) hits_of_round("old", 4000);
+  REQUIRE(cache.stats().entries < 2000);
+  const uint64_t hits = hits_of_round("old", 4000);
+  CHECK(hits > cache.stats().entries * 8 / 10);
+  for (int round = 0; round < 200; ++round) hits_of_round("new", 50);
+  CHECK(hits_of_round("new", 50) == 50);
+}
+
+TEST_CASE_FIXTURE(Fixture, "subjects share a queue group's members until the group changes") {
+  for (uint32_t i = 0; i < 3; ++i) REQUIRE(trie.insert("a.*.x", "q", ref(i)));
+  REQUIRE(trie.insert("a.*.y", "", ref(10)));
+  const MatchRef first = MatchRef::share(cache.find("a.1.x"));
+  REQUIRE(trie.insert("a.2.x", "", ref(11)));
+  REQUIRE(trie.insert("a.*.z", "", ref(12)));
+  for (const char* subject : {"a.1.x", "a.2.x"})
+    CHECK(cache.find(subject)->groups.data() == first->groups.data());
+  REQUIRE(trie.insert("a.3.x", "q", ref(13)));
+  CHECK(cache.find("a.3.x")->groups[0].members.size() == 4);
+  REQUIRE(trie.remove("a.*.x", "q", ref(0)));
+  CHECK(cache.find("a.4.x")->groups[0].members.size() == 2);
+  REQUIRE(trie.insert("a.*.x", "r", ref(0)));
+  CHECK(cache.find("a.5.x")->groups.size() == 2);
+  CHECK(first->groups[0].members.size() == 3);
+}
+
 TEST_CASE("a limit for many caches holds, however their sizes change") {
   Epoch epoch;
   SubjectTrie trie(epoch);

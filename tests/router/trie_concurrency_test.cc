@@ -161,6 +161,34 @@ TEST_CASE("what a writer has announced is in every match and every find from the
   CHECK(trie.stats().subscriptions == 0);
 }
 
+TEST_CASE("a shared queue group has every member that a writer has announced") {
+  constexpr uint32_t kMembers = 1000;
+  Epoch epoch;
+  SubjectTrie trie(epoch);
+  trie.insert("s.*.t", "q", ref(0));
+  std::atomic<uint32_t> announced{1};
+  test::Latch is_reading;
+  int outdated = 0;
+  std::thread reader([&] {
+    MatchCache cache(trie, 64);
+    epoch.online(0);
+    for (uint32_t i = 0, members = 0; members < kMembers; ++i) {
+      members = announced.load(std::memory_order_acquire);
+      outdated += cache.find("s." + std::to_string(i) + ".t")->groups[0].members.size() < members;
+      epoch.quiescent(0);
+      if (i == 0) is_reading.count_down();
+    }
+    epoch.offline(0);
+  });
+  is_reading.wait();
+  for (uint32_t id = 1; id < kMembers; ++id) {
+    trie.insert("s.*.t", "q", ref(id));
+    announced.store(id + 1, std::memory_order_release);
+  }
+  reader.join();
+  CHECK(outdated == 0);
+}
+
 TEST_CASE("results are shared between threads and freed by whoever lets go last") {
   Epoch epoch;
   SubjectTrie trie(epoch);
