@@ -21,7 +21,8 @@ foreach name, floor : benches
   endif
 endforeach
 
-bench_routing = executable('bench_routing', 'bench_routing.cc', 'routing_list.cc', dependencies: [router, protocol])
+bench_routing = executable('bench_routing', 'routing/lists.cc', 'routing/main.cc', 'routing/measurement.cc',
+  'routing/sublist.cc', 'routing/workloads.cc', dependencies: [router, protocol])
 benchmark('bench_routing', bench_routing, timeout: 300)
 benches_built += bench_routing
 

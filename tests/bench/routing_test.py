@@ -13,13 +13,14 @@ from tests.support.server_process import check, equal, tap
 BENCH = Path(sys.argv[1]).resolve()
 
 
-def run(subjects, subscriptions):
+def run(subjects, subscriptions, *options, env=None):
     """A list that is None has no file."""
     with tempfile.TemporaryDirectory() as folder:
         for name, content in (("a.txt", subjects), ("b.txt", subscriptions)):
             if content is not None:
                 Path(folder, name).write_bytes(content)
-        return subprocess.run([BENCH, "a.txt", "b.txt"], cwd=folder, capture_output=True, text=True, check=False)
+        return subprocess.run([BENCH, *options, "a.txt", "b.txt"], cwd=folder, env=env, capture_output=True, text=True,
+                              check=False)
 
 
 def saved_lists_are_read():
@@ -48,6 +49,29 @@ def bad_lists_are_named():
         check(done.stderr.startswith(fault), fault, done.stderr)
 
 
+def threads_and_cache_sizes():
+    subjects = b"".join(b"a.%d\n" % number for number in range(20_000))
+    hits = [int(run(subjects, subjects, "--reactors", count).stdout.splitlines()[-1].split()[8].rstrip("%"))
+            for count in ("1", "64")]
+    check(hits[0] > 90 and hits[1] < 50, hits)
+    done = run(b"a", b"a q", "--readers", "2", "--writer")
+    check(done.returncode == 0 and int(done.stdout.split()[-1]) > 0, done)
+    for options in (["--readers", "0"], ["--reactors", "65"], ["--runs"], ["--unknown"]):
+        done = run(b"a", b"a", *options)
+        check(done.returncode == 64 and options[0] in done.stderr.splitlines()[0], done)
+
+
+def a_differing_sublist_fails():
+    with tempfile.TemporaryDirectory() as folder:
+        program = Path(folder, "sublist")
+        for script, status in (("echo 2 100", 0), ("echo 3 100", 1), ("exit 1", 1)):
+            program.write_text(f"#!/bin/sh\n{script}\n")
+            program.chmod(0o755)
+            equal(run(b"a", b"a q\n* q", "--sublist", "--runs", "1", env={"SUBLIST_BENCH": program}).returncode, status)
+
+
 if __name__ == "__main__":
     tap([("line ends, a byte order mark and blank lines are accepted", saved_lists_are_read),
-         ("a bad list is refused with its name and line", bad_lists_are_named)])
+         ("a bad list is refused with its name and line", bad_lists_are_named),
+         ("the options choose threads and the size of the cache", threads_and_cache_sizes),
+         ("another number of subscribers in the Sublist is an error", a_differing_sublist_fails)])

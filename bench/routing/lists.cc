@@ -1,4 +1,4 @@
-#include "bench/routing_list.h"
+#include "bench/routing/lists.h"
 
 #include <algorithm>
 #include <array>
