@@ -54,7 +54,7 @@ std::string_view fault_of(std::string_view line, size_t entries, const TakeLine&
     return "the line has a control character";
   const Words words = words_of(line);
   if (!proto::is_valid_subject(words[0]))
-    return "a subject has no empty token, and nothing after '>'";
+    return "a subject must not have an empty token, or a token after '>'";
   return take(words);
 }
 
@@ -81,9 +81,9 @@ bool read_lines(const std::string& path, std::string& fault, const TakeLine& tak
 std::optional<std::vector<std::string>> read_subjects(const std::string& path, std::string& fault) {
   std::vector<std::string> subjects;
   const auto take = [&](const Words& words) -> std::string_view {
-    if (words.size() > 1) return "a subject has no blanks";
+    if (words.size() > 1) return "a subject must not contain spaces";
     if (proto::has_wildcard(words[0]))
-      return "a published subject has no wildcards; the list of subscriptions comes second";
+      return "a published subject must not have wildcards; the list of subscriptions comes second";
     subjects.emplace_back(words[0]);
     return {};
   };

@@ -33,12 +33,12 @@ def saved_lists_are_read():
 
 def bad_lists_are_named():
     for subjects, subscriptions, fault in [
-        (b"a\r\n\r\na..b\r\n", b"a", "a.txt: line 3: a subject has no empty token"),
-        (b"a\na.*\n", b"a", "a.txt: line 2: a published subject has no wildcards"),
-        (b"a b", b"a", "a.txt: line 1: a subject has no blanks"),
+        (b"a\r\n\r\na..b\r\n", b"a", "a.txt: line 3: a subject must not have an empty token"),
+        (b"a\na.*\n", b"a", "a.txt: line 2: a published subject must not have wildcards"),
+        (b"a b", b"a", "a.txt: line 1: a subject must not contain spaces"),
         (b"a\0b", b"a", "a.txt: line 1: the line has a control character"),
         (b"a" * 4097, b"a", "a.txt: line 1: the line is longer than 4,096 bytes"),
-        (b"a", b"a\n\na.>.b", "b.txt: line 3: a subject has no empty token, and nothing after '>'"),
+        (b"a", b"a\n\na.>.b", "b.txt: line 3: a subject must not have an empty token, or a token after '>'"),
         (b"a", b"a workers 1", "b.txt: line 1: a subscription is a subject, and at most the name of a queue group"),
         (b"a", "a\r\n".encode("utf-16"), "b.txt: the file is in UTF-16"),
         (b"a", b"\xef\xbb\xbf\r\n", "b.txt: the list is empty"),

@@ -95,7 +95,7 @@ def time_table(logs):
     logs = [log for log in logs if log.is_file() and log.with_suffix(".times").is_file()]
     tests = [json.loads(line) for log in logs for line in log.read_text().splitlines()]
     if len(tests) > DEAREST:
-        yield "  wall    CPU  the dearest tests, in seconds"
+        yield "  wall    CPU  the tests with the most CPU time, in seconds"
         for test in sorted(tests, key=lambda test: -test["cpu"])[:DEAREST]:
             yield f"{test['duration']:6.0f} {test['cpu']:6.0f}  {test['name']}"
         yield ""
