@@ -1,4 +1,4 @@
-// Asks the processor for memory that is needed soon. Any address will do, also null or a freed one: nothing is read.
+// Prefetches a cache line for writing. The address may be null or freed, because nothing is read.
 #pragma once
 
 namespace pipit {
