@@ -48,7 +48,7 @@ ApiOutcome Api::replay(ApiCall& call) {
   if (ApiOutcome missing = find(call, receiver)) return missing;
   call.stream = tokens[3];
   if (ApiOutcome missing = find(call, origin, consumer)) return missing;
-  const LetterStreams listing = catalogue_.job_streams().receivers.find(*origin, *consumer);
+  const DeadLetterStreams listing = catalogue_.job_streams().receivers.find(*origin, *consumer);
   if (receiver != listing.receiver && receiver != listing.shadowed)
     return bad_replay(proto::quoted(receiver->name()) +
                       " does not receive the dead letters of this consumer");

@@ -46,7 +46,7 @@ namespace pipit::js {
 
 class Jobs;
 struct LetterOrder;
-struct LetterStreams;
+struct DeadLetterStreams;
 struct ReplayOrder;
 
 // What a ConsumerInfo says of one that is at work.
@@ -203,7 +203,7 @@ class Consumer final : private PullQueue::Wire {
   void start_notes_anew() { noted_bytes_ = SIZE_MAX / 2; }
   void restore_jobs(std::string_view records, int64_t ahead_ns);
   // True: the caller has to wake it.
-  bool set_receivers(LetterStreams streams);
+  bool set_receivers(DeadLetterStreams streams);
   void letters_sent(const LetterOrder& order);
   // It was deleted. Its dying jobs still get their letters, unless the receiver refuses them.
   void abandon_letters();

@@ -64,7 +64,7 @@ void Consumer::restore_jobs(std::string_view records, int64_t ahead_ns) {
     feed_ = MessageFeed(std::max(jobs_->keys()->passed(), state_.delivered().stream) + 1);
 }
 
-bool Consumer::set_receivers(LetterStreams streams) {
+bool Consumer::set_receivers(DeadLetterStreams streams) {
   if (!streams.receiver && !jobs_) return false;
   const bool has_work = remembers_messages();
   const bool appears = streams.receiver && !make_jobs().has_receiver();

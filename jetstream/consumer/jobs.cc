@@ -131,7 +131,7 @@ std::string Jobs::take_changes() {
   terminated_.take_changes(newer);
   replays_.take_changes(newer);
   if (keys_) keys_->take_changes(records, newer);
-  DyingJobs::wrap(records, newer);
+  PendingDeadLetters::wrap(records, newer);
   return records;
 }
 

@@ -27,9 +27,9 @@
 #include <vector>
 
 #include "jetstream/consumer/consumer.h"
-#include "jetstream/consumer/dying_jobs.h"
 #include "jetstream/consumer/key_order.h"
 #include "jetstream/consumer/letter_order.h"
+#include "jetstream/consumer/pending_dead_letters.h"
 #include "jetstream/consumer/replays.h"
 #include "jetstream/consumer/terminated_jobs.h"
 
@@ -103,7 +103,7 @@ class Jobs {
 
   // -- jobs_letters.cc: dead letters
   // True: a running read is not wanted any more.
-  bool set_receivers(LetterStreams streams);
+  bool set_receivers(DeadLetterStreams streams);
   bool has_receiver() const { return streams_.receiver != nullptr; }
   // False: the job gets no letter, so the consumer has to give it up or to finish it.
   bool die(uint64_t seq, Death::Reason reason, std::string_view text = {});
@@ -191,10 +191,10 @@ class Jobs {
   const std::unique_ptr<Owner> owner_;
   Consumer::World& world_;
   DeliveryState& state_;
-  LetterStreams streams_;
+  DeadLetterStreams streams_;
   // It has a receiver, or had one that was deleted. Terminated jobs then wait for their letters.
   bool expects_receiver_ = false;
-  DyingJobs dying_;
+  PendingDeadLetters dying_;
   TerminatedJobs terminated_;
   Replays replays_;
   std::optional<KeyOrder> keys_;

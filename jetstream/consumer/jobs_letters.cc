@@ -36,7 +36,7 @@ void Jobs::log(const std::string& text) const {
                             proto::quoted(world_.stream().name()) + text);
 }
 
-bool Jobs::set_receivers(LetterStreams streams) {
+bool Jobs::set_receivers(DeadLetterStreams streams) {
   settle();
   const bool was_stored = stores_expectation();
   const SetupRef former = std::exchange(streams_, std::move(streams)).receiver;

@@ -14,7 +14,7 @@ namespace pipit::js {
 void Jobs::restore(std::string_view records, int64_t ahead_ns) {
   for (VarintReader reader(records); !reader.at_end();) {
     const char kind = reader.take();
-    if (kind == DyingJobs::kRecord) {
+    if (kind == PendingDeadLetters::kRecord) {
       dying_.apply(reader);
     } else if (kind == kReceiverRecord) {
       expects_receiver_ = reader.number() != 0;
@@ -65,7 +65,7 @@ std::string Jobs::encode() const {
   terminated_.encode(newer);
   for (const auto& [seq, deliveries] : delayed_) write_delay(newer, seq, deliveries);
   if (stores_expectation()) write_expectation(newer);
-  DyingJobs::wrap(records, newer);
+  PendingDeadLetters::wrap(records, newer);
   return records;
 }
 

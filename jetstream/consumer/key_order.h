@@ -85,7 +85,7 @@ class KeyOrder {
   // Damage has taken the messages after this one.
   void roll_back(uint64_t last_seq);
 
-  // As in DyingJobs; `newer` is for its wrap(). apply() returns false for a kind of record that is not its own.
+  // As in PendingDeadLetters; `newer` is for its wrap(). apply() returns false for a kind of record that is not its own.
   // `ahead_ns` as in DeliveryState::use_clock().
   void encode(std::string& out, std::string& newer) const;
   void take_changes(std::string& out, std::string& newer);

@@ -43,7 +43,7 @@ struct Death {
 };
 
 // The streams that list one consumer in pipit.dead_letters_of.
-struct LetterStreams {
+struct DeadLetterStreams {
   SetupRef receiver = {};  // null: none does
   // Lists the whole queue, while `receiver` names the consumer. It may have older letters, which can be replayed.
   SetupRef shadowed = {};

@@ -77,7 +77,7 @@ class Replays {
   void deliver(uint64_t id) { dequeue(id), delivered_.insert(id); }
   void erase(uint64_t id);
 
-  // As in DyingJobs. apply() returns false for a kind of record that is not its own.
+  // As in PendingDeadLetters. apply() returns false for a kind of record that is not its own.
   void encode(std::string& out) const;
   void take_changes(std::string& out) { out += std::exchange(changes_, {}); }
   bool apply(char kind, VarintReader& reader);

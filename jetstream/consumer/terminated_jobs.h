@@ -26,7 +26,7 @@ class TerminatedJobs {
   void drop_below(uint64_t seq);
   void drop_above(uint64_t seq);
 
-  // As in DyingJobs. apply() returns false for a kind of record that is not its own.
+  // As in PendingDeadLetters. apply() returns false for a kind of record that is not its own.
   void encode(std::string& out) const;
   void take_changes(std::string& out) { out += std::exchange(changes_, {}); }
   bool apply(char kind, VarintReader& reader);

@@ -97,7 +97,7 @@ bool Consumers::await_advisories(Consumer& consumer, const std::vector<uint64_t>
 void Consumers::find_receiver(Consumer& consumer, bool is_deleted) {
   const JobStreams* const others = shard_.job_streams();
   if (others == nullptr) return;
-  LetterStreams streams = others->receivers.find(stream(), consumer.setup());
+  DeadLetterStreams streams = others->receivers.find(stream(), consumer.setup());
   streams.is_deleted = is_deleted;
   if (consumer.set_receivers(std::move(streams))) wake(consumer);
 }

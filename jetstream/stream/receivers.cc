@@ -61,7 +61,7 @@ Receivers::Origins Receivers::erase(std::string_view name) {
   return std::move(origins_.extract(found).mapped());
 }
 
-LetterStreams Receivers::find(const StreamSetup& stream, const ConsumerSetup& consumer) const {
+DeadLetterStreams Receivers::find(const StreamSetup& stream, const ConsumerSetup& consumer) const {
   if (consumer.rules().ack_policy != AckPolicy::explicitly) return {};
   const std::lock_guard lock(mutex_);
   if (by_entry_.empty() || is_servers_own(stream.config)) return {};
@@ -71,7 +71,7 @@ LetterStreams Receivers::find(const StreamSetup& stream, const ConsumerSetup& co
   };
   const SetupRef of_all = consumer.is_durable() ? receiver_of(stream.name()) : nullptr;
   const SetupRef own = receiver_of(stream.name() + '.' + consumer.name());
-  return own ? LetterStreams{own, of_all} : LetterStreams{of_all};
+  return own ? DeadLetterStreams{own, of_all} : DeadLetterStreams{of_all};
 }
 
 std::vector<SetupRef> Receivers::of(const std::string& origin) const {

@@ -26,7 +26,7 @@ class Receivers {
   // Call it for every new or updated stream. A stream with a conflict receives no dead letters.
   Origins put(const SetupRef& stream);
   Origins remove(std::string_view name);
-  LetterStreams find(const StreamSetup& stream, const ConsumerSetup& consumer) const;
+  DeadLetterStreams find(const StreamSetup& stream, const ConsumerSetup& consumer) const;
   // The receivers that list this stream, or one of its consumers.
   std::vector<SetupRef> of(const std::string& origin) const;
 

@@ -69,12 +69,12 @@ std::string joined(const std::vector<std::string>& names) {
   return text;
 }
 
-const StreamFigures* largest(const HealthFigures& now) {
+const StreamSample* largest(const HealthFigures& now) {
   return now.store.largest.empty() ? nullptr : &now.store.largest.front();
 }
 
 // How a stream of the server's own becomes smaller, in place of the advice to purge it.
-std::string advice_for_own(const StreamFigures& stream) {
+std::string advice_for_own(const StreamSample& stream) {
   return stream.owner == StreamOwner::outbox
              ? "The outbox " + name_text(stream.name) +
                    " becomes smaller when the hub takes its messages, or by its max_bytes and "
@@ -99,7 +99,7 @@ void judge_disk(const HealthFigures& now, std::vector<HealthReason>& reasons) {
     reason.more += " All streams together hold " + size_text(now.store.storage) + ".";
     reason.todo = "Other files than those of streams fill the disk of " + now.store.folder +
                   ". Find the program that writes them, or give the store a disk of its own. ";
-  } else if (const StreamFigures* const stream = largest(now)) {
+  } else if (const StreamSample* const stream = largest(now)) {
     reason.more += " The largest stream is " + name_text(stream->name) + " with " +
                    size_text(stream->bytes) + ".";
     reason.todo =
@@ -115,7 +115,7 @@ void judge_disk(const HealthFigures& now, std::vector<HealthReason>& reasons) {
 }
 
 void judge_storage_limit(const HealthFigures& now, std::vector<HealthReason>& reasons) {
-  const StoreFigures& store = now.store;
+  const StoreSample& store = now.store;
   const auto reaches = [](uint64_t bytes, int64_t limit) {
     return limit > 0 && bytes >= static_cast<uint64_t>(limit);
   };
@@ -139,7 +139,7 @@ void judge_storage_limit(const HealthFigures& now, std::vector<HealthReason>& re
     reason.todo = "Raise " + key;
   }
   // The largest stream may be in another account, or may not count for this limit.
-  const auto most = std::ranges::find_if(store.largest, [&](const StreamFigures& stream) {
+  const auto most = std::ranges::find_if(store.largest, [&](const StreamSample& stream) {
     return stream.memory == memory &&
            (full || !refusal.account_limits || stream.account == refusal.account);
   });
@@ -207,8 +207,8 @@ void judge_memory(const MemorySnapshot& memory, const HealthFigures& now,
 }
 
 void judge_streams(const HealthFigures& now, std::vector<HealthReason>& reasons) {
-  const StoreFigures& store = now.store;
-  for (const StreamFigures& stream : store.troubled) {
+  const StoreSample& store = now.store;
+  for (const StreamSample& stream : store.troubled) {
     const auto say = [&](HealthKind kind, std::string what, std::string more, std::string todo) {
       HealthReason reason{kind, what, stream.account, stream.name};
       reason.what = std::move(what);
@@ -301,9 +301,9 @@ void judge_links(const HealthFigures& now, std::vector<HealthReason>& reasons) {
 }
 
 // The consumer of an outbox or an MQTT session. It has no program that somebody could start or change.
-void judge_own_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
+void judge_own_consumer(const ConsumerSample& consumer, const HealthFigures& now,
                         std::vector<HealthReason>& reasons) {
-  using Trouble = ConsumerFigures::Trouble;
+  using Trouble = ConsumerSample::Trouble;
   if (consumer.trouble == Trouble::none) return;
   const std::string waits =
       count_text(consumer.waiting + consumer.ack_pending, "message waits", "messages wait");
@@ -347,7 +347,7 @@ void judge_own_consumer(const ConsumerFigures& consumer, const HealthFigures& no
                                      "carries as much as is published."));
 }
 
-void judge_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
+void judge_consumer(const ConsumerSample& consumer, const HealthFigures& now,
                     std::vector<HealthReason>& reasons) {
   if (consumer.owner != StreamOwner::none) return judge_own_consumer(consumer, now, reasons);
   judge_jobs(consumer, now.now_ns, reasons);
@@ -373,9 +373,9 @@ void judge_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
                "Start its program, or delete the consumer.");
   };
   switch (consumer.trouble) {
-    case ConsumerFigures::Trouble::none:
+    case ConsumerSample::Trouble::none:
       return;
-    case ConsumerFigures::Trouble::stopped: {
+    case ConsumerSample::Trouble::stopped: {
       std::string more = (consumer.waiting > 0 ? waits + ", the first for " + since + ". " : "") +
                          "All " + count_text(static_cast<uint64_t>(consumer.max_ack_pending)) +
                          " that it may hold are unacknowledged, so it gets no more.";
@@ -386,16 +386,16 @@ void judge_consumer(const ConsumerFigures& consumer, const HealthFigures& now,
           HealthKind::stopped, name + " has stopped reading " + stream, std::move(more),
           "Look into the logs of " + clients + ": they receive, but do not acknowledge.");
     }
-    case ConsumerFigures::Trouble::will_miss:
+    case ConsumerSample::Trouble::will_miss:
       return say(HealthKind::will_miss, name + " will miss messages of " + stream,
                  consumer.misses_in_ns == 0
                      ? name + " is missing messages of " + stream
                      : name + " will miss messages in " + span_text(consumer.misses_in_ns),
                  waits + ", and " + stream + " removes them before they are read.",
                  "Let it read faster, or raise the limits of " + stream + ".");
-    case ConsumerFigures::Trouble::unread:
+    case ConsumerSample::Trouble::unread:
       return say_unread(waits + ", the first for " + since + ".");
-    case ConsumerFigures::Trouble::slower:
+    case ConsumerSample::Trouble::slower:
       return say_always(HealthKind::slower, name + " is slower than its stream",
                         waits + ", the first for " + since + ", and they become more.",
                         "Start a second reader, or fetch more at a time.");
@@ -585,7 +585,7 @@ std::vector<HealthReason> judge_health(const Broker& broker) {
 std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& listeners,
                                        const HealthFigures& figures) {
   std::vector<HealthReason> reasons = judge_health(broker);
-  const StreamFigures* const most = largest(figures);
+  const StreamSample* const most = largest(figures);
   for (HealthReason& each : reasons)
     if (each.kind == HealthKind::store && each.what == "The disk is full" && most != nullptr) {
       each.todo = most->owner != StreamOwner::none
@@ -601,7 +601,7 @@ std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& li
   judge_storage_limit(figures, reasons);
   judge_memory(broker.memory.snapshot(), figures, reasons);
   judge_streams(figures, reasons);
-  for (const ConsumerFigures& each : figures.store.behind) judge_consumer(each, figures, reasons);
+  for (const ConsumerSample& each : figures.store.behind) judge_consumer(each, figures, reasons);
   judge_links(figures, reasons);
   judge_fronts(broker, false, reasons);
   judge_clients(broker, figures, reasons);

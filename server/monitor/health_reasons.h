@@ -8,7 +8,7 @@
 
 #include "pipit/leafnodes.h"
 #include "server/broker/incidents.h"
-#include "server/monitor/stream_figures.h"
+#include "server/monitor/stream_samples.h"
 
 namespace pipit {
 
@@ -87,7 +87,7 @@ std::vector<HealthReason> judge_health(const Broker& broker);
 struct HealthFigures {
   int64_t now_ns = 0;     // Unix time, as all times here
   int64_t minute_ns = 0;  // Broker::health_minute_ns
-  StoreFigures store;
+  StoreSample store;
   int64_t disk_full_in_ns = -1;  // at the pace of the last minutes; -1: it does not fill up
   uint64_t disk_growth = 0;      // bytes a second
   bool grows_by_others = false;  // most of that growth is not of streams

@@ -7,7 +7,7 @@
 
 namespace pipit {
 
-void judge_jobs(const ConsumerFigures& consumer, int64_t now_ns,
+void judge_jobs(const ConsumerSample& consumer, int64_t now_ns,
                 std::vector<HealthReason>& reasons) {
   using Kind = HealthReason::Kind;
   const std::string name = name_text(consumer.name), stream = name_text(consumer.stream);

@@ -8,7 +8,6 @@
 namespace pipit {
 
 // Appends to `reasons`. `now_ns`: Unix time.
-void judge_jobs(const ConsumerFigures& consumer, int64_t now_ns,
-                std::vector<HealthReason>& reasons);
+void judge_jobs(const ConsumerSample& consumer, int64_t now_ns, std::vector<HealthReason>& reasons);
 
 }  // namespace pipit

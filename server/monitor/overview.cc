@@ -221,7 +221,7 @@ void Overview::look_at_store(ClientsSeen clients) {
   if (stopped_) return;
   follow_clock();
   if (now_ns() < rest_until_ns_) return take(std::move(clients), picture_.store);
-  survey({}, [this, clients = std::move(clients)](StoreFigures store) mutable {
+  survey({}, [this, clients = std::move(clients)](StoreSample store) mutable {
     follow_clock();
     rest_until_ns_ = now_ns() + std::min(kRestFactor * store.took_ns, kRestMostNs);
     take(std::move(clients), std::move(store));
@@ -229,19 +229,19 @@ void Overview::look_at_store(ClientsSeen clients) {
 }
 
 // Looks at the streams, and finds the clients of their consumers.
-void Overview::survey(StreamsWanted wanted, std::function<void(StoreFigures)> then) {
+void Overview::survey(StreamsWanted wanted, std::function<void(StoreSample)> then) {
   if (streams_ == nullptr) return name_readers(broker_, {}, std::move(then));
   if (status_.mqtt != nullptr && !wanted.finish)
-    wanted.finish = [service = status_.mqtt](StoreFigures& store) {
+    wanted.finish = [service = status_.mqtt](StoreSample& store) {
       name_sessions(*service, store);
     };
   broker_.streams->look(streams_, std::move(wanted),
-                        [this, then = std::move(then)](StoreFigures store) {
+                        [this, then = std::move(then)](StoreSample store) {
                           if (!stopped_) name_readers(broker_, std::move(store), then);
                         });
 }
 
-void Overview::take(ClientsSeen clients, StoreFigures store) {
+void Overview::take(ClientsSeen clients, StoreSample store) {
   if (stopped_) return;
   looking_ = false;
   Picture& now = picture_;
@@ -445,7 +445,7 @@ void Overview::answer(const OverviewQuery& query,
       streams.stream = query.stream;
       break;
   }
-  survey(std::move(streams), [write](StoreFigures store) {
+  survey(std::move(streams), [write](StoreSample store) {
     std::string json = std::move(store.list_json);
     write({.store = std::move(store), .json = std::move(json)});
   });

@@ -1,7 +1,7 @@
 // Overview: how the server is, for the page at / of monitoring (/overviewz), for the log and for /metrics.
 //
 // A timer looks every ten seconds. Whoever asks has it look again, but at most once a second. What is kept while nobody
-// looks is bounded: an hour of RecentFigures, the latest events, and notes about the consumers that are furthest behind.
+// looks is bounded: an hour of RecentSamples, the latest events, and notes about the consumers that are furthest behind.
 // Without a monitoring port only the log shows health, so the clients and the open files are not counted.
 //
 // Lives on reactor 0, which outlives it.
@@ -23,8 +23,8 @@
 #include "server/monitor/cpu_meter.h"
 #include "server/monitor/health_reasons.h"
 #include "server/monitor/recent_events.h"
-#include "server/monitor/recent_figures.h"
-#include "server/monitor/stream_figures.h"
+#include "server/monitor/recent_samples.h"
+#include "server/monitor/stream_samples.h"
 
 namespace pipit {
 
@@ -50,7 +50,7 @@ class Overview {
  public:
   // The most memory that the history, the events, and the lists of cut clients and failed logins take.
   static constexpr size_t kKeptBytes =
-      sizeof(RecentFigures) + RecentEvents::kKeptBytes + Incidents::kept_bytes();
+      sizeof(RecentSamples) + RecentEvents::kKeptBytes + Incidents::kept_bytes();
   static_assert(kKeptBytes <= size_t{64} * 1024);
 
   // What was found last.
@@ -60,7 +60,7 @@ class Overview {
     uint64_t clients = 0, waiting = 0;
     int64_t disk_full_in_ns = -1;  // as HealthFigures has it
     ClientsSeen seen;              // its `top` are the clients that were slow lately
-    StoreFigures store;
+    StoreSample store;
     uint64_t mem_limit = 0, open_files = 0, open_files_limit = 0;  // as of the latest timer
     std::vector<ConnectionSnapshot> links;  // those to hubs first, then the newest
     std::vector<LeafnodeInfo> unconnected;  // remotes of `leafnodes`
@@ -79,7 +79,7 @@ class Overview {
   // [reactor 0] Calls `then` there with JSON. It is never called if the server stops first.
   void ask(const OverviewQuery& query, std::function<void(std::string json)> then);
   const Picture& latest() const { return picture_; }
-  const RecentFigures& history() const { return history_; }
+  const RecentSamples& history() const { return history_; }
   int64_t step_ns() const;  // the time between two points of the history
   const RecentEvents& events() const { return events_; }
 
@@ -91,8 +91,8 @@ class Overview {
   void look();
   void look_at_clients();
   void look_at_store(ClientsSeen clients);
-  void survey(StreamsWanted wanted, std::function<void(StoreFigures)> then);
-  void take(ClientsSeen clients, StoreFigures store);
+  void survey(StreamsWanted wanted, std::function<void(StoreSample)> then);
+  void take(ClientsSeen clients, StoreSample store);
   void note_point(const ClientsSeen& clients);
   void note_events(const HealthFigures& figures);
   void judge_growth(HealthFigures& figures) const;
@@ -112,7 +112,7 @@ class Overview {
   Traffic before_, previous_;
   int64_t before_ns_ = 0, previous_ns_ = 0;
   Picture picture_;
-  RecentFigures history_;
+  RecentSamples history_;
   RecentEvents events_;
   uint64_t cut_off_told_ = 0;
   int64_t settings_since_ns_ = 0;

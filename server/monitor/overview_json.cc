@@ -104,7 +104,7 @@ void write_reasons(JsonWriter& w, const std::vector<HealthReason>& reasons) {
 }
 
 void write_history(JsonWriter& w, const Overview& overview, uint64_t since) {
-  const RecentFigures& history = overview.history();
+  const RecentSamples& history = overview.history();
   w.key("now").begin_object();
   for (const Row& row : kRows) {
     w.key(row.name);
@@ -112,7 +112,7 @@ void write_history(JsonWriter& w, const Overview& overview, uint64_t since) {
   }
   w.end_object();
   w.key("history").begin_object();
-  w.field("step", ms(overview.step_ns())).field("points", uint64_t{RecentFigures::kPoints});
+  w.field("step", ms(overview.step_ns())).field("points", uint64_t{RecentSamples::kPoints});
   w.field("most_bytes", uint64_t{Overview::kKeptBytes});
   if (history.count() > 0) {
     const uint64_t from = std::max(history.first(), std::min(since, history.last()) + 1);
@@ -130,9 +130,9 @@ void write_owner(JsonWriter& w, StreamOwner owner) {
   if (owner != StreamOwner::none) w.field("owner", owner == StreamOwner::mqtt ? "mqtt" : "outbox");
 }
 
-void write_consumers(JsonWriter& w, const std::vector<ConsumerFigures>& consumers) {
+void write_consumers(JsonWriter& w, const std::vector<ConsumerSample>& consumers) {
   w.key("consumers").begin_array();
-  for (const ConsumerFigures& each : consumers) {
+  for (const ConsumerSample& each : consumers) {
     w.begin_object()
         .field("account", each.account)
         .field("stream", each.stream)
@@ -162,9 +162,9 @@ void write_consumers(JsonWriter& w, const std::vector<ConsumerFigures>& consumer
   w.end_array();
 }
 
-void write_streams(JsonWriter& w, const std::vector<StreamFigures>& streams) {
+void write_streams(JsonWriter& w, const std::vector<StreamSample>& streams) {
   w.key("streams").begin_array();
-  for (const StreamFigures& each : streams) {
+  for (const StreamSample& each : streams) {
     w.begin_object().field("account", each.account).field("name", each.name);
     w.key("subjects").begin_array();
     for (const std::string& subject : each.subjects) w.value(subject);
@@ -245,7 +245,7 @@ void write_links(JsonWriter& w, const Overview::Picture& now, size_t most,
   for (const OutboxInfo& each : now.outboxes) {
     w.begin_object().field("account", each.account).field("name", each.stream);
     w.field("waiting", each.waiting).field("bytes", each.waiting_bytes);
-    for (const StreamFigures& stream : now.store.outboxes)
+    for (const StreamSample& stream : now.store.outboxes)
       if (stream.account == each.account && stream.name == each.stream && stream.messages > 0)
         w.field("oldest", ms(stream.first_ns));
     w.field("sent", each.sent).field("repeated", each.repeated).field("deleted", each.deleted);
@@ -309,7 +309,7 @@ void write_incidents(JsonWriter& w, const Broker& broker) {
   w.end_array();
 }
 
-void write_found_streams(JsonWriter& w, const StoreFigures& store) {
+void write_found_streams(JsonWriter& w, const StoreSample& store) {
   w.field("store_at", ms(store.at_ns)).field("streams_total", store.streams);
   write_streams(w, store.largest);
 }
@@ -334,7 +334,7 @@ void write_list(JsonWriter& w, const StatusSources& status, const OverviewQuery&
 
 }  // namespace
 
-void write_list_of_streams(StoreFigures& store) {
+void write_list_of_streams(StoreSample& store) {
   JsonWriter w(store.list_json);
   w.begin_object();
   write_found_streams(w, store);

@@ -12,11 +12,11 @@ namespace pipit {
 struct OverviewList {
   ClientsSeen clients{};
   std::vector<mqtt::AbsentSession> absent{};
-  StoreFigures store{};
+  StoreSample store{};
   std::string json{};  // if another thread has written the list
 };
 // [any thread] Replaces `store.largest` by its JSON, for the view of all streams. That may be hundreds of kilobytes.
-void write_list_of_streams(StoreFigures& store);
+void write_list_of_streams(StoreSample& store);
 // [the reactor of `client`] The list for the view of one client or link, with its first subscriptions.
 std::string client_json(const Endpoint& client, int64_t now_ns);
 std::string overview_json(const StatusSources& status, const Overview& overview,

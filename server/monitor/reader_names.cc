@@ -26,8 +26,8 @@ struct ReaderPlace {
   size_t consumer;
 };
 struct ReaderSearch {
-  StoreFigures store;
-  std::function<void(StoreFigures)> then;
+  StoreSample store;
+  std::function<void(StoreSample)> then;
   // By reactor, which fills in the names that belong to its places.
   std::vector<std::vector<ReaderPlace>> places;
   std::vector<std::vector<std::string>> names;
@@ -53,7 +53,7 @@ void find_places(const Broker& broker, ReaderSearch& search) {
       search.places[ref.reactor].push_back({ref.connection, consumer});
   };
   for (size_t i = 0; i < search.store.behind.size(); ++i) {
-    ConsumerFigures& consumer = search.store.behind[i];
+    ConsumerSample& consumer = search.store.behind[i];
     const Account* const account = broker.accounts.find(consumer.account);
     if (account == nullptr) continue;
     for (const std::string& subject : consumer.reader_subjects) {
@@ -69,7 +69,7 @@ void find_places(const Broker& broker, ReaderSearch& search) {
 
 }  // namespace
 
-void name_readers(Broker& broker, StoreFigures store, std::function<void(StoreFigures)> then) {
+void name_readers(Broker& broker, StoreSample store, std::function<void(StoreSample)> then) {
   const auto search = std::make_shared<ReaderSearch>();
   search->store = std::move(store);
   search->then = std::move(then);
@@ -100,14 +100,14 @@ void name_readers(Broker& broker, StoreFigures store, std::function<void(StoreFi
   }
 }
 
-void name_sessions(const mqtt::SessionReports& service, StoreFigures& store) {
-  std::map<std::string_view, std::vector<ConsumerFigures*>> of_accounts;
-  for (ConsumerFigures& each : store.behind)
+void name_sessions(const mqtt::SessionReports& service, StoreSample& store) {
+  std::map<std::string_view, std::vector<ConsumerSample*>> of_accounts;
+  for (ConsumerSample& each : store.behind)
     if (each.owner == StreamOwner::mqtt) of_accounts[each.account].push_back(&each);
   for (const auto& [account, consumers] : of_accounts) {
     std::vector<std::string_view> queues;
     queues.reserve(consumers.size());
-    for (const ConsumerFigures* const each : consumers) queues.emplace_back(each->name);
+    for (const ConsumerSample* const each : consumers) queues.emplace_back(each->name);
     std::vector<mqtt::SessionClient> clients = service.clients_of_queues(account, queues);
     for (size_t i = 0; i < consumers.size(); ++i) {
       consumers[i]->mqtt_client = std::move(clients[i].id);

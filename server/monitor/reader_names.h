@@ -2,7 +2,7 @@
 #pragma once
 #include <functional>
 
-#include "server/monitor/stream_figures.h"
+#include "server/monitor/stream_samples.h"
 
 namespace pipit {
 
@@ -11,11 +11,11 @@ namespace mqtt {
 class SessionReports;
 }
 
-// [reactor 0] Fills in ConsumerFigures::readers of `store.behind`, and calls `then` on reactor 0, now or later. It is
+// [reactor 0] Fills in ConsumerSample::readers of `store.behind`, and calls `then` on reactor 0, now or later. It is
 // never called if the server stops first.
-void name_readers(Broker& broker, StoreFigures store, std::function<void(StoreFigures)> then);
+void name_readers(Broker& broker, StoreSample store, std::function<void(StoreSample)> then);
 
-// [not a reactor] Fills in ConsumerFigures::mqtt_client and ::is_absent of `store.behind`.
-void name_sessions(const mqtt::SessionReports& service, StoreFigures& store);
+// [not a reactor] Fills in ConsumerSample::mqtt_client and ::is_absent of `store.behind`.
+void name_sessions(const mqtt::SessionReports& service, StoreSample& store);
 
 }  // namespace pipit

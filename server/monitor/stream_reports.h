@@ -18,7 +18,7 @@
 #include "server/monitor/health_reasons.h"
 #include "server/monitor/metric_writer.h"
 #include "server/monitor/monitor_json.h"
-#include "server/monitor/stream_figures.h"
+#include "server/monitor/stream_samples.h"
 
 namespace pipit {
 
@@ -72,7 +72,7 @@ class StreamReports {
   virtual std::shared_ptr<StreamWatch> make_watch() const = 0;
   // Calls `then` on reactor 0 when a thread that may wait has looked at the streams.
   virtual void look(const std::shared_ptr<StreamWatch>& watch, StreamsWanted wanted,
-                    std::function<void(StoreFigures)> then) const = 0;
+                    std::function<void(StoreSample)> then) const = 0;
 
   // [any thread] Takes no lock.
   virtual std::vector<RunningDiskCall> disk_calls() const = 0;

@@ -22,7 +22,7 @@ namespace {
 using mqtt::Session;
 
 struct TheirQueue {
-  mqtt::TheirConsumer consumer;
+  mqtt::NatsServerConsumer consumer;
   uint64_t after_seq = 0;  // its subscription wants no earlier message
 };
 
@@ -31,7 +31,7 @@ std::vector<TheirQueue> their_queues(const Session& session) {
   const MqttOptions defaults;
   std::vector<TheirQueue> queues;
   for (const mqtt::SessionSubscription& sub : session.subscriptions) {
-    const std::vector<mqtt::QueueFilter> wishes = mqtt::wishes_of(sub.filter);
+    const std::vector<mqtt::QueueFilter> wishes = mqtt::queue_filters_of(sub.filter);
     for (size_t i = 0; i < wishes.size() && sub.qos > 0 && wishes[i].group.empty(); ++i) {
       const std::string name = wishes[i].pattern + (i == 0 ? "" : " fwc");
       const std::string unique = proto::short_hash(session.consumer + name) +
@@ -141,7 +141,7 @@ class SessionExport {
     message.subject = std::string(mqtt::kSessionSubjects) + (domain_.empty() ? "" : domain_ + ".") +
                       proto::short_hash(session->client_id);
     if (session->consumer.empty()) return;
-    std::vector<mqtt::TheirConsumer> consumers;
+    std::vector<mqtt::NatsServerConsumer> consumers;
     for (TheirQueue& queue : their_queues(*session)) consumers.push_back(std::move(queue.consumer));
     session->consumer.clear();
     message.payload = mqtt::write_session_record(*session, {}, consumers);

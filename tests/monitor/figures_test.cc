@@ -18,7 +18,7 @@
 #include "server/files/process_usage.h"
 #include "server/monitor/forecast.h"
 #include "server/monitor/recent_events.h"
-#include "server/monitor/recent_figures.h"
+#include "server/monitor/recent_samples.h"
 #include "tests/support/temp_dir.h"
 
 namespace pipit {
@@ -31,7 +31,7 @@ FiguresPoint point(float clients) {
 }
 
 TEST_CASE("the history keeps an hour, and knows what it has missed") {
-  RecentFigures history;
+  RecentSamples history;
   CHECK(history.count() == 0);
   history.add(1000, point(1));
   history.add(1003, point(4));
@@ -40,8 +40,8 @@ TEST_CASE("the history keeps an hour, and knows what it has missed") {
   CHECK(history.at(1000).clients == 1);
   CHECK(std::isnan(history.at(1002).clients));
   for (uint64_t i = 1004; i < 2000; ++i) history.add(i, point(static_cast<float>(i)));
-  CHECK(history.count() == RecentFigures::kPoints);
-  CHECK(history.first() == 2000 - RecentFigures::kPoints);
+  CHECK(history.count() == RecentSamples::kPoints);
+  CHECK(history.first() == 2000 - RecentSamples::kPoints);
   CHECK(history.at(history.first()).clients == static_cast<float>(history.first()));
   history.add(5000, point(7));  // after a long sleep
   CHECK(history.count() == 1);
@@ -166,7 +166,7 @@ TEST_CASE("failed logins count for ten minutes, and the busiest addresses are re
 TEST_CASE(
     "history, events, cut clients and failed logins take 64 KB at most, with the longest names") {
   struct Kept {
-    RecentFigures history;
+    RecentSamples history;
     RecentEvents events;
     Incidents incidents{kHealthMinuteNs};
   };

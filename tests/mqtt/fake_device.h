@@ -49,7 +49,7 @@ class FakeDevice final : public InternalEndpoint, public Device {
   }
   // Subscribes to a filter that needs one record. A session gets it, too.
   const SubscriptionRecord& add_filter(const std::string& filter, const Granted& granted) {
-    const QueueFilter wish = wishes_of(filter).front();
+    const QueueFilter wish = queue_filters_of(filter).front();
     filters_.check_overlap(*this, wish.pattern);
     (void)subscribe(wish.pattern, wish.group, filter);
     const SubscriptionRecord* const sub = subscriptions().find(filter);

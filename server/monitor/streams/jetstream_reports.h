@@ -33,7 +33,7 @@ class JetStreamReports final : public StreamReports {
                       std::function<void()> then) const override;
   std::shared_ptr<StreamWatch> make_watch() const override;
   void look(const std::shared_ptr<StreamWatch>& watch, StreamsWanted wanted,
-            std::function<void(StoreFigures)> then) const override;
+            std::function<void(StoreSample)> then) const override;
   std::vector<RunningDiskCall> disk_calls() const override;
   std::optional<Error> store_fault() const override;
   std::vector<StreamOfAccount> unopened_streams() const override;

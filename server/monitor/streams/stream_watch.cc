@@ -23,7 +23,7 @@
 namespace pipit {
 namespace {
 
-using ConsumerTrouble = ConsumerFigures::Trouble;
+using ConsumerTrouble = ConsumerSample::Trouble;
 using Why = js::RefusedPublishes::Why;
 
 // The date of the latest refusal for this reason; 0: there was none.
@@ -54,8 +54,8 @@ bool has_text(const js::StreamSetup& stream, const std::string& account, const s
   return has(stream.name()) || has(account) || std::ranges::any_of(stream.config.subjects, has);
 }
 
-StreamFigures figures_of(const js::StreamSetup& stream, const js::store::StreamState& state) {
-  StreamFigures f;
+StreamSample figures_of(const js::StreamSetup& stream, const js::store::StreamState& state) {
+  StreamSample f;
   const js::StreamConfig& config = stream.config;
   f.name = stream.name();
   const size_t shown = std::min(kSubjectsShown, config.subjects.size());
@@ -86,7 +86,7 @@ StreamFigures figures_of(const js::StreamSetup& stream, const js::store::StreamS
 }
 
 // The time at which message `seq` was stored, if messages came evenly.
-int64_t estimated_ns(const StreamFigures& stream, uint64_t seq) {
+int64_t estimated_ns(const StreamSample& stream, uint64_t seq) {
   if (stream.last_seq <= stream.first_seq || seq <= stream.first_seq) return stream.first_ns;
   const double share = static_cast<double>(seq - stream.first_seq) /
                        static_cast<double>(stream.last_seq - stream.first_seq);
@@ -121,7 +121,7 @@ JobQueueFigures figures_of(const js::JobFigures& jobs, int64_t now_ns, int64_t m
 
 // `all` has the streams of the account, in the order of their names.
 void find_refused_queue(const js::StreamSetup& receiver, const std::vector<js::StreamStats>& all,
-                        StreamFigures& figures) {
+                        StreamSample& figures) {
   if (!receiver.receives_letters) return;
   for (const std::string& entry : js::letter_origins_of(receiver.config)) {
     const std::string name = entry.substr(0, entry.find('.'));
@@ -139,14 +139,14 @@ void find_refused_queue(const js::StreamSetup& receiver, const std::vector<js::S
   }
 }
 
-bool holds_all_it_may(const ConsumerFigures& consumer) {
+bool holds_all_it_may(const ConsumerSample& consumer) {
   const uint64_t dying = consumer.jobs ? consumer.jobs->dying : 0;
   return consumer.max_ack_pending > 0 &&
          consumer.ack_pending >= dying + static_cast<uint64_t>(consumer.max_ack_pending);
 }
 
 // True if new messages make the stream remove its oldest ones, or will soon.
-bool is_nearly_full(const StreamFigures& stream) {
+bool is_nearly_full(const StreamSample& stream) {
   const auto nearly = [](uint64_t value, int64_t limit) {
     return limit > 0 && static_cast<double>(value) > 0.9 * static_cast<double>(limit);
   };
@@ -154,7 +154,7 @@ bool is_nearly_full(const StreamFigures& stream) {
          (nearly(stream.bytes, stream.max_bytes) || nearly(stream.messages, stream.max_msgs));
 }
 
-bool by_size(const StreamFigures& a, const StreamFigures& b) {
+bool by_size(const StreamSample& a, const StreamSample& b) {
   return std::pair(b.bytes, std::string_view(a.name)) <
          std::pair(a.bytes, std::string_view(b.name));
 }
@@ -172,15 +172,15 @@ void keep_first(std::vector<T>& all, size_t most, Order order) {
 struct StreamWatch::Candidate {
   js::SetupRef stream;
   js::ConsumerStats stats;
-  ConsumerFigures figures;
-  const StreamFigures* of;
+  ConsumerSample figures;
+  const StreamSample* of;
   int64_t active_ns = 0;  // when it was last used
   bool is_unread = false;
   uint64_t counted_through = 0;  // the sequence up to which its waiting messages are counted
 };
 
 bool StreamWatch::furthest_first(const Candidate& a, const Candidate& b) {
-  const auto key = [](const ConsumerFigures& c) {
+  const auto key = [](const ConsumerSample& c) {
     return std::tuple(!c.is_troubled() && c.waiting == 0,
                       c.oldest_ns == 0 ? INT64_MAX : c.oldest_ns, ~c.waiting);
   };
@@ -239,8 +239,8 @@ int64_t StreamWatch::oldest_of(const Candidate& candidate, Note& note) const {
 // A stream that keeps its messages for less than a minute leaves no time for a forecast, so this finds the loss
 // afterwards. It has to happen twice in a row: a purge or a reset of the consumer looks the same once.
 bool StreamWatch::keeps_missing(const Candidate& candidate, Note& note, int64_t now_ns) const {
-  const ConsumerFigures& consumer = candidate.figures;
-  const StreamFigures& stream = *candidate.of;
+  const ConsumerSample& consumer = candidate.figures;
+  const StreamSample& stream = *candidate.of;
   const js::StreamConfig& config = candidate.stream->config;
   // In such a stream, newer values are meant to replace unread ones.
   if (config.max_msgs_per_subject > 0) return false;
@@ -266,8 +266,8 @@ bool StreamWatch::keeps_missing(const Candidate& candidate, Note& note, int64_t 
 }
 
 void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const {
-  ConsumerFigures& consumer = candidate.figures;
-  const StreamFigures& stream = *candidate.of;
+  ConsumerSample& consumer = candidate.figures;
+  const StreamSample& stream = *candidate.of;
   const int64_t lag = consumer.oldest_ns == 0 ? 0 : now_ns - consumer.oldest_ns;
 
   const bool full = holds_all_it_may(consumer);
@@ -325,9 +325,9 @@ void StreamWatch::judge(Candidate& candidate, Note& note, int64_t now_ns) const 
 }
 
 // What the statistics show, without what has to be judged over time.
-ConsumerFigures StreamWatch::take(const js::ConsumerStats& stats, const StreamFigures& stream,
-                                  uint64_t waiting) {
-  ConsumerFigures f;
+ConsumerSample StreamWatch::take(const js::ConsumerStats& stats, const StreamSample& stream,
+                                 uint64_t waiting) {
+  ConsumerSample f;
   const js::ConsumerRules& config = stats.consumer->rules();
   f.account = stream.account;
   f.stream = stream.name;
@@ -352,7 +352,7 @@ ConsumerFigures StreamWatch::take(const js::ConsumerStats& stats, const StreamFi
   return f;
 }
 
-void StreamWatch::look_at(js::StreamStats& seen, StreamFigures& stream,
+void StreamWatch::look_at(js::StreamStats& seen, StreamSample& stream,
                           std::vector<Candidate>& candidates, const Now& now) const {
   const size_t first = candidates.size();
   for (const js::ConsumerStats& stats : seen.consumers) {
@@ -367,7 +367,7 @@ void StreamWatch::look_at(js::StreamStats& seen, StreamFigures& stream,
         waiting += counted.value().messages, through = counted.value().through;
     Candidate candidate{seen.stream, stats, {}, &stream, 0};
     candidate.counted_through = through;
-    ConsumerFigures& f = candidate.figures;
+    ConsumerSample& f = candidate.figures;
     f = take(candidate.stats, stream, waiting);
     candidate.active_ns = std::max(
         {now.start_ns, f.delivered_ns, f.acked_ns, candidate.stats.consumer->created_ns()});
@@ -394,11 +394,11 @@ void StreamWatch::look_at(js::StreamStats& seen, StreamFigures& stream,
     });
 }
 
-StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWanted& wanted,
-                               int64_t start_ns, int64_t now_ns) {
+StoreSample StreamWatch::look(const js::JetStream& jetstream, const StreamsWanted& wanted,
+                              int64_t start_ns, int64_t now_ns) {
   const std::string text = proto::lowered(wanted.text);
   const Now now{now_ns, start_ns, !wanted.stream.empty()};
-  StoreFigures all;
+  StoreSample all;
   all.enabled = true;
   all.at_ns = now_ns;
   all.folder = jetstream.settings().folder;
@@ -409,7 +409,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
     all.disk_size = disk->total;
     all.disk_free = disk->available;
   }
-  std::vector<std::unique_ptr<StreamFigures>> streams;  // candidates refer to them
+  std::vector<std::unique_ptr<StreamSample>> streams;  // candidates refer to them
   std::vector<Candidate> candidates;
   for (js::Manager* const manager : jetstream.all()) {
     const std::string& account = manager->settings().account;
@@ -420,8 +420,8 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
       const auto state = seen.stream->store->state(seen.stream->id);
       if (!state) continue;  // it is being deleted
       if (streams.size() % kStreamsAtOnce == 0) let_reactors_run();
-      streams.push_back(std::make_unique<StreamFigures>(figures_of(*seen.stream, state.value())));
-      StreamFigures& stream = *streams.back();
+      streams.push_back(std::make_unique<StreamSample>(figures_of(*seen.stream, state.value())));
+      StreamSample& stream = *streams.back();
       stream.account = account;
       find_refused_queue(*seen.stream, of_account, stream);
       look_at(seen, stream, candidates, now);
@@ -438,7 +438,7 @@ StoreFigures StreamWatch::look(const js::JetStream& jetstream, const StreamsWant
   keep_for_judging(candidates, std::max(kJudged, wanted.consumers));
   let_reactors_run();
   for (Candidate& each : candidates) {
-    ConsumerFigures& f = each.figures;
+    ConsumerSample& f = each.figures;
     if (f.waiting == 0 && !holds_all_it_may(f)) continue;
     Note& note = notes_[std::hash<std::string>()(f.account + '\n' + f.stream + '\n' + f.name)];
     note.seen_ns = now_ns;
@@ -473,11 +473,11 @@ std::shared_ptr<StreamWatch> JetStreamReports::make_watch() const {
 }
 
 void JetStreamReports::look(const std::shared_ptr<StreamWatch>& watch, StreamsWanted wanted,
-                            std::function<void(StoreFigures)> then) const {
+                            std::function<void(StoreSample)> then) const {
   jetstream_.later([&broker = broker_, &jetstream = jetstream_, watch, wanted = std::move(wanted),
                     then = std::move(then)] {
     const int64_t began = net::thread_cpu_ns();
-    StoreFigures figures =
+    StoreSample figures =
         watch->look(jetstream, wanted, broker.wall_ns(broker.started), net::unix_clock_ns());
     let_reactors_run();
     if (wanted.finish) wanted.finish(figures);

@@ -11,7 +11,7 @@
 
 #include "jetstream/jetstream.h"
 #include "server/monitor/forecast.h"
-#include "server/monitor/stream_figures.h"
+#include "server/monitor/stream_samples.h"
 
 namespace pipit {
 
@@ -20,8 +20,8 @@ class StreamWatch {
   explicit StreamWatch(int64_t minute_ns) : minute_ns_(minute_ns) {}
 
   // `start_ns`: when the server began. `now_ns`: Unix time.
-  StoreFigures look(const js::JetStream& jetstream, const StreamsWanted& wanted, int64_t start_ns,
-                    int64_t now_ns);
+  StoreSample look(const js::JetStream& jetstream, const StreamsWanted& wanted, int64_t start_ns,
+                   int64_t now_ns);
 
  private:
   // Of a consumer that is behind.
@@ -49,9 +49,9 @@ class StreamWatch {
 
   static bool furthest_first(const Candidate& a, const Candidate& b);
   static void keep_for_judging(std::vector<Candidate>& all, size_t most);
-  static ConsumerFigures take(const js::ConsumerStats& stats, const StreamFigures& stream,
-                              uint64_t waiting);
-  void look_at(js::StreamStats& seen, StreamFigures& stream, std::vector<Candidate>& candidates,
+  static ConsumerSample take(const js::ConsumerStats& stats, const StreamSample& stream,
+                             uint64_t waiting);
+  void look_at(js::StreamStats& seen, StreamSample& stream, std::vector<Candidate>& candidates,
                const Now& now) const;
   int64_t oldest_of(const Candidate& candidate, Note& note) const;
   bool keeps_missing(const Candidate& candidate, Note& note, int64_t now_ns) const;

@@ -200,7 +200,8 @@ Device::Reason MqttConnection::add_filter(const RequestedFilter& requested, uint
   granted.retain_as_published = requested.retain_as_published;
   granted.leading_wildcard = split->filter.front() == '+' || split->filter.front() == '#';
   granted.shared = !split->group.empty();
-  const std::vector<QueueFilter> wishes = wishes_of(is_narrowed ? kAllFigures : requested.filter);
+  const std::vector<QueueFilter> wishes =
+      queue_filters_of(is_narrowed ? kAllFigures : requested.filter);
   const std::string filter(requested.filter);
   const bool is_new = subscriptions_.find(filter) == nullptr;
   if (const Reason why = listen_to(wishes[0].pattern, wishes[0].group, filter, granted);
@@ -259,7 +260,7 @@ void MqttConnection::on_unsubscribe(std::string_view body) {
 
 Device::Reason MqttConnection::restore_filter(const std::string& filter, const Granted& granted) {
   const bool is_narrowed = filter == kAllOfSystem && is_reserved(filter, true);
-  const std::vector<QueueFilter> wishes = wishes_of(is_narrowed ? kAllFigures : filter);
+  const std::vector<QueueFilter> wishes = queue_filters_of(is_narrowed ? kAllFigures : filter);
   const auto is_allowed = [this](const QueueFilter& wish) {
     return rights_.may_subscribe(wish.pattern, router::queue_of(wish.group), true);
   };

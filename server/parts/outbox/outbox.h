@@ -87,7 +87,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   using Then = std::function<void(Result<MessageView>)>;
   using Entry = OutboxWindow::Entry;
   static constexpr size_t kMostMessages = 8192, kMostBytes = 16u << 20;
-  static constexpr size_t kLeastOnWay = 64u << 10;
+  static constexpr size_t kMinInFlight = 64u << 10;
   static constexpr std::chrono::milliseconds kTimeout{10'000};
 
   enum class Warning : uint8_t { subjects, max_bytes, slow_backlog, no_stream };
@@ -233,12 +233,12 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   OutboundLeafLink* link_ = nullptr;  // null: messages cannot pass
   bool is_deaf_ = false;              // the hub of this link may not answer
   bool pumps_soon_ = false;
-  bool answers_come_ = false;              // the hub has stored the last message
-  std::vector<OutboxMessage> stored_;      // by the last answer
-  size_t most_on_way_ = 4 * kLeastOnWay;   // bytes; rises while the hub answers quickly
-  int64_t slower_ns_ = 0;                  // when that was last lowered
-  size_t allowed_on_way_ = 0;              // in this pump(): less if the link has little room
-  int64_t latency_ns_ = kNsPerSecond / 2;  // of answers, on average
+  bool answers_come_ = false;                // the hub has stored the last message
+  std::vector<OutboxMessage> stored_;        // by the last answer
+  size_t max_in_flight_ = 4 * kMinInFlight;  // bytes; rises while the hub answers quickly
+  int64_t slower_ns_ = 0;                    // when that was last lowered
+  size_t allowed_on_way_ = 0;                // in this pump(): less if the link has little room
+  int64_t latency_ns_ = kNsPerSecond / 2;    // of answers, on average
   LinkDeadline deadline_;
   int64_t paused_until_ns_ = 0;
   uint64_t repeated_ = 0;  // not reported yet

@@ -120,7 +120,7 @@ bool Outbox::fail_batch() {
   if (!batches_.fail()) return false;
   has_batch_failed_ = true;
   window_.hold();
-  most_on_way_ = std::max(std::min(most_on_way_, window_.on_way_bytes()) / 2, kLeastOnWay);
+  max_in_flight_ = std::max(std::min(max_in_flight_, window_.on_way_bytes()) / 2, kMinInFlight);
   return true;
 }
 

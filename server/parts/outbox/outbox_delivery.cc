@@ -73,7 +73,7 @@ void Outbox::link_up(OutboundLeafLink& link) {
   paused_until_ns_ = stuck_ns_ = 0;
   deadline_ = {};
   lookup_->set_link(link_);
-  most_on_way_ = 4 * kLeastOnWay;
+  max_in_flight_ = 4 * kMinInFlight;
   answers_come_ = false;
   wants_list_ = true;
   pump();
@@ -111,7 +111,7 @@ void Outbox::pump() {
   if (rewinds_) return;
   // A little passes even a link that others keep full.
   allowed_on_way_ = std::min(
-      most_on_way_, std::max(kLeastOnWay, window_.on_way_bytes() + link_->room_to_forward()));
+      max_in_flight_, std::max(kMinInFlight, window_.on_way_bytes() + link_->room_to_forward()));
   std::string behind;
   // One at first: there may be no stream, and others who listen.
   while (link_ != nullptr && window_.on_way_bytes() < allowed_on_way_ &&
@@ -346,10 +346,10 @@ void Outbox::finish_stored(int64_t sent_ns) {
   if (sent_ns > 0) latency_ns_ += (now - sent_ns - latency_ns_) / 16;
   const int64_t oldest_ns = window_.oldest_ns();
   if (oldest_ns == 0 ? now - sent_ns < kNsPerSecond : now - oldest_ns < kNsPerSecond / 2) {
-    most_on_way_ = std::min(most_on_way_ + size, kMostOnWay);
+    max_in_flight_ = std::min(max_in_flight_ + size, kMostOnWay);
   } else if (oldest_ns != 0 && now - oldest_ns > 2 * kNsPerSecond &&
              now - slower_ns_ > 2 * kNsPerSecond) {
-    most_on_way_ = std::max(most_on_way_ / 2, kLeastOnWay);
+    max_in_flight_ = std::max(max_in_flight_ / 2, kMinInFlight);
     slower_ns_ = now;
   }
 }
@@ -370,7 +370,7 @@ void Outbox::on_refusal(const OutboxWindow::Answer& answer, const Error& error) 
   }
   if (error.api_error == kIsInProcess || error.api_code == kTooManyRequests) {
     window_.refused_now(answer);
-    most_on_way_ = kLeastOnWay;
+    max_in_flight_ = kMinInFlight;
     return pause(kPauseNs / 10);
   }
   const auto is_one_of = [&](const auto& errors) {

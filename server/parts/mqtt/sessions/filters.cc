@@ -40,7 +40,7 @@ std::string_view parent_of(std::string_view filter) {
   return filter.ends_with("/#") ? filter.substr(0, filter.size() - 2) : std::string_view();
 }
 
-std::vector<QueueFilter> wishes_of(std::string_view filter) {
+std::vector<QueueFilter> queue_filters_of(std::string_view filter) {
   const std::optional<SharedFilter> split = split_shared(filter);
   if (!split) return {};
   std::string group;
@@ -67,7 +67,7 @@ bool may_read(const PermissionSet* permissions, std::string_view pattern, std::s
 
 void add_wishes(const Session& session, const SessionSubscription& sub, QueueFilters& wishes) {
   if (!sub.by_queue) return;
-  for (QueueFilter& wish : wishes_of(sub.filter)) {
+  for (QueueFilter& wish : queue_filters_of(sub.filter)) {
     // A denied member keeps its seat, and so its queue. The seat accepts no message.
     const bool is_denied =
         !wish.group.empty() && !may_subscribe(session.access.group_permissions().get(), wish);
@@ -81,7 +81,7 @@ void add_wishes(const Session& session, const SessionSubscription& sub, QueueFil
   }
 }
 
-QueueFilters wishes_of(const Session& session) {
+QueueFilters queue_filters_of(const Session& session) {
   QueueFilters wishes;
   for (const SessionSubscription& sub : session.subscriptions) add_wishes(session, sub, wishes);
   return wishes;

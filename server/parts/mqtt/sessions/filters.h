@@ -18,13 +18,13 @@ std::optional<SharedFilter> split_shared(std::string_view filter);
 std::string_view parent_of(std::string_view filter);
 
 // One or two; none if split_shared() refuses it.
-std::vector<QueueFilter> wishes_of(std::string_view filter);
+std::vector<QueueFilter> queue_filters_of(std::string_view filter);
 // In both functions, null permissions allow everything. `subject` has to match the pattern.
 bool may_subscribe(const PermissionSet* permissions, const QueueFilter& wish);
 bool may_read(const PermissionSet* permissions, std::string_view pattern, std::string_view group,
               std::string_view subject);
 // Of all subscriptions that go by the queue.
-QueueFilters wishes_of(const Session& session);
+QueueFilters queue_filters_of(const Session& session);
 // Adds the part of these that comes from `sub`.
 void add_wishes(const Session& session, const SessionSubscription& sub, QueueFilters& wishes);
 

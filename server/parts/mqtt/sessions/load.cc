@@ -269,7 +269,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   void note_copies(const HasQueuedId& has_id) {
     std::set<std::string> groups;
     for (const auto& [hash, session] : sessions_)
-      for (const QueueFilter& wish : wishes_of(*session))
+      for (const QueueFilter& wish : queue_filters_of(*session))
         if (!wish.group.empty())  // earlier releases have named a copy by its queue
           groups.insert({wish.group, std::string(router::queue_of(wish.group))});
     for (auto& [received, record] : unreleased_) {
@@ -412,7 +412,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
           follow_settings(*session, reactor_.settings(), api_.account().name) &&
           hash_of_record(*session) != session->record_hash;
       realm_.upkeep().seats().be_present(*session, nullptr);
-      QueueFilters wishes = wishes_of(*session);
+      QueueFilters wishes = queue_filters_of(*session);
       const bool is_whole =
           !has_new_permissions && session->record_hash != 0 && session->stored_changes == 0 &&
           session->inherited().empty() &&

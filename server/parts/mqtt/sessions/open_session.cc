@@ -138,7 +138,8 @@ void OpenSession::set_queue(const QueueStats& look) {
   uint64_t start_seq = 0;
   if (old == nullptr) inherit(look, start_seq);
   update_places(session, look, old != nullptr ? done_seq_of(*old) : start_seq - 1);
-  const auto wishes = std::make_shared<QueueFilters>(change ? QueueFilters() : wishes_of(session));
+  const auto wishes =
+      std::make_shared<QueueFilters>(change ? QueueFilters() : queue_filters_of(session));
   const bool has_queue = change ? wants_queue : !wishes->empty();
   saved_->is_other_queue = was_named && (old == nullptr || !has_queue);
   const std::string name = !has_queue  ? std::string()
@@ -165,7 +166,8 @@ void OpenSession::set_queue(const QueueStats& look) {
                               queue_patterns(id, change->added), then))
     return;
   // A start has to save each session whose queue is narrowed, so one of a usual size gets its list back with its record.
-  queues.set(api(), name, old, start_seq, queue_patterns(id, change ? wishes_of(session) : *wishes),
+  queues.set(api(), name, old, start_seq,
+             queue_patterns(id, change ? queue_filters_of(session) : *wishes),
              change != nullptr || session.subscriptions.size() > kListedFiltersMost, then);
 }
 
@@ -174,7 +176,7 @@ void OpenSession::inherit(const QueueStats& look, uint64_t& start_seq) {
   if (session_->inherited().empty()) return;
   for (const SessionSubscription& sub : session_->subscriptions) {
     uint64_t done_seq = look.last_seq;
-    for (const QueueFilter& wish : wishes_of(sub.filter))
+    for (const QueueFilter& wish : queue_filters_of(sub.filter))
       for (const QueueState& theirs : look.queues)
         if (std::ranges::find(theirs.patterns, wish.pattern) != theirs.patterns.end())
           done_seq = std::min(done_seq, done_seq_of(theirs));

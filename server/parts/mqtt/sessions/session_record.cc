@@ -227,7 +227,7 @@ void put_subscription(Session& session, SessionSubscription sub) {
 }  // namespace
 
 std::string write_session_record(const Session& session, std::string_view origin,
-                                 const std::vector<TheirConsumer>& consumers) {
+                                 const std::vector<NatsServerConsumer>& consumers) {
   std::string text;
   proto::JsonWriter json(text);
   json.begin_object().field("origin", origin).field("id", session.client_id);
@@ -238,7 +238,7 @@ std::string write_session_record(const Session& session, std::string_view origin
   json.end_object();
   if (!consumers.empty()) {
     json.key("cons").begin_object();
-    for (const TheirConsumer& each : consumers) {
+    for (const NatsServerConsumer& each : consumers) {
       json.key(each.subscription).begin_object().field("durable_name", each.name);
       json.field("deliver_policy", "new").field("ack_policy", "explicit");
       json.field("ack_wait", each.ack_wait_ns).field("filter_subject", each.filter_subject);

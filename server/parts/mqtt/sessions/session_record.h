@@ -18,7 +18,7 @@ inline constexpr std::string_view kSessionSubjects = "$MQTT.sess.";
 inline constexpr std::string_view kChangeToken = ".change.";
 
 // A consumer of $MQTT_msgs as nats-server needs one for each pattern with QoS 1 or 2.
-struct TheirConsumer {
+struct NatsServerConsumer {
   std::string subscription;  // its name for it
   std::string name, deliver_subject, filter_subject;
   int64_t ack_wait_ns = 0, max_ack_pending = 0;
@@ -26,7 +26,7 @@ struct TheirConsumer {
 
 // `origin`: the hash of the server's name.
 std::string write_session_record(const Session& session, std::string_view origin,
-                                 const std::vector<TheirConsumer>& consumers = {});
+                                 const std::vector<NatsServerConsumer>& consumers = {});
 // Changes whenever the record has to be written again. Always odd.
 uint64_t hash_of_record(const Session& session);
 // Nothing: it is no such record.

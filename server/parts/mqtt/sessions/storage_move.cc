@@ -79,7 +79,8 @@ void continue_in_memory(Session& session, Queues& queues) {
   session.record_hash = session.stored_changes = 0;
   for (const SessionSubscription& sub : session.subscriptions) sub.after_seq = 0;
   if (!session.consumer.empty())
-    queues.set_in_memory(session.consumer, queue_patterns(session.client_id, wishes_of(session)));
+    queues.set_in_memory(session.consumer,
+                         queue_patterns(session.client_id, queue_filters_of(session)));
   if (session.unfinished == nullptr) return;
   Unfinished& rest = *session.unfinished;
   detach_from_queue(rest);
@@ -148,7 +149,8 @@ class MoveToStore : public std::enable_shared_from_this<MoveToStore> {
         const QueueState* const old = stats.find(name);
         if (old == nullptr) created_.push_back(name);
         base_seq_ = stats.last_seq;
-        queues_.set(api_, name, old, 0, queue_patterns(session.client_id, wishes_of(session)),
+        queues_.set(api_, name, old, 0,
+                    queue_patterns(session.client_id, queue_filters_of(session)),
                     session.subscriptions.size() > kListedFiltersMost, done);
       };
       queues_.look(api_, {queue_of(session)}, set);

@@ -1,4 +1,4 @@
-// DyingJobs: the jobs of one consumer that have failed for good and whose dead letters are not safe yet. It also has replayed
+// PendingDeadLetters: the jobs of one consumer that have failed for good and whose dead letters are not safe yet. It also has replayed
 // jobs that are done, and whose letters have still to be deleted. No I/O. One thread.
 #pragma once
 #include <cstddef>
@@ -15,7 +15,7 @@
 
 namespace pipit::js {
 
-class DyingJobs {
+class PendingDeadLetters {
  public:
   // The first byte of its records.
   static constexpr char kRecord = 'd';

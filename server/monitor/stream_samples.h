@@ -34,7 +34,7 @@ struct JobQueueFigures {
   int64_t stuck_ns = 0;
 };
 
-struct ConsumerFigures {
+struct ConsumerSample {
   // What is wrong. Each but the last has lasted for five minutes.
   enum class Trouble : uint8_t {
     none,
@@ -73,7 +73,7 @@ struct ConsumerFigures {
   bool is_troubled() const { return trouble != Trouble::none || has_job_trouble(); }
 };
 
-struct StreamFigures {
+struct StreamSample {
   std::string account, name;
   std::vector<std::string> subjects{};  // the first of them
   uint64_t more_subjects = 0;
@@ -103,18 +103,18 @@ struct StorageRefusal {
   bool account_limits = false;  // the account has a limit of its own for such streams
 };
 
-struct StoreFigures;
+struct StoreSample;
 
 // What a look at the streams is to return.
 struct StreamsWanted {
-  size_t streams = 4, consumers = 6;  // at most so many in StoreFigures::largest and ::behind
+  size_t streams = 4, consumers = 6;  // at most so many in StoreSample::largest and ::behind
   std::string text = {};  // only streams with this in their name, account or subjects; empty: all
   std::string account = {}, stream = {};  // only this one; empty: all
   // If set, it is called with the result on the thread that has looked: for work that would hold up a reactor.
-  std::function<void(StoreFigures&)> finish = {};
+  std::function<void(StoreSample&)> finish = {};
 };
 
-struct StoreFigures {
+struct StoreSample {
   bool enabled = false;  // false: there is no JetStream, and nothing else is set
   int64_t at_ns = 0;     // of the look
   int64_t took_ns = 0;   // CPU time of the look
@@ -125,16 +125,16 @@ struct StoreFigures {
   int64_t max_storage = 0;           // most that `storage` may become; 0 or less: no limit
   int64_t max_memory = 0;            // the same for `memory`
   uint64_t streams = 0, consumers = 0, messages = 0;
-  uint64_t waiting = 0;                   // messages, over all consumers
-  std::array<uint64_t, 5> refused{};      // as StreamFigures::refused
-  StorageRefusal storage_refusal{};       // the latest one
-  std::vector<ConsumerFigures> behind{};  // the furthest first; those in trouble are among them
-  std::vector<StreamFigures> largest{};   // the largest first
-  std::vector<StreamFigures> troubled{};  // they refuse messages or letters, or are damaged
-  std::vector<StreamFigures> outboxes{};  // the streams of outboxes
-  std::string list_json = {};             // see write_list_of_streams()
+  uint64_t waiting = 0;                  // messages, over all consumers
+  std::array<uint64_t, 5> refused{};     // as StreamSample::refused
+  StorageRefusal storage_refusal{};      // the latest one
+  std::vector<ConsumerSample> behind{};  // the furthest first; those in trouble are among them
+  std::vector<StreamSample> largest{};   // the largest first
+  std::vector<StreamSample> troubled{};  // they refuse messages or letters, or are damaged
+  std::vector<StreamSample> outboxes{};  // the streams of outboxes
+  std::string list_json = {};            // see write_list_of_streams()
 
-  void add(const StreamFigures& stream) {
+  void add(const StreamSample& stream) {
     ++streams;
     consumers += stream.consumers;
     messages += stream.messages;

@@ -1,4 +1,4 @@
-#include "jetstream/consumer/dying_jobs.h"
+#include "jetstream/consumer/pending_dead_letters.h"
 
 #include <algorithm>
 
@@ -9,7 +9,7 @@ constexpr size_t kBytesOfDeath = 224;
 
 // The number 0 ends a death.
 void write_death(std::string& out, const Death& death) {
-  out += DyingJobs::kRecord;
+  out += PendingDeadLetters::kRecord;
   put_varint(out, death.seq);
   put_varint(out, death.number);
   if (death.number == 0) return;
@@ -20,12 +20,12 @@ void write_death(std::string& out, const Death& death) {
 
 }  // namespace
 
-const Death* DyingJobs::find(uint64_t seq) const {
+const Death* PendingDeadLetters::find(uint64_t seq) const {
   const auto found = places_.find(seq);
   return found == places_.end() ? nullptr : &deaths_.find(found->second)->second;
 }
 
-std::vector<Death> DyingJobs::first(size_t most) const {
+std::vector<Death> PendingDeadLetters::first(size_t most) const {
   std::vector<Death> some;
   for (auto at = deaths_.begin(); at != deaths_.end() && some.size() < most; ++at)
     some.push_back(at->second);
@@ -33,35 +33,35 @@ std::vector<Death> DyingJobs::first(size_t most) const {
 }
 
 // Numbers follow the clock, so they rise over a restart without a counter that would have to stay in the store.
-void DyingJobs::add(Death death, int64_t now_ns) {
+void PendingDeadLetters::add(Death death, int64_t now_ns) {
   death.number = std::max(last_number_ + 1, static_cast<uint64_t>(now_ns));
   write_death(changes_, death);
   put(std::move(death));
 }
 
-void DyingJobs::erase(uint64_t seq) {
+void PendingDeadLetters::erase(uint64_t seq) {
   if (remove(seq)) write_death(changes_, {.seq = seq});
 }
 
-void DyingJobs::mark(uint64_t seq, bool is_replay, bool is_parked) {
+void PendingDeadLetters::mark(uint64_t seq, bool is_replay, bool is_parked) {
   Death death = *find(seq);
   death.is_replay = is_replay;
   death.is_parked = is_parked;
   put(std::move(death));
 }
 
-void DyingJobs::set_needs_room(uint64_t seq, bool needs_room) {
+void PendingDeadLetters::set_needs_room(uint64_t seq, bool needs_room) {
   if (const Death* const death = find(seq); death && death->kind() == Death::Kind::replacement)
     put(*death, needs_room);
 }
 
-uint64_t DyingJobs::first_job() const {
+uint64_t PendingDeadLetters::first_job() const {
   for (const auto& [seq, place] : places_)
     if (deaths_.find(place)->second.kind() == Death::Kind::first_letter) return seq;
   return 0;
 }
 
-void DyingJobs::put(Death death, bool needs_room) {
+void PendingDeadLetters::put(Death death, bool needs_room) {
   remove(death.seq);
   const Place place(needs_room ? Death::Kind::first_letter : death.kind(), death.number);
   last_number_ = std::max(last_number_, death.number);
@@ -71,7 +71,7 @@ void DyingJobs::put(Death death, bool needs_room) {
   deaths_[place] = std::move(death);
 }
 
-bool DyingJobs::remove(uint64_t seq) {
+bool PendingDeadLetters::remove(uint64_t seq) {
   const auto found = places_.find(seq);
   if (found == places_.end()) return false;
   const auto death = deaths_.extract(found->second);
@@ -81,11 +81,11 @@ bool DyingJobs::remove(uint64_t seq) {
   return true;
 }
 
-void DyingJobs::encode(std::string& out) const {
+void PendingDeadLetters::encode(std::string& out) const {
   for (const auto& [place, death] : deaths_) write_death(out, death);
 }
 
-void DyingJobs::apply(VarintReader& reader) {
+void PendingDeadLetters::apply(VarintReader& reader) {
   Death death;
   death.seq = reader.number();
   death.number = reader.number();
@@ -101,7 +101,7 @@ void DyingJobs::apply(VarintReader& reader) {
   if (reader.ok()) put(std::move(death));
 }
 
-void DyingJobs::wrap(std::string& out, std::string_view newer) {
+void PendingDeadLetters::wrap(std::string& out, std::string_view newer) {
   if (!newer.empty()) write_death(out, {.number = 1, .text = std::string(newer)});
 }
 

@@ -1,4 +1,4 @@
-// RecentFigures: the key figures of the last hour, a point every ten seconds, in 12 KB. One thread.
+// RecentSamples: the key figures of the last hour, a point every ten seconds, in 12 KB. One thread.
 #pragma once
 #include <algorithm>
 #include <array>
@@ -19,7 +19,7 @@ struct FiguresPoint {
   float memory = NAN;  // bytes
 };
 
-class RecentFigures {
+class RecentSamples {
  public:
   static constexpr size_t kPoints = 360;
 
