@@ -48,7 +48,7 @@ ProxyParse parse_text(std::string_view line, ProxyHeader& header) {
   if (family_name != "TCP4" && family_name != "TCP6")
     return bad(header, "neither TCP4 nor TCP6 nor UNKNOWN");
   if (target_port.empty() || !rest.empty())
-    return bad(header, "two addresses and two ports are due");
+    return bad(header, "expected two addresses and two ports");
   const size_t size = family_name == "TCP4" ? 4 : 16;
   const std::string host = parse_ip(source);
   if (host.size() != size || parse_ip(target).size() != size)
@@ -76,17 +76,17 @@ ProxyParse parse_binary(std::string_view bytes, ProxyHeader& header) {
   const size_t length = static_cast<size_t>(byte(14)) << 8 | byte(15);
   const unsigned version = byte(12) >> 4U, command = byte(12) & 15U;
   const unsigned family = byte(13) >> 4U, protocol = byte(13) & 15U;
-  if (version != 2) return bad(header, "no such version");
-  if (command > 1) return bad(header, "no such command");
+  if (version != 2) return bad(header, "unsupported version");
+  if (command > 1) return bad(header, "unsupported command");
   const bool for_itself = command == 0;
-  if (!for_itself && protocol != 1) return bad(header, "not of a stream of bytes");
+  if (!for_itself && protocol != 1) return bad(header, "not a stream protocol");
   if (!for_itself && family > 2) return bad(header, "neither IPv4 nor IPv6");
   if (for_itself || family == 0) {
     header.skip = length;
     return ProxyParse::done;
   }
   const size_t addresses = family == 1 ? kV4Addresses : kV6Addresses;
-  if (length < addresses) return bad(header, "the addresses are cut short");
+  if (length < addresses) return bad(header, "the addresses are truncated");
   if (bytes.size() < kBinaryHead + addresses)
     return more(header, kBinaryHead + addresses - bytes.size());
   const size_t host_size = family == 1 ? 4 : 16;

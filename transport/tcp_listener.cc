@@ -48,7 +48,7 @@ bool out_of_descriptors(int error) {
 
 Result<void> TcpListener::bind(const std::string& host, int port, AddressFamily family) {
   close();
-  if (port > 65535) return failed("bind", host, port, 0, "the port is past 65535");
+  if (port > 65535) return failed("bind", host, port, 0, "the port exceeds 65535");
   const auto wanted = static_cast<uint16_t>(port < 0 ? 0 : port);
   const bool ipv6_only = family == AddressFamily::ipv6;
   const size_t ip_size = ipv6_only ? 16 : 4;

@@ -294,8 +294,8 @@ std::string tls_suite_fault(std::string_view name) {
   if (is_tls13_suite(name))
     return mbed::kTls13 && suite_id(name) != 0
                ? ""
-               : "cipher suite " + std::string(name) + " is of TLS 1.3, which " + library_name() +
-                     " does not have";
+               : "cipher suite " + std::string(name) + " requires TLS 1.3, which " +
+                     library_name() + " does not support";
   if (suite_id(name) == 0) return "unrecognized cipher " + std::string(name);
   return insecure_suite_fault(name);
 }
@@ -316,7 +316,7 @@ std::string tls_version_fault(std::string_view version) {
   if (version.empty() || version == "1.2" || (version == "1.3" && mbed::kTls13)) return "";
   if (version == "1.3")
     return "min_version \"1.3\": " + library_name() + " has no later version than TLS 1.2";
-  return "unsupported TLS version \"" + std::string(version) + "\": \"1.2\" or \"1.3\" is due";
+  return "unsupported TLS version \"" + std::string(version) + "\": use \"1.2\" or \"1.3\"";
 }
 
 TlsContext::TlsContext(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -420,8 +420,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load_client(const std::str
   }
   const std::string file = ca_file.empty() ? system_authorities() : ca_file;
   if (file.empty()) {
-    if (!system_checks_chains())
-      return wrong("the system has no list of authorities that it trusts");
+    if (!system_checks_chains()) return wrong("the system has no trusted CA certificates");
     impl->asks_system = true;
   } else if (const std::string fault = load_authorities(*impl, file); !fault.empty()) {
     return wrong("TLS authorities " + pem_source_name(file) + ": " + fault);

@@ -210,7 +210,7 @@ TlsSession::Status TlsSession::handshake(std::string_view& in, std::string& out)
   impl_->find_resumed_chain();
   if (impl_->pinned()) return Status::done;
   impl_->fault = std::string(impl_->client ? "the server's" : "the client's") +
-                 " certificate is none of pinned_certs";
+                 " certificate is not in pinned_certs";
   mbedtls_ssl_send_alert_message(ssl, MBEDTLS_SSL_ALERT_LEVEL_FATAL,
                                  MBEDTLS_SSL_ALERT_MSG_BAD_CERT);
   return Status::failed;

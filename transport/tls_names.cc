@@ -38,7 +38,7 @@ std::string insecure_suite_fault(std::string_view name) {
                       name.ends_with("_AES_128_CBC_SHA") || name.ends_with("_AES_256_CBC_SHA");
   if (exchange && cipher) return "";
   return "cipher suite " + std::string(name) +
-         " is insecure: ECDHE with AES-GCM, ChaCha20-Poly1305 or AES-CBC-SHA is due";
+         " is insecure: use ECDHE with AES-GCM, ChaCha20-Poly1305 or AES-CBC-SHA";
 }
 
 Result<std::vector<std::string>> pins_of(const std::vector<std::string>& texts) {
@@ -53,7 +53,7 @@ Result<std::vector<std::string>> pins_of(const std::vector<std::string>& texts) 
     if (text.size() != 64 || bytes.size() != 32)
       return Error{Errc::invalid_config, 0, "TlsContext::load",
                    "pinned_certs: \"" + text +
-                       "\" is no hex-encoded SHA-256 of a DER encoded SubjectPublicKeyInfo"};
+                       "\" is not a hex-encoded SHA-256 of a DER encoded SubjectPublicKeyInfo"};
     pins.push_back(std::move(bytes));
   }
   return pins;

@@ -136,7 +136,7 @@ Result<ossl::Ptr<EVP_PKEY>> load_key(const Place& place) {
   std::string der = text.value();
   for (const PemBlock& block : pem_blocks(text.value())) {
     if (!block.name.ends_with("PRIVATE KEY")) continue;
-    if (block.encrypted) return place.wrong_file(": it is encrypted, which only a person can undo");
+    if (block.encrypted) return place.wrong_file(": it is encrypted; remove its passphrase");
     der = block.der;
     break;
   }
@@ -439,7 +439,7 @@ std::string tls_curve_lacking(std::string_view name) {
 
 std::string tls_version_fault(std::string_view version) {
   if (version.empty() || version == "1.2" || version == "1.3") return "";
-  return "unsupported TLS version \"" + std::string(version) + "\": \"1.2\" or \"1.3\" is due";
+  return "unsupported TLS version \"" + std::string(version) + "\": use \"1.2\" or \"1.3\"";
 }
 
 TlsContext::Impl::Impl() : tickets(std::make_unique<ossl::TicketKeys>()) {}
@@ -515,7 +515,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load_client(const std::str
     return std::shared_ptr<const TlsContext>(new TlsContext(std::move(impl)));
   }
   const std::string file = ca_file.empty() ? system_authorities() : ca_file;
-  if (file.empty()) return wrong("the system has no list of authorities that it trusts");
+  if (file.empty()) return wrong("the system has no trusted CA certificates");
   auto authorities = load_certificates({{}, file, "TLS authorities"}, false);
   if (!authorities.ok()) return authorities.take_error();
   for (const ossl::Ptr<X509>& authority : authorities.value())

@@ -84,7 +84,7 @@ TlsSession::Status TlsSession::Impl::status(int result) {
   if (error == SSL_ERROR_ZERO_RETURN) return Status::closed;
   fault = ossl::take_fault();
   if (const long judged = lib.SSL_get_verify_result(ssl.get()); judged == X509_V_ERR_CERT_REJECTED)
-    fault = "the client's certificate is none of pinned_certs";
+    fault = "the client's certificate is not in pinned_certs";
   else if (judged == ossl::kHasSubjectOfAuthority)
     fault =
         "certificate: it has the same subject as its CA, so it counts as self-signed; issue it "
@@ -144,8 +144,8 @@ TlsSession::Status TlsSession::handshake(std::string_view& in, std::string& out)
   if (const int result = lib.SSL_do_handshake(impl_->ssl.get()); result != 1)
     return impl_->status(result);
   if (impl_->pinned()) return Status::done;
-  impl_->fault = impl_->client ? "the server's certificate is none of pinned_certs"
-                               : "pinned_certs: the client shows no certificate";
+  impl_->fault = impl_->client ? "the server's certificate is not in pinned_certs"
+                               : "pinned_certs: the client sent no certificate";
   lib.SSL_shutdown(impl_->ssl.get());
   return Status::failed;
 }

@@ -234,7 +234,7 @@ void TlsStream::Impl::advance() {
   if (settings_.handshakes->run(step)) return;
   // Whoever waits for the place gets it now, not when the peer loses patience.
   own->place = TlsHandshakes::Place();
-  fail("the system has no thread for TLS handshakes");
+  fail("cannot start a thread for TLS handshakes");
 }
 
 void TlsStream::Impl::stepped() {
@@ -300,7 +300,7 @@ void TlsStream::Impl::read_records(std::string_view in) {
     send_below(said);
     if (held_bytes() > kMaxHeld) {
       status = Status::failed;
-      fault = "the peer provokes alerts and reads none";
+      fault = "the peer causes TLS alerts without reading them";
     }
     handler_->on_read(filled);
   }

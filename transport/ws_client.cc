@@ -86,7 +86,7 @@ bool WsClientFrames::read_header() {
   if (!control) is_last_ = (byte(0) & kFinal) != 0;
   if ((reserved != 0 && (reserved != kPacked || !begins || deflate_ == nullptr)) ||
       (byte(1) & 0x80) != 0 || !known || (control && left_ > kMaxControl)) {
-    fault_ = "the server breaks the rules of WebSocket";
+    fault_ = "the server violated the WebSocket protocol";
     ended_ = true;
   }
   header_.clear();

@@ -173,7 +173,7 @@ bool Follower::meet(const SetupRef& origin) {
                         "JetStream stream '" + stream_->name() + "' has copied '" + source_.name +
                             "' up to " + std::to_string(next_ - 1) + ", which now ends at " +
                             std::to_string(state.value().last_seq) +
-                            ": messages are copied again from there on");
+                            ": copying resumes when the origin passes the former sequence");
   return true;
 }
 
@@ -340,8 +340,8 @@ void Follower::refused(const Error& error) {
   if (report_.refusal == error.text) return;
   set_refusal(error.text);
   world_.settings.log(Settings::Say::warning, "JetStream stream '" + stream_->name() +
-                                                  "' cannot store what comes from '" +
-                                                  source_.name + "': " + error.text);
+                                                  "' cannot store messages from '" + source_.name +
+                                                  "': " + error.text);
 }
 
 }  // namespace pipit::js

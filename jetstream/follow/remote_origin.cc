@@ -157,7 +157,7 @@ bool RemoteOrigin::is_lost() {
   }
   if (loss == Loss::link_down || loss == Loss::link_replaced) {
     simple_ = lacks_level_5_ = false;  // it may be another server now
-    reopen(loss == Loss::link_down ? "the line is cut" : "the line was cut");
+    reopen(loss == Loss::link_down ? "the link is down" : "the link has reconnected");
   } else if (loss == Loss::oversized) {
     on_gap();
   } else {
@@ -376,7 +376,7 @@ void RemoteOrigin::ask() {
   verifying_ = Verifying::due;  // the link is down, which may be why no answer came
   if (std::exchange(said_, subject) != subject)
     log(Settings::Say::info,
-        "waits for its origin '" + source_.name + "': nobody answers on " + subject_of({">"}));
+        "waits for its origin '" + source_.name + "': no responders on " + subject_of({">"}));
 }
 
 void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
@@ -390,7 +390,8 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
   if (std::exchange(looks_, false)) return looked(reply, anew);
   if (const auto error = read_api_error(answer->body)) return refuse(*error, anew);
   if (!json.fault().empty() || !reply.config)
-    return refuse(api_error(JsErr::invalid_json, "the origin's answer is no consumer"), anew);
+    return refuse(api_error(JsErr::invalid_json, "the origin's reply is not valid consumer info"),
+                  anew);
   if (source_.consumer && reply.config->acks != "flow_control")
     return refuse(api_error(is_mirror_ ? JsErr::mirror_consumer_requires_fc
                                        : JsErr::source_consumer_requires_fc),
@@ -480,7 +481,7 @@ void RemoteOrigin::report(const ApiError& error) {
   error_ = error;
   if (std::exchange(said_, error.description) != error.description)
     log(Settings::Say::warning,
-        "gets no consumer of its origin '" + source_.name + "': " + error.description);
+        "cannot create a consumer on its origin '" + source_.name + "': " + error.description);
 }
 
 // For a message with a sequence that was passed: whether it was copied, or stays at the origin although it is acknowledged.
@@ -501,7 +502,7 @@ void RemoteOrigin::keep_at_origin(uint64_t seq) {
   constexpr int64_t kStoppedNs = 60 * kNsASecond;
   const bool may_be_deleted = kept_ != Kept::unknown;  // else the origin is asked first
   has_doubted_ = true;
-  reopen("it delivers a passed sequence, of which there may be no copy");
+  reopen("the origin delivered an earlier sequence that may not have been copied");
   if (!may_be_deleted) return;
   if (is_mirror_) {
     try_at_ns_ = world_.clock.monotonic_ns() + kStoppedNs;
@@ -537,10 +538,10 @@ void RemoteOrigin::read(std::vector<store::StoredMessage>& out, size_t messages,
     const bool is_passed = arrival->message.seq <= last_;
     // A consumer that replaces an idle one has the same subject, and its count fits, too.
     if (is_passed && source_.consumer && consumed_ == 0 && pending_ == 0)
-      return reopen("its consumer may be another one");
+      return reopen("its consumer may have been replaced");
     if (is_passed) {
       const auto is_copied = may_discard(arrival->message);
-      if (!is_copied) return reopen("the disk cannot read the copy of a message that comes again");
+      if (!is_copied) return reopen("the disk cannot read the copy of a redelivered message");
       if (!is_copied.value()) return keep_at_origin(arrival->message.seq);
     }
     consumed_ = arrival->consumer_seq;

@@ -65,9 +65,9 @@ std::string read_first_line(SecureSocket& socket, Dialed& dialed, std::string& l
     const size_t unanswered = dialed.websocket ? dialed.websocket->answer().size() : 0;
     if (rest.size() + unanswered > kMaxFirstLine) return "attempted to connect to wrong port";
     if (std::string fault = receive(socket, dialed, rest); !fault.empty())
-      return socket.timed_out()
-                 ? by_role(dialed, "no INFO of a leaf node in time", "no INFO in time")
-                 : fault;
+      return socket.timed_out() ? by_role(dialed, "timed out waiting for the hub's leaf node INFO",
+                                          "timed out waiting for INFO")
+                                : fault;
   }
 }
 
@@ -98,7 +98,7 @@ std::string pass_proxy(SecureSocket& socket, const LeafProxy& proxy, Dialed& dia
   }
   net::HttpResponseParser response;
   const std::string fault = exchange_http(socket, dialed, request + "\r\n", response);
-  if (socket.timed_out()) return "the proxy does not answer in time";
+  if (socket.timed_out()) return "timed out waiting for the proxy";
   if (!fault.empty()) return "proxy: " + fault;
   if (response.status() != 200) return "the proxy refuses the connection: " + response.first_line();
   dialed.read_already = response.rest();
@@ -113,7 +113,8 @@ std::string upgrade(SecureSocket& socket, bool compresses, Dialed& dialed) {
   const std::string target =
       url.path + by_role(dialed, url.path.ends_with('/') ? "leafnode" : "/leafnode", "") +
       url.query;
-  const std::string refused = by_role(dialed, "no WebSocket for leaf nodes: ", "no WebSocket: ");
+  const std::string refused =
+      by_role(dialed, "the leaf node WebSocket upgrade failed: ", "the WebSocket upgrade failed: ");
   const std::string request =
       "GET " + target + " HTTP/1.1\r\nHost: " + join_host_port(url.host, url.port) +
       "\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: " + key +
@@ -131,7 +132,7 @@ std::string upgrade(SecureSocket& socket, bool compresses, Dialed& dialed) {
   const std::string answer = proto::lowered(response.field("Sec-WebSocket-Extensions"));
   if (compresses && answer.find("permessage-deflate") != answer.npos) {
     if (answer.find("server_no_context_takeover") == answer.npos)
-      return other_side(dialed) + " does not agree to compress each message alone";
+      return other_side(dialed) + " does not support compression without context takeover";
     dialed.websocket->compress();
   }
   std::string rest = response.rest();
@@ -158,7 +159,7 @@ std::string begin_tls(SecureSocket& socket, Dialed& dialed, const LeafTls& tls) 
   std::string fault = socket.secure(std::move(context).value(), dialed.url.tls_host());
   if (fault.empty()) return {};
   dialed.was_hung_up = !socket.tls_failed();
-  return "TLS handshake error: " + (socket.timed_out() ? "it takes too long" : fault);
+  return "TLS handshake error: " + (socket.timed_out() ? "timed out" : fault);
 }
 
 // From the TCP connection, which was started at `begin`, up to the login. Returns a fault, or nothing.
@@ -187,12 +188,13 @@ std::string greet(SecureSocket& socket, const DialSettings& settings, Dialed& di
   dialed.info = std::move(*info);
   if (url.websocket) return {};
   const bool secure = dialed.info.tls_required || url.secure || settings.tls.enabled;
-  if (secure && !early.empty()) return other_side(dialed) + " asks for TLS now";
+  if (secure && !early.empty()) return other_side(dialed) + " now requires TLS";
   if (secure && !first && !dialed.as_leaf && !dialed.info.tls_required &&
       !dialed.info.tls_available)
     return "the server does not offer TLS";
   // Nothing is due before this side has answered. In the clear it could be anybody's word.
-  if (secure && !dialed.read_already.empty()) return other_side(dialed) + " speaks out of turn";
+  if (secure && !dialed.read_already.empty())
+    return other_side(dialed) + " sent unexpected data during the handshake";
   return secure && !first ? begin_tls(socket, dialed, settings.tls) : std::string();
 }
 
@@ -211,7 +213,7 @@ std::shared_ptr<Dialed> dial_addresses(SecureSocket& socket, web::FailedAddresse
     if (fault.empty()) {
       socket.extend(within(settings.dial_timeout_ns));
       fault = socket.connect_to_host();
-      if (socket.timed_out()) fault = "no connection in time";
+      if (socket.timed_out()) fault = "timed out while connecting";
     }
     const bool is_connected = fault.empty();
     dialed->fault =

@@ -42,7 +42,7 @@ Result<KeyLogin> sign_nonce_by_text(std::string_view credentials, const std::str
   const std::optional<nkey::KeyPair> pair =
       nkey::KeyPair::from_seed(credentials.empty() ? seed : file.seed);
   if (!pair || pair->kind() == nkey::Kind::curve)
-    return unusable_key("there is no valid seed of an nkey");
+    return unusable_key("the nkey seed is missing or invalid");
   if (credentials.empty()) login.nkey = pair->public_text();
   login.signature = proto::base64url_encode(pair->sign(nonce));
   return login;

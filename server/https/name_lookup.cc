@@ -54,7 +54,7 @@ Addresses look_up(const std::string& host, int port, Clock::time_point deadline,
   while (!lookup->found) {
     const auto now = Clock::now();
     if (now >= deadline || cancelled()) {
-      fault = "the name of the host is not found in time";
+      fault = "timed out resolving the host name";
       return {};
     }
     lookup->ended.wait_until(lock, std::min(deadline, now + kSlice));

@@ -29,10 +29,10 @@ std::string SecureSocket::secure(std::shared_ptr<const net::TlsContext> context,
     sealed_.erase(0, sealed_.size() - in.size());
     std::string fault = socket_.send_all(out);
     if (status == TlsSession::Status::failed) return session_->fault();
-    if (status == TlsSession::Status::closed) return "the server ends the TLS handshake";
+    if (status == TlsSession::Status::closed) return "the server aborted the TLS handshake";
     if (status == TlsSession::Status::done || !fault.empty()) return fault;
     if (fault = more_sealed(); !fault.empty()) return fault;
-    if (ended_) return "the server ends the connection in the TLS handshake";
+    if (ended_) return "the server closed the connection during the TLS handshake";
   }
 }
 

@@ -103,7 +103,7 @@ int TimedSocket::left_ms(Clock::time_point until) {
 std::string TimedSocket::text_of(int fault) {
   timed_out_ = fault == ETIMEDOUT;
   if (fault == 0) return {};
-  return timed_out_ ? "there is no whole answer in time" : net::error_text(fault);
+  return timed_out_ ? "timed out waiting for the response" : net::error_text(fault);
 }
 
 }  // namespace pipit::web

@@ -228,7 +228,7 @@ def test_a_copy_waits_while_its_consumer_is_bound():
                 stale.subscribe(await_consumer(fleet.office, "PRICES", name)["config"]["deliver_subject"])
                 edge.kill()
                 edge.start()
-                edge.server.wait_log("gets no consumer of its origin")
+                edge.server.wait_log("cannot create a consumer on its origin")
             store(fleet.office, [("prices", "1")])
             await_stream(edge.client, "COPY", messages=1)
 

@@ -439,7 +439,7 @@ def test_a_full_mirror_skips_nothing_over_a_cut():
             add_stream(there, name)
             publish(there, name, 0, 4)
             add_copy(here, name, named=False, **more)
-        near.wait_log("cannot store what comes from")
+        near.wait_log("cannot store messages from")
         wait_messages(here, "mirror", 5)
         line.cut()
         near.wait_log("'mirror' asks for 'mirror' again")  # by now both have had the time to miss their consumers

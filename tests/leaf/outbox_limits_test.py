@@ -88,7 +88,7 @@ def test_a_reload_raises_max_bytes_above_the_store():
 
 def test_an_outbox_without_a_stream_reports_the_loss():
     with offline_edge(max_bytes="2G", account="{ max_bytes_required: true }") as (near, here, _, __):
-        near.wait_log("its stream cannot be made: its max_bytes .* does not fit .* neither stored nor sent")
+        near.wait_log("its stream cannot be created: its max_bytes .* does not fit .* neither stored nor sent")
         check("Lower max_bytes" in state(near)["error"], state(near))
         wait_until(lambda: str(near.json("/overviewz")["reasons"]).count("Lower max_bytes") == 1)
         equal(here.request("telemetry.a").status, b"503")

@@ -278,7 +278,7 @@ def test_a_hub_that_cannot_tell():
             events = watch(near)
             line.heal()
             equal(event(events), "REPEATED")
-            near.wait_log("messages are sent again, though the hub may have had them")
+            near.wait_log("messages were resent and may be duplicates")
             wait_empty(here)
             equal([set(numbers(there, "telemetry")), state(near)["repeated"]], [{*range(5), 100}, 5])
 

@@ -286,7 +286,7 @@ def test_a_service_import_works():
 
 def test_a_subject_that_can_never_pass():
     with edge(OUTBOX.replace('"telemetry.>"', '"telemetry.>", "$KV.B.>"')) as (near, _, here, there, __):
-        near.wait_log(r"WRN.*messages on \$KV\.B\.> can never pass the connection.*mirror or source")
+        near.wait_log(r"WRN.*messages on \$KV\.B\.> can never cross the link.*mirror or source")
         check("$KV.B.>" in state(near)["warning"], state(near))
         store(here, 0, 3)
         wait_messages(there, "telemetry", 3)
@@ -358,7 +358,7 @@ def test_deny_imports_lets_answers_pass():
 def test_a_hub_that_may_not_answer():
     with edge(rights='subscribe: ["meet.>"]') as (near, _, here, there, __):
         store(here, 0, 3)
-        near.wait_log(r"needs the right to subscribe to _INBOX\.>")
+        near.wait_log(r"needs permission to subscribe to _INBOX\.>")
         meet(there, here)
         equal([numbers(there, "telemetry"), "_INBOX" in state(near)["error"]], [[], True])
 
@@ -371,8 +371,8 @@ def test_subjects_that_are_denied():
             store(here, number, 1, subject)
         wait_messages(there, "telemetry", 1)
         equal([numbers(there, "telemetry"), event(events), event(events)], [[2], "DENIED", "DENIED"])
-        near.wait_log("deny_exports of the remote does not allow to send telemetry.secret")
-        near.wait_log("the hub does not allow to publish to telemetry.forbidden")
+        near.wait_log("deny_exports of the remote does not allow sending telemetry.secret")
+        near.wait_log("the hub does not allow publishing to telemetry.forbidden")
 
 
 def test_messages_of_the_largest_size():
@@ -421,7 +421,7 @@ def test_a_limit_that_the_hub_does_not_tell():
         wait_empty(here)
         here.request("telemetry.a", b"x" * 6000)
         store(here, 1, 3)
-        near.wait_log("the hub refuses message 2 on telemetry.a, .*: it is larger than the hub takes")
+        near.wait_log("the hub refuses message 2 on telemetry.a, .*: it exceeds the hub's max_payload")
         wait_empty(here, 1)
         equal(numbers(there, "telemetry"), [0, 1, 2, 3])
 
@@ -640,7 +640,7 @@ def test_a_reload_adds_an_outbox_while_all_connections_are_taken():
             await_links(near)
             here, other = NatsClient(near.port()), NatsClient(near.port())
             reload(near, edge_config(line) + limit)
-            near.wait_log("has no client")
+            near.wait_log("cannot create its in-process client")
             near.wait_log("Reloaded server configuration")
             store(here, 0, 3)
             other.close()

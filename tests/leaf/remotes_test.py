@@ -265,7 +265,7 @@ def test_tls():
                 speaker.publish("large", b"x" * 500_000)
                 equal(len(listener.next().data), 500_000)
                 with ServerProcess(PIPIT, config=spoke_config(line.port)) as stranger:
-                    stranger.wait_log("TLS handshake error|no INFO of a leaf node in time")
+                    stranger.wait_log("TLS handshake error|timed out waiting for the hub's leaf node INFO")
 
 
 def make_certificate(base):
@@ -297,7 +297,7 @@ def test_details_of_tls():
             meet(NatsClient(near.port()), NatsClient(far.port()))
             wrong = f', tls {{ {trust}, {own}, pinned_certs: ["{"0" * 64}"] }}'
             with ServerProcess(PIPIT, config=spoke_config(line.port, wrong)) as other:
-                other.wait_log("TLS handshake error: the server's certificate is none of pinned_certs")
+                other.wait_log("TLS handshake error: the server's certificate is not in pinned_certs")
 
 
 def test_the_system_account():

@@ -189,7 +189,7 @@ def test_who_am_i():
 def test_a_hub_that_says_little():
     """It accepts the connection, and sends no INFO, or none that answers the login."""
     info = b'INFO {"server_id":"x","server_name":"x","client_id":7,"headers":true,"info_on_connect":true,"nonce":"n"}\r\n'
-    ways = ((b"", "300ms", "no INFO of a leaf node in time"), (info, "60s", "Stale Leaf Node Connection - Closing"))
+    ways = ((b"", "300ms", "timed out waiting for the hub's leaf node INFO"), (info, "60s", "Stale Leaf Node Connection - Closing"))
     for first, timeout, fault in ways:
         with socket.create_server(("127.0.0.1", 0)) as hub:
             config = spoke_config(hub.getsockname()[1], f', first_info_timeout: "{timeout}"')

@@ -136,7 +136,7 @@ def test_a_remote_that_leads_to_itself():
 
 def test_a_remote_that_leads_to_a_web_server():
     with alone() as (far, _):
-        for scheme, fault in (("nats", "no INFO of a leaf node in time"), ("ws", "no WebSocket for leaf nodes: HTTP/1.1")):
+        for scheme, fault in (("nats", "timed out waiting for the hub's leaf node INFO"), ("ws", "the leaf node WebSocket upgrade failed: HTTP/1.1")):
             timeout = ', first_info_timeout: "500ms"'
             config = spoke_config(far.monitor_port(), timeout).replace("nats://", f"{scheme}://")
             with ServerProcess(PIPIT, config=config) as near:

@@ -407,7 +407,7 @@ def test_full_disks():
         obstacle.mkdir()
         must(mia, "BAN", "ben")
         check(is_banned(front, "ben"))
-        front.wait_log("The file of bans cannot be written")
+        front.wait_log("The ban file cannot be written")
         obstacle.rmdir()
         config = site.api("STREAM.INFO." + BUCKET)["config"]
         site.api("STREAM.UPDATE." + BUCKET, **config | {"max_msgs": 1})

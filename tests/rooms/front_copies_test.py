@@ -169,7 +169,7 @@ def test_max_age_holds_during_a_cut_and_is_lifted():
         wait_until(lambda: shown(client) == [])
         front.line.heal()
         await_agreement(site, client)
-        front.wait_log(r"is made again, because it lacks \d of the hub's messages")
+        front.wait_log(r"is being recreated, because it lacks \d of the hub's messages")
 
 
 def test_pages_learn_of_a_restore():
@@ -316,13 +316,13 @@ def the_rights_of_the_manual(kind):
         check("partial" not in older(client))
 
         restart_hub("$JS.M.*")
-        wait_until(lambda: "the hub denies this front the right to subscribe to $JS.M.*" in front.get("/healthz")[2])
+        wait_until(lambda: "the hub denies this server permission to subscribe to $JS.M.*" in front.get("/healthz")[2])
         error = older(client)["error"]
         check(error["code"] == 503 and "$JS.M.*" in error["description"], error)
         equal((len(older(client, 51)["messages"]), older(client, 51)["partial"]), (50, True))
 
         restart_hub("$PIPIT.FRONTS.>")
-        front.wait_log("The hub denies this front the right to publish to .PIPIT.FRONTS.HEARTBEAT")
+        front.wait_log("The hub denies this server permission to publish to .PIPIT.FRONTS.HEARTBEAT")
         restart_hub(None)
         front.await_line()
         wait_until(lambda: "messages" in older(client) and "partial" not in older(client))

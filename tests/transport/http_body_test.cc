@@ -77,7 +77,7 @@ TEST_CASE("headers that two readers may understand differently are refused") {
   const std::string both = "a request has either Content-Length or Transfer-Encoding, not both";
   CHECK(read("POST / HTTP/1.1\r\nContent-Length: 3\r\n" + chunked + "\r\n") == both);
   CHECK(read("POST / HTTP/1.0\r\n" + chunked + "\r\n") == "Transfer-Encoding needs HTTP/1.1");
-  const std::string other = "the only Transfer-Encoding that is understood is chunked";
+  const std::string other = "the only supported Transfer-Encoding is chunked";
   CHECK(read("POST / HTTP/1.1\r\n" + chunked + chunked + "\r\n") == other);
   CHECK(read("POST / HTTP/1.1\r\nTransfer-Encoding: gzip, chunked\r\n\r\n") == other);
 }

@@ -59,7 +59,7 @@ TEST_CASE("the body of an answer ends where it says") {
 TEST_CASE("an answer that is none, or is too much, is refused") {
   const std::string good = "HTTP/1.1 200 OK\r\n";
   const std::string chunked = good + "Transfer-Encoding: chunked\r\n\r\n";
-  const std::string large = "the answer is larger than 10 bytes";
+  const std::string large = "the response is larger than 10 bytes";
   CHECK(heard(good + "Content-Length: 11\r\n\r\n") == large);
   CHECK(heard(good + "\r\n01234567890") == large);
   CHECK(heard(chunked + "6\r\nabcdef\r\n5\r\n") == large);
@@ -67,18 +67,18 @@ TEST_CASE("an answer that is none, or is too much, is refused") {
   CHECK(heard(chunked + "1ffffffffffffffff\r\n") == large);
   CHECK(heard(chunked + "x\r\n") == "a chunk of the body has no size");
   CHECK(heard(chunked + "1\r\nab\r\n") == "malformed chunk in the body");
-  CHECK(heard(good + "Content-Length: -1\r\n\r\n") == "the answer has a wrong Content-Length");
+  CHECK(heard(good + "Content-Length: -1\r\n\r\n") == "the response has an invalid Content-Length");
   CHECK(heard(good + "Content-Length: 1\r\nContent-Length: 2\r\n\r\n") ==
-        "the answer has a wrong Content-Length");
+        "the response has an invalid Content-Length");
   CHECK(heard(good + "Content-Encoding: gzip\r\n\r\n") ==
-        "the answer is compressed, which was not asked for");
-  CHECK(heard("SSH-2.0-OpenSSH_9.2\r\n") == "the answer is no HTTP");
-  CHECK(heard(good + " folded\r\n\r\n") == "the head of the answer is no HTTP");
-  CHECK(heard("", true) == "there is no answer");
-  CHECK(heard(good, true) == "the answer ends early");
-  CHECK(heard(good + "Content-Length: 3\r\n\r\nab", true) == "the answer ends early");
+        "the response is compressed, which was not requested");
+  CHECK(heard("SSH-2.0-OpenSSH_9.2\r\n") == "the response is not HTTP");
+  CHECK(heard(good + " folded\r\n\r\n") == "the response headers are not valid HTTP");
+  CHECK(heard("", true) == "the server sent no response");
+  CHECK(heard(good, true) == "the response is truncated");
+  CHECK(heard(good + "Content-Length: 3\r\n\r\nab", true) == "the response is truncated");
   CHECK(heard(good + "A: " + std::string(pipit::net::kMaxHttpHead, 'a')) ==
-        "the head of the answer is too large");
+        "the response headers are too large");
 }
 
 TEST_CASE("the response to an upgrade or to CONNECT ends with its head") {

@@ -41,7 +41,7 @@ BodyDecoder::BodyDecoder(const HttpHead& head) {
   if (size) fault_ = "a request has either Content-Length or Transfer-Encoding, not both";
   if (head.version != "HTTP/1.1") fault_ = "Transfer-Encoding needs HTTP/1.1";
   if (codings > 1 || !equals_ignoring_case(*head.field("Transfer-Encoding"), "chunked"))
-    fault_ = "the only Transfer-Encoding that is understood is chunked";
+    fault_ = "the only supported Transfer-Encoding is chunked";
 }
 
 void BodyDecoder::skip(uint64_t size) {

@@ -40,7 +40,7 @@ Result<std::string> gunzip([[maybe_unused]] std::string_view bytes, [[maybe_unus
   if (text.size() > max) return Error{Errc::exhausted, 0, "inflate", "the body is too large"};
   if (status == Z_STREAM_END) return text;
 #endif
-  return Error{Errc::invalid_argument, 0, "inflate", "the body is no complete gzip file"};
+  return Error{Errc::invalid_argument, 0, "inflate", "the body is not a complete gzip file"};
 }
 
 }  // namespace pipit::net

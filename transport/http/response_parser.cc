@@ -32,8 +32,8 @@ HttpResponseParser::State HttpResponseParser::end() {
   if (part_ == Part::body && !decoder_)
     state_ = State::done;
   else
-    fail(part_ == Part::first_line && rest_.empty() ? "there is no answer"
-                                                    : "the answer ends early");
+    fail(part_ == Part::first_line && rest_.empty() ? "the server sent no response"
+                                                    : "the response is truncated");
   return state_;
 }
 
@@ -45,7 +45,7 @@ std::string HttpResponseParser::field(std::string_view name) const {
 // Returns false if `bytes` does not begin with a complete line.
 bool HttpResponseParser::parse_line(std::string_view& bytes) {
   const size_t size = std::min(bytes.find('\n'), bytes.size());
-  if (head_size_ + size > kMaxHttpHead) fail("the head of the answer is too large", true);
+  if (head_size_ + size > kMaxHttpHead) fail("the response headers are too large", true);
   if (state_ != State::more || size == bytes.size()) return false;
   std::string_view line = bytes.substr(0, size);
   if (line.ends_with('\r')) line.remove_suffix(1);
@@ -64,7 +64,7 @@ void HttpResponseParser::parse_first_line(std::string_view line) {
   uint64_t status = 0;
   if (!line.starts_with("HTTP/1.") || line.size() < 12 || line[8] != ' ' ||
       !parse_decimal(line.substr(9, 3), status))
-    return fail("the answer is no HTTP");
+    return fail("the response is not HTTP");
   status_ = static_cast<int>(status);
   first_line_ = line;
   fields_.clear();
@@ -74,7 +74,7 @@ void HttpResponseParser::parse_first_line(std::string_view line) {
 void HttpResponseParser::parse_field(std::string_view line) {
   const size_t colon = line.find(':');
   if (colon == std::string_view::npos || colon == 0 || line.front() == ' ' || line.front() == '\t')
-    return fail("the head of the answer is no HTTP");
+    return fail("the response headers are not valid HTTP");
   const std::string_view value = trim(line.substr(colon + 1));
   std::string& known = fields_.try_emplace(lowered(line.substr(0, colon)), value).first->second;
   if (known != value) known.append(",").append(value);
@@ -93,10 +93,10 @@ void HttpResponseParser::end_head() {
   const bool has_size = fields_.contains("content-length");
   uint64_t size = 0;
   if (has_size && !parse_decimal(field("Content-Length"), size))
-    fail("the answer has a wrong Content-Length");
+    fail("the response has an invalid Content-Length");
   else if ((!transfer.empty() && transfer != "chunked") ||
            (!content.empty() && content != "identity"))
-    fail("the answer is compressed, which was not asked for");
+    fail("the response is compressed, which was not requested");
   else if (!transfer.empty())
     decoder_ = BodyDecoder::of_chunks();
   else if (has_size)
@@ -111,7 +111,7 @@ void HttpResponseParser::parse_body(std::string_view& bytes) {
   // Bytes that are only announced count too, so that they are not read in vain.
   const size_t limit = max_body_.value_or(0);
   if (body_.size() > limit || (decoder_ && decoder_->left() > limit - body_.size()))
-    fail("the answer is larger than " + std::to_string(limit) + " bytes", true);
+    fail("the response is larger than " + std::to_string(limit) + " bytes", true);
   else if (decoder_ && !decoder_->fault().empty())
     fail(std::string(decoder_->fault()));
   else if (decoder_ && decoder_->complete())

@@ -25,7 +25,7 @@ Result<TakenSocket> take_socket(pipit_socket fd) {
   if (getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size) != 0)
     return adopt_error(Errc::invalid_argument, errno, "descriptor " + std::to_string(fd));
   if (type != SOCK_STREAM)
-    return adopt_error(Errc::invalid_argument, 0, "the socket is no stream of bytes");
+    return adopt_error(Errc::invalid_argument, 0, "the socket is not a stream socket");
   size = sizeof listening;
   if (getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &listening, &size) == 0 && listening != 0)
     return adopt_error(Errc::invalid_argument, 0,

@@ -22,7 +22,7 @@ Result<TakenSocket> take_socket(pipit_socket fd) {
   int type = 0, listening = 0;
   if (fd > INT_MAX || !read_option(SO_TYPE, type))
     return refused(-ENOTSOCK, "handle " + std::to_string(fd));
-  if (type != SOCK_STREAM) return refused(0, "the socket is no stream of bytes");
+  if (type != SOCK_STREAM) return refused(0, "the socket is not a stream socket");
   if (read_option(SO_ACCEPTCONN, listening) && listening != 0)
     return refused(0, "the socket listens; accept() a connection first");
   SystemAddress peer;

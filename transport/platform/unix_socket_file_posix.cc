@@ -35,7 +35,7 @@ Result<int> UnixSocketFile::listen(const std::string& path, uint32_t mode) {
   if (!address) return failure(ENAMETOOLONG);
   struct stat file {};
   if (lstat(path.c_str(), &file) == 0) {
-    if (!S_ISSOCK(file.st_mode)) return failure(EEXIST, "the file exists, and is no socket");
+    if (!S_ISSOCK(file.st_mode)) return failure(EEXIST, "the file exists, and is not a socket");
     if (!nothing_listens_on(*address)) return failure(EADDRINUSE);
     if (unlink(path.c_str()) != 0) return failure(errno);
   }

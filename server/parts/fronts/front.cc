@@ -213,7 +213,7 @@ void Front::notify(const std::vector<OtherFront>& changed) {
     if (!front.is_replaced)
       broker_.log.line(LogLevel::info, "The front " + proto::quoted(front.name) + " of account " +
                                            proto::quoted(account().name) +
-                                           (front.is_alive ? " is heard" : " is silent"));
+                                           (front.is_alive ? " is reachable" : " is silent"));
     for (const auto& part : parts_) part->on_front(front);
   }
 }
@@ -257,17 +257,17 @@ void Front::report_settings(FrontStatus& status) const {
   if (is_hub_ ? own.empty() : line_ != Line::down && link_.domain.empty())
     status.troubles.push_back(
         {"The hub has no JetStream domain",
-         "Fronts cannot reach its streams, so history and bans are not shared.",
+         "Front-end servers cannot reach its streams, so history and bans are not shared.",
          "Set `domain` in the `jetstream` block of the hub."});
   else if (!is_hub_ && line_ != Line::down && link_.domain == own)
     status.troubles.push_back(
-        {"This front has the JetStream domain of its hub",
+        {"This front-end server has the same JetStream domain as its hub",
          "It cannot reach the hub's streams, so history and bans are not shared.",
-         "Remove `domain` from the `jetstream` block of this front."});
+         "Remove `domain` from the `jetstream` block of this server."});
   if (!denied_.empty())
-    status.troubles.push_back({"The hub denies this front the right to " + denied_,
+    status.troubles.push_back({"The hub denies this server permission to " + denied_,
                                "Bans or presence are not shared.",
-                               "Give that right to the user of the remote."});
+                               "Grant that permission to the remote's user."});
 }
 
 void Front::report() {

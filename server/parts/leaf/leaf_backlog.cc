@@ -117,7 +117,7 @@ bool LeafLink::overflows(size_t size, bool ignores_pause) {
     say(LogLevel::warning,
         "messages for \"" + peer_.server_name + "\" are dropped: " +
             (lacks_memory ? backlog_charge_.owner()->refuse(size)
-                          : std::to_string(pending) + " bytes wait for the line"));
+                          : std::to_string(pending) + " bytes are queued for the link"));
   return true;
 }
 

@@ -114,7 +114,7 @@ Delivered LeafLink::deliver(const router::SubRef& ref, const proto::Message& mes
     if (!scoped || is_too_large(*scoped, size))
       return drop_message(
           message.subject, size,
-          '"' + peer_.server_name + "\" takes up to " + std::to_string(peer_.max_payload));
+          '"' + peer_.server_name + "\" has a max_payload of " + std::to_string(peer_.max_payload));
   }
   Delivered result = Delivered::yes;
   if (!is_gathered(message, slab)) {

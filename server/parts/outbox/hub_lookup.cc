@@ -132,7 +132,7 @@ void HubLookup::ask(Requests& requests, const js::api::Request& request, Then th
   // A hub without a domain keeps its API to itself. That of another one may be about to start.
   const bool is_final = is_mute || reach == LeafLink::Reach::denied || domain.empty();
   const Error error{is_final ? Errc::denied : Errc::timeout, 0, kLookup,
-                    "its JetStream is not there"};
+                    "its JetStream is unavailable"};
   home_.mailbox().post([weak = weak_from_this(), name, error] {
     if (const auto self = weak.lock()) self->complete(name, error);
   });

@@ -38,7 +38,7 @@ constexpr int64_t kResizeEveryNs = 60 * kNsPerSecond;
 // Names the first subject of the outbox whose messages can never reach the hub; empty: there is none.
 std::string warning_of(const LeafRemote& remote) {
   for (const std::string& subject : remote.outbox.subjects) {
-    const std::string never = "messages on " + subject + " can never pass the connection";
+    const std::string never = "messages on " + subject + " can never cross the link";
     if (proto::collide(subject, "$KV.>") || proto::collide(subject, "$OBJ.>"))
       return never +
              ". Remove it from the outbox, and copy the bucket by a mirror or source at the hub";
@@ -146,7 +146,7 @@ void Outbox::open() {
   auto made = make_local_client(broker_, home_, options);
   if (!made.ok()) {  // all connections of the server or the account are taken
     home_.timers().arm(open_timer_, home_.after(kAgain.count() * kNsPerMs));
-    return set_fault("has no client: " + made.error().text);
+    return set_fault("cannot create its in-process client: " + made.error().text);
   }
   client_ = std::move(made).value();
   InprocClients::of(home_).serve(client_);
@@ -235,7 +235,7 @@ void Outbox::make_stream() {
     if (there.ok()) return take_stream(there.value());
     change_stream([this](const Result<StreamInfo>& stream) {
       if (!stream.ok())
-        return report_no_stream("its stream cannot be made: " + stream.error().text);
+        return report_no_stream("its stream cannot be created: " + stream.error().text);
       take_stream(stream.value());
     });
   });
@@ -334,7 +334,7 @@ void Outbox::make_consumer() {
     const auto consumer = read_consumer_info(answer.value().payload, kOutbox);
     // On a read-only disk both requests take effect in memory, and then fail.
     if (!consumer.ok() && !is_store_read_only(broker_))
-      return open_later("its consumer cannot be made: " + consumer.error().text);
+      return open_later("its consumer cannot be created: " + consumer.error().text);
     // What was delivered before and not acknowledged comes again at once.
     js::api::Request again = js::api::reset_consumer(options_.stream, kConsumer);
     // Acknowledged messages that are still stored would stay for good, if the consumer began after them.
@@ -508,9 +508,9 @@ void Outbox::tick() {
   if (const uint64_t count = std::exchange(repeated_, 0); count > 0) {
     say(true,
         std::to_string(count) +
-            " messages are sent again, though the hub may have had them: that cannot be looked up",
+            " messages were resent and may be duplicates, because the hub cannot confirm them",
         "repeated");
-    tell("REPEATED", count, "the hub's streams do not tell whether they had these messages");
+    tell("REPEATED", count, "the hub cannot confirm whether it has stored these messages");
   }
   const bool is_busy = link_ != nullptr && (window_.count() > 0 || !aside_.empty());
   // Unlike the timer of a subscription, this one also calls back when the client is closed.

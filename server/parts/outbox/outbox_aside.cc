@@ -62,9 +62,9 @@ void Outbox::set_aside(const std::string& subject, Obstacle obstacle, uint64_t s
   aside_[subject].not_before_ns = not_before_ns;
   leave_aside(subject, seq);
   if (obstacle == Obstacle::deny_exports)
-    set_fault("deny_exports of the remote does not allow to send " + subject, "DENIED");
+    set_fault("deny_exports of the remote does not allow sending " + subject, "DENIED");
   else if (obstacle == Obstacle::no_right)
-    set_fault("the hub does not allow to publish to " + subject, "DENIED");
+    set_fault("the hub does not allow publishing to " + subject, "DENIED");
   else if (obstacle == Obstacle::no_answer)
     report_unacknowledged(subject);
   else if (obstacle != Obstacle::full)
@@ -72,7 +72,7 @@ void Outbox::set_aside(const std::string& subject, Obstacle obstacle, uint64_t s
 }
 
 void Outbox::report_unacknowledged(const std::string& subject) {
-  set_fault("the hub takes messages on " + subject +
+  set_fault("the hub accepts messages on " + subject +
                 ", but no stream acknowledges them. If their stream is behind a stream "
                 "import, no acknowledgement can return: use a service import. Otherwise the hub "
                 "has no stream for the subject " +

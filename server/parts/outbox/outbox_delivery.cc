@@ -63,7 +63,7 @@ void Outbox::link_up(OutboundLeafLink& link) {
     is_deaf_ = true;
     return set_fault(
         "sends nothing, because the hub could not answer: the user of the remote needs "
-        "the right to subscribe to _INBOX.>",
+        "permission to subscribe to _INBOX.>",
         "DENIED");
   }
   if (std::exchange(is_deaf_, false)) set_fault({});
@@ -178,7 +178,7 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
   if (is_alone && window_.on_way() > 0) return false;
   if (is_bare) headers = own_headers(message, options_.stream, marks_);
   if (link_->is_too_large(headers, headers.size() + message.payload.size())) {
-    give_up(message.seq, "it is larger than the hub takes");
+    give_up(message.seq, "it exceeds the hub's max_payload");
     return true;
   }
   const Entry* const follower = is_alone ? nullptr : window_.follower();

@@ -94,7 +94,7 @@ def copies_end_at_the_limit(by, storage):
             for _ in range(7):
                 equal(publish(client, "O.a", BODY), 0)
             create(client, "S", storage=storage, subjects=None, **follows)
-            server.wait_log("'S' cannot store what comes from 'O'")
+            server.wait_log("'S' cannot store messages from 'O'")
             total = state(client, "O")["bytes"] + state(client, "S")["bytes"]
             check(LIMIT - ONE_MESSAGE < total <= LIMIT + ONE_MESSAGE * (by == "server"), total)
 

@@ -232,16 +232,17 @@ void FrontBans::report(FrontStatus& status) const {
          "Check that the hub's account has JetStream, with room for the bucket PIPIT_BANS."});
   if (!bans_.table()->has_read_hub(status.account))
     status.troubles.push_back({.text = "The bans of the hub have not been read yet",
-                               .more = "Until then this front refuses logins.",
+                               .more = "Until then, this front-end server rejects logins.",
                                .todo = "Check the link to the hub.",
                                .fails_health = true,
                                .is_usual = true});
   if (!upkeep_.fault().empty())
-    status.troubles.push_back({"The hub refuses changes of its bucket of bans",
-                               "Other fronts may lack bans of this one: " + upkeep_.fault() + ".",
-                               "Check the limits of the hub and of its bucket PIPIT_BANS."});
+    status.troubles.push_back(
+        {"The hub rejects writes to its ban bucket",
+         "Other front-end servers may lack this server's bans: " + upkeep_.fault() + ".",
+         "Check the limits of the hub and of its bucket PIPIT_BANS."});
   if (!bans_.is_saved())
-    status.troubles.push_back({"The file of bans cannot be written",
+    status.troubles.push_back({"The ban file cannot be written",
                                "New bans are in force, but a restart without the hub forgets them.",
                                "Check the disk. The log has the cause."});
 }

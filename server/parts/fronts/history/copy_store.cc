@@ -121,7 +121,7 @@ Result<CopyState> settle_copy(js::Manager& manager, const OriginInfo& origin,
   if (const js::SetupRef old = manager.catalogue().find(origin.config.name)) {
     if (origin_created_ns(old->config) == 0)
       return copy_fault(
-          "this server has a stream of that name, which it has not made as a copy; "
+          "this server has a stream of that name, which is not a copy of the hub's; "
           "delete that stream, or declare it in `streams`");
     // An update can neither change the mirror nor allow purges again.
     if (origin_created_ns(old->config) == origin.created_ns &&

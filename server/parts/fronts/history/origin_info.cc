@@ -72,7 +72,7 @@ Result<OriginInfo> OriginInfo::read(const Result<std::string>& reply) {
   std::string fault = proto::read_json_request(*reply, false, answer, kInfoAnswer);
   if (fault.empty()) fault = js::read_stream_request(answer.config.text, false, request);
   if (fault.empty() && (!answer.created || answer.created->unix_ns() <= 0))
-    fault = "it has no time of creation";
+    fault = "it has no creation time";
   if (!fault.empty()) return failed("the answer of the hub cannot be read: " + fault);
   info.config = std::move(request.config);
   info.created_ns = answer.created->unix_ns();

@@ -322,7 +322,7 @@ void StreamCopy::copy_again(const std::string& why, bool is_rewound) {
     front_.reactor().broker().log.line(LogLevel::warning,
                                        "Rooms of account " + proto::quoted(front_.account().name) +
                                            ": The copy of " + proto::quoted(name_) +
-                                           " is made again, because " + why +
+                                           " is being recreated, because " + why +
                                            (is_rewound ? ". The hub was probably restored" : ""));
   is_rewinding_ |= is_rewound;
   audit_ = {};
@@ -339,7 +339,7 @@ void StreamCopy::copy_again(const std::string& why, bool is_rewound) {
 
 void StreamCopy::check_rights() {
   const auto denial = [](const std::string& right) {
-    return right.empty() ? right : "the hub denies this front the right to " + right;
+    return right.empty() ? right : "the hub denies this server permission to " + right;
   };
   denied_ = denial(front_.denied_right({"STREAM.INFO." + name_, "CONSUMER.CREATE." + name_},
                                        {"$PIPIT.FRONTS.INBOX.*.*.*", "$JSC.R.*", "$JS.M.*"}));
@@ -399,16 +399,16 @@ void StreamCopy::report(FrontStatus& status) const {
     status.troubles.push_back(
         {"The copy of " + named + " cannot follow the hub: " + now.fault,
          "Requests for its newest messages get error 503.",
-         "Check the rights and limits at the hub, and max_payload and the disk here.", true});
+         "Check the permissions and limits at the hub, and max_payload and the disk here.", true});
   else if (!now.fault.empty())
     status.troubles.push_back({"The copy of " + named + " does not follow the hub",
                                "The reason: " + now.fault + ".",
-                               "Remove the cause. The front keeps trying.", !is_complete});
+                               "Remove the cause. The server keeps trying.", !is_complete});
   if (now.has_gap)
     status.troubles.push_back(
         {"The copy of " + named + " has a gap",
          "It lacks " + std::to_string(audit_.missing()) + " older messages that the hub has.",
-         "Delete that stream on this front, which then copies it again."});
+         "Delete that stream on this server, which then copies it again."});
   if (!is_complete)
     status.troubles.push_back(
         {"The first copy of " + named + " is not complete", "Pages that ask for its history wait.",
@@ -416,7 +416,7 @@ void StreamCopy::report(FrontStatus& status) const {
   else if (lag_ > 0)
     status.troubles.push_back({"The copy of " + named + " is behind the hub",
                                "It lacks up to " + std::to_string(lag_) + " messages.",
-                               "If this lasts, check the line, the disk, and the log.", false,
+                               "If this lasts, check the link, the disk, and the log.", false,
                                true});
 }
 

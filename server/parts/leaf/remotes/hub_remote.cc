@@ -176,7 +176,7 @@ bool HubRemote::may_say_early(const LeafUrl& url) const {
 
 void HubRemote::advise_timeout() {
   if (advised_.exchange(true)) return;
-  say(true, "The line of the " + shown() +
+  say(true, "The link of the " + shown() +
                 " is slow, and the hub gives up before the login arrives. The hub needs a longer "
                 "`timeout` in `authorization` and in `tls` of its `leafnodes`, such as 10");
 }
@@ -300,7 +300,8 @@ void HubRemote::tell_front(OutboundLeafLink& link) {
 void HubRemote::lower_max_payload(size_t refused) {
   max_payload_ = static_cast<int64_t>(refused) - 1;
   was_lowered_ = true;
-  say(true, "The hub of the " + shown() + " takes less than it has announced. Messages of " +
+  say(true, "The hub of the " + shown() +
+                " has a lower max_payload than it announced. Messages of " +
                 std::to_string(refused) + " bytes or more are not sent to it");
 }
 
