@@ -58,7 +58,7 @@ def test_fronts_hear_each_other():
         second.line.heal()
         wait_until(lambda: states(first) == states(second) == everyone)
         second.restart()
-        first.wait_log('The front "front2" of account "\\$G" is heard', 3)
+        first.wait_log('The front "front2" of account "\\$G" is reachable', 3)
         equal([each["name"] for each in first.json("/overviewz")["fronts"]].count("front2"), 1)
         second.line.cut()
         second.await_line("down")
