@@ -143,7 +143,7 @@ void Accounts::rebuild(Account& account, std::vector<std::string>& faults) {
   if (const std::string& to = wanted->trace.destination; proto::is_valid_literal(to))
     now->trace = wanted->trace;
   else if (!to.empty())
-    say("trace destination", to, "it is no valid subject");
+    say("trace destination", to, "it is not a valid subject");
 
   if (wanted->rooms != RoomOptions()) now->rooms = std::make_unique<RoomOptions>(wanted->rooms);
 

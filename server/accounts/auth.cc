@@ -27,10 +27,10 @@ bool credentials_match(const Secret& secret, const Credentials& given) {
 
 std::string_view mismatch_of(const Secret& secret, const Credentials& given) {
   if (!secret.token.empty())
-    return given.token.empty() ? "it has sent no token" : "the token is wrong";
+    return given.token.empty() ? "the client sent no token" : "the token is wrong";
   if (given.user != secret.user)
-    return given.user.empty() ? "it has named no user" : "there is no such user";
-  return given.password.empty() ? "it has sent no password" : "the password is wrong";
+    return given.user.empty() ? "the client sent no user name" : "there is no such user";
+  return given.password.empty() ? "the client sent no password" : "the password is wrong";
 }
 
 }  // namespace pipit

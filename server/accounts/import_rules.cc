@@ -17,14 +17,14 @@ constexpr const char* kCircle = "import forms a cycle";
 template <class Export>
 std::string fault_of_audience(const Export& given, const std::set<std::string_view>* accounts) {
   if (!proto::is_valid_subject(given.subject))
-    return proto::quoted(given.subject) + " is no valid subject";
+    return proto::quoted(given.subject) + " is not a valid subject";
   if (given.account_token_position > 0) {
     proto::Tokens tokens;
     tokens.split(given.subject);
     if (tokens.size() < given.account_token_position ||
         tokens[given.account_token_position - 1] != "*")
       return "account_token_position " + std::to_string(given.account_token_position) + " of " +
-             proto::quoted(given.subject) + " is no wildcard token";
+             proto::quoted(given.subject) + " is not a wildcard token";
   }
   for (const std::string& name : given.accounts)
     if (accounts != nullptr && !accounts->contains(name))
@@ -218,7 +218,7 @@ std::optional<StreamRoute> ImportRules::add(const std::string& importer, const S
     local = proto::with_wildcards(local);
   }
   if (!proto::is_valid_subject(local)) {
-    fault = proto::quoted(local) + " is no valid subject";
+    fault = proto::quoted(local) + " is not a valid subject";
     return std::nullopt;
   }
   route.local = std::move(local);
@@ -244,7 +244,7 @@ std::optional<ServiceRoute> ImportRules::add(const std::string& importer,
   if (route.local.empty()) route.local = route.subject;
   for (const std::string& subject : {route.local, route.subject})
     if (!proto::is_valid_subject(subject)) {
-      fault = proto::quoted(subject) + " is no valid subject";
+      fault = proto::quoted(subject) + " is not a valid subject";
       return std::nullopt;
     }
   const ServiceExport* const service =

@@ -74,7 +74,7 @@ std::string Mappings::fault_of(const SubjectMapping& mapping, std::string_view a
   std::string fault;
   const std::string from = expand_account_hash(mapping.from, account, {}, fault);
   if (!fault.empty()) return fault;
-  if (!proto::is_valid_subject(from)) return proto::quoted(from) + " is no valid subject";
+  if (!proto::is_valid_subject(from)) return proto::quoted(from) + " is not a valid subject";
   std::set<std::string> seen;
   std::map<std::string_view, uint32_t> sums;
   for (const MappingTarget& target : mapping.targets) {

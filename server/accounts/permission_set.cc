@@ -291,9 +291,9 @@ std::string fault_of(const Permissions& permissions) {
     for (const std::vector<std::string>* list : {&part->allow, &part->deny})
       for (const std::string& pattern : *list)
         if (!is_valid_rule(pattern, with_queue))
-          return proto::quoted(pattern) + " is no valid subject";
+          return proto::quoted(pattern) + " is not a valid subject";
   for (const std::string& pattern : permissions.reply)
-    if (!is_valid_rule(pattern, false)) return proto::quoted(pattern) + " is no valid subject";
+    if (!is_valid_rule(pattern, false)) return proto::quoted(pattern) + " is not a valid subject";
   return {};
 }
 

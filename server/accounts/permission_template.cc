@@ -49,7 +49,7 @@ Result<std::vector<std::string>> expand_rule(const std::string& rule, bool in_de
       values.value().push_back(as_text(part.call));
     if (rules.size() * values.value().size() > kMaxTemplateSubjects)
       return Error{Errc::invalid_argument, 0, "expand_templates",
-                   "its claims make too many subjects"};
+                   "its claims expand to too many subjects"};
     std::vector<std::string> longer;
     for (const std::string& value : values.value())
       for (const std::string& each : rules) longer.push_back(each + value);

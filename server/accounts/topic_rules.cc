@@ -112,8 +112,9 @@ std::string topic_rule_warning(std::string_view rule, bool in_deny) {
   for (const std::string& subject : meant)
     subjects += (subjects.empty() ? "" : " and ") + proto::quoted(subject);
   if (denies)
-    return proto::quoted(rule) + " is a topic filter, so it holds for MQTT clients only; for all " +
-           "clients write " + subjects;
+    return proto::quoted(rule) +
+           " is a topic filter, so it applies only to MQTT clients; for all " + "clients write " +
+           subjects;
   return proto::quoted(rule) + " is read as a subject; " +
          (meant.empty() ? "as a topic filter of MQTT it is not valid"
                         : "for the topic of MQTT write " + subjects);

@@ -81,7 +81,7 @@ bool MqttLoginAuthenticator::authenticate(const Settings& now,
   if (login.name == MqttLogin::Name::password) {
     const proto::Connect& given = request->connect;
     if (given.user.empty() || !given.password.empty() || !given.auth_token.empty()) return false;
-    decision.deny("a name needs a password here");
+    decision.deny("this listener requires a password with a user name");
     return true;
   }
   if (!by_certificate && request->unnamed() && !is_open_to_all(now, request->way)) return false;
@@ -89,7 +89,7 @@ bool MqttLoginAuthenticator::authenticate(const Settings& now,
   grant.user = by_certificate ? name_in_certificate(request->certificate, login.name)
                               : request->connect.user;
   if (by_certificate && grant.user.empty()) {
-    decision.deny("its certificate has no such name");
+    decision.deny("the client certificate lacks the name that mqtt_login uses");
     return true;
   }
   grant.account = login.account;

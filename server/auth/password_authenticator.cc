@@ -13,7 +13,7 @@ bool PasswordAuthenticator::authenticate(const Settings& now,
   const Login login = now.login(request->way, given, request->certificate);
   if (now.mapped(request->way)) given.user = login.user;
   if (!login.known || (!request->connected && login.secret)) {
-    decision.deny(std::string(login.known ? "it has sent no CONNECT" : login.refusal));
+    decision.deny(std::string(login.known ? "the client sent no CONNECT" : login.refusal));
     return true;
   }
   LoginGrant grant = grant_of(login);
@@ -33,7 +33,7 @@ bool PasswordAuthenticator::authenticate(const Settings& now,
   const auto answer = [this, decision, grant = std::move(grant), given,
                        mismatch](AuthVerdict verdict) {
     if (verdict == AuthVerdict::late)
-      return decision.give_up("too many passwords wait for a check");
+      return decision.give_up("too many password checks are pending");
     if (verdict == AuthVerdict::denied) {
       decision.answer({AuthResult::Kind::denied, grant, std::string(mismatch)});
       return;

@@ -41,7 +41,7 @@ Result<void> LoginAnswer::accept(const User& user, int64_t expires_ns) const noe
     return invalid("there is no account " + proto::quoted(user.account));
   if (std::string fault = fault_of(user.permissions); !fault.empty())
     return invalid(std::move(fault));
-  if (expires_ns < 0) return invalid("the login would end before 1970");
+  if (expires_ns < 0) return invalid("expires_ns must not be negative");
   const Permissions rules = with_topic_rules(user.permissions, state_->protocol);
   LoginGrant grant{user.name, user.account, state_->rights->get(rules), expires_ns};
   grant.proxy_required = user.proxy_required;
@@ -49,7 +49,8 @@ Result<void> LoginAnswer::accept(const User& user, int64_t expires_ns) const noe
   grant.identity = identity_of(kProgramIssuer, user.name);
   grant.sender = {user.sender_header, user.trust_sender_header};
   if (state_->decision.answer({AuthResult::Kind::accepted, std::move(grant)})) return {};
-  return Error{Errc::closed, 0, kWhere, "nobody waits for this answer any more"};
+  return Error{Errc::closed, 0, kWhere,
+               "the login was already answered, or the client has disconnected"};
 }
 
 void LoginAnswer::refuse(std::string_view reason) const noexcept {

@@ -134,11 +134,11 @@ Login Settings::login(WayIn way, const Credentials& given) const {
   if (!by_key) user = known.find(login.user);
   if (unnamed && user == nullptr) user = known.find_key(login.user);
   if (login.user.empty())
-    login.refusal = "it has named no user";
+    login.refusal = "the client sent no user name";
   else if (user == nullptr)
     login.refusal = "there is no such user";
   else if (!may_use(*user, way))
-    login.refusal = "the user may not connect this way";
+    login.refusal = "the user may not use this connection type";
   else if (in_process && user->proxy_required)
     login.refusal = "the user must connect through a trusted proxy";
   // A user that a certificate or a listener stands for has no password, and must not log in by its name alone.

@@ -59,7 +59,7 @@ std::string fault_of_origin(const std::string& origin) {
   net::WsOrigin parsed;
   if (net::parse_origin(origin, parsed)) return {};
   return "\"" + origin +
-         "\" is no origin such as https://app.example.org, https://*.example.org:8443 or "
+         "\" is not an origin such as https://app.example.org, https://*.example.org:8443 or "
          "capacitor://localhost";
 }
 
@@ -70,7 +70,7 @@ std::string fault_of_header(const std::string& name, const std::string& value) {
   if (name.empty() || name.find_first_of(" :\t") != std::string::npos ||
       std::any_of(name.begin(), name.end(), broken) ||
       std::any_of(value.begin(), value.end(), broken))
-    return "websocket: \"" + name + "\" is no valid header";
+    return "websocket: \"" + name + "\" is not a valid header";
   return {};
 }
 
@@ -462,8 +462,8 @@ void validate_core(const Options& options, PartSet parts, ConfigFaults& faults) 
   if (options.reactors > Mailbox::kMaxReactors)
     fault(nullptr, "reactors must be at most " + std::to_string(Mailbox::kMaxReactors));
   if (options.loop != nullptr && options.reactors != 1)
-    fault(at(options.reactors),
-          "on a host's loop there is one reactor, not " + std::to_string(options.reactors));
+    fault(at(options.reactors), "reactors must be 1 on the application's event loop, not " +
+                                    std::to_string(options.reactors));
   for (std::string& text : left_out(options, parts)) faults.errors.push_back(std::move(text));
   if (const std::string text = memory_misfit(options, memory_limit_of(options, 0)); !text.empty())
     fault(at(options.memory_limit), text);
@@ -499,7 +499,7 @@ void validate_core(const Options& options, PartSet parts, ConfigFaults& faults) 
   validate_listeners(options, faults);
   for (const std::string* address : {&options.client_advertise, &options.websocket.advertise})
     if (!parse_host_port(*address))
-      fault(at(*address), "cannot advertise \"" + *address + "\": no host:port");
+      fault(at(*address), "cannot advertise \"" + *address + "\": expected host:port");
   if (options.max_pending <= 0 || options.max_control_line == 0)
     fault(nullptr, "max_pending and max_control_line must be positive");
   if (options.ping_interval_ns <= 0) fault(nullptr, "ping_interval must be positive");

@@ -31,8 +31,7 @@ struct ProcessOptions {
   std::shared_ptr<const ConfigOrigins> origins;  // as in Options
 };
 
-inline constexpr const char* kNoProfile =
-    "profiles are those of the Go runtime, which is not in here: no port is opened";
+inline constexpr const char* kNoProfile = "ignored: Pipit does not support Go profiling";
 
 struct ConfigFaults {
   std::vector<std::string> errors;    // "file:line:column: text"

@@ -25,7 +25,7 @@
 namespace pipit {
 namespace {
 
-constexpr const char* kStreamAndService = "it is a stream or a service, not both";
+constexpr const char* kStreamAndService = "set either stream or service, not both";
 
 class AccountsReader : private ConfigReader {
  public:
@@ -91,8 +91,8 @@ void AccountsReader::accounts(ConfigValue& v) {
   note(&names, v.at);
   std::set<std::string> seen;
   const auto add = [this, &names, &seen](const std::string& name, const ConfigPosition& place) {
-    if (name == Accounts::kGlobal) error(place, "the account " + name + " is always there");
-    if (!seen.insert(name).second) error(place, "a second account " + name);
+    if (name == Accounts::kGlobal) error(place, "the account " + name + " is reserved");
+    if (!seen.insert(name).second) error(place, "duplicate account " + name);
     names.push_back(name);
   };
   if (v.type == Type::array) {
@@ -159,7 +159,7 @@ void AccountsReader::presence(const ConfigValue& v, RoomOptions& out) {
 // Nothing asks for it: accounts are known by their names.
 void AccountsReader::public_key(const ConfigValue& v) {
   if (expect(v, Type::string) && !nkey::is_public(v.text, nkey::Kind::account))
-    error(v.at, proto::quoted(v.text) + " is no public key of an account");
+    error(v.at, proto::quoted(v.text) + " is not a public account key");
 }
 
 // A destination, or a map with one and a share of the messages.
@@ -396,7 +396,7 @@ void AccountsReader::one_import(const ConfigValue& v, AccountOptions& out) {
       walk(value, {{"account", text(into.account)}, {"subject", text(into.subject)}}, {},
            "imports");
       if (into.account.empty() || into.subject.empty())
-        error(value.at, "an account and a subject are due");
+        error(value.at, "an account and a subject are required");
     };
   };
   const size_t faults = faults_.errors.size();
@@ -470,11 +470,11 @@ void validate_accounts(const Options& options, ConfigFaults& faults) {
     if (account.name != Accounts::kGlobal && !names.contains(account.name))
       said(account.name, "options of the account", "there is no such account");
     if (!seen.insert(account.name).second)
-      said(account.name, "options of the account", "there are others already");
+      said(account.name, "options of the account", "they are defined twice");
     for (const SubjectMapping& mapping : account.mappings)
       said(mapping.from, "mapping of", Mappings::fault_of(mapping, account.name));
     if (const std::string& to = account.trace.destination; !to.empty())
-      said(to, "trace destination", proto::is_valid_literal(to) ? "" : "it is no valid subject");
+      said(to, "trace destination", proto::is_valid_literal(to) ? "" : "it is not a valid subject");
     for (const StreamExport& one : account.stream_exports)
       said(one.subject, "stream export", ImportRules::fault_of(one, account.name, &names));
     for (const ServiceExport& one : account.service_exports)

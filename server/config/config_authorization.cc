@@ -33,7 +33,8 @@ constexpr const char* kUserAndUsers = "a single user and a list of users cannot 
 constexpr const char* kTokenAndUsers = "a token and a list of users cannot both be used";
 
 std::string fault_of_rule(const std::string& pattern, bool with_queue) {
-  return is_valid_rule(pattern, with_queue) ? "" : proto::quoted(pattern) + " is no valid subject";
+  return is_valid_rule(pattern, with_queue) ? ""
+                                            : proto::quoted(pattern) + " is not a valid subject";
 }
 
 class AuthorizationReader : private LoginKeysReader {
@@ -95,14 +96,15 @@ void AuthorizationReader::block(const ConfigValue& v, Authorization& out, bool w
     if (standard) complete(out.users, first, *standard);
     if (standard && out.users.empty() && out.openid.empty() && out.required())
       faults_.notices.push_back(
-          v.at.error("default permissions are those of `users` and `openid` only"));
+          v.at.error("default permissions apply only to `users` and `openid`"));
   }
   if (!out.token.empty() && (!out.user.empty() || !out.password.empty()))
     error(v.at, kTokenAndUser);
   if (!websocket && out.timeout_ns > 60 * kNsPerSecond)
     for (const ConfigEntry& e : v.entries)
       if (proto::lowered(e.key) == "timeout")
-        faults_.warnings.push_back(e.value.at.error("a timeout of more than 60 seconds"));
+        faults_.warnings.push_back(
+            e.value.at.error("authorization timeout exceeds 60 seconds; check its unit"));
 }
 
 void AuthorizationReader::users(const ConfigValue& v, std::vector<User>& out) {
@@ -221,9 +223,9 @@ void AuthorizationReader::rules(const ConfigValue& v, std::vector<std::string>& 
     split_template(pattern, parts);
     for (const auto& [before, call] : parts)
       if (!call.empty() && !call.starts_with("claim(") && !ClientNames().values(call))
-        faults_.notices.push_back(
-            v.at.error(proto::quoted(call) +
-                       " counts as text: the templates are {{name()}} and {{client_id()}}"));
+        faults_.notices.push_back(v.at.error(
+            proto::quoted(call) +
+            " is treated as literal text: the templates are {{name()}} and {{client_id()}}"));
   }
 }
 
@@ -318,7 +320,7 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
     if (name.empty() || users.find_login(name) != nullptr) return;
     fault(at(name), "no_auth_user " + proto::quoted(name) +
                         (options.operators.enabled() ? " cannot be used in operator mode"
-                                                     : " is none of the users"));
+                                                     : " is not a configured user"));
   };
   for (const Authorization* a : {&all, &websocket, &options.mqtt.authorization}) {
     if (!a->token.empty() && (!a->user.empty() || !a->password.empty()))
@@ -343,7 +345,7 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
               proto::quoted(options.websocket.jwt_cookie));
   validate_auth_callout(options, faults);
   if (!websocket.users.empty())
-    fault(at(websocket.users), "users are those of Options::authorization, for all listeners");
+    fault(at(websocket.users), "set users in Options::authorization; they apply to all listeners");
   const std::unordered_set<std::string_view> accounts(options.accounts.begin(),
                                                       options.accounts.end());
   auto known = [&accounts, last = std::string_view()](const std::string& account) mutable {
@@ -354,7 +356,7 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
   };
   if (accounts.contains("") || accounts.contains(Accounts::kGlobal) ||
       accounts.size() < options.accounts.size())
-    fault(at(options.accounts), "accounts need names of their own, other than $G");
+    fault(at(options.accounts), "each account needs a unique name other than $G");
   if (options.system_account != "$SYS" && !options.operators.enabled() &&
       !known(options.system_account))
     fault(at(options.system_account),
@@ -368,15 +370,15 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
     const std::string& name = login_name(user);
     if (name.empty()) fault(at(user.password), "a user needs a name");
     if (users.find_login(name) != &user)
-      fault(at(user.name, user.nkey), "a second user " + proto::quoted(name));
+      fault(at(user.name, user.nkey), "duplicate user " + proto::quoted(name));
     if (!user.nkey.empty() && !(user.name.empty() && user.password.empty()))
       fault(at(user.nkey), "a user with an nkey takes no name or password");
     if (!user.nkey.empty() && !nkey::is_public(user.nkey, nkey::Kind::user))
       fault(at(user.nkey), (user.nkey.starts_with('S') ? "a seed" : proto::quoted(user.nkey)) +
-                               " is no public key of a user");
+                               " is not a public user key");
     for (const std::string& type : user.connection_types)
       if (!is_connection_type(type))
-        fault(at(user.connection_types), proto::quoted(type) + " is no connection type");
+        fault(at(user.connection_types), proto::quoted(type) + " is not a connection type");
     const SubjectPermissions &publish = user.permissions.publish,
                              &subscribe = user.permissions.subscribe;
     for (const auto& [list, with_queue] :

@@ -58,12 +58,13 @@ void validate_auth_callout(const Options& options, ConfigFaults& faults) {
   if (callout.auth_users.empty())
     fault(callout.issuer, "auth_callout needs auth_users, who log in without it");
   if (options.operators.enabled())
-    fault(callout.issuer, "with operators it is the JWT of an account that says who decides");
+    fault(callout.issuer, "in operator mode, configure the auth callout in the account's JWT");
   const Authorization& all = options.authorization;
   for (const std::string& user : callout.auth_users)
-    if (user.empty() || (user != all.user && std::ranges::none_of(all.users, [&](const User& known) {
-          return known.name == user || known.nkey == user;
-        })))
+    if (user.empty() ||
+        (user != all.user && std::ranges::none_of(all.users, [&](const User& known) {
+           return known.name == user || known.nkey == user;
+         })))
       faults.notices.push_back(error_at(position_of(options, callout.auth_users),
                                         "auth_callout: there is no user " + proto::quoted(user)));
   const auto exists = [&options](const std::string& account) {

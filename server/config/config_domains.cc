@@ -28,7 +28,7 @@ std::string error_in_default_domain(const Options& options, const std::string& a
   if (account == (options.system_account.empty() ? "$SYS" : options.system_account))
     return "the system account cannot have one";
   if (options.operators.enabled()) {
-    if (!nkey::is_public(account, nkey::Kind::account)) return "it is no public key of an account";
+    if (!nkey::is_public(account, nkey::Kind::account)) return "it is not a public account key";
   } else if (account != Accounts::kGlobal &&
              std::ranges::find(options.accounts, account) == options.accounts.end()) {
     return "there is no such account";

@@ -17,7 +17,7 @@ void validate_history(const Options& options, ConfigFaults& faults) {
       fault("history needs jetstream");
     for (const std::string& name : account.rooms.history)
       if (!proto::is_valid_literal(name) || name.find_first_of(".*>/\\") != std::string::npos)
-        fault("history lists names of streams, and " + proto::quoted(name) + " is none");
+        fault("history must list stream names, and " + proto::quoted(name) + " is not one");
   }
 }
 

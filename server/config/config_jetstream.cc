@@ -107,7 +107,8 @@ ConfigReader::Handler JetStreamReader::bytes(int64_t& out, int64_t low) {
     const char* const end = std::from_chars(v.text.data(), last, number).ptr;
     if (unit == std::string_view::npos || end != last || number < 0 ||
         number > kMax >> (10 * (unit + 1)))
-      return error(v.at, "\"" + v.text + "\" is no size: digits and one of K, M, G, T are due");
+      return error(v.at,
+                   "\"" + v.text + "\" is not a size: expected digits followed by K, M, G or T");
     set(out, number << (10 * (unit + 1)), v.at);
   };
 }
@@ -128,7 +129,7 @@ int64_t JetStreamReader::nanoseconds(const ConfigValue& v) {
   if (v.type != Type::integer)
     duration(ns)(v);
   else if (has_size_suffix(v) || (v.integer != 0 && v.integer < kLeastNs))
-    error(v.at, "a duration has a unit and quotes, such as \"30m\"");
+    error(v.at, "a duration needs a unit and quotes, such as \"30m\"");
   else
     ns = v.integer;
   return ns;
@@ -277,8 +278,8 @@ void validate_claims(const Options& options, const int64_t& limit, std::string_v
     if (wanted > left) {
       faults.errors.push_back(
           contradiction(position_of(options, wanted), position_of(options, limit),
-                        "the accounts may store more together than " + std::string(name) + " (" +
-                            std::to_string(limit) + " bytes)"));
+                        "the sum of the accounts' storage limits exceeds " + std::string(name) +
+                            " (" + std::to_string(limit) + " bytes)"));
       return;
     }
     left -= wanted;

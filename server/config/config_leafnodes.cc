@@ -224,7 +224,7 @@ class LeafnodesReader : private ConfigReader {
       text(out)(v);
       const auto pair = nkey::KeyPair::from_seed(out);
       if (nkey::built() && (!pair || pair->kind() != nkey::Kind::user))
-        error(v.at, "this is no seed of a user's nkey");
+        error(v.at, "the value is not a user nkey seed");
     };
   }
   LeafnodeOptions& o_;
@@ -282,7 +282,7 @@ void validate_hub(const Options& options, ConfigFaults& faults) {
     if (!user.nkey.empty() && !nkey::is_public(user.nkey, nkey::Kind::user))
       fault(at, "Not a valid public nkey for leafnode authorization");
     if (user.max_msgs_per_second < 0 || user.max_bytes_per_second < 0)
-      fault(at, "a limit cannot be negative; 0: there is none");
+      fault(at, "a limit cannot be negative; use 0 for no limit");
     check_account(at, user.account);
   }
 }
@@ -355,7 +355,7 @@ void validate_leafnodes(const Options& options, ConfigFaults& faults) {
     if (const LeafOutbox& outbox = remote.outbox; !outbox.subjects.empty()) {
       if (!options.jetstream.enabled) fault("the outbox of a remote of leafnodes needs jetstream");
       if (outbox.stream.empty() || outbox.stream.find_first_of(" .*>/\\\t") != std::string::npos)
-        fault("the stream of an outbox needs a name without blanks, '.', '*', '>' and '/'");
+        fault("the stream of an outbox needs a name without spaces, '.', '*', '>' and '/'");
       const std::string account(remote.account.empty() ? Accounts::kGlobal : remote.account);
       if (!outboxes.insert(account + ' ' + outbox.stream).second)
         fault("two outboxes of an account need different streams: set `stream`");

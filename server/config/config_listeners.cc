@@ -114,7 +114,7 @@ void validate_listener(const Options& options, const ListenerOptions& listener,
   if (listener.port < -1 || listener.port > UINT16_MAX)
     fail(listener.port, "the port of a listener must be between -1 and 65535");
   if (const size_t most = net::UnixSocketFile::max_path_size(); path.size() > most)
-    fail(path, "the path of a Unix socket has at most " + std::to_string(most) +
+    fail(path, "the path of a Unix socket may have at most " + std::to_string(most) +
                    " bytes, this one has " + std::to_string(path.size()));
   if (path.find('\0') != std::string::npos)
     fail(path, "the path of a Unix socket cannot contain a zero byte");

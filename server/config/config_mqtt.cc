@@ -116,7 +116,8 @@ void validate_mqtt(const Options& options, ConfigFaults& faults) {
           "mqtt: js_domain " + proto::quoted(mqtt.js_domain) +
               " is not the domain of this server: sessions are kept here");
   if (mqtt.max_ack_pending > kMaxPacketIds)
-    fault(position_of(options, mqtt.max_ack_pending), "mqtt: max_ack_pending is at most 65535");
+    fault(position_of(options, mqtt.max_ack_pending),
+          "mqtt: max_ack_pending must be at most 65535");
   if (options.no_header_support)
     fault(position_of(options, mqtt.port, options.no_header_support),
           "mqtt needs headers: remove no_header_support");

@@ -68,7 +68,7 @@ class MqttLoginReader : private ConfigReader {
       error(v.at, "an entry needs `user` and `permissions`");
     } else if (expect(*named, Type::string)) {
       const auto [entry, is_new] = o_.users.try_emplace(named->text);
-      if (!is_new) error(named->at, "a second user " + proto::quoted(named->text));
+      if (!is_new) error(named->at, "duplicate user " + proto::quoted(named->text));
       permissions(entry->second)(*own);
     }
   }
@@ -80,13 +80,13 @@ class MqttLoginReader : private ConfigReader {
 std::string fault_of_login(const Options& options, const MqttLogin& login, const TlsOptions& tls) {
   using Name = MqttLogin::Name;
   if (options.operators.enabled() || options.auth_callout.enabled() || options.on_login != nullptr)
-    return "it cannot be used with operators, an auth_callout or on_login, which decide about all "
+    return "it cannot be used with operators, an auth_callout or on_login, which handle all "
            "logins";
   if (tls.verify_and_map) return "it replaces verify_and_map; write `verify: true`";
   if (is_from_certificate(login.name) && !tls.verify)
     return "names from certificates need a `tls` block with `verify: true` and a `ca_file`";
   if (login.name == Name::password && login != MqttLogin{Name::password})
-    return "with `name: password`, users and their permissions belong into `authorization`";
+    return "with `name: password`, users and their permissions belong in `authorization`";
   if (login.name == Name::password && !options.authorization.required() &&
       !options.mqtt.authorization.required())
     return "`name: password` needs users in `authorization`";
@@ -114,8 +114,8 @@ void validate_mqtt_logins(const Options& options, ConfigFaults& faults) {
       faults.errors.push_back(place + kNeedsNameSource);
     else if (!has_mqtt_clients)
       faults.errors.push_back(place +
-                              "mqtt_login holds only for the port beside it, and that has to be "
-                              "one for MQTT, or for WebSockets if the `mqtt` block has a port");
+                              "mqtt_login applies only to the port in the same block, which must "
+                              "be for MQTT, or for WebSockets if the `mqtt` block has a port");
     else if (const std::string fault = fault_of_login(options, login, tls); !fault.empty())
       faults.errors.push_back(place + "mqtt_login: " + fault);
   };

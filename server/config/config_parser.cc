@@ -121,7 +121,7 @@ class ConfigText {
   bool take_bare(std::string& out) {
     if (take_plain(out)) return true;
     if (const std::string name = hidden_character(rest()); !name.empty())
-      return fail(name + " is in the way, which cannot be seen; remove it");
+      return fail(name + " is an invisible character; remove it");
     constexpr std::string_view kApostrophe = "\u2019";
     if (is_curly_quote(rest()) && !rest().starts_with(kApostrophe)) return curly_quote();
     return take(out);
@@ -131,7 +131,7 @@ class ConfigText {
     if (take_plain(out)) return true;
     if (const std::string name = hidden_character(rest()); !name.empty())
       parser_.notices_.push_back(where_.error(
-          name + " is part of the text, though it looks like a blank or like nothing"));
+          name + " is part of the text, although it is invisible or looks like a space"));
     return take(out);
   }
   bool fail(std::string_view what) { return fail_at(where_, what); }
@@ -178,7 +178,7 @@ class ConfigText {
       skip_between();
     }
     if (at_end()) {
-      parser_.notices_.push_back(first.error("a '}' too many is ignored"));
+      parser_.notices_.push_back(first.error("an extra '}' is ignored"));
       return true;
     }
     pos_ = begin;
@@ -220,7 +220,7 @@ class ConfigText {
       while (!at_end() && !at_blank() && !is_line_end(peek()) && peek() != '=' && peek() != ':' &&
              peek() != '{' && peek() != '}' && peek() != ',' && peek() != ';')
         if (!take_bare(e.key)) return false;
-      if (e.key.empty()) return fail("unexpected '" + here() + "' where a key is due");
+      if (e.key.empty()) return fail("unexpected '" + here() + "' where a key is expected");
     }
     skip_blanks();
     constexpr std::string_view kInclude = "include";
@@ -254,7 +254,7 @@ class ConfigText {
       advance();
     else if (!line_end)
       return fail("expected the end of the entry, found '" + here() +
-                  "'; entries need a comma between them, and a text with blanks needs quotes");
+                  "'; entries need a comma between them, and a string with spaces needs quotes");
     return true;
   }
 
@@ -290,7 +290,7 @@ class ConfigText {
     }
     if (parser_.files_.size() >= ConfigParser::kMaxIncludes ||
         std::find(parser_.files_.begin(), parser_.files_.end(), target) != parser_.files_.end())
-      return fail_at(at, "include of \"" + path.text + "\" goes round in circles");
+      return fail_at(at, "include of \"" + path.text + "\" forms a cycle");
     if (!text.ok() && text.error().code == Errc::exhausted)
       return fail_at(at, "the included file is too large");
     if (!text.ok())

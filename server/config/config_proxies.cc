@@ -48,7 +48,7 @@ void validate_proxies(const Options& options, ConfigFaults& faults) {
   for (const std::string& key : options.proxy_keys)
     if (!nkey::parse_public(key))
       fault((key.starts_with('S') ? "a seed" : proto::quoted(key)) +
-            " is no public key of a trusted proxy");
+            " is not a valid public key for a trusted proxy");
 }
 
 }  // namespace pipit

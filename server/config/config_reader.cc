@@ -119,14 +119,14 @@ void ConfigReader::endpoint(const ConfigValue& v, std::string& host, int& port) 
   if (!expect(v, Type::string)) return;
   const auto address = parse_host_port(v.text);
   if (!address || !address->port)
-    return error(v.at, "could not parse address \"" + v.text + "\": host:port is due");
+    return error(v.at, "could not parse address \"" + v.text + "\": expected host:port");
   set(host, address->host, v.at);
   set(port, *address->port, v.at);
 }
 
 void ConfigReader::set_seconds(int64_t& out, const ConfigValue& v) {
   const double given = v.type == Type::integer ? static_cast<double>(v.integer) : v.real;
-  if (given < 0 || given > 1e9) return error(v.at, "no sensible number of seconds");
+  if (given < 0 || given > 1e9) return error(v.at, "the number of seconds is out of range");
   set(out, static_cast<int64_t>(given * 1e9), v.at);
 }
 

@@ -65,7 +65,7 @@ class ConfigReader {
     return [this, &out, low](const ConfigValue& v) {
       if (!expect(v, Type::string)) return;
       const auto ns = proto::parse_go_duration(v.text);
-      if (!ns) return error(v.at, "\"" + v.text + "\" is no duration" + duration_advice(v.text));
+      if (!ns) return error(v.at, "\"" + v.text + "\" is not a duration" + duration_advice(v.text));
       if (*ns < low)
         return error(v.at, "must not be less than " + std::to_string(low / kNsPerSecond) + "s");
       set(out, *ns, v.at);

@@ -32,7 +32,7 @@ void validate_senders(const Options& options, ConfigFaults& faults) {
   const auto check_reply = [&](const Permissions& permissions) {
     for (const std::string& pattern : permissions.reply)
       if (!is_valid_rule(pattern, false))
-        fault(permissions.reply, "reply: " + proto::quoted(pattern) + " is no valid subject");
+        fault(permissions.reply, "reply: " + proto::quoted(pattern) + " is not a valid subject");
   };
   const std::vector<std::string_view> reserved = own_issuers(options);
   std::vector<std::string_view> issuers = reserved;
@@ -40,7 +40,7 @@ void validate_senders(const Options& options, ConfigFaults& faults) {
     const std::string& issuer = provider.issuer;
     if (issuer.find('#') != std::string::npos ||
         (!issuer.empty() && issuer != identity_of({}, issuer)))
-      fault(issuer, "openid: an issuer has no '#' and no control character");
+      fault(issuer, "openid: an issuer must not contain '#' or a control character");
     if (std::ranges::find(reserved, issuer) != reserved.end())
       fault(issuer, "openid: the issuer " + proto::quoted(issuer) +
                         " is taken by the identities of another kind of login");

@@ -18,7 +18,7 @@ std::optional<SlowConsumer> action_named(std::string_view name) {
 }
 
 std::string fault_of_late_subject(const std::string& subject) {
-  if (!proto::is_valid_subject(subject)) return proto::quoted(subject) + " is no valid subject";
+  if (!proto::is_valid_subject(subject)) return proto::quoted(subject) + " is not a valid subject";
   if (subject.starts_with("_INBOX"))
     return "slow_consumer cannot have " + proto::quoted(subject) +
            ": replies to requests are never dropped";

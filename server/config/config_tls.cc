@@ -149,8 +149,7 @@ void TlsReader::block(const ConfigValue& v, bool client_port) {
   for (const char* name : {"handshake_first", "first", "immediate"})
     table[name] = [this, client_port](const ConfigValue& value) {
       if (!client_port)
-        return error(value.at,
-                     "TLS comes first here anyway: 'handshake_first' is of the client port");
+        return error(value.at, "TLS comes first here anyway: remove 'handshake_first'");
       first(value);
     };
   walk(v, table, kTlsNotBuilt, "tls");
@@ -228,8 +227,7 @@ void validate_block(const Options& all, const TlsOptions& options, const char* n
   };
   if (options.verify && options.verify_optional)
     fault(verify(), "cannot enable both required and optional client certificate verification");
-  if (judges && !options.enabled())
-    fault(verify(), "'verify' needs a certificate of the server's own");
+  if (judges && !options.enabled()) fault(verify(), "'verify' needs a server certificate");
   if (judges && options.ca_file.empty())
     fault(verify(), "'verify' needs a 'ca_file' (the system's authorities are not used)");
   validate_curves(all, options, name, faults);
@@ -282,7 +280,7 @@ void validate_tls(const Options& options, ConfigFaults& faults) {
   const auto https = [&] { return position_of(options, options.https_port); };
   if (options.https_port != 0 && options.http_port != 0)
     fault(contradiction(https(), position_of(options, options.http_port),
-                        "monitoring is by http or by https, not both"));
+                        "set either http or https for monitoring, not both"));
   if (options.https_port != 0 && !options.tls.enabled())
     fault(error_at(https(), "monitoring: a TLS cert and key are required for https"));
 }

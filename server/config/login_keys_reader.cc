@@ -14,9 +14,10 @@ void LoginKeysReader::connection_types(const ConfigValue& v, std::vector<std::st
       return c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
     });
     if (!is_connection_type(name))
-      error(v.at, proto::quoted(name) +
-                      " is no connection type; they are STANDARD, WEBSOCKET, MQTT, MQTT_WS, "
-                      "LEAFNODE, LEAFNODE_WS and IN_PROCESS");
+      error(v.at,
+            proto::quoted(name) +
+                " is not a connection type; the types are STANDARD, WEBSOCKET, MQTT, MQTT_WS, "
+                "LEAFNODE, LEAFNODE_WS and IN_PROCESS");
   }
 }
 

@@ -57,12 +57,12 @@ std::string AddressSlot::count_limit(Reactor& reactor, AbuseGuard::Limit limit) 
       limit == Limit::connections ? proto::err::kMaxAddressConnections
       : limit == Limit::logins    ? proto::err::kMaxFailedLogins
       : limit == Limit::history
-          ? "reads the same history again faster than its user's allowance permits: held back"
-          : "publishes faster than max_msgs_per_second or max_bytes_per_second allow: held back");
+          ? "reads the same history again faster than its user's allowance permits: throttled"
+          : "publishes faster than max_msgs_per_second or max_bytes_per_second allow: throttled");
   if (times > 1) line += ", and " + std::to_string(times - 1) + " times more since the last line";
   if (limit != Limit::rate && limit != Limit::history && counted() &&
       guard_->may_be_proxy(network_))
-    line += ". Its clients come with X-Forwarded-For: if it is a proxy, add it to trusted_proxies";
+    line += ". Its requests have X-Forwarded-For: if it is a proxy, add it to trusted_proxies";
   return line;
 }
 

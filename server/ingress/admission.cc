@@ -275,7 +275,7 @@ void Admission::log_in(proto::Connect&& connect, bool connected) {
   if (!client_.accepted_) client_.edit_details().user = request->shown_user();
   client_.edit_details().token = !request->connect.auth_token.empty();
   unnamed_ = request->unnamed();
-  if (lacks_name()) return deny("no_auth_user does not count on the monitoring port");
+  if (lacks_name()) return deny("no_auth_user does not apply to the monitoring port");
   if (!unnamed_ && limits_ != nullptr && limits_->address.is_blocked(reactor())) {
     log_limit(AbuseGuard::Limit::logins);
     was_blocked_ = true;
@@ -360,7 +360,7 @@ void Admission::finish_login(const LoginRequest& request, AuthResult result) {
   // A client also becomes no_auth_user if it sends that name, or an unknown JWT or nkey. Only a password rules that out.
   if (client_.way_ == kPageClient && result.grant.by_settings && !settings().users.empty() &&
       (request.connect.password.empty() || !request.connect.nkey.empty()))
-    return deny("the monitoring port lets in users with a password only");
+    return deny("the monitoring port accepts only users with a password");
   if (is_stopped_by_bans(request, result)) return;
   const bool renews = client_.accepted_;
   if (renews && (result.grant.identity != client_.details().identity ||
@@ -493,7 +493,7 @@ void Admission::check_proof() {
 // CloseReason::client_closed: the client has done nothing wrong, and may log in again.
 void Admission::end_login(std::string_view why, CloseReason reason, std::string_view error) {
   if (reason == CloseReason::client_closed)
-    client_.say(LogLevel::info, std::string("It has to log in again: ").append(why));
+    client_.say(LogLevel::info, std::string("The client must log in again: ").append(why));
   else if (!why.empty())
     log_denial(why);
   client_.reject(reason, error);
@@ -515,7 +515,7 @@ void Admission::on_timer(int64_t) {
       return;
     }
     // The client has done all that it can, so it gets no error and comes back.
-    log_denial("nobody has decided about the login in time");
+    log_denial("timed out waiting for the authentication result");
     return client_.reject(CloseReason::auth_timeout, {});
   }
   if (awaits_login_) {
@@ -609,7 +609,7 @@ void Admission::on_reload(const Settings& before) {
   }
   if (!client_.peer_info().tls_version.empty() &&
       !is_pinned(now.tls(client_.way_), client_.peer_info().tls_pin)) {
-    client_.say(LogLevel::debug, "The certificate is none of pinned_certs any more");
+    client_.say(LogLevel::debug, "The certificate is no longer in pinned_certs");
     return client_.reject(CloseReason::tls_handshake_error, {});
   }
   enforce_account_limits();
@@ -623,7 +623,7 @@ void Admission::on_reload(const Settings& before) {
 }
 
 void Admission::turn_away(std::string_view why) {
-  end_login(std::string("its login does not hold after the reload: ").append(why),
+  end_login(std::string("its login is no longer valid after the reload: ").append(why),
             CloseReason::auth_violation);
 }
 
@@ -658,12 +658,12 @@ void Admission::check_login_again(const Settings& before) {
   Login login = now.login(way, shown, certificate);
   const Login former = before.login(way, shown, certificate);
   if (!login.known) return turn_away(login.refusal);
-  if (login.key && !former.key) return turn_away("it has sent no signature");
+  if (login.key && !former.key) return turn_away("the client sent no signature");
   if (login.proxy_required && client_.peer_info().proxy.empty()) return turn_away(kProxyRequired);
   // The auth callout may have to be asked about the user that no_auth_user names now.
   if (&client_.broker_.accounts.get(login.account) != client_.account_ ||
       (now.options.auth_callout.enabled() && login.identity != details.identity))
-    return end_login("it has another account or user now", CloseReason::client_closed);
+    return end_login("its account or user has changed", CloseReason::client_closed);
   if (login.secret && !secret_still_matches(*login.secret, former.secret)) return turn_away();
   // no_auth_user may name another user now.
   if (const BanService* const bans = client_.broker_.bans;

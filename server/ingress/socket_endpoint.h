@@ -143,7 +143,7 @@ class SocketEndpoint : public RemoteEndpoint {
       const auto reason = sys_errno != 0 ? CloseReason::read_error : CloseReason::client_closed;
       return is_client() ? reactor_.close_departed(*this, reason) : close(reason);
     }
-    say(LogLevel::error, "WebSocket fault: " + std::string(why));
+    say(LogLevel::error, "WebSocket error: " + std::string(why));
     close(code == 1009 ? CloseReason::max_payload : CloseReason::protocol_violation);
   }
 

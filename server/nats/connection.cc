@@ -47,7 +47,7 @@ size_t Connection::parse(std::string_view& bytes) {
         say_unexpected(bytes);
         reject(proto::CloseReason::auth_violation, proto::err::kAuthorization);
       } else {
-        admission_.deny("it has sent no CONNECT");
+        admission_.deny("the client sent no CONNECT");
       }
       if (!may_parse()) break;
     }

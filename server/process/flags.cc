@@ -382,53 +382,53 @@ std::string usage_text(const std::string& program) {
 
 Server:
     -a, --addr, --net HOST        listen on HOST (default 0.0.0.0)
-    -p, --port PORT               listen for clients on PORT (default 4222, -1: any free one)
+    -p, --port PORT               listen for clients on PORT (default 4222, -1: any free port)
     -n, --name NAME               server name (default: the server id)
     -P, --pid FILE                write the process id to FILE
     -m, --http_port PORT          serve monitoring on PORT
-    -ms, --https_port PORT        serve monitoring on PORT by https
+    -ms, --https_port PORT        serve monitoring on PORT over HTTPS
     -c, --config FILE             configuration file
     -t                            check the configuration and exit
-        --test_reload FILE        with -t: say whether a reload could go over to FILE (else status 3)
+        --test_reload FILE        with -t: check that a reload can apply FILE (exit code 3 if not)
     -sl, --signal SIGNAL[=PID]    send to a running server: ldm, stop, quit, term, reopen, reload
-    -js, --jetstream              keep streams (JetStream)
-    -sd, --store_dir DIR          where they are kept
-        --import_nats_store=false do not copy the streams of a nats-server there at the first start
-        --client_advertise H:P    address told to clients
-        --ports_file_dir DIR      write the ports that are listened on to DIR
+    -js, --jetstream              enable JetStream
+    -sd, --store_dir DIR          JetStream storage directory
+        --import_nats_store=false do not import a nats-server's streams from DIR on the first start
+        --client_advertise H:P    address to advertise to clients
+        --ports_file_dir DIR      write the listening ports to a file in DIR
         --reactors N              threads that serve connections (default: one per usable CPU, up to 64)
-        --memory_limit SIZE       the most memory to take, as 64MB (default: by the control group)
+        --memory_limit SIZE       memory limit, such as 64MB (default: derived from the cgroup)
 
 Logging:
     -l, --log FILE                log to FILE instead of stderr
-    -s, --syslog                  log to this machine's syslog,
-    -r, --remote_syslog ADDRESS   or to that one: udp://HOST:PORT, tcp://HOST:PORT, unix:///PATH
-    -T, --logtime[=false]         time in each line (default true)
-        --logtime_utc             in UTC
-        --log_json                each line as a JSON object
+    -s, --syslog                  log to the local syslog
+    -r, --remote_syslog ADDRESS   log to a remote syslog: udp://HOST:PORT, tcp://HOST:PORT, unix:///PATH
+    -T, --logtime[=false]         timestamp each line (default true)
+        --logtime_utc             use UTC for timestamps
+        --log_json                write each line as a JSON object
         --log_size_limit BYTES    rotate the log file at this size
-        --max_traced_msg_len N    cut traced messages
+        --max_traced_msg_len N    truncate traced messages to N bytes
     -D, --debug   -V, --trace     more output; -DV both, -VV and -DVV verbose
 
 Authorization:
         --user NAME --pass SECRET   or   --auth TOKEN
 
 TLS:
-        --tls                     with --tlscert FILE --tlskey FILE
-        --tlsverify[=optional]    clients show a certificate that --tlscacert FILE vouches for
-                                  (optional: or none)
+        --tls                     enable TLS; needs --tlscert FILE --tlskey FILE
+        --tlsverify[=optional]    require a client certificate signed by --tlscacert FILE
+                                  (optional: also accept clients without a certificate)
 
 Other:
     -h, --help    -v, --version
         --commit                  print the commit from which this program was built
-    check DIR [--repair]          look at every byte of the streams in DIR, which no server uses;
-                                  exit code 0: sound or repaired, 1: damaged, 2: not checked
+    check DIR [--repair]          verify all stream data in DIR while the server is stopped;
+                                  exit code 0: intact or repaired, 1: damaged, 2: not checked
         --account NAME            with --repair: the account of streams that have lost their definition
         --give-up-unreadable      with --repair: count blocks that the disk keeps failing to read as lost
         --restore-ambiguous       with --repair: also restore ranges that may include deleted messages
         --compact                 remove the payloads of deleted messages from the files
-    import DIR [-c FILE] [-sd DIR]  copy the streams of a nats-server that has stopped from its store
-                                  directory DIR; exit code 0: all are there, 1: some not, 2: none
+    import DIR [-c FILE] [-sd DIR]  copy the streams of a stopped nats-server from its store
+                                  directory DIR; exit code 0: all copied, 1: some copied, 2: none copied
         --nats_config FILE        its configuration, for the key of an encrypted store
     import MOSQUITTO.CONF         print a configuration with its listeners, users and ACL file;
                                   exit code 0: done, 1: lines that affect devices are left out, 2: failed

@@ -137,7 +137,7 @@ def test_operator_mode():
     """
     with ServerProcess(PIPIT, config=config) as hub, tempfile.TemporaryDirectory() as folder:
         for number, (kind, pattern) in enumerate(
-            (("LEAFNODE", f"created for account: {account.public}"), ("STANDARD", "may not connect this way"))
+            (("LEAFNODE", f"created for account: {account.public}"), ("STANDARD", "may not use this connection type"))
         ):
             user = Key("U", 4 + number)
             file = Path(folder) / f"{kind}.creds"

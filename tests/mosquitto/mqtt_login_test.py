@@ -128,11 +128,11 @@ def case_what_cannot_work_is_refused():
         ("mqtt { port: 1883, mqtt_login { name: anybody } }", "needs a name: password, unchecked, common_name or subject"),
         ("mqtt { port: 1883, mqtt_login { name: subject } }", "`verify: true`"),
         ("mqtt { port: 1883, mqtt_login { name: password } }", "needs users in `authorization`"),
-        (USERS + "mqtt { port: 1883, mqtt_login { name: password, default_permissions { publish: a } } }", "belong into"),
+        (USERS + "mqtt { port: 1883, mqtt_login { name: password, default_permissions { publish: a } } }", "belong in"),
         ("mqtt { port: 1883, mqtt_login { name: unchecked, account: A } }", 'there is no account "A"'),
-        ("mqtt { port: 1883, mqtt_login { name: unchecked, users: [ { user: a, password: b } ] } }", "belong into"),
-        ("mqtt { mqtt_login { name: unchecked } }", "holds only for the port beside it"),
-        ("listeners: [ { protocol: nats, listen: 4223, mqtt_login { name: unchecked } } ]", "one for MQTT"),
+        ("mqtt { port: 1883, mqtt_login { name: unchecked, users: [ { user: a, password: b } ] } }", "belong in"),
+        ("mqtt { mqtt_login { name: unchecked } }", "applies only to the port in the same block"),
+        ("listeners: [ { protocol: nats, listen: 4223, mqtt_login { name: unchecked } } ]", "must be for MQTT"),
     ):
         with ServerProcess(sys.argv[1], text, ["-t"]) as checked:
             status, log = checked.end()

@@ -69,7 +69,7 @@ def case_the_scope_of_a_signing_key_denies_the_topic_of_each_name():
 
 def case_warnings_name_the_subject_that_was_meant():
     for side, rule, words in (
-        ("deny", "secret/#", 'for MQTT clients only; for all clients write "secret" and "secret.>"'),
+        ("deny", "secret/#", 'only to MQTT clients; for all clients write "secret" and "secret.>"'),
         ("deny", "door/open", 'for the topic of MQTT write "door.open"'),
         ("deny", "a/#/b", "it is not valid"),
         ("deny", "#", 'write ">"'),

@@ -77,7 +77,7 @@ def case_other_terms_of_a_signing_key_disconnect():
         check(ann.flush() and ben.flush())
         landlord.define(0, Tenant(more={"template": {"subs": 5}}))
         equal([ann.flush(), ben.flush()], [True, False])
-        landlord.server.wait_log("authentication error.*: the terms of its signing key have changed")
+        landlord.server.wait_log("authentication error.*: the scope of its signing key has changed")
 
 
 def case_a_will_has_the_present_rights():
@@ -188,10 +188,10 @@ def case_the_log_says_why_a_login_is_refused():
         { user: ann, password: hunter1 }, { user: page, password: hunter1, connection_types: [WEBSOCKET] } ] }"""
     with ServerProcess(PIPIT, config=config) as server:
         for login, why in (({"user": "ann", "pass": "hunter2"}, "the password is wrong"),
-                           ({"user": "ann"}, "it has sent no password"),
-                           ({"user": "page", "pass": "hunter1"}, "the user may not connect this way"),
+                           ({"user": "ann"}, "the client sent no password"),
+                           ({"user": "page", "pass": "hunter1"}, "the user may not use this connection type"),
                            ({"user": "eve", "pass": "hunter1"}, "there is no such user"),
-                           ({"auth_token": "hunter1"}, "it has named no user")):
+                           ({"auth_token": "hunter1"}, "the client sent no user name")):
             equal(Client(server.ready().port(), **login).line(), "-ERR 'Authorization Violation'")
             server.wait_log(f"authentication error.*: {why}\n")
         check("hunter" not in server.stop()[1])

@@ -128,7 +128,7 @@ def test_reasons():
     with ServerProcess(PIPIT, config=config()) as server:
         moderator = NatsClient(server.ready().port(), **password("mod"))
         page = logged_in(server.port("websocket clients"), password("ben"), WebClient)
-        for verb, text, cause in (("BAN", reason + "!", "at most 256 bytes"), ("BAN", 1, "invalid JSON"),
+        for verb, text, cause in (("BAN", reason + "!", "must not exceed 256 bytes"), ("BAN", 1, "invalid JSON"),
                                   ("LOGOUT", "why", "only a ban")):
             error = ask(moderator, verb, identity="ben", duration="1h", reason=text)["error"]
             check(error["code"] == 400 and cause in error["description"], error)

@@ -553,7 +553,7 @@ def formats_of_events():
 
 
 def faults_of_the_configuration():
-    for config, fault in (("history: [CHAT]", "needs jetstream"), (OPEN.replace("CHAT", '"chat.>"'), "names of streams")):
+    for config, fault in (("history: [CHAT]", "needs jetstream"), (OPEN.replace("CHAT", '"chat.>"'), "must list stream names")):
         with ServerProcess(PIPIT, config, ["-t"]) as server:
             code, log = server.end()
             check(code != 0 and fault in log, log)

@@ -57,7 +57,7 @@ def test_patterns_that_cannot_match():
             server.ready().wait_log("server.conf:2:.* matches no page")
     with ServerProcess(PIPIT, config=config('"wss://example.org"'), args=["-t"]) as server:
         code, log = server.end()
-        check(code != 0 and "server.conf:2:" in log and "is no origin" in log, log)
+        check(code != 0 and "server.conf:2:" in log and "is not an origin" in log, log)
 
 
 tap([("matches", test_matches), ("the log names the origin and the key, once a second", test_the_log),

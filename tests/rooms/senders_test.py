@@ -420,7 +420,7 @@ def the_identity_of_a_token_is_its_issuer_and_subject():
 
 @case()
 def identities_that_could_be_mistaken_are_refused():
-    for settings, text in (({"issuer": "a#b"}, "an issuer has no '#'"),
+    for settings, text in (({"issuer": "a#b"}, "an issuer must not contain '#'"),
                            ({"user": "site#ann"}, "would have the identity"),
                            ({"reply": '"a..b"'}, '"a..b"'),
                            ({"reply": '"_INBOX.{{clam(sub)}}.>"'}, '"clam(sub)" is not known')):

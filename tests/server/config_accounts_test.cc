@@ -30,9 +30,10 @@ TEST_CASE("accounts may not store more together than the server has") {
   CHECK(fault_of(accounts + "jetstream { max_file: 1000, max_mem: 100 }").empty());
   CHECK(fault_of(accounts + "jetstream { }").empty());
   CHECK(fault_of(accounts + "jetstream { max_file: 999 }") ==
-        "config:3:13: the accounts may store more together than max_file_store (999 bytes)");
+        "config:3:13: the sum of the accounts' storage limits exceeds max_file_store (999 bytes)");
   CHECK(fault_of(accounts + "jetstream { max_mem: 99 }")
-            .ends_with("the accounts may store more together than max_memory_store (99 bytes)"));
+            .ends_with(
+                "the sum of the accounts' storage limits exceeds max_memory_store (99 bytes)"));
 }
 
 TEST_CASE("a configuration says what accounts may do and share") {
@@ -99,7 +100,7 @@ TEST_CASE("what is wrong with an account is said with its place") {
   CHECK(fault_of("accounts { A { limits { max_cons: 1 } } }")
             .starts_with("config:1:25: unknown field \"max_cons\""));
   CHECK(fault_of("accounts { A { nkey: AB } }") ==
-        "config:1:16: \"AB\" is no public key of an account");
+        "config:1:16: \"AB\" is not a public account key");
   CHECK(fault_of(
             "accounts { A { nkey: ADWUSKGGFDI4FRXK5EBTRECZSVQSSWJHHJOGH6JWG3AUMFFMQ435D6HD } }") ==
         "");

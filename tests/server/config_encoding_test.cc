@@ -121,7 +121,7 @@ TEST_CASE("a blank is no part of a word, whichever blank it is") {
 
 TEST_CASE("what cannot be seen is refused in a word, and told in a quoted text") {
   CHECK(error_of("server_name: a\xE2\x80\x8B") ==
-        "f:1:15: Parse error: U+200B is in the way, which cannot be seen; remove it");
+        "f:1:15: Parse error: U+200B is an invisible character; remove it");
   CHECK(error_of("\xE2\x80\x8Bport: 1").starts_with("f:1:1: Parse error: U+200B"));
   CHECK(notice_of("server_name: \"a\xC2\xA0\"").starts_with("f:1:16: U+00A0 is part of the text"));
   CHECK(

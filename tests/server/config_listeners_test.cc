@@ -95,9 +95,9 @@ TEST_CASE("listeners: each mistake is an error with its place") {
                   mode);
   CHECK(errors_of_entry("protocol: nats\nunix: " + std::string(107, 'a')).empty());
   CHECK(errors_of_entry("protocol: nats\nunix: " + std::string(108, 'a')) ==
-        "f:3:1: the path of a Unix socket has at most 107 bytes, this one has 108");
+        "f:3:1: the path of a Unix socket may have at most 107 bytes, this one has 108");
   CHECK(errors_of_entry("protocol: nats\nunix: a\nno_auth_user: x") ==
-        "f:4:1: no_auth_user \"x\" is none of the users");
+        "f:4:1: no_auth_user \"x\" is not a configured user");
   CHECK(errors_of_entry("protocol: nats\nunix: a\ntls {}") ==
         "f:4:1: missing 'cert_file' in TLS configuration");
   CHECK(errors_of_entry("protocol: nats\nunix: a\ntls { cert_file: c, key_file: k\nverify: true }")

@@ -44,7 +44,7 @@ TEST_CASE("of keys that contradict each other one is blamed, and the other's pla
         "config:2:1: max_payload (1048576) cannot be higher than max_pending (1000)");
   CHECK(fault("lame_duck_grace_period: 200s").starts_with("config:1:1: lame duck grace period"));
   CHECK(fault("http: 1\nhttps: 2\ntls { cert_file: a, key_file: b }") ==
-        "config:2:1: monitoring is by http or by https, not both; see config:1:1");
+        "config:2:1: set either http or https for monitoring, not both; see config:1:1");
 }
 
 TEST_CASE("what cannot stand alone is told where it stands") {

@@ -109,8 +109,8 @@ TEST_CASE("entries end with a line, a comma or a semicolon, and one of these is 
   CHECK(root.entries.size() == 7);
   CHECK(at(root, "e").integer == 5);
   CHECK(at(at(root, "f"), "g").integer == 8);
-  CHECK(fault("a: 1,, b: 2") == "f:1:6: unexpected ',' where a key is due");
-  CHECK(fault(";a: 1") == "f:1:1: unexpected ';' where a key is due");
+  CHECK(fault("a: 1,, b: 2") == "f:1:6: unexpected ',' where a key is expected");
+  CHECK(fault(";a: 1") == "f:1:1: unexpected ';' where a key is expected");
   CHECK(fault("a: 1 b: 2").starts_with("f:1:6: expected the end of the entry, found 'b'"));
   CHECK(fault("m { a: 1 } b: 2").starts_with("f:1:12: expected the end of the entry, found 'b'"));
 }
@@ -276,7 +276,7 @@ TEST_CASE("the environment is asked last, and what it says is read like a value 
   CHECK(at(parsed("PIPIT_TEST_A: x\nv: $PIPIT_TEST_A"), "v").text == "x");
 }
 
-TEST_CASE("a variable of the environment that goes round in circles or is two values is refused") {
+TEST_CASE("a variable of the environment that forms a cycle or is two values is refused") {
   const Environment one("PIPIT_TEST_A", "$PIPIT_TEST_B"), two("PIPIT_TEST_B", "$PIPIT_TEST_A"),
       words("PIPIT_TEST_C", "two words");
   CHECK(fault("\nv: $PIPIT_TEST_A") == "f:2:4: variable reference cycle for 'PIPIT_TEST_A'");
@@ -310,7 +310,7 @@ TEST_CASE("an include with a leading slash is an absolute path, or else beside i
   CHECK(at(parsed("include /name.conf", dir.path()), "name").text == "one");
   const std::string self = dir.write("self.conf", "include /self.conf\n");
   CHECK(fault("include /self.conf", dir.path()) ==
-        self + ":1:9: include of \"/self.conf\" goes round in circles");
+        self + ":1:9: include of \"/self.conf\" forms a cycle");
   CHECK(fault("include /nobody.conf", dir.path()) ==
         "f:1:9: error parsing include file \"/nobody.conf\": cannot be read");
 }
@@ -327,7 +327,7 @@ TEST_CASE("what is wrong with an include is said where it stands, what is wrong 
         "f:1:9: error parsing include file \".\": cannot be read");
   CHECK(fault("include\n", dir.path()) == "f:1:8: include needs a file name");
   CHECK(fault("include self.conf", dir.path()) ==
-        self + ":1:9: include of \"self.conf\" goes round in circles");
+        self + ":1:9: include of \"self.conf\" forms a cycle");
 }
 
 TEST_CASE("lines may end as on Windows, and columns count bytes from one") {
@@ -347,7 +347,7 @@ TEST_CASE("a brace too many at the end is told and does no harm, one before more
     CHECK(ConfigParser(files, errors, notices).parse_text(std::string(text), "f", "", root));
     CHECK(at(at(root, "a"), "b").integer == 1);
     REQUIRE(notices.size() == 1);
-    CHECK(notices[0].ends_with(": a '}' too many is ignored"));
+    CHECK(notices[0].ends_with(": an extra '}' is ignored"));
     CHECK(notices[0].starts_with(text[0] == '{' || text[10] == '\n' ? "f:2:1" : "f:1:12"));
   }
   CHECK(fault("a { b: 1 }\n}\nc: 1") == "f:2:1: unexpected '}'");

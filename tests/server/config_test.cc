@@ -75,12 +75,12 @@ TEST_CASE("where a server listens: host and port apart or together") {
     CHECK(good("client_advertise: \"" + std::string(address) + "\"").options.client_advertise ==
           address);
   for (const char* bad : {"a:b:c", "a:x", "a:", "a:70000", "::1"}) {
-    const std::string said = "cannot advertise \"" + std::string(bad) + "\": no host:port";
+    const std::string said = "cannot advertise \"" + std::string(bad) + "\": expected host:port";
     CHECK(error_of("client_advertise: \"" + std::string(bad) + "\"") == "f:1:1: " + said);
     CHECK(error_of("ws { advertise: \"" + std::string(bad) + "\" }") == "f:1:6: " + said);
   }
   CHECK(error_of("listen: localhost") ==
-        "f:1:1: could not parse address \"localhost\": host:port is due");
+        "f:1:1: could not parse address \"localhost\": expected host:port");
   for (const char* bad :
        {"\"h:\"", "\"h:x\"", "\"h:70000\"", "\"h:-2\"", "\"4333\"", "true", "70000"})
     CHECK(error_of(std::string("\nlisten: ") + bad).starts_with("f:2:1: "));
@@ -159,7 +159,7 @@ TEST_CASE("times are durations; bare integers warn where nats-server takes them 
       error_of("lame_duck_duration: 2m").starts_with("f:1:1: expected a string, found an integer"));
   CHECK(error_of("lame_duck_duration: 29s") == "f:1:1: must not be less than 30s");
   CHECK(error_of("lame_duck_grace_period: \"-1s\"") == "f:1:1: must not be less than 0s");
-  CHECK(error_of("ping_interval: \"2 days\"").starts_with("f:1:1: \"2 days\" is no duration"));
+  CHECK(error_of("ping_interval: \"2 days\"").starts_with("f:1:1: \"2 days\" is not a duration"));
   CHECK(error_of("ping_interval: \"-1s\"") == "f:1:1: must not be less than 0s");
   CHECK(error_of("ping_interval: 1.5").starts_with("f:1:1: expected a string, found a float"));
 }
@@ -240,8 +240,10 @@ TEST_CASE("authorization is a user and password or a token, for everybody or for
   CHECK(warning_of("authorization {\n token: t\n  timeout: 90\n}").starts_with("f:3:3: "));
   CHECK(error_of("authorization { token: 12 }")
             .starts_with("f:1:17: expected a string, found an integer"));
-  CHECK(error_of("authorization { timeout: -1 }") == "f:1:17: no sensible number of seconds");
-  CHECK(error_of("authorization { timeout: soon }").starts_with("f:1:17: \"soon\" is no duration"));
+  CHECK(error_of("authorization { timeout: -1 }") ==
+        "f:1:17: the number of seconds is out of range");
+  CHECK(error_of("authorization { timeout: soon }")
+            .starts_with("f:1:17: \"soon\" is not a duration"));
 }
 
 TEST_CASE("the WebSocket block") {
@@ -275,7 +277,7 @@ TEST_CASE("the WebSocket block") {
 
 TEST_CASE("origins and headers of the WebSocket block are checked") {
   for (const char* origin : {"/x", "ftp://x", "http://", "*", ""})
-    CHECK(error_of("ws { origin: \"" + std::string(origin) + "\" }").find("is no origin") !=
+    CHECK(error_of("ws { origin: \"" + std::string(origin) + "\" }").find("is not an origin") !=
           std::string::npos);
   for (const char* name : {"Host", "content-length", "Connection", "Upgrade", "nats-no-masking",
                            "Sec-WebSocket-Accept"})
@@ -336,7 +338,8 @@ TEST_CASE("what has no meaning here is told and stops nothing") {
   CHECK(read_all.faults.errors.empty());
   CHECK(read_all.faults.warnings.empty());
   REQUIRE(read_all.faults.notices.size() == 2);
-  CHECK(read_all.faults.notices[0].starts_with("f:1:1: profiles are those of the Go runtime"));
+  CHECK(read_all.faults.notices[0].starts_with(
+      "f:1:1: ignored: Pipit does not support Go profiling"));
   CHECK(read_all.faults.notices[1] ==
         "f:3:17: feature flag \"js_api_reply_v2\" has no effect here");
   CHECK(read("prof_port: 0").faults.notices.empty());
@@ -500,7 +503,8 @@ TEST_CASE("sizes of a jetstream block may stand in quotes, with a letter") {
   CHECK(js.max_buffered_size == 3072);
   for (const char* size : {"64", "64MB", "1m", "-1M", "1.5G", " 1G", "G", "", "9999999999T"})
     CHECK(error_of("jetstream { max_mem: \"" + std::string(size) + "\" }") ==
-          "f:1:13: \"" + std::string(size) + "\" is no size: digits and one of K, M, G, T are due");
+          "f:1:13: \"" + std::string(size) +
+              "\" is not a size: expected digits followed by K, M, G or T");
 }
 
 TEST_CASE("a limit of 0 in a jetstream block is the default, what clusters need is taken") {
@@ -588,7 +592,7 @@ TEST_CASE("users with nkeys, and operators" * doctest::skip(!nkey::built())) {
   CHECK(good(users("{ nkey: " + key + " }") + "\nno_auth_user: " + key).faults.errors.empty());
   CHECK(error_of(users("{ nkey: " + key + ", user: joe }")).find("takes no name or password") !=
         std::string::npos);
-  CHECK(error_of(users("{ nkey: " + key.substr(1) + " }")).find("is no public key of a user") !=
+  CHECK(error_of(users("{ nkey: " + key.substr(1) + " }")).find("is not a public user key") !=
         std::string::npos);
   CHECK(error_of(users("{ nkey: SUALOST }")).find("LOST") == std::string::npos);
 
@@ -614,11 +618,11 @@ TEST_CASE("users with nkeys, and operators" * doctest::skip(!nkey::built())) {
            {"resolver { type: cache, dir: x, allow_delete: true }", "takes no allow_delete"},
            {"resolver { type: none }", "is full, cache or memory"},
            {"resolver: MEM, resolver_preload { A: eyJ }", "the account \"A\""},
-           {preload.c_str(), "\"A\" is no public key of an account"},
-           {"resolver: MEM, resolver_pinned_accounts: [ A ]", "is no public key of an account"},
-           {"resolver: MEM, default_sentinel: x", "has to be the JWT of a bearer"},
+           {preload.c_str(), "\"A\" is not a public account key"},
+           {"resolver: MEM, resolver_pinned_accounts: [ A ]", "is not a public account key"},
+           {"resolver: MEM, default_sentinel: x", "must be a bearer JWT"},
            {"resolver: MEM, accounts { A {} }", "do not allow accounts"},
-           {"resolver: MEM, system_account: A", "another one than in the JWT"},
+           {"resolver: MEM, system_account: A", "differs from the one in the operator's JWT"},
        }) {
     CAPTURE(wrong_one.first);
     Read wrong = read(birds + wrong_one.first);

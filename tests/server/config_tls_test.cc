@@ -80,7 +80,7 @@ TEST_CASE("handshake_first is true, false, auto or a delay") {
   CHECK(block("handshake_first: auto").first_fallback_ns == 50 * kNsPerMs);
   CHECK(block("handshake_first: \"300ms\"").handshake_first == TlsFirst::automatic);
   CHECK(block("handshake_first: \"300ms\"").first_fallback_ns == 300 * kNsPerMs);
-  CHECK(error_of("handshake_first: banana").starts_with("f:2:1: \"banana\" is no duration"));
+  CHECK(error_of("handshake_first: banana").starts_with("f:2:1: \"banana\" is not a duration"));
 }
 
 TEST_CASE("verify_and_map asks for certificates, too") {
@@ -118,7 +118,7 @@ TEST_CASE("a tls block is refused for what is wrong in it, at its place") {
   CHECK(whole("https: \"127.0.0.1:-1\"") ==
         "f:1:1: monitoring: a TLS cert and key are required for https");
   CHECK(whole("http: 1\nhttps: 2\ntls { cert_file: a, key_file: b }") ==
-        "f:2:1: monitoring is by http or by https, not both; see f:1:1");
+        "f:2:1: set either http or https for monitoring, not both; see f:1:1");
 }
 
 TEST_CASE(

@@ -512,7 +512,7 @@ TEST_CASE("a fault of a WebSocket is in the log, in /connz and in the close fram
     client->feed(one.frame.bytes());
     small.settle();
     CHECK(client->closed());
-    CHECK((log.find("WebSocket fault: " + std::string(one.why)) != log.npos) == !one.why.empty());
+    CHECK((log.find("WebSocket error: " + std::string(one.why)) != log.npos) == !one.why.empty());
     const std::vector<ConnectionSnapshot> closed = small[0].snapshot({.closed = true}).closed;
     REQUIRE_FALSE(closed.empty());
     CHECK(std::max_element(closed.begin(), closed.end(), [](const auto& a, const auto& b) {

@@ -126,7 +126,7 @@ TEST_CASE("accounts that contradict themselves are refused" * doctest::skip(!nke
   CHECK(fault_of_account(service + R"("allowed_accounts":["*"]}})") == "");
   CHECK(fault_of_account(service + R"("allowed_accounts":["*","A"]}})") != "");
   CHECK(fault_of_account(service + R"("xkey":"X"}})") ==
-        "the JWT of an account: the xkey of an auth callout is no public curve key");
+        "the JWT of an account: the xkey of an auth callout is not a public curve key");
   CHECK(fault_of_account(R"({"exports":[{"subject":"a","type":"stream"}]})") ==
         "the JWT of an account: it has more exports than its operator allows");
   CHECK(

@@ -54,7 +54,7 @@ TEST_CASE("a token that is cut or changed anywhere is refused" * doctest::skip(!
     CAPTURE(at);
     CHECK(fault_of(changed) != "");
   }
-  CHECK(fault_of(token + ".") == "a JWT has three parts with points between them");
+  CHECK(fault_of(token + ".") == "a JWT must have three parts, separated by dots");
   CHECK(fault_of(std::string(2 * jwt::kMaxTokenSize, 'a')) == "the JWT is larger than 1 MiB");
 }
 

@@ -161,7 +161,7 @@ def secrets_stay_out_of_the_log():
         Client(server.port(), user="joe", **{"pass": "hunter3"}).expect("-ERR 'Authorization Violation'")
         server.wait_log(r'authentication error - User "joe": the password is wrong\n')
         Client(server.port(), auth_token="hunter4").expect("-ERR 'Authorization Violation'")
-        server.wait_log(r'authentication error - Token "\[REDACTED\]": it has named no user\n')
+        server.wait_log(r'authentication error - Token "\[REDACTED\]": the client sent no user name\n')
         client.send('CONNECT {"user":"admin","pass":"hunter5"}')  # nobody is admin yet
         server.wait_log(r'cid:\d+ - authentication error - User "admin": there is no such user\n')
         check("hunter" not in server.stop()[1])

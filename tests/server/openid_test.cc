@@ -130,8 +130,7 @@ TEST_CASE("of several providers with one issuer the audience decides") {
   CHECK(found(R"({"iss":"them","aud":"admin"})") == "2");
   CHECK(found(R"({"iss":"them","aud":"web"})") ==
         R"(the token is for another audience: "web" instead of "admin")");
-  CHECK(found(R"({"aud":"web"})") ==
-        R"(the token is of another issuer: nothing instead of "us", "us", "them")");
+  CHECK(found(R"({"aud":"web"})") == R"(the token has no claim "iss")");
 }
 
 TEST_CASE("a token holds for one audience and one time") {
@@ -293,8 +292,8 @@ TEST_CASE("fetched keys are replaced when they are old, or lack one") {
   CHECK(fetches == 1);
   keys.take(gone, 0);
   CHECK(ready == 2);
-  CHECK(told ==
-        std::vector<std::string>{"! gone; there are no keys yet, and nobody can log in by them"});
+  CHECK(told == std::vector<std::string>{
+                    "! gone; there are no keys yet, and nobody can log in with this provider"});
   CHECK(keys.away());
   // Without any key nothing can be said of a token, so the provider is asked again soon, and logins
   // wait.

@@ -142,15 +142,15 @@ def test_logins():
         equal(rest(Client(port, protocol=0)), [REFUSED])
 
         refused("has expired", RSA.token(life_s=-60, **guest))
-        refused("does not hold yet", RSA.token(nbf=int(time.time()) + 600, **guest))
+        refused("is not valid yet", RSA.token(nbf=int(time.time()) + 600, **guest))
         refused('another audience: "shop" instead of "chat", "news"', RSA.token(aud="shop", **guest))
         refused('another issuer: "https://id.example.org" instead of "https://id.example.org/"',
                 RSA.token(iss="https://id.example.org", **guest))
         refused("no account", RSA.token(account="nobody"))
         refused("no account", RSA.token(account="$SYS"))
-        refused("cannot stand in a subject", RSA.token(**{**guest, "sub": ">"}))
-        refused("none of RS256", RSA.token({"alg": "none"}, **guest))
-        refused("none of RS256", RSA.token({"alg": "HS256"}, **guest))
+        refused("cannot be used in a subject", RSA.token(**{**guest, "sub": ">"}))
+        refused("not signed with RS256", RSA.token({"alg": "none"}, **guest))
+        refused("not signed with RS256", RSA.token({"alg": "HS256"}, **guest))
         refused("signature", RSA.token({"alg": "ES256"}, **guest))
         refused("signature", EC.token({"kid": "rsa"}, **guest))
         whole = RSA.token(**guest)
@@ -217,11 +217,11 @@ def test_configuration():
             return server.end()[1]
     publish_keys(ED)
     check("no such file" in faults(str(KEYS), "/nowhere.json").lower())
-    check("no address" in faults("keys_file", "keys_url"))
+    check("not a URL" in faults("keys_file", "keys_url"))
     check("cannot both" in faults("keys_file", 'keys_url: "https://id.example.org/keys", keys_file'))
     check("/nowhere.pem" in faults(f'keys_file: "{KEYS}"', 'keys_url: "https://id.example.org/keys", keys_ca_file: "/nowhere.pem"'))
-    check("an audience is due" in faults("audience: [chat, news],", ""))
-    check("claim(NAME) is due" in faults("claim(account)", "tag(account)"))
+    check("an audience is required" in faults("audience: [chat, news],", ""))
+    check("expected claim(NAME)" in faults("claim(account)", "tag(account)"))
 
 
 def test_reload():
@@ -401,7 +401,7 @@ def test_provider_that_comes_later():
             for client in clients:
                 client.sendall(connect)
             server.wait_log("there are no keys yet")
-            wait_until(lambda: failed_parts(server) == [f"No keys for logins come from {web.address}/keys"])
+            wait_until(lambda: failed_parts(server) == [f"Cannot load OpenID keys from {web.address}/keys"])
             is_up.set()
             for client in clients:
                 with client, client.makefile("rb") as lines:
@@ -479,10 +479,10 @@ def test_fetched_keys():
             port = server.ready().port()
             for name, why in {
                 "leaves": "it redirects to https://127.0.0.2, and only",
-                "circles": "it redirects again and again",
-                "page": "no JWKS: ",
                 "stalls": "timed out waiting for the response",
                 "endless": "the response is larger than 1048576 bytes",
+                "circles": "too many redirects",
+                "page": "invalid JWKS: ",
                 "fails": "the status is 500",
                 "another": "certificate: it is for another name",
                 "expired": "certificate: it has expired",
@@ -540,7 +540,7 @@ def test_pem_keys_and_secret():
     small = openssl("pkey", "-pubout", data=openssl("genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:1024"))
     for keys, content, cause in ((f'secret: "{SECRET[:31]}"', b"", "at least 32 bytes"),
                                  (f'keys_file: "{pem}"', EC.file.read_bytes(), "is a PRIVATE KEY, not a PUBLIC KEY"),
-                                 (f'keys_file: "{pem}"', public[1] + small, "block 2 is no key of RSA (2048")):
+                                 (f'keys_file: "{pem}"', public[1] + small, "block 2 is not a key for RSA (2048")):
         pem.write_bytes(content)
         with ServerProcess(PIPIT, config=with_keys(keys), args=["-t"]) as server:
             code, log = server.end()

@@ -327,7 +327,7 @@ def hangup_warns_of_what_it_takes():
         server.send(signal.SIGHUP)
         server.wait_log(r"Reloaded server configuration\n")
         server.wait_log(alone, 2)
-        server.wait_log(r"\[WRN\] \S+/server\.conf:4:1: a '}' too many is ignored\n")
+        server.wait_log(r"\[WRN\] \S+/server\.conf:4:1: an extra '}' is ignored\n")
         server.wait_log(r"\[WRN\] \S+/server\.conf:3:1: ports_file_dir changes only after a restart\n")
 
 

@@ -428,7 +428,7 @@ TEST_CASE("what belongs to another mode or thread is an error or nothing, never 
   options.reactors = 2;
   const auto refused = Server::create(options);
   CHECK(refused.error().code == Errc::invalid_config);
-  CHECK(refused.error().text == "on a host's loop there is one reactor, not 2");
+  CHECK(refused.error().text == "reactors must be 1 on the application's event loop, not 2");
 }
 
 }  // namespace run_modes_test

@@ -266,7 +266,7 @@ def a_reload_changes_rules():
 
 def faults_are_named():
     for rules, fault in (("slow_consumer: newest", 'expected disconnect, drop_oldest or keep_newest, found "newest"'),
-                         ('slow_consumer { "a..b": keep_newest }', '"a..b" is no valid subject'),
+                         ('slow_consumer { "a..b": keep_newest }', '"a..b" is not a valid subject'),
                          ('slow_consumer { "_INBOX.>": keep_newest }', "replies to requests are never dropped"),
                          ("slow_consumer: 7", "expected disconnect, drop_oldest or keep_newest, or these by subject")):
         with ServerProcess(PIPIT, config=config(rules)) as server:

@@ -112,7 +112,7 @@ def is_in(client):
 def test_a_proxy_that_nobody_declared():
     """All of its clients count as one address, so the log says how to declare it."""
     forwarded = {"X-Forwarded-For": "192.0.2.7"}
-    hint = r" exceeded\. Its clients come with X-Forwarded-For: if it is a proxy, add it to trusted_proxies\n"
+    hint = r" exceeded\. Its requests have X-Forwarded-For: if it is a proxy, add it to trusted_proxies\n"
     config = HEAD + """max_connections_per_address: 1
         websocket { listen: "127.0.0.1:-1", no_tls: true }"""
     with ServerProcess(PIPIT, config=config) as server:
@@ -188,7 +188,7 @@ def test_publishers_are_held_back():
         equal([reader.line() for _ in range(120)][1::2], [str(n) for n in range(10, 70)])
         writer.expect("PONG")
         check(server.json("/varz")["limits_met"]["publish_rate"] > 0)
-        server.wait_log("held back")
+        server.wait_log("throttled")
 
 
 def test_limits_of_the_page_alone():

@@ -69,10 +69,10 @@ constexpr JsonShape<Claims> kClaimsShape{"ClaimsData", kClaimsFields};
 template <class T>
 std::string read_part(const std::string& text, T& out, const JsonShape<T>& shape) {
   const proto::JsonScan scan = proto::scan_json(text);
-  if (scan.end != proto::JsonScan::End::value) return "it is no JSON";
+  if (scan.end != proto::JsonScan::End::value) return "it is not valid JSON";
   if (!std::all_of(text.begin() + static_cast<ptrdiff_t>(scan.size), text.end(),
                    proto::is_json_blank))
-    return "something stands behind its JSON";
+    return "unexpected data follows its JSON";
   JsonReader reader(std::string_view(text).substr(0, scan.size), false);
   reader.read(out, shape);
   return reader.fault();
@@ -104,13 +104,13 @@ Result<Claims> decode(std::string_view token) {
   const size_t first = token.find('.');
   const size_t second = first == std::string_view::npos ? first : token.find('.', first + 1);
   if (second == std::string_view::npos || token.find('.', second + 1) != std::string_view::npos)
-    return bad_token("a JWT has three parts with points between them");
+    return bad_token("a JWT must have three parts, separated by dots");
   const std::string_view signed_part = token.substr(0, second);
   const std::optional<std::string> head = proto::base64url_decode(token.substr(0, first));
   const std::optional<std::string> body =
       proto::base64url_decode(token.substr(first + 1, second - first - 1));
   const std::optional<std::string> signature = proto::base64url_decode(token.substr(second + 1));
-  if (!head || !body || !signature) return bad_token("a part of the JWT is no base64url");
+  if (!head || !body || !signature) return bad_token("a part of the JWT is not valid base64url");
 
   Header header;
   if (const std::string fault = read_part(*head, header, kHeaderShape); !fault.empty())
@@ -118,7 +118,7 @@ Result<Claims> decode(std::string_view token) {
   const std::string algorithm = proto::lowered(header.algorithm);
   if (proto::lowered(header.type) != "jwt" ||
       (algorithm != "ed25519-nkey" && algorithm != "ed25519"))
-    return bad_token("the JWT is of another algorithm than ed25519-nkey");
+    return bad_token("the algorithm of the JWT is not ed25519-nkey");
 
   Claims claims;
   if (const std::string fault = read_part(*body, claims, kClaimsShape); !fault.empty())
@@ -127,7 +127,7 @@ Result<Claims> decode(std::string_view token) {
   if (const std::string fault = read_part(claims.nats, generic, kGenericShape); !fault.empty())
     return bad_token("the claims of the JWT: " + fault);
   if (claims.type.empty()) {
-    if (generic.version > 2) return bad_token("the JWT is of a newer version");
+    if (generic.version > 2) return bad_token("the JWT has a newer version than Pipit supports");
     claims.type = std::move(generic.type);
     claims.tags = std::move(generic.tags);
     claims.issuer_account = std::move(generic.issuer_account);
@@ -148,7 +148,7 @@ Result<Claims> decode(std::string_view token) {
 Result<Claims> decode(std::string_view token, std::string_view type) {
   Result<Claims> claims = decode(token);
   if (claims && claims.value().type != type)
-    return bad_token("the JWT is of the type " + proto::quoted(claims.value().type) + ", not " +
+    return bad_token("the JWT has the type " + proto::quoted(claims.value().type) + ", not " +
                      proto::quoted(type));
   return claims;
 }

@@ -38,12 +38,12 @@ Result<OperatorClaims> decode_operator(std::string_view token) {
   json.read(out, kOperatorShape);
   if (!json.fault().empty()) return bad(json.fault());
   if (!nkey::is_public(out.claims.subject, nkey::Kind::operators))
-    return bad("it is about no operator");
+    return bad("its subject is not an operator key");
   for (const std::string& key : out.signing_keys)
     if (!nkey::is_public(key, nkey::Kind::operators))
-      return bad(proto::quoted(key) + " is no key of an operator");
+      return bad(proto::quoted(key) + " is not an operator key");
   if (!out.system_account.empty() && !nkey::is_public(out.system_account, nkey::Kind::account))
-    return bad(proto::quoted(out.system_account) + " is no account");
+    return bad(proto::quoted(out.system_account) + " is not an account key");
   out.claims.nats.clear();  // it is read
   return out;
 }

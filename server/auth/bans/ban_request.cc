@@ -59,7 +59,7 @@ std::string read_ban_body(const BanRequest& request, std::string_view text, cons
   if (const std::string fault = proto::read_json_request(text, true, out, kBanBody); !fault.empty())
     return "invalid JSON: " + fault;
   if (verb != BanVerb::ban && !out.reason.empty()) return "only a ban has a reason";
-  if (out.reason.size() > Ban::kMaxReasonBytes) return "a reason has at most 256 bytes";
+  if (out.reason.size() > Ban::kMaxReasonBytes) return "the reason must not exceed 256 bytes";
   if (verb == BanVerb::list) return {};
   if (out.identity.empty() || out.identity.size() > BanKey::kMaxIdentityBytes)
     return "an identity of 1 to 1024 bytes is required";

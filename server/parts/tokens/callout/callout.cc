@@ -194,7 +194,7 @@ Result<Callout::Answer> Callout::open(const Asked& asked, std::string_view answe
   std::optional<std::string> opened;
   if (!xkey.empty() && !answer.starts_with("eyJ")) {
     opened = broker_.curve_key->open(answer, *nkey::parse_public(xkey));
-    if (!opened) return violation("the answer is sealed by another key than xkey");
+    if (!opened) return violation("the response is not encrypted with xkey");
     answer = *opened;
   }
   const Result<jwt::Claims> signed_answer = jwt::decode(answer, jwt::kAuthorizationResponse);
@@ -221,7 +221,8 @@ Result<Callout::Answer> Callout::open(const Asked& asked, std::string_view answe
     if (const auto allowed = jwt::check_algorithm(token, broker_.options.allowed_algorithms);
         !allowed)
       return violation(allowed.error().text);
-  if (user.value().claims.subject != asked.user_key) return violation("the user is another one");
+  if (user.value().claims.subject != asked.user_key)
+    return violation("the user JWT is for a different user");
   Answer out;
   out.user = std::move(user).value();
   if (opened) return out;

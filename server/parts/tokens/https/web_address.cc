@@ -31,16 +31,16 @@ Result<WebAddress> parse_web_address(std::string_view text) {
   const size_t scheme = text.find("://");
   const std::string name = net::lowered(text.substr(0, std::min(scheme, text.size())));
   if (scheme == std::string_view::npos || (name != "https" && name != "http"))
-    return refused("is no address that begins with https:// or http://");
+    return refused("is not a URL that begins with https:// or http://");
   if (!std::ranges::all_of(text, [](char c) { return c > ' ' && c < '\x7f'; }))
-    return refused("has blanks or other bytes in it that have to be escaped");
+    return refused("contains spaces or other characters that must be escaped");
   std::string_view rest = text.substr(scheme + 3);
   rest = rest.substr(0, rest.find('#'));
   const size_t end = std::min(rest.find_first_of("/?"), rest.size());
   const std::string_view where = rest.substr(0, end);
   if (where.find('@') != std::string_view::npos)
     return Error{Errc::invalid_argument, 0, "parse_web_address",
-                 "an address with a name and a password in it is not built"};
+                 "a URL with a user name and password is not supported"};
   std::optional<HostPort> parsed = parse_host_port(where);
   if (!parsed || parsed->host.empty() || (parsed->port && *parsed->port <= 0))
     return refused("names no host, or a wrong port");

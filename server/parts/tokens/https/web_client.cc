@@ -55,7 +55,7 @@ Result<std::string> WebClient::get(const WebAddress& address) {
                         ", and only redirects to the same host and port are followed");
     at = next.value();
   }
-  return failed(Errc::io, address, "it redirects again and again");
+  return failed(Errc::io, address, "too many redirects");
 }
 
 Result<std::string> WebClient::try_get(const WebAddress& address, Clock::time_point deadline,

@@ -213,10 +213,12 @@ class AccountBuilder {
     if (fault_.empty()) fault_ = std::move(fault);
   }
   void check_subject(const std::string& subject) {
-    if (!proto::is_valid_subject(subject)) check(proto::quoted(subject) + " is no valid subject");
+    if (!proto::is_valid_subject(subject))
+      check(proto::quoted(subject) + " is not a valid subject");
   }
   void check_key(const std::string& key) {
-    if (!nkey::is_public(key, nkey::Kind::account)) check(proto::quoted(key) + " is no account");
+    if (!nkey::is_public(key, nkey::Kind::account))
+      check(proto::quoted(key) + " is not an account key");
   }
 
   void limits(const AccountFields& fields) {
@@ -312,7 +314,7 @@ class AccountBuilder {
     if (e.latency) {
       check_subject(e.latency->results);
       if (e.latency->sampling < 0 || e.latency->sampling > 100)
-        check("the sampling of an export is no percentage");
+        check("the sampling of an export is not a percentage");
       service.latency = {e.latency->results, e.latency->sampling};
     }
     out_.options.service_exports.push_back(std::move(service));
@@ -349,11 +351,12 @@ class AccountBuilder {
     if (service.auth_users.empty() && !service.allowed_accounts.empty())
       check("allowed accounts of an auth callout need auth_users");
     for (const std::string& user : service.auth_users)
-      if (!nkey::is_public(user, nkey::Kind::user)) check(proto::quoted(user) + " is no user");
+      if (!nkey::is_public(user, nkey::Kind::user))
+        check(proto::quoted(user) + " is not a user key");
     if (service.allowed_accounts != std::vector<std::string>{"*"})
       for (const std::string& account : service.allowed_accounts) check_key(account);
     if (!service.xkey.empty() && !nkey::is_public(service.xkey, nkey::Kind::curve))
-      check("the xkey of an auth callout is no public curve key");
+      check("the xkey of an auth callout is not a public curve key");
   }
 
   void mappings(const std::map<std::string, JsonText>& claims) {
@@ -398,7 +401,7 @@ Result<std::shared_ptr<const AccountClaims>> decode_account(std::string_view tok
   auto account = std::make_shared<AccountClaims>();
   account->claims = std::move(claims).value();
   if (!nkey::is_public(account->claims.subject, nkey::Kind::account))
-    return bad("it is about no account");
+    return bad("its subject is not an account key");
   account->token = token;
   account->options.name = account->claims.subject;
   AccountFields fields;

@@ -14,7 +14,7 @@ using proto::JsonField;
 using proto::JsonReader;
 using proto::JsonShape;
 
-constexpr const char* kOfAnother = "its activation token is of another account";
+constexpr const char* kOfAnother = "its activation token was issued by another account";
 
 struct Activation {
   std::string subject, kind, type;

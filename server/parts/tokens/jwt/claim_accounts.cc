@@ -81,7 +81,7 @@ void ClaimAccounts::apply_preload(const std::map<std::string, std::string>& toke
     // Without a present JWT it is judged when its first user comes, so that a start with many accounts is fast.
     if (known(account) != nullptr || announced_.contains(account)) {
       if (const Result<Account> changed = store(token, account); !changed)
-        fault = " keeps its rights: " + changed.error().text;
+        fault = " keeps its permissions: " + changed.error().text;
     } else if (const Result<void> stored = resolver_->store(account, token); !stored) {
       fault = " cannot be preloaded: " + stored.error().text;
     }

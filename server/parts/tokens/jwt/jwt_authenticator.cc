@@ -134,9 +134,9 @@ class JwtProof final : public LoginProof {
     if (!accounts_.may_sign(*account, facts_.issuer_key))
       return ended({}, CloseReason::auth_violation, "its signing key may not sign any more");
     if (without_permissions(scope_of(*account, facts_.issuer_key)) != terms_)
-      return ended({}, CloseReason::auth_violation, "the terms of its signing key have changed");
+      return ended({}, CloseReason::auth_violation, "the scope of its signing key has changed");
     if (!asked_ && left_to_service(*account, user_))
-      return ended({}, CloseReason::client_closed, "the auth callout has to be asked about it");
+      return ended({}, CloseReason::client_closed, "the auth callout must authorize it");
     if (bearer_ && account->disallow_bearer)
       return ended(proto::err::kAuthorization, CloseReason::auth_violation,
                    "the account allows no bearer tokens");
@@ -164,7 +164,7 @@ class JwtProof final : public LoginProof {
     const jwt::AccountClaims& account = *rights_from_;
     // This JWT may be newer than the one that now() has seen.
     if (without_permissions(scope_of(account, facts_.issuer_key)) != terms_)
-      return Error{Errc::denied, 0, "JwtProof", "the terms of its signing key have changed"};
+      return Error{Errc::denied, 0, "JwtProof", "the scope of its signing key has changed"};
     std::optional<Permissions> permissions;
     if (own_rights_) permissions = *own_rights_ ? (*own_rights_)->permissions() : Permissions();
     if (const jwt::UserTerms* const scope = scope_of(account, facts_.issuer_key)) {
@@ -228,7 +228,7 @@ void JwtAuthenticator::check(const RequestRef& request, const LoginDecision& dec
     decoded = jwt::decode_user(token);
   }
   if (!decoded)
-    return decision.deny(request->connect.jwt.empty() ? "a JWT is due" : decoded.error().text);
+    return decision.deny(request->connect.jwt.empty() ? "a JWT is required" : decoded.error().text);
   if (const Result<void> allowed = claims_of(broker_)->check_algorithm(token); !allowed)
     return decision.deny(allowed.error().text);
   if (!jwt::holds_at(decoded.value().claims, jwt::unix_seconds()))
@@ -260,7 +260,7 @@ void JwtAuthenticator::find_account(const jwt::UserClaims& user, const LoginDeci
   const std::string& name = user.account();
   if (!passes_pinned_accounts(*broker_.settings(), name)) {
     Logins::of(broker_).pinned_account_fails.fetch_add(1, std::memory_order_relaxed);
-    return decision.deny("the account is none of resolver_pinned_accounts");
+    return decision.deny("the account is not in resolver_pinned_accounts");
   }
   claims_of(broker_)->find(
       name,
@@ -286,7 +286,7 @@ std::string JwtAuthenticator::signature_of(const jwt::AccountClaims& account,
   if (scope != nullptr && *scope ? (*scope)->bearer : user.terms.bearer)
     return account.disallow_bearer ? "the account allows no bearer tokens" : "";
   const std::optional<nkey::PublicKey> key = nkey::parse_public(user.claims.subject);
-  if (!key || key->kind != nkey::Kind::user) return "the JWT is of no user";
+  if (!key || key->kind != nkey::Kind::user) return "the JWT is not a user JWT";
   return signature_fault(*key, request.nonce, request.connect.signature);
 }
 
@@ -297,9 +297,10 @@ std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims u
                                     LoginGrant& grant) {
   const std::optional<jwt::UserTerms>* scope = nullptr;
   if (!claims_of(broker_)->may_sign(*account, user.claims.issuer, &scope))
-    return "the JWT of the user is signed by no key of the account";
+    return "the JWT of the user is not signed by a key of the account";
   if (scope != nullptr && *scope) {
-    if (user.terms != jwt::UserTerms()) return "a user of a scoped key has terms of his own";
+    if (user.terms != jwt::UserTerms())
+      return "a user of a scoped signing key must not have its own permissions or limits";
     Result<jwt::UserTerms> terms =
         terms_of_scope(**scope,
                        {user.claims.name, user.claims.subject, account->claims.name,
@@ -345,10 +346,9 @@ void JwtAuthenticator::weigh(const AccountRef& asker, const Callout::Answer& ans
     return decision.deny("auth callout: the answer is from another account");
   if (!answer.signer.empty() && (answer.signer != own || asker->strict) &&
       !claims_of(broker_)->may_sign(*asker, answer.signer))
-    return decision.deny("auth callout: the answer is signed by no key of the account");
+    return decision.deny("auth callout: the answer is not signed by a key of the account");
   if (target != own && !is_listed(others, target) && !is_listed(others, "*"))
-    return decision.deny("auth callout: " + proto::quoted(target) +
-                         " is none of the allowed accounts");
+    return decision.deny("auth callout: " + proto::quoted(target) + " is not an allowed account");
   find_account(answer.user, decision,
                [this, user = answer.user, by_proxy, request, decision](const AccountRef& account) {
                  LoginGrant grant;

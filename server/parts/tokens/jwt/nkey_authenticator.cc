@@ -12,7 +12,7 @@ std::string signature_fault(const nkey::PublicKey& key, std::string_view nonce,
   if (signature.empty()) return "no signature";
   std::optional<std::string> bytes = proto::base64url_decode(signature);
   if (!bytes) bytes = proto::base64_decode(signature);
-  if (!bytes) return "the signature is no base64";
+  if (!bytes) return "the signature is not valid base64";
   // Without a nonce anybody could have recorded it elsewhere.
   if (nonce.empty() || !nkey::verify(key, nonce, *bytes)) return "the signature is wrong";
   return {};

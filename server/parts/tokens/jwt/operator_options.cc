@@ -54,7 +54,7 @@ void validate_operators(const Options& options, ConfigFaults& faults) {
   }
   for (const std::string& key : o.trusted_keys)
     if (!nkey::is_public(key, nkey::Kind::operators))
-      fault(at(o.trusted_keys), proto::quoted(key) + " is no public key of an operator");
+      fault(at(o.trusted_keys), proto::quoted(key) + " is not a public operator key");
   if (!o.jwts.empty() && !o.trusted_keys.empty())
     fault(at(o.trusted_keys), "operators and trusted keys cannot both be used");
   const auto check_algorithm = [&](const std::string& token, const auto& field) {
@@ -77,15 +77,14 @@ void validate_operators(const Options& options, ConfigFaults& faults) {
     const std::optional<bool> fits = is_new_enough(claims.min_server_version);
     if (!fits || !*fits)
       fault(at(o.jwts), "the operator asks for version " +
-                            proto::quoted(claims.min_server_version) + ", this is like " +
-                            PIPIT_NATS_VERSION);
+                            proto::quoted(claims.min_server_version) +
+                            ", but this server is compatible with " + PIPIT_NATS_VERSION);
   }
   if (!options.system_account.empty() && system_said && !system_known)
-    fault(at(options.system_account),
-          "system_account is another one than in the JWT of the operator");
+    fault(at(options.system_account), "system_account differs from the one in the operator's JWT");
   if (!options.system_account.empty() &&
       !nkey::is_public(options.system_account, nkey::Kind::account))
-    fault(at(options.system_account), "the system account is no public key of an account");
+    fault(at(options.system_account), "the system account is not a public account key");
   if (r.type == Kind::none && !o.jwts.empty()) fault(at(o.jwts), "operators require a resolver");
   if (r.type == Kind::none && o.jwts.empty())
     faults.notices.push_back(
@@ -124,17 +123,17 @@ void validate_operators(const Options& options, ConfigFaults& faults) {
     if (!decoded)
       fault(at(o.preload), "the account " + proto::quoted(key) + ": " + decoded.error().text);
     else if (!nkey::is_public(key, nkey::Kind::account))
-      fault(at(o.preload), proto::quoted(key) + " is no public key of an account");
+      fault(at(o.preload), proto::quoted(key) + " is not a public account key");
   }
   for (const std::string& key : o.pinned_accounts)
     if (!nkey::is_public(key, nkey::Kind::account))
-      fault(at(o.pinned_accounts), proto::quoted(key) + " is no public key of an account");
+      fault(at(o.pinned_accounts), proto::quoted(key) + " is not a public account key");
   if (!o.default_sentinel.empty()) {
     const Result<jwt::UserClaims> user = jwt::decode_user(o.default_sentinel);
     const bool scoped = user && !user.value().claims.issuer_account.empty() &&
                         user.value().terms == jwt::UserTerms();
     if (!user || (!user.value().terms.bearer && !scoped))
-      fault(at(o.default_sentinel), "the default sentinel has to be the JWT of a bearer");
+      fault(at(o.default_sentinel), "the default sentinel must be a bearer JWT");
   }
   if (!options.accounts.empty())
     fault(at(options.accounts), "operators do not allow accounts to be configured directly");

@@ -174,11 +174,11 @@ std::string fill_in(const std::string& pattern, const TemplateValues& values, bo
     if (found->empty() && deny) return "no tag gives " + proto::quoted(text) + " a value";
     if (found->empty()) return {};
     count *= found->size();
-    if (count > kMaxSubjects) return "a template stands for too many subjects";
+    if (count > kMaxSubjects) return "a template expands to too many subjects";
     parts.push_back({std::move(text), std::move(*found)});
   }
   if (out.size() + count > kMaxSubjects && !parts.empty())
-    return "a template stands for too many subjects";
+    return "a template expands to too many subjects";
   for (size_t i = 0; i < count; ++i) {
     std::string subject = pattern;
     // The last one changes fastest.
@@ -191,7 +191,7 @@ std::string fill_in(const std::string& pattern, const TemplateValues& values, bo
     if (parts.empty() || proto::is_valid_subject(subject))
       out.push_back(std::move(subject));
     else if (deny)
-      return "a template becomes no valid subject";
+      return "a template expands to an invalid subject";
   }
   return {};
 }
@@ -226,12 +226,12 @@ std::string fault_of(const UserTerms& terms, bool templates) {
     for (const auto* rules : {&list->allow, &list->deny})
       for (const std::string& rule : *rules)
         if (!(templates && rule.find("{{") != std::string::npos) && !is_valid_rule(rule, queues))
-          return proto::quoted(rule) + " is no valid subject";
+          return proto::quoted(rule) + " is not a valid subject";
   for (const std::string& source : terms.sources)
-    if (!range_of(source)) return proto::quoted(source) + " is no range of addresses";
+    if (!range_of(source)) return proto::quoted(source) + " is not a CIDR range";
   for (const TimeRange& range : terms.times)
     if (!time_of_day(range.start) || !time_of_day(range.end))
-      return "a time of the day is none: " + proto::quoted(range.start) + " to " +
+      return "invalid time range: " + proto::quoted(range.start) + " to " +
              proto::quoted(range.end);
   if (!terms.times_location.empty() && !zone_of(terms.times_location))
     return "there is no time zone " + proto::quoted(terms.times_location);
@@ -251,7 +251,7 @@ Result<UserClaims> decode_user(std::string_view token) {
   if (!fault.empty()) return bad_user("the JWT of a user: " + fault);
   const std::string& account = user.claims.issuer_account;
   if (!account.empty() && !nkey::is_public(account, nkey::Kind::account))
-    return bad_user("the JWT of a user names an account that is none");
+    return bad_user("the JWT of a user names an invalid account key");
   user.claims.nats.clear();  // it is read
   return user;
 }

@@ -25,8 +25,8 @@ std::string apply_user_terms(const UserClaims& user, const LoginRequest& request
     std::ranges::transform(type, type.begin(), [](char c) {
       return c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
     });
-  if (!connection_allowed(types, request.way)) return "the user may not connect this way";
-  if (!source_allowed(terms, request.host)) return "the user may not connect from there";
+  if (!connection_allowed(types, request.way)) return "the user may not use this connection type";
+  if (!source_allowed(terms, request.host)) return "the user may not connect from this address";
   const int64_t now = unix_seconds();
   const std::optional<int64_t> until = allowed_until(terms, now);
   if (!holds_at(user.claims, now)) return "the user's claim is expired, or not valid yet";

@@ -72,7 +72,7 @@ std::string fault_of_template(std::string_view text, bool in_permissions) {
   std::string fault = split_template(text, parts);
   for (const auto& [before, call] : parts)
     if (!call.empty() && claim_in(call).empty() && !(in_permissions && ClientNames().values(call)))
-      return proto::quoted(call) + " is not known between {{ and }}: claim(NAME) is due";
+      return proto::quoted(call) + " is not known between {{ and }}: expected claim(NAME)";
   return fault;
 }
 
@@ -105,7 +105,7 @@ Result<Permissions> expand_permissions(const Permissions& templates, const Token
     for (const std::string& text : found.texts) {
       std::string token = token_of_claim(text, claim == "sub");
       if (token.empty() && (in_deny || !found.is_list))
-        return refused("its claim " + proto::quoted(claim) + " cannot stand in a subject");
+        return refused("its claim " + proto::quoted(claim) + " cannot be used in a subject");
       const bool is_ambiguous = claim == "sub" && token == text && looks_escaped(text);
       if (token.empty() || (is_ambiguous && !in_deny)) continue;
       // A client may write the dots as they are.
@@ -114,14 +114,14 @@ Result<Permissions> expand_permissions(const Permissions& templates, const Token
     }
     if (values.size() < found.texts.size())
       left_out.push_back("a value of its claim " + proto::quoted(claim) +
-                         " cannot stand in a subject, and is left out");
+                         " cannot be used in a subject, and is left out");
     return values;
   };
   Result<Permissions> out = expand_templates(templates, values_of, user_template);
   if (!out.ok()) return out;
   for (const SubjectPermissions* side : {&out.value().publish, &out.value().subscribe})
     if (count_subjects(*side) > kMaxTemplateSubjects)
-      return refused("its claims make too many subjects");
+      return refused("its claims expand to too many subjects");
   return out;
 }
 

@@ -48,7 +48,7 @@ void FetchedKeys::take(const Result<std::string>& text, int64_t now_ns) {
   std::string fault;
   if (is_away_) {
     fault = (text.ok() ? address_ + ": " : "") + keys.error().text +
-            (keys_.empty() ? "; there are no keys yet, and nobody can log in by them"
+            (keys_.empty() ? "; there are no keys yet, and nobody can log in with this provider"
                            : "; the last keys stay in use");
   } else {
     taken_ns_ = now_ns;

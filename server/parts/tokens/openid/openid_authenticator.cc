@@ -167,7 +167,7 @@ std::string_view token_in(const proto::Connect& connect) {
 
 // For health. An empty `why` ends the failure.
 void set_key_failure(Broker& broker, const std::string& source, const std::string& why) {
-  broker.incidents.set_failure("No keys for logins come from " + source, why);
+  broker.incidents.set_failure("Cannot load OpenID keys from " + source, why);
 }
 
 }  // namespace
@@ -244,7 +244,7 @@ void OpenIdAuthenticator::Source::take(const Result<std::string>& text,
   const bool safe = at.ok() && (at.value().secure || !address.secure);
   if (!safe)
     return finish(Error{Errc::io, 0, "OpenIdAuthenticator",
-                        address.shown() + ": its jwks_uri is no address of https"});
+                        address.shown() + ": its jwks_uri is not an https URL"});
   fetcher.get(at.value(), [this, at = at.value()](const Result<std::string>& found) {
     authenticator.thread_.post([this, found, at] { take(found, at); });
   });
@@ -284,7 +284,7 @@ OpenIdAuthenticator::FileSource& OpenIdAuthenticator::read_file(const std::strin
   FileSource& file = entry->second;
   const uint64_t version = file.keys.version();
   if (file.keys.refresh(key_id, net::Loop::now_ns(), file.fault)) {
-    broker_.log.line(LogLevel::error, "openid: " + file.fault + "; the keys stay as they were");
+    broker_.log.line(LogLevel::error, "openid: " + file.fault + "; the last keys stay in use");
   } else if (file.keys.version() != version) {
     file.fault = file.keys.keys().empty() ? openid::kEmptyKeySet : "";
     file.withdrawn.update(file.keys.keys(), net::Loop::now_ns());
@@ -373,13 +373,13 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   const bool is_by_secret = token.algorithm == openid::Algorithm::hs256;
   if (is_by_secret && provider.secret.empty() && provider.other_secrets.empty())
     return turned_away(
-        "the token is signed by none of RS256, ES256 and EdDSA, and HS256 needs a secret");
+        "the token is not signed with RS256, ES256 or EdDSA, and HS256 needs a secret");
   const std::string secret = is_by_secret ? signing_secret(token, provider) : std::string();
   const auto key = is_by_secret ? nullptr : signing_key(login.token, token, provider);
   if (secret.empty() && key == nullptr)
     return has_withdrawn_key(token, provider)
                ? denied_without_guess("the key that signed the token has been withdrawn")
-               : turned_away("the signature of the token is not right, or its key is unknown");
+               : turned_away("the signature of the token is invalid, or its key is unknown");
   if (const std::string mistake = openid::mistake_in_claims(claims, provider); !mistake.empty())
     return denied_for_claim(mistake);
   if (std::string fault = openid::fault_of_claims(claims, provider, token_time_s()); !fault.empty())

@@ -40,9 +40,9 @@ void validate_url(const OpenIdProvider& provider, const auto& fault) {
 void validate_secret(const std::string& secret, const auto& field, const auto& fault) {
   constexpr size_t kLeastBytes = 32;  // RFC 7518, 3.2
   if (secret.size() < kLeastBytes)
-    fault(field, "a secret has at least 32 bytes; `openssl rand -hex 32` makes one");
+    fault(field, "a secret needs at least 32 bytes; `openssl rand -hex 32` makes one");
   else if (secret.find("-----BEGIN ") != std::string::npos)
-    fault(field, "the secret is PEM; a public key belongs into keys_file");
+    fault(field, "the secret is PEM; a public key belongs in keys_file");
   else if (const std::string why = net::crypto_library_error(); !why.empty())
     fault(field, "a secret needs the TLS library: " + why);
 }
@@ -54,9 +54,9 @@ void validate_provider(const Options& options, const OpenIdProvider& provider,
         position_of(options, field, provider.issuer, options.authorization.openid);
     faults.errors.push_back(error_at(place, "openid: " + std::string(text)));
   };
-  if (provider.issuer.empty()) fault(provider.issuer, "an issuer is due");
+  if (provider.issuer.empty()) fault(provider.issuer, "an issuer is required");
   if (provider.audience.empty())
-    fault(provider.audience, "an audience is due: what the provider calls this service");
+    fault(provider.audience, "an audience is required: the provider's name for this service");
   if (provider.audience_claims.empty() ||
       std::ranges::count(provider.audience_claims, std::string()) > 0)
     fault(provider.audience_claims, "audience_claims must list the names of claims, such as aud");
@@ -79,19 +79,18 @@ void validate_provider(const Options& options, const OpenIdProvider& provider,
         if (const std::string why = openid::fault_of_template(pattern, true); !why.empty())
           fault(*list, why);
         else if (!is_valid_rule(pattern, side == &rights.subscribe))
-          fault(*list, proto::quoted(pattern) + " is no valid subject");
+          fault(*list, proto::quoted(pattern) + " is not a valid subject");
   if (!provider.secret.empty()) validate_secret(provider.secret, provider.secret, fault);
   for (const std::string& secret : provider.other_secrets)
     validate_secret(secret, provider.other_secrets, fault);
   // A forged token costs one check for each.
   if (constexpr size_t kMaxSecrets = 8; provider.other_secrets.size() >= kMaxSecrets)
-    fault(provider.other_secrets, "a list has at most 8 secrets");
+    fault(provider.other_secrets, "a list may have at most 8 secrets");
   if (!provider.keys_url.empty()) {
     validate_url(provider, fault);
   } else if (provider.keys_file.empty()) {
     if (provider.secret.empty() && provider.other_secrets.empty())
-      fault(provider.keys_file,
-            "a keys_url or keys_file is due, with the keys of the provider, or a secret");
+      fault(provider.keys_file, "a keys_url, a keys_file or a secret is required");
   } else if (auto keys = openid::read_keys(provider.keys_file); !keys.ok()) {
     fault(provider.keys_file, keys.take_error().text);
   } else if (!net::signatures_built() &&
@@ -147,7 +146,7 @@ void validate_openid(const Options& options, ConfigFaults& faults) {
   if (!elsewhere.empty())
     faults.errors.push_back(
         error_at(position_of(options, elsewhere),
-                 "openid is that of Options::authorization, for all listeners"));
+                 "set openid in Options::authorization; it applies to all listeners"));
 }
 
 }  // namespace pipit

@@ -77,18 +77,18 @@ bool looks_like_token(std::string_view text) {
 Result<OpenIdToken> parse_token(std::string_view text) {
   const size_t first = text.find('.');
   const size_t second = first == std::string_view::npos ? first : text.find('.', first + 1);
-  if (second == std::string_view::npos) return no_token("a token has three parts");
+  if (second == std::string_view::npos) return no_token("a token must have three parts");
   const auto head = proto::base64url_decode(text.substr(0, first));
   const auto body = proto::base64url_decode(text.substr(first + 1, second - first - 1));
   auto signature = proto::base64url_decode(text.substr(second + 1));
-  if (!head || !body || !signature) return no_token("a part of the token is no base64url");
+  if (!head || !body || !signature) return no_token("a part of the token is not valid base64url");
   const std::optional<TokenClaims> header = TokenClaims::parse(*head);
   std::optional<TokenClaims> claims = TokenClaims::parse(*body);
-  if (!header || !claims) return no_token("a part of the token is no JSON object");
+  if (!header || !claims) return no_token("a part of the token is not a JSON object");
   // Extensions that have to be understood.
   if (header->has("crit")) return no_token("the token needs an extension that is not known");
   const std::optional<Algorithm> algorithm = algorithm_of(header->text("alg").value_or(""));
-  if (!algorithm) return no_token("the token is signed by none of RS256, ES256, EdDSA and HS256");
+  if (!algorithm) return no_token("the token is not signed with RS256, ES256, EdDSA or HS256");
   return OpenIdToken{*algorithm, header->text("kid").value_or(""),
                      std::string(text.substr(0, second)), std::move(*signature),
                      std::move(*claims)};
@@ -110,7 +110,7 @@ Result<const OpenIdProvider*> provider_of(const TokenClaims& claims,
   };
   if (of_issuer == nullptr)
     return refused(claims.text("iss")
-                       ? "the token is of another issuer: " + listed(claims.values("iss")) +
+                       ? "the token is from another issuer: " + listed(claims.values("iss")) +
                              " instead of " + listed(issuers)
                        : claims.fault_of("iss", "a string"));
   const std::vector<std::string> audience = claims.values(audience_claim(*of_issuer, claims));
@@ -120,7 +120,7 @@ Result<const OpenIdProvider*> provider_of(const TokenClaims& claims,
 }
 
 std::string mistake_in_claims(const TokenClaims& claims, const OpenIdProvider& provider) {
-  if (claims.text("iss") != provider.issuer) return "the token is of another issuer";
+  if (claims.text("iss") != provider.issuer) return "the token is from another issuer";
   if (std::string fault = audience_fault(provider, claims); !fault.empty()) return fault;
   if (!claims.time("exp")) return claims.fault_of("exp", "a number");
   if (claims.has("nbf") && !claims.time("nbf")) return claims.fault_of("nbf", "a number");
@@ -132,7 +132,7 @@ std::string fault_of_claims(const TokenClaims& claims, const OpenIdProvider& pro
   if (std::string mistake = mistake_in_claims(claims, provider); !mistake.empty()) return mistake;
   const double leeway = seconds(provider.leeway_ns);
   if (claims.time("exp").value_or(0) + leeway <= now_s) return "the token has expired";
-  if (claims.time("nbf").value_or(-INFINITY) - leeway > now_s) return "the token does not hold yet";
+  if (claims.time("nbf").value_or(-INFINITY) - leeway > now_s) return "the token is not valid yet";
   return {};
 }
 

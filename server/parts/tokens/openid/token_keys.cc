@@ -104,7 +104,7 @@ Result<std::vector<TokenKey>> parse_pem_keys(std::string_view text) {
     std::optional<TokenKey> key = key_in_der(block.der);
     if (!key)
       return refused(
-          named + " is no key of RSA (2048 to 8192 bits), P-256 or Ed25519" +
+          named + " is not a key for RSA (2048 to 8192 bits), P-256 or Ed25519" +
           (net::signatures_built() ? "" : ", or needs TLS, which this build leaves out"));
     keys.push_back(std::move(*key));
   }
@@ -118,7 +118,7 @@ Result<std::vector<TokenKey>> parse_keys(std::string_view json, bool may_be_empt
   };
   KeySetText set;
   const std::string fault = proto::read_json_request(json, false, set, kKeySetShape);
-  if (!fault.empty()) return refused("no JWKS: " + fault);
+  if (!fault.empty()) return refused("invalid JWKS: " + fault);
   std::vector<TokenKey> keys;
   const bool has_list = set.keys.text.starts_with('[');
   std::vector<proto::JsonText> listed;
@@ -131,7 +131,7 @@ Result<std::vector<TokenKey>> parse_keys(std::string_view json, bool may_be_empt
     if (std::optional<TokenKey> key = usable(text)) keys.push_back(std::move(*key));
   }
   if (keys.empty() && !(has_list && may_be_empty))
-    return refused("a JWKS with a key for RS256, ES256 or EdDSA is due");
+    return refused("expected a JWKS with a key for RS256, ES256 or EdDSA");
   return keys;
 }
 

@@ -21,7 +21,7 @@ struct TokenKey {
 };
 
 inline constexpr std::string_view kEmptyKeySet =
-    "the key set has no key for RS256, ES256 or EdDSA, so nobody can log in by it";
+    "the key set has no key for RS256, ES256 or EdDSA, so nobody can log in with it";
 
 // Keys of other kinds and for other uses are left out, as the RFC says, and so are those that
 // cannot be read. Errc::invalid_argument: `json` is no JWKS, or none of its keys can verify a
