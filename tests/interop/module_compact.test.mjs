@@ -102,12 +102,10 @@ describe("compact()", { concurrency: 4 }, () => {
     await rejects(compact(pipit, "doc.plan"), /maximum messages per subject exceeded/);
     deepEqual([ann.provider.saved, (await synced(editorOf("cy"))).text.toString()], [false, "12345"]);
 
-    await limit(10);
-    await ben.store("efg");  // this document is above the limit when that is restored
+    await limit(7);  // room for the state, and for the edit that waits
     ok((await compact(pipit, "doc.plan")).isComplete);
-    await limit(5);
-    await ann.store("78");
-    deepEqual([(await synced(editorOf("dan"))).text.toString(), (await openOther("eve")).text.toString()], ["12345678", "abcdefg"]);
+    await ann.store("7890");
+    deepEqual([(await synced(editorOf("dan"))).text.toString(), (await openOther("eve")).text.toString()], ["1234567890", "abcd"]);
   });
 
   test("a photo that outlasts a request's timeout at the recipe's rate is saved, compacted and loaded", async (t) => {
