@@ -131,7 +131,7 @@ def value_of(text):
     """Of a default in the manual or in the code: a number if it is one, else the text."""
     factors = [re.fullmatch(r"(-?\d+)?(\w*)", factor) for factor in text.replace("'", "").strip('"').split(" * ")]
     if not all(factor and factor[2] in UNITS for factor in factors):
-        return text
+        return re.sub(r"^\[(.*)\]$", r"{\1}", text)  # a list, as C++ writes it
     return math.prod(int(factor[1] or 1) * UNITS[factor[2]] for factor in factors)
 
 

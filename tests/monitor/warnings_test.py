@@ -119,7 +119,8 @@ def short_lived_certificates():
             fence = f'websocket {{ listen: "127.0.0.1:-1", tls {files("fence", 90, 1)} }}'
             with ServerProcess(PIPIT, f"{PORTS}tls {{ certs: [{certs}] }}\n{fence}") as server:
                 server.ready()
-                reasons = wait_until(lambda: server.json("/overviewz")["reasons"])
+                wait_until(lambda: "fence.pem" in server.get("/overviewz")[2])
+                reasons = [each["todo"] for each in server.json("/overviewz")["reasons"]]
                 equal((dates, sorted(re.findall(r"(\w+)\.pem", str(reasons)))), (dates, ["fence", *expected]))
 
 

@@ -39,8 +39,9 @@ def is_greeted(port, own):
 def test_a_name_with_a_trailing_comma():
     users = 'authorization { users: [{ user: "CN=lamp,O=Home," }] }'
     with running(f"tls {{ {TLS}, verify_and_map: true }}\n{users}") as server:
-        equal(Client(secure(server.port(), CA.issue("lamp", subject="/O=Home/CN=lamp"))).flush(), [])
-        Client(secure(server.port(), CA.issue("other", subject="/C=DE/O=Home/CN=lamp"))).expect("-ERR 'Authorization")
+        lamp, other = CA.issue("lamp", subject="/O=Home/CN=lamp"), CA.issue("other", subject="/C=DE/O=Home/CN=lamp")
+        equal(Client(secure(server.port(), lamp), protocol=0).flush(), [])
+        Client(secure(server.port(), other), protocol=0).expect("-ERR 'Authorization")
 
 
 def test_handshake_first_for_mqtt():
