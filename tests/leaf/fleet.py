@@ -181,10 +181,20 @@ def store_random(client, subject, sizes):
     return payloads
 
 
+def await_count(client, stream, count):
+    """The timeout restarts with each new message, because links may be slow."""
+    def stored():
+        return api(client, f"STREAM.INFO.{stream}")["state"]["messages"]
+
+    while (before := stored()) < count:
+        wait_until(lambda before=before: stored() > before)
+
+
 def await_payloads(client, stream, payloads):
-    """Waits until the stream has exactly these messages. Each message has its own timeout, because links may be slow."""
+    """Waits until the stream has exactly these messages."""
+    await_count(client, stream, len(payloads))
+    wait_until(lambda: "message" in ask_api(client, f"STREAM.MSG.GET.{stream}", seq=len(payloads)))
     for seq, payload in enumerate(payloads, 1):
-        wait_until(lambda seq=seq: "message" in ask_api(client, f"STREAM.MSG.GET.{stream}", seq=seq))
         check(base64.b64decode(api(client, f"STREAM.MSG.GET.{stream}", seq=seq)["message"]["data"]) == payload, stream, seq)
     await_stream(client, stream, messages=len(payloads))
 

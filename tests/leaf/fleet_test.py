@@ -17,7 +17,7 @@ import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.leaf.fleet import FROM_HUB, Fleet, add_copy, add_stream, await_payloads, fetch, store, store_random
+from tests.leaf.fleet import FROM_HUB, Fleet, add_copy, add_stream, await_count, await_payloads, fetch, store, store_random
 from tests.leaf.joined import PIPIT, cases, is_older
 from tests.support.jetstream_client import api, await_stream
 from tests.support.nats_client import NatsClient, header_block
@@ -255,7 +255,7 @@ def move_backlogs(fleet, edge, rate):
 
         def measure(what, client, stream, payloads):
             begin = time.monotonic()
-            await_payloads(client, stream, payloads)
+            await_count(client, stream, len(payloads))
             print(f"# {what} at {rate * 8 // 1000} kbit/s: {sum(sizes) / (time.monotonic() - begin) / rate:.0%} of the rate")
 
         measure("outbox", office, f"up_{name}", up)
