@@ -7,12 +7,13 @@
 import functools
 import itertools
 import os
+import subprocess
 
 from tests.leaf.fleet import Fleet, add_copy, add_stream, await_payloads, copy_error, copy_state, store_random
 from tests.leaf.joined import leaf_port
 from tests.support.jetstream_client import api, await_consumer, await_stream
 from tests.support.nats_client import NatsClient
-from tests.support.server_process import Skipped, equal, tap, wait_until
+from tests.support.server_process import equal, tap, wait_until
 
 KINDS, RETENTIONS = ("mirror", "source"), ("limits", "workqueue", "interest")
 SIZES = [10, 3000, 100, 70_000] * 5
@@ -90,10 +91,8 @@ def await_flow_subjects(edge):
     return subjects()
 
 
-def a_restart_of_the_hub_deletes_interest_messages(fleet, edge, minor):
+def a_restart_of_the_hub_deletes_interest_messages(fleet, edge, _):
     """This records a defect of nats-server. It depends on the order in which the hub loads the two consumers."""
-    if minor < 14:
-        raise Skipped("its interest streams cannot be copied")
     hub, office, edges, kept = fleet.hubs[0], fleet.office, [edge, fleet.add("desk")], []
     add_stream(office, "S", retention="interest")
     for each in edges:
@@ -117,13 +116,18 @@ def a_restart_of_the_hub_deletes_interest_messages(fleet, edge, minor):
     equal(min(kept), 0)
 
 
-def run(case, hub):
+def run(case, hub, minor):
     with Fleet(hub) as fleet:
-        case(fleet, fleet.add("van"), int(fleet.office.info["version"].split(".")[1]))
+        case(fleet, fleet.add("van"), minor)
+
+
+def cases_of(hub):
+    version = subprocess.check_output([hub, "-v"], text=True).split()[-1]
+    minor = int(version.split(".")[1])
+    cases = [outbox, copies_at_the_edge, copies_at_the_hub, a_source_of_a_recreated_stream]
+    cases += [a_restart_of_the_hub_deletes_interest_messages] * (minor >= 14)
+    return [(f"{case.__name__.replace('_', ' ')}, {version}", functools.partial(run, case, hub, minor)) for case in cases]
 
 
 if __name__ == "__main__":
-    CASES = [outbox, copies_at_the_edge, copies_at_the_hub, a_source_of_a_recreated_stream,
-             a_restart_of_the_hub_deletes_interest_messages]
-    tap([(f"{case.__name__.replace('_', ' ')}, {os.path.basename(os.path.dirname(hub))}", functools.partial(run, case, hub))
-         for hub in os.environ.get("HUB_SERVERS", "").split(":") for case in CASES], at_once=4)
+    tap([case for hub in os.environ["HUB_SERVERS"].split(":") for case in cases_of(hub)], at_once=4)
