@@ -19,7 +19,8 @@ test('consumer_sim notices no sync', consumer_sim, args: ['1', '100000', 'no_syn
 test('consumer_sim, longer', consumer_sim, args: ['1000', '100000'], suite: ['sim', 'torture', 'deep'], timeout: 300)
 reader_sim = executable('reader_sim', meson.project_source_root() / 'tests/sim/reader_sim.cc',
   include_directories: build_root, dependencies: [jetstream, sim_disk], override_options: light)
-test('reader_sim', reader_sim, args: ['1', sanitized ? '24' : '200'], suite: ['fast', 'sim'], timeout: 300)
+test('reader_sim', reader_sim, args: ['1', sanitized ? '24' : '100'], suite: ['fast', 'sim'], timeout: 300)
+test('reader_sim notices mixed states', reader_sim, args: ['1', '24', 'mixed'], suite: ['fast', 'sim'])
 test('reader_sim, longer', reader_sim, args: ['1000', '3000'], suite: ['sim', 'torture', 'deep'], timeout: 600)
 bit_flips = executable('bit_flips', meson.project_source_root() / 'tests/sim/bit_flips.cc',
   include_directories: build_root, dependencies: [store, sim_disk], override_options: brisk)

@@ -6,7 +6,9 @@
 // - a watch receives each committed latest value while later commits are still pending;
 // - a consumer's unacknowledged messages exclude the removed ones, also if their index is not in memory.
 //
-//   reader_sim [first seed] [seeds]
+//   reader_sim [first seed] [seeds] [mixed]
+//
+// With `mixed`, readers get the uncommitted first sequence, and the run must find a violation.
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
@@ -30,10 +32,14 @@ namespace {
 class RacingStore final : public store::StoreProxy {
  public:
   using Patience = store::Patience;
-  RacingStore(Store& real, std::function<void()> race) : StoreProxy(real), race_(std::move(race)) {}
+  RacingStore(Store& real, bool mixes, std::function<void()> race)
+      : StoreProxy(real), mixes_(mixes), race_(std::move(race)) {}
 
   Result<store::CommittedState> committed(Id id, Patience patience) override {
-    return race_(), StoreProxy::committed(id, patience);
+    race_();
+    store::CommittedState found = StoreProxy::committed(id, patience).value();
+    if (mixes_) found.first_seq = std::min(state(id).value().first_seq, found.last_seq + 1);
+    return found;
   }
   Result<std::unique_ptr<store::Snapshot>> snapshot(Id id) override {
     return race_(), StoreProxy::snapshot(id);
@@ -59,6 +65,7 @@ class RacingStore final : public store::StoreProxy {
   }
 
  private:
+  const bool mixes_;
   const std::function<void()> race_;
 };
 
@@ -68,8 +75,8 @@ class ReaderSimulation {
       : random_(seed), vfs_(seed), kind_(static_cast<Kind>(seed % 4)) {}
 
   // Returns the first violation, or nothing.
-  std::string run() {
-    open();
+  std::string run(bool mixes) {
+    open(mixes);
     for (int step = 0; step < 120 && fault_.empty(); ++step) {
       const uint64_t what = below(100);
       if (what < 30)
@@ -104,7 +111,7 @@ class ReaderSimulation {
   uint64_t committed_seq() { return life_.files->committed(life_.setup->id).value().last_seq; }
   Consumers& consumers() { return life_.stream().consumers(); }
 
-  void open() {
+  void open(bool mixes) {
     keys_ = 1 + below(below(3) == 0 ? 150 : 8);
     is_in_turn_ = kind_ == Kind::ring || below(2) == 0;
     vfs_.cold = below(3) == 0;
@@ -115,10 +122,10 @@ class ReaderSimulation {
     if (kind_ == Kind::history) life_.limits.max_msgs_per_subject = 2;
     if (kind_ == Kind::ring) life_.limits.max_msgs = static_cast<int64_t>(keys_);
     life_.setup->config.max_msgs_per_subject = life_.limits.max_msgs_per_subject;
-    life_.setup->config.allow_rollup_hdrs = kind_ == Kind::rollup;
+    life_.setup->config.allow_rollup = kind_ == Kind::rollup;
     fault_ = life_.open(vfs_, Retention::limits);
     if (!fault_.empty()) return;
-    store_ = std::make_unique<RacingStore>(*life_.files, [this, odds = 2 + below(30)] {
+    store_ = std::make_unique<RacingStore>(*life_.files, mixes, [this, odds = 2 + below(30)] {
       if (races_ && below(odds) == 0) run_store();
     });
     life_.setup->store = store_.get();
@@ -244,11 +251,13 @@ class ReaderSimulation {
 int main(int argc, char** argv) {
   const unsigned long long first = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 1;
   const unsigned long long seeds = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 100;
-  int status = 0;
+  const bool mixes = argc > 3;
+  int status = mixes ? 1 : 0;
   for (unsigned long long seed = first; seed < first + seeds; ++seed) {
-    const std::string fault = pipit::sim::ReaderSimulation(seed).run();
+    const std::string fault = pipit::sim::ReaderSimulation(seed).run(mixes);
     if (fault.empty()) continue;
     std::printf("%s; replay: %s %llu 1\n", fault.c_str(), argv[0], seed);
+    if (mixes) return 0;
     status = 1;
   }
   return status;
