@@ -70,7 +70,7 @@ class HostThread : public Drive {
   Result<void> may_start() const override {
     if (loops_[0]->here()) return {};
     return Error{Errc::invalid_argument, 0, "Server::start",
-                 "start() belongs to the thread that called create()"};
+                 "start() must be called on the thread that called create()"};
   }
   Result<void> start() override { return {}; }
 };
@@ -114,7 +114,7 @@ class CallerDriven final : public HostThread {
   Result<void> poll() override {
     if (!loops_[0]->here())
       return Error{Errc::invalid_argument, 0, "Server::poll",
-                   "poll() belongs to the thread that called create()"};
+                   "poll() must be called on the thread that called create()"};
     if (in_callback())
       return Error{Errc::invalid_argument, 0, "Server::poll", "poll() was called in a callback"};
     polling_ = true;
@@ -141,7 +141,7 @@ std::unique_ptr<Drive> Drive::make(const Options& options, ReactorLoops& loops) 
 
 Result<void> Drive::poll() {
   return Error{Errc::invalid_argument, 0, "Server::poll",
-               "this server is not driven by its caller: Options::reactors is not 0"};
+               "this server does not use poll(); that mode requires Options::reactors = 0"};
 }
 
 }  // namespace pipit

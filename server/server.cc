@@ -21,7 +21,7 @@ Result<std::vector<T>> wait_for_list(bool here, const char* where,
                                      std::chrono::milliseconds timeout, const Ask& ask) {
   if (here)
     return Error{Errc::invalid_argument, 0, where,
-                 "it cannot wait on a thread that runs the server; pass a callback"};
+                 "this call cannot block on a thread that runs the server; pass a callback"};
   const auto listed = std::make_shared<std::promise<std::vector<T>>>();
   std::future<std::vector<T>> list = listed->get_future();
   ask([listed](std::vector<T> all) { listed->set_value(std::move(all)); });

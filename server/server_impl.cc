@@ -42,7 +42,7 @@ Result<void> Server::Impl::bind() {
                                                    reactors, options.loop));
     if (const int status = loops_.back()->loop().status(); status != 0)
       return Error{Errc::io, -status, "uv_loop_init",
-                   std::string("cannot make an event loop: ") + net::error_text(-status)};
+                   std::string("cannot create an event loop: ") + net::error_text(-status)};
     broker_.reactors.push_back(&loops_.back()->reactor());
     mailboxes.push_back(&loops_.back()->reactor().mailbox());
   }
@@ -173,7 +173,7 @@ Result<void> Server::Impl::start() {
   PIPIT_TRY(drive_->may_start());
   std::unique_lock lock(mutex_);
   if (state_ == State::running)
-    return Error{Errc::invalid_argument, 0, "Server::start", "the server was started before"};
+    return Error{Errc::invalid_argument, 0, "Server::start", "the server was already started"};
   if (state_ != State::bound)
     return Error{Errc::closed, 0, "Server::start", "the server was stopped"};
   state_ = State::running;
@@ -290,7 +290,7 @@ Result<void> Server::Impl::adopt(pipit_socket fd, std::span<const std::byte> rea
                                  WayIn way) {
   if (way == kNatsWebsocket && !PIPIT_WEBSOCKET)
     return Error{Errc::not_built, 0, "Server::adopt", "websocket is left out of this build"};
-  const Error closed{Errc::closed, 0, "Server::adopt", "the server does not run"};
+  const Error closed{Errc::closed, 0, "Server::adopt", "the server is not running"};
   {
     const std::lock_guard lock(mutex_);
     if (state_ != State::running) return closed;

@@ -37,7 +37,8 @@ std::string from_utf16(std::string_view bytes, bool little, std::string& text) {
     uint32_t c = unit(i);
     if (c >= 0xD800 && c < 0xE000) {
       const uint32_t low = c < 0xDC00 && i + 2 < bytes.size() ? unit(i + 2) : 0;
-      if (low < 0xDC00 || low >= 0xE000) return "the file is UTF-16 with half a character in it";
+      if (low < 0xDC00 || low >= 0xE000)
+        return "the file is UTF-16 and contains an unpaired surrogate";
       c = 0x10000 + ((c - 0xD800) << 10) + (low - 0xDC00);
       i += 2;
     }
@@ -92,13 +93,13 @@ bool is_curly_quote(std::string_view text) {
 }
 
 std::string character_fault(std::string_view text, size_t& size) {
-  if (text[0] == '\0') return "a NUL is no text";
+  if (text[0] == '\0') return "the file contains a NUL byte";
   size = proto::utf8_sequence_size(text);
   if (size != 0) return {};
   char byte[8];
   std::snprintf(byte, sizeof byte, "0x%02X", static_cast<unsigned char>(text[0]));
   return "the byte " + std::string(byte) +
-         " is not UTF-8: the file is in another encoding, as Windows-1252; save it as UTF-8";
+         " is not UTF-8: the file is in another encoding, such as Windows-1252; save it as UTF-8";
 }
 
 std::string hidden_character(std::string_view text) {

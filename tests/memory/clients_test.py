@@ -129,7 +129,7 @@ def subscriptions_and_connections_are_refused():
                            r"client \d+: it holds \d.\d MB, and \d.\d MB are free'", errors[0]), errors[0])
         server.wait_log(r"The memory_limit of 16.0 MB is reached; the largest holder is subscriptions with .*"
                         r"; the largest owners are client \d+ with \d.\d MB")
-        server.wait_log(r"Refusal 1 since the start: memory_limit leaves no room")
+        server.wait_log(r"Refusal 1 since startup: memory_limit leaves no room")
         wait_until(lambda: re.search(r"largest owners are client \d+ with .* latest refusal", server.get("/overviewz")[2]))
 
         def answer_to_a_new_client():

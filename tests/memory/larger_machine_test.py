@@ -96,7 +96,7 @@ def case_sessions():
         device(home).publish("fleet/all", "kept", qos=1)
         shrink(home)
         lamp = keeper(home, names[0])
-        home.wait_log("14 stored sessions are loaded, and new ones are refused: memory_limit .* the absent MQTT sessions")
+        home.wait_log("14 stored sessions are loaded, and new ones are refused: memory_limit .* the offline MQTT sessions")
         await_reason(home)
         equal(lamp.next().payload, b"kept")
         keeper(home, "one more", expect=QUOTA_EXCEEDED)

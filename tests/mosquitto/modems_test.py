@@ -59,7 +59,7 @@ def case_a_device_may_take_long_for_tls_and_for_connect() -> None:
 def case_a_silent_connection_ends() -> None:
     with Home(store=MEMORY) as home:
         until_closed(connected(home.ready().port("MQTT clients")))
-        home.wait_log("nothing came in time")
+        home.wait_log("timed out waiting for the first packet")
 
 
 def case_the_configuration_may_allow_less() -> None:

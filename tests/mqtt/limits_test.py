@@ -98,7 +98,7 @@ def case_more_absent_clients_than_allowed():
             lamp.goodbye()
             wait_until(lambda: present_and_absent(home)[0] == 0)
         wait_until(lambda: present_and_absent(home) == (0, 3))
-        home.wait_log(r"more clients are away than max_absent_sessions: .* first that of \"lamp")
+        home.wait_log(r"more clients are offline than max_absent_sessions: .* starting with \"lamp")
         lamps = [device(home, f"lamp {number}", clean=False) for number in range(6)]
         equal([lamp.session_present for lamp in lamps], [False] * 3 + [True] * 3)
 

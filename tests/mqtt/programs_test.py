@@ -90,7 +90,7 @@ def case_clients_of_http_and_nats_on_the_port(port, server):
         port = home.ready().port("MQTT clients")
         script = f'require("nats").connect({{ servers: "127.0.0.1:{port}", timeout: 60000 }}).catch(() => console.log("closed"))'
         equal(run(node_with_mqtt_js(), "-e", script, cwd=Path(__file__).parent.parent / "interop"), b"closed\n")
-        home.wait_log("nothing came in time: this port is for MQTT clients")
+        home.wait_log("timed out waiting for the first packet: this port is for MQTT clients")
 
 
 def case_paho(port, _server):

@@ -237,7 +237,7 @@ def case_deleted_queues_are_made_anew():
         delete(home, "$MQTT_msgs")
         equal(hub.publish("x", "1", qos=1), 0)
         busy.acknowledge(unanswered)
-        home.wait_log(r"the stream \$MQTT_msgs of account \$G was deleted and is made anew")
+        home.wait_log(r"the stream \$MQTT_msgs of account \$G was deleted and has been recreated")
         for device in (idle, busy, home.keeper("away")):
             equal(payloads(device.take(1)), [b"1"])
         delete(home, "$MQTT_msgs")
@@ -261,7 +261,7 @@ def case_all_deleted_streams_are_made_anew():
         equal(payloads(here.take(1)), [b"second"])
         here.waiting()
         delete(home, *STREAMS)
-        home.wait_log("was deleted and is made anew", 1 + len(STREAMS))
+        home.wait_log("was deleted and has been recreated", 1 + len(STREAMS))
         equal(hub.publish("x", "new", qos=1, retain=True), 0)
         wait_until(lambda: len(records(home)) == 3)
         home.restart()

@@ -86,7 +86,7 @@ def case_permissions():
         equal(old.publish("out/1", "x", qos=2), 0)
         old.waiting()
         equal([message.topic for message in hub.waiting()], ["out/1"])
-        home.wait_log(r"more of this client are not logged")
+        home.wait_log(r"further violations by this client are not logged")
 
 
 def case_a_session_of_another_user():

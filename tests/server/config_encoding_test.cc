@@ -145,7 +145,8 @@ TEST_CASE("curly quotes do not quote") {
 
 TEST_CASE("what is no UTF-8 is refused where it would count, and harmless in a comment") {
   const std::string said =
-      "the byte 0xFC is not UTF-8: the file is in another encoding, as Windows-1252; save it as "
+      "the byte 0xFC is not UTF-8: the file is in another encoding, such as Windows-1252; save it "
+      "as "
       "UTF-8";
   for (const char* text :
        {"server_name: \xFCn", "pid_file:    \xFCn", "log_file:  '\xFCn'", "log_file: \"g\xFC\""})
@@ -158,12 +159,12 @@ TEST_CASE("what is no UTF-8 is refused where it would count, and harmless in a c
 
 TEST_CASE("what is no text is refused as what it is") {
   using namespace std::string_view_literals;
-  CHECK(error_of("server_name: a\0b"sv) == "f:1:15: Parse error: a NUL is no text");
+  CHECK(error_of("server_name: a\0b"sv) == "f:1:15: Parse error: the file contains a NUL byte");
   CHECK(error_of("\xFF\xFE\0\0p\0\0\0"sv) == "f:1:1: the file is UTF-32; save it as UTF-8");
   CHECK(error_of("\xFF\xFEp\0o"sv) ==
         "f:1:1: the file is UTF-16 and ends in the middle of a character");
   CHECK(error_of("\xFF\xFE\x3C\xD8p\0"sv) ==
-        "f:1:1: the file is UTF-16 with half a character in it");
+        "f:1:1: the file is UTF-16 and contains an unpaired surrogate");
 }
 
 }  // namespace config_encoding_test

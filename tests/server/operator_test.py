@@ -112,7 +112,7 @@ def a_store_in_use():
           ServerProcess(PIPIT, args=[*LOCAL, "-js", "-sd", server.folder / "js"]) as second):
         code, log = second.end()
         equal(code, 1)
-        check("is in use by another broker; give each its own folder by `store_dir` or the flag -sd\n" in log, log)
+        check("is in use by another broker; give each server its own folder with `store_dir` or the -sd flag\n" in log, log)
 
 
 def schedules_in_the_zone_of_the_process():

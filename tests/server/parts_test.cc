@@ -255,8 +255,8 @@ TEST_CASE("parts: the streams of a missing part stay as they are, and the log na
   CHECK(outbox_info(*started_with(options, {parts::jetstream()})).value().config.subjects ==
         std::vector<std::string>{"up.>"});
   CHECK(log.take("The stream ") ==
-        "\"OUT\" of the account \"$G\" belongs to the part outbox, which this server lacks. It "
-        "stays as it is");
+        "\"OUT\" of the account \"$G\" belongs to the part outbox, which this server lacks. The "
+        "stream is left unchanged");
   // With the part, an empty outbox that is not configured any more is deleted.
   CHECK(outbox_info(*started_with(options, built_parts())).error().code == Errc::not_found);
   CHECK(log.take("The stream ").empty());

@@ -44,7 +44,7 @@ std::string MemorySnapshot::owners_text() const {
 MemoryLedger::MemoryLedger(uint64_t limit, std::function<void(const std::string&)> log)
     : use_(std::make_shared<MemoryUse>()),
       log_(log ? std::move(log) : [](const std::string&) {}),
-      arrivals_(new_owner({}, "the group of connections before their login")),
+      arrivals_(new_owner({}, "the group of unauthenticated connections")),
       request_heads_(new_owner({}, "the group of incomplete HTTP requests")) {
   use_->limit = limit;
   use_->on_refusal = [this](const std::string& text) { on_refusal(text); };
@@ -193,7 +193,7 @@ void MemoryLedger::on_refusal(const std::string& text) {
     if (now_ns < next_refusal_line_ns_) return;
     next_refusal_line_ns_ = now_ns + 5 * kSecondNs;
   }
-  log_("Refusal " + std::to_string(count) + " since the start: " + text);
+  log_("Refusal " + std::to_string(count) + " since startup: " + text);
 }
 
 }  // namespace pipit

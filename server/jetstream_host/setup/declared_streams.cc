@@ -92,7 +92,7 @@ std::string read_declared_bucket(std::string_view json, js::StreamConfig& out) {
   if (bucket.storage == "memory")
     bucket.config.storage = StorageType::memory;
   else if (bucket.storage != "file")
-    return R"(storage is "file" or "memory")";
+    return R"(storage must be "file" or "memory")";
   StreamConfig stream = bucket_stream(bucket.config);
   if (!bucket.republish.text.empty())
     stream.more +=

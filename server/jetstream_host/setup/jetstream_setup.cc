@@ -148,7 +148,8 @@ void tell(const Broker& broker, const js::Settings& settings) {
   say("  Store Directory: \"" + settings.folder + "\"");
   if (!settings.domain.empty()) say("  Domain:          " + settings.domain);
   if (settings.folder == kNoDisk)
-    return broker.log.line(LogLevel::warning, "No disk is used: all streams end with the server");
+    return broker.log.line(LogLevel::warning,
+                           "No disk is used: all streams are lost when the server stops");
   say("  Sync:            " +
       (settings.sync_always
            ? std::string("always")
@@ -204,7 +205,7 @@ Result<std::unique_ptr<js::JetStream>> open_jetstream(Broker& broker, size_t des
   const auto failed = [&](Error why) {
     why.text = place + "cannot open the store in " + folder + ": " + why.text;
     if (why.sys_errno != EWOULDBLOCK) return why;
-    why.text += "; give each its own folder by `store_dir` or the flag -sd";
+    why.text += "; give each server its own folder with `store_dir` or the -sd flag";
     if (const std::string own = own_store_dir(said.domain);
         said.store_dir.empty() && !folder.starts_with(own))
       why.text += ", or create the folder " + own;

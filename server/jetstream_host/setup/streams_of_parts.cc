@@ -25,11 +25,11 @@ std::optional<PartId> part_of_stream(const js::StreamConfig& config) {
 void warn_of_streams_without_part(const Broker& broker, const js::Manager& manager) {
   for (const js::SetupRef& stream : manager.catalogue().all())
     if (const auto part = part_of_stream(stream->config); part && !broker.parts.has(*part))
-      broker.log.line(LogLevel::warning, "The stream " + proto::quoted(stream->name()) +
-                                             " of the account " +
-                                             proto::quoted(manager.settings().account) +
-                                             " belongs to the part " + std::string(name_of(*part)) +
-                                             ", which this server lacks. It stays as it is");
+      broker.log.line(LogLevel::warning,
+                      "The stream " + proto::quoted(stream->name()) + " of the account " +
+                          proto::quoted(manager.settings().account) + " belongs to the part " +
+                          std::string(name_of(*part)) +
+                          ", which this server lacks. The stream is left unchanged");
 }
 
 }  // namespace pipit

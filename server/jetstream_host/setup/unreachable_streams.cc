@@ -59,7 +59,8 @@ void warn_of_unreachable_streams(const Broker& broker, const js::JetStream& jets
     const std::string way = way_to_streams(settings->options, account, enabled.contains(account));
     if (way.empty()) continue;
     std::string line = "Streams of account " + proto::quoted(account);
-    line += " stay on the disk, but are out of reach: " + list_of_streams(names) + ". " + way;
+    line +=
+        " remain on disk, but no client can access them: " + list_of_streams(names) + ". " + way;
     broker.log.line(LogLevel::warning, line);
   }
 }

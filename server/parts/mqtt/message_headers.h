@@ -29,7 +29,6 @@ namespace pipit::mqtt {
 
 // The headers of a message without properties.
 std::string_view plain_headers(uint8_t qos);
-inline constexpr std::string_view kPlainHeaderSize = "26";
 
 // The system's clock, by which messages expire and streams date them.
 int64_t unix_time_ms();

@@ -29,7 +29,7 @@ constexpr size_t kMaxFirstPacket = 512 * 1024;
 constexpr size_t kMaxPublishHead = 256 * 1024;
 constexpr uint8_t kQos2Flag = 4;  // of a PUBLISH
 constexpr std::string_view kWrongPort =
-    "this port is for MQTT clients: HTTP and NATS have their own";
+    "this port is for MQTT clients: HTTP and NATS have their own ports";
 
 bool is_other_protocol(std::string_view bytes) {
   return bytes.starts_with("GET ") || bytes.starts_with("POST ") || bytes.starts_with("HEAD ") ||
@@ -65,12 +65,12 @@ size_t MqttConnection::parse(std::string_view& bytes) {
     if (state_ == State::expects_connect) has_spoken_ = true;
     if (state_ == State::expects_connect && frame.type != Packet::connect) {
       fail(Reason::protocol_error,
-           is_other_protocol(bytes) ? kWrongPort : "the first packet is no CONNECT");
+           is_other_protocol(bytes) ? kWrongPort : "the first packet is not a CONNECT");
       return 0;
     }
     if (framing == Framing::need_more) return 0;
     if (framing == Framing::malformed) {
-      fail(Reason::malformed_packet, "a fixed header that is not valid");
+      fail(Reason::malformed_packet, "invalid fixed header");
       return 0;
     }
     if (!fits(frame)) return 0;
@@ -93,11 +93,12 @@ size_t MqttConnection::parse(std::string_view& bytes) {
 bool MqttConnection::fits(const Frame& frame) {
   if (state_ == State::expects_connect) {
     if (frame.body_size <= kMaxFirstPacket) return true;
-    fail(Reason::packet_too_large, "a CONNECT of " + std::to_string(frame.body_size) + " bytes");
+    fail(Reason::packet_too_large,
+         "CONNECT packet too large: " + std::to_string(frame.body_size) + " bytes");
     return false;
   }
   if (max_payload_ < 0 || frame.body_size <= to_size(max_payload_) + kMaxPublishHead) return true;
-  fail(Reason::packet_too_large, "a packet of " + std::to_string(frame.body_size) + " bytes",
+  fail(Reason::packet_too_large, "packet too large: " + std::to_string(frame.body_size) + " bytes",
        CloseReason::max_payload);
   return false;
 }
@@ -108,7 +109,7 @@ void MqttConnection::handle(const Frame& frame, std::string_view body) {
       return on_publish(frame.flags, body);
     case Packet::connect:
       if (state_ == State::expects_connect) return on_connect(frame.flags, body);
-      return fail(Reason::protocol_error, "a second CONNECT");
+      return fail(Reason::protocol_error, "duplicate CONNECT packet");
     case Packet::puback:
     case Packet::pubrec:
     case Packet::pubrel:
@@ -119,7 +120,7 @@ void MqttConnection::handle(const Frame& frame, std::string_view body) {
     case Packet::unsubscribe:
       return on_unsubscribe(body);
     case Packet::pingreq:
-      if (!body.empty()) return fail(Reason::malformed_packet, "a PINGREQ with a body");
+      if (!body.empty()) return fail(Reason::malformed_packet, "PINGREQ must not have a body");
       return send({"\xd0\0", 2});
     case Packet::disconnect:
       return on_disconnect(body);
@@ -129,14 +130,15 @@ void MqttConnection::handle(const Frame& frame, std::string_view body) {
     case Packet::suback:
     case Packet::unsuback:
     case Packet::pingresp:
-      return fail(Reason::protocol_error, "a packet that only servers send");
+      return fail(Reason::protocol_error,
+                  "the client sent a packet type that only servers may send");
   }
 }
 
 void MqttConnection::on_acknowledgement(Packet type, std::string_view body) {
   proto::mqtt::Acknowledgement ack;
   if (const Reason why = read_acknowledgement(body, version_, ack); why != Reason::success)
-    return fail(why, "an acknowledgement that is not valid");
+    return fail(why, "invalid acknowledgement packet");
   if (type == Packet::pubrel) return qos2().release(ack.packet_id);
   if (type == Packet::pubrec && !is_error(ack.reason)) return on_pubrec(ack.packet_id);
   end_flight(ack.packet_id);
@@ -145,7 +147,7 @@ void MqttConnection::on_acknowledgement(Packet type, std::string_view body) {
 void MqttConnection::on_disconnect(std::string_view body) {
   proto::mqtt::DisconnectPacket packet;
   if (const Reason why = read_disconnect(body, version_, packet); why != Reason::success)
-    return fail(why, "a DISCONNECT that is not valid");
+    return fail(why, "invalid DISCONNECT packet");
   if (packet.properties.has(proto::mqtt::Property::session_expiry)) {
     if (session_expiry_s_ == 0 && packet.properties.session_expiry != 0)
       return fail(Reason::protocol_error,
@@ -219,7 +221,7 @@ void MqttConnection::on_timer(int64_t now_ns) {
   const PeerTime& time = reactor_.peer_time();
   if (keep_alive_s_ != 0 && is_reading &&
       time.is_over({last_read_ns_, keep_alive_s_ * kSilenceNsPerSecond}, now_ns))
-    return fail(Reason::keep_alive_timeout, "nothing came for 1.5 times the keep-alive",
+    return fail(Reason::keep_alive_timeout, "no packet received for 1.5 times the keep-alive",
                 CloseReason::stale_connection);
   if (tick_ns_ == 0 || !time.is_over(tick_wait(), now_ns)) return arm_timer();
   // The client's answers may wait unread, or the messages unsent.
@@ -265,8 +267,9 @@ void MqttConnection::reject(CloseReason reason, std::string_view error) {
       return admission_.await_login();
     // A NATS client waits for the server to speak first.
     if (reason == CloseReason::auth_timeout)
-      say(LogLevel::error, has_spoken_ ? std::string("no valid CONNECT in time")
-                                       : "nothing came in time: " + std::string(kWrongPort));
+      say(LogLevel::error,
+          has_spoken_ ? std::string("timed out waiting for a valid CONNECT")
+                      : "timed out waiting for the first packet: " + std::string(kWrongPort));
     return close(reason);
   }
   // A CONNACK with an error would keep some clients from coming back.
@@ -340,7 +343,7 @@ void MqttConnection::leave_for_move() {
   if (closing_ || !holds_session_) return;
   if (state_ == State::open && queue_ == nullptr)
     return mqtt_account_->sessions().mark_transient(details().name);
-  say(LogLevel::info, "Disconnected while the sessions of its account change their storage");
+  say(LogLevel::info, "Disconnected while the account's sessions move between memory and disk");
   fail(Reason::server_busy, {}, CloseReason::kicked);
 }
 

@@ -73,11 +73,11 @@ void MqttConnection::on_connect(uint8_t flags, std::string_view body) {
     const bool is_newer =
         static_cast<Version>(static_cast<uint8_t>(packet.version) & 0x7f) > Version::v5;
     version_ = is_newer ? Version::v5 : Version::v311;
-    return refuse(why, "a version of MQTT that is not supported", CloseReason::bad_client_protocol);
+    return refuse(why, "unsupported MQTT version", CloseReason::bad_client_protocol);
   }
-  if (why != Reason::success) return fail(why, "a CONNECT that is not valid");
+  if (why != Reason::success) return fail(why, "invalid CONNECT packet");
   if (flags != 0 && packet.version != Version::v31)
-    return fail(Reason::malformed_packet, "a fixed header that is not valid");
+    return fail(Reason::malformed_packet, "invalid fixed header");
   version_ = packet.version;
   is_bridge_ = packet.is_bridge;
   keep_alive_s_ = packet.keep_alive;
@@ -120,7 +120,7 @@ bool MqttConnection::accept_will(const proto::mqtt::Will& will) {
     return false;
   }
   if (will.qos == 2 && reactor_.settings().options.mqtt.reject_qos2_publish) {
-    refuse(Reason::unsupported_qos, "a will with QoS 2, which reject_qos2_publish forbids",
+    refuse(Reason::unsupported_qos, "the will has QoS 2, which reject_qos2_publish forbids",
            CloseReason::protocol_violation);
     return false;
   }
@@ -166,8 +166,8 @@ void MqttConnection::log_in(const ConnectPacket& packet) {
 void MqttConnection::on_logged_in(bool) {
   if (will_ != nullptr && max_payload_ >= 0 && will_->payload.size() > to_size(max_payload_))
     return refuse(Reason::packet_too_large,
-                  "a will of " + std::to_string(will_->payload.size()) + " bytes: max_payload is " +
-                      std::to_string(max_payload_),
+                  "the will is too large at " + std::to_string(will_->payload.size()) +
+                      " bytes: max_payload is " + std::to_string(max_payload_),
                   CloseReason::max_payload);
   if (!admission_.enter()) return;
   // A will cannot wait for its turn, so a loop of connections could publish wills beyond any rate.

@@ -47,18 +47,19 @@ void MqttConnection::on_publish(uint8_t flags, std::string_view body) {
   PublishPacket packet;
   if (const Reason why = read_publish(flags, body, version_, packet); why != Reason::success)
     return fail(why,
-                "a PUBLISH that is not valid, for example by a control character in its topic or "
+                "invalid PUBLISH packet; check for control characters in its topic or "
                 "properties");
   const bool has_only_alias = packet.topic.empty();
   if (!resolve_topic(packet)) return;
   if (max_payload_ >= 0 && packet.payload.size() > to_size(max_payload_))
     return fail(Reason::packet_too_large,
-                "a payload of " + std::to_string(packet.payload.size()) + " bytes on " +
+                "rejected a payload of " + std::to_string(packet.payload.size()) + " bytes on " +
                     proto::quoted(packet.topic) + ": max_payload is " +
                     std::to_string(max_payload_),
                 CloseReason::max_payload);
   if (packet.qos == 2 && reactor_.settings().options.mqtt.reject_qos2_publish)
-    return fail(Reason::unsupported_qos, "a PUBLISH with QoS 2, which reject_qos2_publish forbids");
+    return fail(Reason::unsupported_qos,
+                "the PUBLISH has QoS 2, which reject_qos2_publish forbids");
   stats_.count_in(packet.payload.size());
   if (has_only_alias) admission_.charge(0, packet.topic.size());
   publish_packet(packet);
@@ -69,7 +70,7 @@ bool MqttConnection::resolve_topic(PublishPacket& packet) {
   const uint16_t alias = packet.properties.topic_alias;
   if (packet.properties.has(Property::topic_alias)) {
     if (alias == 0 || alias > kMaxAlias) {
-      fail(Reason::invalid_topic_alias, "a topic alias beyond topic_alias_maximum");
+      fail(Reason::invalid_topic_alias, "the topic alias is 0 or exceeds topic_alias_maximum");
       return false;
     }
     if (aliases_ == nullptr) aliases_ = std::make_unique<std::map<uint16_t, std::string>>();
@@ -81,7 +82,8 @@ bool MqttConnection::resolve_topic(PublishPacket& packet) {
   }
   if (proto::mqtt::is_valid_topic(packet.topic)) return true;
   fail(packet.topic.empty() ? Reason::protocol_error : Reason::invalid_topic_name,
-       packet.topic.empty() ? "a PUBLISH without a topic" : "wildcards in the topic of a PUBLISH");
+       packet.topic.empty() ? "the PUBLISH has no topic"
+                            : "a PUBLISH topic must not contain wildcards");
   return false;
 }
 
@@ -103,7 +105,7 @@ void MqttConnection::publish_packet(const PublishPacket& packet) {
   std::string reply;
   if (!response.empty()) {
     if (!proto::mqtt::is_valid_topic(response))
-      return fail(Reason::protocol_error, "wildcards in a response topic");
+      return fail(Reason::protocol_error, "a response topic must not contain wildcards");
     reply = proto::mqtt::subject_of_topic(response);
   }
   const std::string subject = proto::mqtt::subject_of_topic(packet.topic);
@@ -237,11 +239,13 @@ void MqttConnection::accept_publish() {
 void MqttConnection::refuse_publish(const proto::Message& message, bool by_rights) {
   if (publishing_ != nullptr) publishing_->is_refused = true;
   if (refusals_logged() == kRefusalsLogged) return;
-  log_refusal(
-      "Publish Violation - Subject " + proto::quoted(message.subject) +
-      (by_rights || message.reply.empty() ? ""
-                                          : ", Response Topic " + proto::quoted(message.reply)) +
-      (refusals_logged() + 1 == kRefusalsLogged ? "; more of this client are not logged" : ""));
+  log_refusal("Publish Violation - Subject " + proto::quoted(message.subject) +
+              (by_rights || message.reply.empty()
+                   ? ""
+                   : ", Response Topic " + proto::quoted(message.reply)) +
+              (refusals_logged() + 1 == kRefusalsLogged
+                   ? "; further violations by this client are not logged"
+                   : ""));
 }
 
 void MqttConnection::publish_will() {

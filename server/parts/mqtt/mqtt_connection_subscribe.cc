@@ -49,13 +49,13 @@ struct MqttConnection::Subscribing {
 void MqttConnection::on_subscribe(std::string_view body) {
   proto::mqtt::SubscribePacket packet;
   if (const Reason why = read_subscribe(body, version_, packet); why != Reason::success)
-    return fail(why, "a SUBSCRIBE that is not valid");
+    return fail(why, "invalid SUBSCRIBE packet");
   bool has_shared = false;
   for (RequestedFilter& requested : packet.filters) {
     const bool is_shared = requested.filter.starts_with("$share/");
     has_shared |= is_shared;
     if (is_shared && requested.no_local)
-      return fail(Reason::protocol_error, "a shared subscription with No Local");
+      return fail(Reason::protocol_error, "a shared subscription must not set No Local");
     if (!is_bridge_) continue;
     requested.no_local = !is_shared;
     requested.retain_as_published = true;
@@ -239,7 +239,7 @@ Device::Reason MqttConnection::listen_to(std::string_view pattern, std::string_v
 void MqttConnection::on_unsubscribe(std::string_view body) {
   proto::mqtt::UnsubscribePacket packet;
   if (const Reason why = read_unsubscribe(body, version_, packet); why != Reason::success)
-    return fail(why, "an UNSUBSCRIBE that is not valid");
+    return fail(why, "invalid UNSUBSCRIBE packet");
   stats_.last_activity_ns = last_read_ns_;
   std::vector<Reason> reasons;
   reasons.reserve(packet.filters.size());

@@ -51,8 +51,7 @@ void Qos2Publishes::receive(uint16_t packet_id, ReceivedPublish&& publish) {
 // Counts the memory of a new message. False: there is no room for it, and the connection is closed.
 bool Qos2Publishes::admit(ReceivedPublish& publish) {
   if (!fits_max_pending(publish)) {
-    device_.fail(Reason::quota_exceeded,
-                 "messages with QoS 2 that wait for their PUBREL have more bytes than max_pending",
+    device_.fail(Reason::quota_exceeded, "the QoS 2 messages that await PUBREL exceed max_pending",
                  CloseReason::kicked);
     return false;
   }
@@ -147,7 +146,8 @@ void Qos2Publishes::release(uint16_t packet_id) {
   const auto found = received().find(packet_id);
   if (found == received().end()) return device_.acknowledge(Packet::pubcomp, packet_id);
   ReceivedPublish& known = found->second;
-  if (!known.is_stored) return device_.fail(Reason::protocol_error, "a PUBREL before its PUBREC");
+  if (!known.is_stored)
+    return device_.fail(Reason::protocol_error, "received PUBREL before PUBREC was sent");
   std::erase(unreleased_, packet_id);
   ++known.answers_due;
   if (!known.is_storing) store(packet_id);

@@ -31,7 +31,7 @@ MqttAccount::MqttAccount(Broker& broker, const Account& account, Service& servic
       senders_(service.senders()),
       publish_results_(publish_results_of(broker, account)),
       connected_owner_(broker.memory.new_owner(account.name, "the connected MQTT sessions")),
-      absent_owner_(broker.memory.new_owner(account.name, "the absent MQTT sessions")),
+      absent_owner_(broker.memory.new_owner(account.name, "the offline MQTT sessions")),
       locals_(broker.reactors.size()),
       sessions_(
           {[&broker](const Origin& holder) {

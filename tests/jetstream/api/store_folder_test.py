@@ -67,9 +67,9 @@ def out_of_reach(pipit):
         server.ready()
         create("ORDERS")
         create("KV_x")
-        check("out of reach" not in server.stop()[1])
+        check("no client can access them" not in server.stop()[1])
         account = "accounts { A { %s users: [{user: a, password: a}] } }"
-        named = 'Streams of account "$G" stay on the disk, but are out of reach: "ORDERS", "KV_x". '
+        named = 'Streams of account "$G" remain on disk, but no client can access them: "ORDERS", "KV_x". '
         log = start_with(account % "").stop()[1]
         check(named + "All configured users belong to other accounts" in log, log)
         start_with(account % "jetstream: enabled,")
@@ -77,7 +77,7 @@ def out_of_reach(pipit):
         create("MINE", **{"user": "a", "pass": "a"})
         server.config.write_text(CONFIG.replace("@DIR@", str(server.folder)) + account % "")
         server.send(signal.SIGHUP)
-        way = server.wait_log('account "A" .* out of reach: "MINE". .* configure `(.*)`')[1]
+        way = server.wait_log('account "A" .* no client can access them: "MINE". .* configure `(.*)`')[1]
         server.stop()
         check('account "A"' not in start_with(way).stop()[1])
 

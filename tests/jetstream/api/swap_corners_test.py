@@ -299,7 +299,7 @@ def retained_forms(store, undivided):
             device.publish("json", b'{"subject": "json"}', qos=1, retain=True)
             equal(retained_of(home), {"a/b": (b"21.5", 1), "json": (b'{"subject": "json"}', 1)})
             if is_first or not undivided:
-                home.server.wait_log(r"record 4 under .* has an unknown form")
+                home.server.wait_log(r"record 4 under .* has an unknown format")
             home.wait("$MQTT_rmsgs", consumer_count=0)
 
 

@@ -37,7 +37,7 @@ void warn_of_store(const JsApiClient& api, const std::string& text) {
 
 void log_unknown_record(const JsApiClient& api, std::string_view subject, uint64_t seq) {
   warn_of_store(api, "the stored record " + std::to_string(seq) + " under " +
-                         proto::quoted(subject) + " has an unknown form, and is not used");
+                         proto::quoted(subject) + " has an unknown format, and is ignored");
 }
 
 #if PIPIT_JETSTREAM
@@ -76,7 +76,7 @@ class Conversion : public std::enable_shared_from_this<Conversion> {
     if (!is_known)
       return warn_of_store(
           api_, stream.name() +
-                    " has an unknown form, and is used as it is: its subjects are not " + all);
+                    " has an unknown format, and is used unchanged: its subjects are not " + all);
     config.subjects.push_back(all);
     if (std::ranges::is_permutation(config.subjects, stream.config.subjects))
       config.subjects = stream.config.subjects;
@@ -156,10 +156,10 @@ class Conversion : public std::enable_shared_from_this<Conversion> {
       const bool is_repeated =
           !result.ok() && name == kRetainedStream && std::exchange(self->has_failed_, true);
       if (!result.ok() && !is_repeated && result.error().code != Errc::closed)
-        warn_of_store(
-            self->api_,
-            name + " cannot be converted from the form of nats-server before the next start: " +
-                result.error().text);
+        warn_of_store(self->api_,
+                      name +
+                          " cannot be converted from nats-server's format until the next start: " +
+                          result.error().text);
       if (--self->waiting_ == 0) self->then(self->next_);
     };
   }

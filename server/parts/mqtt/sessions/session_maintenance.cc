@@ -109,10 +109,10 @@ void SessionMaintenance::finish_remake(std::string_view stream, const Result<voi
   broker_.incidents.set_failure(*failures_.insert(which + " is gone").first, result.error().text);
   if (!std::exchange(remake_failed_, !result.ok()) && remake_failed_)
     broker_.log.line(LogLevel::error,
-                     which + " is gone, and cannot be made anew for now: " + result.error().text);
+                     which + " is gone, and cannot be recreated yet: " + result.error().text);
   if (remake_failed_) return;
   broker_.log.line(LogLevel::warning,
-                   which + " was deleted and is made anew, without the messages that it had");
+                   which + " was deleted and has been recreated; its messages are lost");
   if (stream == kQueueStream || stream == kSessionStream) {
     realm_.queues().count_remake();
     realm_.sessions().outdate(realm_.queues().remakes());
@@ -134,11 +134,11 @@ void SessionMaintenance::tend_sessions() {
       realm_.sessions().take_due(reactor_->now_ns(), options.consumer_inactive_threshold_ns,
                                  to_size(options.max_absent_sessions));
   if (due.surplus > 0 && !had_surplus_)
-    broker_.log.line(LogLevel::warning,
-                     "MQTT: more clients are away than max_absent_sessions: the sessions of those "
-                     "that are away longest are deleted, first that of " +
-                         proto::quoted(due.to_drop.back()->client_id) + ", account " +
-                         account_.name);
+    broker_.log.line(
+        LogLevel::warning,
+        "MQTT: more clients are offline than max_absent_sessions: deleting the sessions "
+        "that have been offline longest, starting with " +
+            proto::quoted(due.to_drop.back()->client_id) + ", account " + account_.name);
   had_surplus_ = due.surplus > 0;
   for (const auto& session : due.to_drop) {
     session->expiry_s = 0;
