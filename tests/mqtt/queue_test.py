@@ -150,6 +150,24 @@ def case_a_restart_brings_nothing_from_before_the_subscription():
         equal(payloads(home.keeper("lamp").take(1)), [b"after"])
 
 
+def case_the_backlog_of_a_removed_filter_does_not_return():
+    for others in (1, 40):  # the server narrows the queue of a large session without the API
+        with Home() as home:
+            lamp, hub = home.keeper("lamp", 5, [(0x21, 1)]), home.device()
+            for name in (*map(str, range(others)), "x"):
+                lamp.subscribe(name, qos=1)
+            hub.publish("0", "blocks the queue", qos=1)
+            blocker = lamp.next(acknowledge=False)
+            for number in range(2000):
+                hub.publish("x", "old", qos=1, wait=number == 1999)
+            lamp.unsubscribe("x")
+            lamp.subscribe("x", qos=1)
+            hub.publish("x", "new", qos=1)
+            lamp.acknowledge(blocker)
+            equal(lamp.next().payload, b"new")
+            wait_until(lambda home=home: home.stored("$MQTT_msgs") == 0)
+
+
 def case_a_new_subscription_gets_nothing_that_waits_for_others():
     with Home() as home:
         other, lamp, hub = home.keeper("other"), home.keeper("lamp"), home.device()
