@@ -10,7 +10,7 @@ import sys
 from contextlib import contextmanager
 
 from tests.mqtt.home import Home, payloads, run_cases
-from tests.support.nats_client import header_block
+from tests.support.nats_client import NatsClient, header_block
 from tests.support.server_process import check, equal, wait_until
 
 MESSAGE_EXPIRY = 0x02
@@ -29,8 +29,8 @@ def send(program, stream, payload, **headers):
 
 
 @contextmanager
-def offline_sessions(reactors=3, names=tuple(FILTERS)):
-    with Home(top=f"reactors: {reactors}") as home:
+def offline_sessions(reactors=3, names=tuple(FILTERS), top=""):
+    with Home(top=f"reactors: {reactors}\n{top}") as home:
         create(home, "end")
         for name in names:
             device = home.keeper(name, 5)
@@ -90,6 +90,22 @@ def case_messages_for_several_streams_keep_their_order():
             program.publish("cmd." + name, payload)
         program.flush()
         expect(home, sent)
+
+
+def case_mappings_and_imports_keep_messages_apart():
+    accounts = """no_auth_user: a, accounts {
+        A { jetstream: on, users: [ { user: a, password: a } ], exports: [ { service: cmd.a } ], mappings { in: cmd.a } }
+        B { users: [ { user: b, password: b } ], imports: [ { service: { account: A, subject: cmd.a }, to: in } ] } }"""
+    with offline_sessions(top=accounts) as home:
+        create(home, "a")
+        for user in "ab":
+            sent = [f"{user}{number}" for number in range(50)]
+            with NatsClient(home.port(), user=user, **{"pass": user}) as program:
+                headers = {each: header_block([(b"Nats-Msg-Id", each.encode())]) for each in sent}
+                program.send(b"".join(program.frame("in", each, headers[each]) for each in sent * 2))
+                program.flush()
+            properties = expect(home, sent)[0].properties
+            equal([value for _, (name, value) in properties if name == "Nats-Msg-Id"], sent[:1])
 
 
 def case_a_batch_arrives_when_it_commits_and_delays_nothing():
