@@ -32,6 +32,8 @@ constexpr js::Host::Subscription kLocalSubscription = uint64_t{1} << 63;
 
 // The bottleneck of a full client is its cid. All responsive reactors are kSharedBottleneck, and each unresponsive one has its own.
 constexpr js::Bottleneck unresponsive_reactor(size_t index) { return kOfLink | index; }
+// Shorter than kRecheckNs, so that waiting consumers notice it at their next check.
+constexpr int64_t kUnresponsiveNs = js::Host::kRecheckNs / 10 * 9;
 
 std::string sid_of_subscription(js::Host::Subscription id) {
   const std::string number = std::to_string(id & ~kLocalSubscription);
@@ -411,13 +413,11 @@ bool JsHost::lags(size_t reactor) const {
 }
 
 bool JsHost::is_late(const Progress& progress) const {
-  return progress.is_asked && reactor_.now_ns() - progress.asked_ns > kRecheckNs / 2;
+  return progress.is_asked && reactor_.now_ns() - progress.asked_ns > kUnresponsiveNs;
 }
 
 void JsHost::note_progress(size_t reactor, uint64_t taken) {
-  const Progress before = progress_[reactor];
-  progress_[reactor] = {.taken = taken, .was_late = is_late(before)};
-  if (!before.is_awaited) return;
+  if (!std::exchange(progress_[reactor], Progress{.taken = taken}).is_awaited) return;
   report_room(unresponsive_reactor(reactor));
   report_room(js::kSharedBottleneck);
 }
@@ -429,14 +429,20 @@ void JsHost::ask_for_progress(uint64_t sent) {
     Progress& progress = progress_[index];
     if (progress.is_asked || sent - progress.taken <= mail_window() / 2) continue;
     progress.is_asked = true;
-    progress.asked_ns = reactor_.now_ns();
+    progress.asked_ns = reactor_.after(0);
     reactor_.mailbox().publish();
-    broker_.reactors[index]->mailbox().post([&home = reactor_, host = origin(), index, sent] {
-      home.mailbox().post([&home, host, index, sent] {
-        if (Endpoint* const found = home.find(host))
-          static_cast<JsHost*>(found)->note_progress(index, sent);
-      });
-    });
+    Reactor& other = *broker_.reactors[index];
+    other.mailbox().post(
+        [&home = reactor_, &other, host = origin(), sent, asked_ns = progress.asked_ns] {
+          // Measured here, so that a long turn of the asking reactor does not count.
+          const bool was_late = other.after(0) - asked_ns > kUnresponsiveNs;
+          home.mailbox().post([&home, host, from = other.index(), sent, was_late] {
+            if (auto* const found = static_cast<JsHost*>(home.find(host))) {
+              found->note_progress(from, sent);
+              found->progress_[from].was_late = was_late;
+            }
+          });
+        });
   }
 }
 
