@@ -6,6 +6,10 @@
 
 import select
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import suppress
+from pathlib import Path
 
 from tests.mqtt.device import CONNACK, PUBACK, PUBCOMP, PUBREC, SUBACK, UNSUBACK, packet, text
 from tests.mqtt.home import Home, payloads, run_cases
@@ -15,12 +19,34 @@ from tests.support.server_process import check, equal, wait_until
 from tests.support.slow_disk import SlowDisk
 
 DEVICES = 200
-SHARED = DEVICES // 4  # far more than a row needs, because a busy machine spreads the requests over more fsyncs
+SHARED = DEVICES // 8  # a row needs about 5
+NONE = 5  # the store also syncs for its background work; another case proves that these rows wait for no fsync
 ID = b"\0\7"
 
 
 def publish(first, topic, payload=b"x", packet_id=ID):
     return packet(first, text(topic) + packet_id + payload)
+
+
+def is_idle(home):
+    with suppress(OSError):  # a thread has just ended
+        return all(") R " not in path.read_text() for path in Path(f"/proc/{home.process.pid}/task").glob("*/stat"))
+    return False
+
+
+def count_syncs(home, disk, sending, action):
+    """Each fsync lasts until the server is idle and `sending` is free, so the machine's speed does not matter."""
+    before = disk.syncs()
+    with ThreadPoolExecutor() as pool, disk.holding():
+        running = pool.submit(action)
+        while not running.done():
+            with sending:
+                wait_until(lambda: all(is_idle(home) for _ in range(3)))
+                disk.release()
+            wait([running], 0.02)
+            disk.hold()
+    running.result()
+    return disk.syncs() - before
 
 
 def case_concurrent_devices_share_their_fsyncs():
@@ -29,9 +55,10 @@ def case_concurrent_devices_share_their_fsyncs():
         archive.subscribe("out/#", qos=2)
         archive.goodbye()
         devices = {f"d{number}": home.keeper(f"d{number}") for number in range(DEVICES)}
+        sending = threading.Lock()
 
         def exchange(request, answer):
-            with disk.holding():
+            with sending:
                 for name, device in devices.items():
                     device.send(request(name))
             for device in devices.values():
@@ -41,7 +68,7 @@ def case_concurrent_devices_share_their_fsyncs():
             exchange(lambda name: packet(0x82, ID + text(prefix + name) + bytes([qos])), SUBACK)
 
         def reconnect(clean):
-            with disk.holding():
+            with sending:
                 for name, device in devices.items():
                     device.goodbye()
                     devices[name] = home.keeper(name, clean=clean, expect=None)
@@ -56,13 +83,12 @@ def case_concurrent_devices_share_their_fsyncs():
             exchange(lambda name: publish(0x33, "state/" + name, payload), PUBACK)
             wait_until(lambda: home.stored("$MQTT_rmsgs") == (DEVICES if payload else 0))
 
-        # The store may finish earlier work during a row that needs no fsync. The next case proves that nothing waits.
         rows = [
             ("subscribe with QoS 1", SHARED, lambda: subscribe("a/", 1)),
             ("subscribe with QoS 2", SHARED, lambda: subscribe("b/", 2)),
-            ("repeat a subscription", 2, lambda: subscribe("b/", 2)),
-            ("resume a session", 2, lambda: reconnect(False)),
-            ("QoS 1 that nobody stores", 2, lambda: [each.publish("nobody", qos=1) for each in devices.values()]),
+            ("repeat a subscription", NONE, lambda: subscribe("b/", 2)),
+            ("resume a session", NONE, lambda: reconnect(False)),
+            ("QoS 1 that nobody stores", NONE, lambda: [each.publish("nobody", qos=1) for each in devices.values()]),
             ("QoS 1 for a session", SHARED, lambda: exchange(lambda name: publish(0x32, "out/" + name), PUBACK)),
             ("QoS 2", SHARED, publish_once),
             ("set a retained value", SHARED, lambda: retain(b"on")),
@@ -72,9 +98,7 @@ def case_concurrent_devices_share_their_fsyncs():
         ]
         disk.set_delay(50)
         for row, allowed, action in rows:
-            before = disk.syncs()
-            action()
-            count = disk.syncs() - before
+            count = count_syncs(home, disk, sending, action)
             print(f"# {row}: {count} fsyncs for {DEVICES} devices")
             check(count <= allowed, row, count)
         disk.set_delay(0)
