@@ -422,7 +422,7 @@ def wildcards_show_the_rooms_that_one_may_read():
 
 
 def a_rule_for_the_wildcard_reveals_no_other_room():
-    with ServerProcess(PIPIT, config(eve='"chat.lobby", "chat.zoo", "$PIPIT.>"')) as server:
+    with ServerProcess(PIPIT, config(eve='"chat.lobby", "chat.zoo", "$PIPIT.>", "_INBOX.>"')) as server:
         _ann, eve = user(server, "ann", "chat.lobby", "chat.staff"), user(server, "eve")
         for subject in ("$PIPIT.PRESENCE.chat.staff", "$PIPIT.COUNT.chat.staff", "$PIPIT.AFTER.0.chat.*"):
             eve.send(f"SUB {subject} 1")
@@ -432,6 +432,9 @@ def a_rule_for_the_wildcard_reveals_no_other_room():
         _ben = user(server, "ben", "chat.staff", "chat.zoo")
         equal(lists.until(lobby={"ann"}, zoo={"ben"}).seen, {"lobby", "zoo"})
         equal(counts.until(lobby=1, zoo=1).seen, {"lobby", "zoo"})
+        reload(server, config(eve='"chat.zoo", "$PIPIT.>", "_INBOX.>"'), 1)
+        lists.until(zoo={"ben"})
+        counts.until(zoo=1)
 
 
 def a_denied_list_leaves_the_count():

@@ -183,7 +183,10 @@ export class Account {
 
   /** @param {string} url @param {unknown} proof @returns {Promise<Login | null>} */
   async #post(url, proof) {
-    const fail = (/** @type {string} */ what) => (/** @type {unknown} */ cause) => { throw new TypeError(`The login service ${what}.`, { cause }); };
+    const fail = (/** @type {string} */ what) => (/** @type {Error} */ cause) => {
+      if (cause.name === "TimeoutError") throw new DOMException("The login service did not answer in time.", cause.name);
+      throw new TypeError(`The login service ${what}.`, { cause });
+    };
     const answer = await fetch(url, { method: "POST", body: JSON.stringify(proof ?? {}), signal: AbortSignal.timeout(kRequestMs) })
       .catch(fail("is unreachable, or its CORS headers do not allow this page"));
     if (answer.status === 401 || answer.status === 403) return null;

@@ -192,7 +192,7 @@ export class Outbox {
     const { id, subject } = entry;
     ids.add(id);
     // Each attempt checks the deadline, because timers are late in a hidden tab or on a device that has slept.
-    for (let failures = 0; session.isOpen && this.#entries.has(id) && this.#checkDeadline(entry);) {
+    for (let failures = 0, hasSearched = false; session.isOpen && this.#entries.has(id) && this.#checkDeadline(entry);) {
       try {
         if (this.#isSettledElsewhere(entry)) {
           this.#settle(entry, 0);
@@ -209,9 +209,14 @@ export class Outbox {
         }
       } catch (error) {
         if (!session.isOpen || !this.#entries.has(id)) break;
-        if (isFinal(error, entry)) {
+        if (isFinal(error, entry) && textOf(error).startsWith("wrong last") && !hasSearched) {
+          // A stream checks conditions before ids, so an earlier attempt of this very message may have made the condition fail.
+          entry.checked = 0;
+          hasSearched = true;
+        } else if (isFinal(error, entry)) {
           this.#settle(entry, new SendError(textOf(error), waitingOf(entry)));
         } else {
+          hasSearched = false;
           entry.error = textOf(error);
           this.#page.changed();
           await session.sleep(backoffMs(failures++));
