@@ -77,27 +77,28 @@ const StreamSample* largest(const HealthFigures& now) {
 std::string advice_for_own(const StreamSample& stream) {
   return stream.owner == StreamOwner::outbox
              ? "The outbox " + name_text(stream.name) +
-                   " becomes smaller when the hub takes its messages, or by its max_bytes and "
-                   "max_age. "
+                   " shrinks when the hub accepts its messages, or when its max_bytes or max_age "
+                   "deletes them. "
              : name_text(stream.name) +
                    " belongs to MQTT: max_queued_messages, max_retained_bytes and "
-                   "consumer_inactive_threshold limit what that stores. ";
+                   "consumer_inactive_threshold limit its size. ";
 }
 
 void judge_disk(const HealthFigures& now, std::vector<HealthReason>& reasons) {
   const int64_t hour = 60 * now.minute_ns;
   if (now.disk_full_in_ns < 0 || now.disk_full_in_ns >= 24 * hour) return;
   const bool soon = now.disk_full_in_ns < hour;
-  HealthReason reason{soon ? HealthKind::disk_full_soon : HealthKind::disk_full_later,
-                      soon ? "The disk is full within an hour" : "The disk is full within a day",
-                      {},
-                      {}};
-  reason.what = "The disk is full in about " + span_text(now.disk_full_in_ns);
+  HealthReason reason{
+      soon ? HealthKind::disk_full_soon : HealthKind::disk_full_later,
+      soon ? "The disk will be full within an hour" : "The disk will be full within a day",
+      {},
+      {}};
+  reason.what = "The disk will be full in about " + span_text(now.disk_full_in_ns);
   reason.more = size_text(now.store.disk_free) + " of " + size_text(now.store.disk_size) +
                 " are free, and " + size_text(now.disk_growth) + " are used up each second.";
   if (now.grows_by_others) {
     reason.more += " All streams together hold " + size_text(now.store.storage) + ".";
-    reason.todo = "Other files than those of streams fill the disk of " + now.store.folder +
+    reason.todo = "Files other than streams are filling the disk of " + now.store.folder +
                   ". Find the program that writes them, or give the store a disk of its own. ";
   } else if (const StreamSample* const stream = largest(now)) {
     reason.more += " The largest stream is " + name_text(stream->name) + " with " +
@@ -110,7 +111,7 @@ void judge_disk(const HealthFigures& now, std::vector<HealthReason>& reasons) {
     reason.stream = stream->name;
     reason.show = Show::stream;
   }
-  reason.todo += "Once the disk is full, streams take no messages.";
+  reason.todo += "Once the disk is full, streams reject new messages.";
   reasons.push_back(std::move(reason));
 }
 
@@ -124,7 +125,7 @@ void judge_storage_limit(const HealthFigures& now, std::vector<HealthReason>& re
   const StorageRefusal& refusal = store.storage_refusal;
   const bool refused = now.now_ns - refusal.at_ns < now.minute_ns;
   if (!full && !refused) return;
-  HealthReason reason{HealthKind::storage_limit, "Streams hold all they may", {}, {}};
+  HealthReason reason{HealthKind::storage_limit, "JetStream storage limit reached", {}, {}};
   reason.what = reason.text;
   const bool memory = full ? !files_full : refusal.memory;
   if (!full && refusal.account_limits) {
@@ -145,7 +146,8 @@ void judge_storage_limit(const HealthFigures& now, std::vector<HealthReason>& re
   });
   const bool found = most != store.largest.end();
   if (!full && found && most->owner == StreamOwner::outbox)
-    reason.more += " An outbox without max_bytes holds at most three times what is free.";
+    reason.more +=
+        " An outbox without max_bytes holds at most three times the remaining free space.";
   reason.todo += found && most->owner != StreamOwner::none
                      ? ". Until then new messages are refused. " + advice_for_own(*most)
                      : ", or purge a stream. Until then new messages are refused.";
@@ -168,7 +170,7 @@ constexpr auto kMemoryHolders = std::to_array<MemoryHolder>({
     {"MQTT sessions, queues and retained messages",
      "lower max_queued_messages, max_absent_sessions or max_retained_bytes"},
     {"outboxes", "use fewer outboxes"},
-    {"answers of monitoring", "ask for shorter lists"},
+    {"monitoring responses", "ask for shorter lists"},
     {"caches of the store", "delete streams"},
     {"indexes of streams", "purge or delete streams"},
     {"writes that wait for the disk", "use a faster disk"},
@@ -198,7 +200,7 @@ void judge_memory(const MemorySnapshot& memory, const HealthFigures& now,
       (is_at_limit && memory.total > memory.limit
            ? "The server exceeds it with " + size_text(memory.total) +
                  ", because it does not drop what is stored."
-           : "Clients were closed, or something was dropped or refused; the log says what.");
+           : "The server has disconnected clients, dropped data or refused requests; see the log.");
   if (const std::string owners = memory.owners_text(); !owners.empty())
     reason.more += " The largest owners are " + owners + ".";
   if (!memory.refusal.empty()) reason.more += " The latest refusal: " + memory.refusal + ".";
@@ -220,12 +222,13 @@ void judge_streams(const HealthFigures& now, std::vector<HealthReason>& reasons)
     if (stream.discard_new && now.now_ns - stream.refused_full_ns < now.minute_ns)
       say(HealthKind::stream_full, name_text(stream.name) + " is full and refuses messages",
           count_text(stream.refused[2], "message was", "messages were") + " refused so far.",
-          "Raise its limits, or let it remove the oldest (discard: old).");
+          "Raise its limits, or let it remove its oldest messages (discard: old).");
     if (!stream.refused_queue.empty())
       say(HealthKind::dead_letters_refused,
           name_text(stream.name) + " refuses the dead letters of " +
               name_text(stream.refused_queue),
-          "The cause: " + stream.letters_refusal + ".", "Create it again with other settings.");
+          "The cause: " + stream.letters_refusal + ".",
+          "Recreate the dead-letter stream with other settings.");
     if (stream.lost > 0)
       reasons.push_back(damaged_messages(stream.account, stream.name, stream.lost));
   }
@@ -270,13 +273,13 @@ void judge_lost_link(const LeafnodeInfo& remote, const HealthFigures& now,
   };
   if (std::ranges::any_of(reasons, is_same)) return;
   reason.what = reason.text;
-  reason.more = "For " + span_text(now.now_ns - remote.start_ns) +
+  reason.more = "It has been down for " + span_text(now.now_ns - remote.start_ns) +
                 (remote.fault.empty() ? "" : ": " + name_text(remote.fault)) + ". ";
   reason.more += outbox == nullptr ? "Messages for the other server are lost meanwhile."
                                    : count_text(outbox->waiting, "message waits", "messages wait") +
                                          " in the outbox " + name_text(outbox->stream) + ".";
   reason.todo =
-      "Check the other server, the network, and the address and login of the remote. The broker "
+      "Check the other server, the network, and the address and login of the remote. This server "
       "keeps trying to connect.";
   reason.show = Show::links;
   reasons.push_back(std::move(reason));
@@ -296,7 +299,8 @@ void judge_links(const HealthFigures& now, std::vector<HealthReason>& reasons) {
     HealthReason& reason = reasons.emplace_back(stalled_outbox(
         outbox.account, outbox.stream, "The reason: " + name_text(outbox.warning) + ".",
         "Change the setting that the reason names."));
-    reason.what = reason.text = "A setting hinders the outbox " + name_text(outbox.stream);
+    reason.what = reason.text =
+        "There is a configuration problem with the outbox " + name_text(outbox.stream);
   }
 }
 
@@ -326,8 +330,9 @@ void judge_own_consumer(const ConsumerSample& consumer, const HealthFigures& now
           waits + ", and " + stream + " removes them before they are sent.",
           "Raise the limits of " + stream + ".");
     else if (!consumer.is_absent)
-      say(HealthKind::slower, client + " is slower than its messages",
-          waits + ", and they become more.", "Let it acknowledge faster, or subscribe to less.");
+      say(HealthKind::slower, client + " is falling behind",
+          waits + ", and the backlog is growing.",
+          "Make the client acknowledge faster, or subscribe to fewer topics.");
     return;
   }
   const OutboxInfo* const outbox = find_outbox(now, consumer.account, consumer.stream);
@@ -338,13 +343,12 @@ void judge_own_consumer(const ConsumerSample& consumer, const HealthFigures& now
   else if (consumer.trouble == Trouble::will_miss)
     say(HealthKind::will_miss, "The hub will miss messages of the outbox " + stream,
         waits + ", and the outbox deletes the oldest before they are sent.",
-        "Raise max_bytes or max_age of the outbox, unless the hub can take them soon.");
+        "Raise max_bytes or max_age of the outbox, unless the hub can accept the messages soon.");
   else if (outbox->fault.empty() &&
            !has_lost_link(now, *outbox))  // else judge_links() names the cause
-    reasons.push_back(stalled_outbox(consumer.account, consumer.stream,
-                                     waits + ", some for more than five minutes.",
-                                     "Check that the remote is not disabled, and that the line "
-                                     "carries as much as is published."));
+    reasons.push_back(stalled_outbox(
+        consumer.account, consumer.stream, waits + ", some for more than five minutes.",
+        "Check that the remote is not disabled, and that the link has enough bandwidth."));
 }
 
 void judge_consumer(const ConsumerSample& consumer, const HealthFigures& now,
@@ -369,22 +373,23 @@ void judge_consumer(const ConsumerSample& consumer, const HealthFigures& now,
     say(kind, what, what, std::move(more), std::move(todo));
   };
   const auto say_unread = [&](std::string more) {
-    say_always(HealthKind::unread, "Nobody reads " + stream + " for " + name, std::move(more),
-               "Start its program, or delete the consumer.");
+    say_always(HealthKind::unread, "No client is reading " + stream + " for " + name,
+               std::move(more), "Start the consumer's application, or delete the consumer.");
   };
   switch (consumer.trouble) {
     case ConsumerSample::Trouble::none:
       return;
     case ConsumerSample::Trouble::stopped: {
-      std::string more = (consumer.waiting > 0 ? waits + ", the first for " + since + ". " : "") +
-                         "All " + count_text(static_cast<uint64_t>(consumer.max_ack_pending)) +
-                         " that it may hold are unacknowledged, so it gets no more.";
+      std::string more =
+          (consumer.waiting > 0 ? waits + ", the oldest for " + since + ". " : "") + "All " +
+          count_text(static_cast<uint64_t>(consumer.max_ack_pending)) +
+          " messages that max_ack_pending allows are unacknowledged, so delivery has stopped.";
       // A client that subscribes for each fetch may have no subscription now, but it gets messages again.
       if (!consumer.has_listener && now.now_ns - consumer.delivered_ns >= 5 * now.minute_ns)
         return say_unread(std::move(more));
       return say_always(
           HealthKind::stopped, name + " has stopped reading " + stream, std::move(more),
-          "Look into the logs of " + clients + ": they receive, but do not acknowledge.");
+          "Check the logs of " + clients + ": they receive messages, but do not acknowledge them.");
     }
     case ConsumerSample::Trouble::will_miss:
       return say(HealthKind::will_miss, name + " will miss messages of " + stream,
@@ -392,12 +397,12 @@ void judge_consumer(const ConsumerSample& consumer, const HealthFigures& now,
                      ? name + " is missing messages of " + stream
                      : name + " will miss messages in " + span_text(consumer.misses_in_ns),
                  waits + ", and " + stream + " removes them before they are read.",
-                 "Let it read faster, or raise the limits of " + stream + ".");
+                 "Make the consumer read faster, or raise the limits of " + stream + ".");
     case ConsumerSample::Trouble::unread:
-      return say_unread(waits + ", the first for " + since + ".");
+      return say_unread(waits + ", the oldest for " + since + ".");
     case ConsumerSample::Trouble::slower:
       return say_always(HealthKind::slower, name + " is slower than its stream",
-                        waits + ", the first for " + since + ", and they become more.",
+                        waits + ", the oldest for " + since + ", and the backlog is growing.",
                         "Start a second reader, or fetch more at a time.");
   }
 }
@@ -415,11 +420,12 @@ void judge_clients(const Broker& broker, const HealthFigures& now,
       reason.more = "The system refuses new connections: " +
                     std::string(std::strerror(now.refusal.sys_errno)) + ".";
       reason.todo =
-          "Raise the limit of open files (LimitNOFILE, ulimit -n), or see who holds most "
-          "connections.";
+          "Raise the limit of open files (LimitNOFILE, ulimit -n), or find the clients with the "
+          "most connections.";
     } else {
-      reason.more = count_text(now.clients) + " are connected, as many as max_connections allows.";
-      reason.todo = "Raise max_connections, or see who holds most connections.";
+      reason.more =
+          count_text(now.clients) + " clients are connected, as many as max_connections allows.";
+      reason.todo = "Raise max_connections, or find the clients with the most connections.";
     }
     reasons.push_back(std::move(reason));
   }
@@ -438,19 +444,22 @@ void judge_clients(const Broker& broker, const HealthFigures& now,
   }
   for (const auto& [who, how] : clients) {
     const std::string name = name_text(std::get<0>(who));
-    HealthReason reason{HealthKind::cut_off, name + " was cut off", std::get<1>(who), {}};
-    reason.what = name + " was cut off " +
+    HealthReason reason{
+        HealthKind::cut_off, name + " was disconnected as a slow consumer", std::get<1>(who), {}};
+    reason.what = name + " was disconnected as a slow consumer " +
                   (how.times == 1 ? "once" : count_text(how.times) + " times") + " in 10 minutes";
-    reason.more = "It did not read what it subscribed to. What was unsent (" +
-                  size_text(how.last->unsent) + ") is lost to it.";
-    reason.todo = "Let it subscribe to less, or read by a consumer, which waits for it.";
+    reason.more = "The client did not read fast enough. Its pending data (" +
+                  size_text(how.last->unsent) + ") was dropped.";
+    reason.todo =
+        "Subscribe to fewer subjects, or use a JetStream consumer, which delivers at the client's "
+        "pace.";
     if (how.lost.all > 0) {
       reason.more =
           "Its link was too slow for what it subscribed to: " + std::string(how.last->reason) +
           ". " + lost_text(how.lost) + ".";
       reason.todo =
-          "Let its clients subscribe to less, or read by a consumer or a source, which wait for "
-          "the line.";
+          "Subscribe to fewer subjects across the link, or use a consumer or source, which adapts "
+          "to the link's speed.";
     }
     reason.show = Show::clients;
     reasons.push_back(std::move(reason));
@@ -460,7 +469,7 @@ void judge_clients(const Broker& broker, const HealthFigures& now,
     if (times < kFailedLogins) continue;
     HealthReason reason{HealthKind::failed_logins, "Logins from " + each.ip + " fail", {}, {}};
     reason.what = count_text(times) + " failed logins from " + each.ip + " in 10 minutes";
-    reason.more = each.users.empty() ? "" : "As " + joined(each.users) + ".";
+    reason.more = each.users.empty() ? "" : "User names tried: " + joined(each.users) + ".";
     reason.todo =
         "Block the address, or set max_failed_logins_per_minute. If it is yours, correct its "
         "password.";
@@ -472,7 +481,7 @@ void judge_clients(const Broker& broker, const HealthFigures& now,
 void check_start(const Incidents& incidents, std::vector<HealthReason>& reasons) {
   if (auto [changes, advice] = incidents.outdated_import(); !changes.empty()) {
     HealthReason reason{
-        HealthKind::import_outdated, "nats-server has written since the import", {}, {}};
+        HealthKind::import_outdated, "nats-server has changed its store since the import", {}, {}};
     reason.what = reason.text;
     reason.more = std::move(changes);
     reason.todo = std::move(advice);
@@ -483,10 +492,10 @@ void check_start(const Incidents& incidents, std::vector<HealthReason>& reasons)
                         "The configuration of " + name_text(stream) + " is not applied", account,
                         stream};
     reason.what = reason.text;
-    reason.more = why + ". What is stored stays as it is.";
+    reason.more = why + ". The stored data is unchanged.";
     reason.todo =
-        "Correct the configuration, or change or delete the stream that is in its way. Then reload "
-        "the broker.";
+        "Correct the configuration, or change or delete the conflicting stream. Then reload the "
+        "server.";
     reasons.push_back(std::move(reason));
   }
 }
@@ -501,20 +510,21 @@ void judge_configuration(const Listeners& listeners, const HealthFigures& now,
     const int64_t end = proto::Timestamp{unix_seconds}.unix_ns();
     const bool over = end <= now.now_ns;
     HealthReason reason{over ? HealthKind::certificate_ended : HealthKind::certificate,
-                        which + (over ? " has ended" : " ends soon"),
+                        which + (over ? " has expired" : " expires soon"),
                         {},
                         {}};
-    reason.what = over ? reason.text : which + " ends in " + span_text(end - now.now_ns);
+    reason.what = over ? reason.text : which + " expires in " + span_text(end - now.now_ns);
     reason.more = over ? "Clients that check it refuse to connect."
                        : "From then on clients that check it refuse to connect.";
-    reason.todo = "Renew " + file + ", then reload the broker (pipit --signal reload).";
+    reason.todo = "Renew " + file + ", then reload the server (pipit --signal reload).";
     reasons.push_back(std::move(reason));
   }
   if (now.reload_error.empty()) return;
-  HealthReason reason{HealthKind::reload, "The new configuration was not taken", {}, {}};
+  HealthReason reason{HealthKind::reload, "Configuration reload failed", {}, {}};
   reason.what = reason.text;
   reason.more = now.reload_error + ".";
-  reason.todo = "The old one holds. Correct the file, then reload the broker again.";
+  reason.todo =
+      "The previous configuration remains in effect. Correct the file, then reload again.";
   reasons.push_back(std::move(reason));
 }
 
@@ -530,7 +540,7 @@ HealthReason damaged_messages(const std::string& account, const std::string& str
                       account, stream};
   reason.what = count_text(count, "message", "messages") + " of " + name_text(stream) +
                 (count == 1 ? " is damaged" : " are damaged");
-  reason.more = "They cannot be read any more. All others can.";
+  reason.more = "Damaged messages cannot be read. The other messages are intact.";
   reason.todo = "Check the disk, then restore a backup.";
   reason.show = Show::stream;
   return reason;
@@ -556,10 +566,10 @@ std::vector<HealthReason> judge_health(const Broker& broker) {
     reason.text += colon == std::string::npos ? fault->text : fault->text.substr(colon + 2);
     reason.what = full ? "The disk is full" : "Messages cannot be stored";
     reason.more = fault->text + ". New messages are refused.";
-    reason.todo = full ? "Purge or delete a stream, or make room on the disk. Publishing then goes "
-                         "on by itself."
-                       : "Bring back the files of the store, or repair the disk. Publishing then "
-                         "goes on by itself.";
+    reason.todo = full ? "Purge or delete a stream, or make room on the disk. Publishing then "
+                         "resumes automatically."
+                       : "Restore the store's files, or repair the disk. Publishing then resumes "
+                         "automatically.";
     reasons.push_back(std::move(reason));
   }
   for (auto& [account, stream, why] : broker.streams->unopened_streams()) {
@@ -586,13 +596,16 @@ std::vector<HealthReason> judge_health(const Broker& broker, const Listeners& li
                                        const HealthFigures& figures) {
   std::vector<HealthReason> reasons = judge_health(broker);
   const StreamSample* const most = largest(figures);
+  std::optional<Error> fault;
+  if (broker.streams != nullptr) fault = broker.streams->store_fault();
+  const bool is_disk_full = fault && fault->sys_errno == ENOSPC;
   for (HealthReason& each : reasons)
-    if (each.kind == HealthKind::store && each.what == "The disk is full" && most != nullptr) {
+    if (each.kind == HealthKind::store && is_disk_full && most != nullptr) {
       each.todo = most->owner != StreamOwner::none
                       ? advice_for_own(*most) + "Make room in "
                       : "Purge or delete a stream (" + name_text(most->name) +
                             " is the largest), or make room in ";
-      each.todo += figures.store.folder + ". Publishing then goes on by itself.";
+      each.todo += figures.store.folder + ". Publishing then resumes automatically.";
       each.account = most->account;
       each.stream = most->name;
       each.show = Show::stream;

@@ -18,20 +18,19 @@ void judge_jobs(const ConsumerSample& consumer, int64_t now_ns,
                        HealthReason::Show::stream});
   };
   if (consumer.gave_up) {
-    std::string seqs = consumer.given_up_seqs.size() == 1 ? "number" : "numbers";
+    std::string seqs = consumer.given_up_seqs.size() == 1 ? "sequence" : "sequences";
     for (const uint64_t seq : consumer.given_up_seqs)
       seqs += (seq == consumer.given_up_seqs.front()  ? " "
                : seq == consumer.given_up_seqs.back() ? " and "
                                                       : ", ") +
               count_text(seq);
-    add(Kind::gave_up, name + " gave up messages of " + stream,
-        name + " gave up " + count_text(consumer.given_up, "message", "messages"),
+    add(Kind::gave_up, name + " gave up on messages of " + stream,
+        name + " gave up on " + count_text(consumer.given_up, "message", "messages"),
         consumer.jobs && consumer.jobs->lacks_receiver
-            ? "They were terminated or have reached max_deliver, and wait for a receiver of dead "
-              "letters."
-            : "They were delivered as often as they may be (max_deliver), and never acknowledged.",
-        "Look into why it fails on them: " + seqs + " of " + stream +
-            ". Then delete them, or let a stream with pipit.dead_letters_of take them.");
+            ? "They were terminated or have reached max_deliver, and wait for a dead-letter stream."
+            : "They reached max_deliver without an acknowledgement.",
+        "Find out why these messages fail: " + seqs + " of " + stream +
+            ". Then delete them, or create a dead-letter stream with pipit.dead_letters_of.");
   }
   if (!consumer.jobs) return;
   const JobQueueFigures& jobs = *consumer.jobs;
@@ -44,7 +43,7 @@ void judge_jobs(const ConsumerSample& consumer, int64_t now_ns,
         "Make room in " + receiver + ", change its settings, or create it again." +
             (jobs.first_dying == 0
                  ? ""
-                 : " To drop a job instead, delete its message: the first is number " +
+                 : " To drop a job instead, delete its message: the first is sequence " +
                        count_text(jobs.first_dying) + " of " + stream + "."));
   }
   if (jobs.has_new_letters)
@@ -52,7 +51,7 @@ void judge_jobs(const ConsumerSample& consumer, int64_t now_ns,
         name + " has sent " +
             count_text(jobs.max_deliver_letters + jobs.terminated_letters, "dead letter",
                        "dead letters"),
-        "Since the start, " + count_text(jobs.max_deliver_letters) + " reached max_deliver and " +
+        "Since startup, " + count_text(jobs.max_deliver_letters) + " reached max_deliver and " +
             count_text(jobs.terminated_letters) + " were terminated.",
         "Read them in " + receiver + ", and replay them when the cause is fixed.");
   if (jobs.stuck_seq != 0)
@@ -60,7 +59,7 @@ void judge_jobs(const ConsumerSample& consumer, int64_t now_ns,
         "The key " + name_text(jobs.stuck_key) + " of " + name + " is stuck",
         count_text(jobs.stuck_held, "job is", "jobs are") + " held, for " +
             span_text(now_ns - jobs.stuck_ns) + " now.",
-        "Look into why its job does not end: number " + count_text(jobs.stuck_seq) + " of " +
+        "Find out why this job does not finish: sequence " + count_text(jobs.stuck_seq) + " of " +
             stream + ".");
 }
 

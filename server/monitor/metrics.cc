@@ -304,7 +304,8 @@ void write_outbox_metrics(MetricWriter& out, std::string_view labels,
   using enum MetricType;
   write("waiting_messages", "Messages that the hub has not acknowledged", gauge,
         &OutboxInfo::waiting);
-  write("waiting_bytes", "Bytes of these messages", gauge, &OutboxInfo::waiting_bytes);
+  write("waiting_bytes", "Bytes that the hub has not acknowledged", gauge,
+        &OutboxInfo::waiting_bytes);
   write("sent_messages_total", "Messages that the hub has acknowledged", counter,
         &OutboxInfo::sent);
   write("repeated_messages_total", "Messages that were sent again although the hub may have them",
@@ -323,7 +324,7 @@ void write_process_metrics(MetricWriter& out, std::string_view labels,
   out.sample(labels, seen.mem_limit);
   out.begin("pipit", "process", "open_files", "Open files, connections included");
   out.sample(labels, seen.open_files);
-  out.begin("pipit", "process", "open_files_limit", "Most files that the process may have open");
+  out.begin("pipit", "process", "open_files_limit", "Maximum number of open files");
   out.sample(labels, seen.open_files_limit);
 }
 
@@ -332,13 +333,14 @@ void write_reactor_metrics(MetricWriter& out, std::string_view labels, const Mon
   for (const ReactorSnapshot& reactor : in.reactors)
     longest_us = std::max(longest_us, reactor.longest_turn_us);
   out.begin("pipit", "reactor", "longest_turn_seconds",
-            "Longest turn of a reactor in the last one to two minutes; its clients wait meanwhile");
+            "Longest event loop iteration in the last one to two minutes; the reactor's clients "
+            "wait meanwhile");
   out.sample(labels, static_cast<double>(longest_us) / 1e6);
 }
 
 // The other figures of the ledger come from /varz.
 void write_memory_metrics(MetricWriter& out, std::string_view labels, const MemorySnapshot& now) {
-  out.begin("pipit", "memory", "bytes", "Memory of the server, by what holds it");
+  out.begin("pipit", "memory", "bytes", "Memory usage of the server, by category");
   for (size_t i = 0; i < kMemoryKinds; ++i)
     out.sample(metric_labels(labels, {{"kind", name_of(static_cast<MemoryKind>(i))}}),
                now.bytes[i]);
@@ -350,7 +352,7 @@ void write_health_state(MetricWriter& out, std::string_view labels,
   out.begin("pipit", "health", "state", "0: healthy, 1: needs attention, 2: in trouble");
   out.sample(labels, uint64_t{trouble ? 2U : reasons.empty() ? 0U : 1U});
   if (reasons.empty()) return;
-  out.begin("pipit", "health", "reason", "1 for each reason why the server is not well");
+  out.begin("pipit", "health", "reason", "1 for each active health warning");
   for (const HealthReason& reason : reasons)
     out.sample(metric_labels(labels, {{"reason", reason.text},
                                       {"kind", kind_name(reason.kind)},

@@ -159,7 +159,7 @@ struct MonitorHttp::Impl {
       arm(kUnreadDeadlineNs);
     }
     void turn_away() {
-      answer(response(503, kText, "too many requests wait for an answer\n", "", head_only_));
+      answer(response(503, kText, "too many requests are pending\n", "", head_only_));
       end();
     }
     bool ended() const { return ended_; }

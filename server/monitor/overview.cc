@@ -351,13 +351,14 @@ void Overview::note_events(const HealthFigures& figures) {
     if (each.number <= cut_off_told_) continue;
     cut_off_told_ = each.number;
     const std::string name = name_text(each.name.empty() ? each.user : each.name);
-    events_.add(each.at_ns, Level::attention,
-                "Cut off: " + (name.empty() ? each.ip : name + " (" + each.ip + ")") + ", " +
-                    size_text(each.unsent) + " unsent");
+    events_.add(
+        each.at_ns, Level::attention,
+        "Slow consumer disconnected: " + (name.empty() ? each.ip : name + " (" + each.ip + ")") +
+            ", " + size_text(each.unsent) + " unsent");
   }
   if (const int64_t since = broker_.settings()->since_wall_ns; since != settings_since_ns_) {
     settings_since_ns_ = since;
-    events_.add(since, Level::good, "The configuration was read again");
+    events_.add(since, Level::good, "The configuration was reloaded");
   }
 
   std::vector<HealthReason> before =
@@ -387,7 +388,7 @@ void Overview::note_events(const HealthFigures& figures) {
       reasons.push_back(std::move(reason));
       continue;
     }
-    events_.add(now, Level::good, "Over: " + reason.text);
+    events_.add(now, Level::good, "Resolved: " + reason.text);
     broker_.log.line(LogLevel::info, "Health: over: " + logged_text(reason));
   }
   std::ranges::stable_sort(reasons, {}, &HealthReason::kind);

@@ -82,7 +82,7 @@ std::string fault_of_page_client(const Broker& broker, const net::HttpHead& head
   const bool by_address =
       net::equals_ignoring_case(host, "localhost") || IpAddress::parse(host).has_value();
   if (is_loopback(peer.host) && by_address && !is_forwarded(head)) return {};
-  return "this server has no users, so messages can be seen on its own machine only";
+  return "this server has no users, so only a browser on the same machine may view messages";
 }
 
 }  // namespace pipit

@@ -110,7 +110,7 @@ test("the page is dark as the system is, until the person chooses", async () => 
 test("the page names subjects that reach nobody, and a name cannot turn the text behind it", async () => {
   client.publish("ordres.\u2069\u202e<b>5");
   await go("#/clients");
-  match(await shows(".facts", /ordres/), /Open files\s+\d+ of [\d,]+\s+Messages that reached nobody\s+1 last on ordres\.\ufffd\u202e<b>5 in \$G/);
+  match(await shows(".facts", /ordres/), /Open files\s+\d+ of [\d,]+\s+Messages without subscribers\s+1 last on ordres\.\ufffd\u202e<b>5 in \$G/);
   await look("unheard");
 });
 
@@ -135,7 +135,7 @@ test("messages are watched, published and read again", async () => {
     document.getElementById("headers").value = "Kind: test";
     document.getElementById("publish").requestSubmit();
   })()`);
-  match(await shows("#result", /Published/), /ORDERS\s+stores it as number 21/);
+  match(await shows("#result", /Published/), /ORDERS\s+stores it as sequence 21/);
   await shows(".messages", /orders\.7\.paid[^]*88415/);
   await look("live");
   const echo = client.subscribe("echo", { callback: (_, message) => message.respond("back: " + message.string()) });
@@ -162,8 +162,8 @@ test("the keyboard reaches everything, and rows stay while it is among them", as
   deepEqual(stops.slice(0, 4).map((text) => text.split(" ")[0].trim()), ["Overview", "Streams", "Clients", "Live"]);
   ok(stops.includes("filter"), stops.join());
   const focused = await chromium.evaluate("document.activeElement.dataset.sort");
-  const [, time] = (await shows("footer", /Figures of/)).match(/Figures of (\S+)/);
-  await shows("footer", new RegExp(`Figures of (?!${time.replaceAll(".", "\\.")})`));  // newer ones
+  const [, time] = (await shows("footer", /Updated at/)).match(/Updated at ([\d:]+)/);
+  await shows("footer", new RegExp(`Updated at (?!${time.replaceAll(".", "\\.")})`));  // newer ones
   equal(await chromium.evaluate("document.activeElement.dataset.sort"), focused);
 });
 
@@ -214,7 +214,7 @@ test("a consumer that has stopped is told of until it reads again", accelerated,
     connection.subscribe("worker", { callback: (_, message) => onMessage(message) });
     connection.publish("$JS.API.CONSUMER.MSG.NEXT.ORDERS.billing", "10", { reply: "worker" });
     await chromium.open(own.monitorUrl);
-    await shows("#reasons", /billing has stopped reading ORDERS[^]*Look into the logs of .*billing <img/);
+    await shows("#reasons", /billing has stopped reading ORDERS[^]*Check the logs of .*billing <img/);
     await shows("#behind", /2 of 2 unac/);
     await shows("title", /^✕ In trouble/);
     equal(await healthz(own), 200);
@@ -222,7 +222,7 @@ test("a consumer that has stopped is told of until it reads again", accelerated,
     onMessage = (message) => message.respond("+ACK");
     held.forEach(onMessage);
     await shows("#state", /Healthy/);
-    await shows("main", /Over: billing has stopped reading ORDERS/);
+    await shows("main", /Resolved: billing has stopped reading ORDERS/);
   }));
 
 const unshare = ["--user", "--map-root-user", "--mount"];
@@ -237,7 +237,7 @@ test("a disk that fills up is told of until there is room again",
       await chromium.open(own.monitorUrl);
       // The disk is always about to be full, but never full.
       let steps = 0;
-      await until(shows("#reasons", /The disk is full in about[^]*Give SENSORS a limit/), async () => {
+      await until(shows("#reasons", /The disk will be full in about[^]*Give SENSORS a limit/), async () => {
         await (++steps % 120 === 0 ? manager.streams.purge("SENSORS") : store(300_000));
         await sleep(50);
       });

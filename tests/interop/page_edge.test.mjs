@@ -67,7 +67,7 @@ test("an absent MQTT client is shown by its name", async () => {
   await hasNoMarkup();
   await look("absent");
   await go("#/stream/%24G/%24MQTT_msgs");
-  await shows("#of", /valve<img[^]*the client is absent/);
+  await shows("#of", /valve<img[^]*the client is offline/);
   await hasNoMarkup();
   await look("sessions");
 });

@@ -129,10 +129,10 @@ def consumers_that_do_not_read():
         held = pull(reader, name="lazy", count=2)
         reason = await_reason(server, "stopped", "trouble")
         equal((reason["what"], reason["stream"], reason["consumer"]), ("lazy has stopped reading S", "S", "lazy"))
-        check("All 2 that it may hold are unacknowledged" in reason["more"], reason)
+        check("All 2 messages that max_ack_pending allows are unacknowledged" in reason["more"], reason)
         check("billing-1" in reason["todo"], reason)
         reason = await_reason(server, "unread", "trouble")
-        equal(reason["what"], "Nobody reads S for absent")
+        equal(reason["what"], "No client is reading S for absent")
         acknowledge(reader, held)
         acknowledge(reader, pull(reader, name="lazy", count=2))
         acknowledge(reader, pull(reader, name="lazy"))
@@ -170,8 +170,8 @@ def messages_that_are_given_up():
         publish(client)
         pull(reader)
         reason = await_reason(server, "gave_up", "attention")
-        equal(reason["what"], "c gave up 1 message")
-        check("number 1 of S" in reason["todo"], reason)
+        equal(reason["what"], "c gave up on 1 message")
+        check("sequence 1 of S" in reason["todo"], reason)
         await_end(server, "gave_up")
 
 
@@ -185,7 +185,7 @@ def jobs_that_fail_or_hold_others():
         equal(await_reason(server, "dead_letters", "attention")["what"], "c has sent 1 dead letter")
         [second] = pull(reader)
         reader.publish("$JS.API.CONSUMER.MSG.NEXT.S.c", "1", reply=reader.new_inbox())
-        check("number 2 of S" in await_reason(server, "key_stuck", "attention")["todo"])
+        check("sequence 2 of S" in await_reason(server, "key_stuck", "attention")["todo"])
         reader.request(second.reply, "+TERM")
         check("maximum messages" in await_reason(server, "dead_letters_refused", "trouble")["more"])
         api(client, "STREAM.PURGE.D")
@@ -265,7 +265,7 @@ def clients_that_are_cut_off():
             client.publish("big", b"x" * 50_000)
         client.flush()
         reason = await_reason(server, "cut_off", "attention")
-        equal(reason["what"], "old <b>reporting</b> was cut off once in 10 minutes")
+        equal(reason["what"], "old <b>reporting</b> was disconnected as a slow consumer once in 10 minutes")
         equal(server.json("/overviewz?view=clients")["list"]["cut_off"][0]["name"], "old <b>reporting</b>")
         await_end(server, "cut_off")
 
@@ -279,7 +279,7 @@ def failed_logins():
                 pass
         reason = await_reason(server, "failed_logins", "attention")
         equal(reason["what"], "30 failed logins from 127.0.0.1 in 10 minutes")
-        equal(reason["more"], "As root0 and root1.")
+        equal(reason["more"], "User names tried: root0 and root1.")
         await_end(server, "failed_logins")
 
 
@@ -309,9 +309,9 @@ def the_log_without_a_monitoring_port():
                 server.wait_log(r'\[ERR\] Health: in trouble: "No client can connect"\n')
                 server.config.write_text(server.config.read_text() + "max_payload: nonsense\n")
                 server.send(signal.SIGHUP)
-                server.wait_log(r'\[WRN\] Health: needs attention: "The new configuration was not taken"\n')
+                server.wait_log(r'\[WRN\] Health: needs attention: "Configuration reload failed"\n')
             log = server.wait_log(r'\[INF\] Health: over: "No client can connect"\n').string
-            equal(len(re.findall('Health: .*"(?:No client|The new)', log)), 3)
+            equal(len(re.findall('Health: .*"(?:No client|Configuration reload)', log)), 3)
 
 
 def no_open_files_left():
@@ -374,13 +374,13 @@ def certificates_that_end():
         certify(6)
         tls = f'tls {{ cert_file: "{folder.folder}/cert.pem", key_file: "{folder.folder}/cert.key" }}\n'
         with start(tls) as server:
-            check(re.match("The certificate of the client port ends in [56] days",
+            check(re.match("The certificate of the client port expires in [56] days",
                            await_reason(server, "certificate", "attention")["what"]))
             subprocess.run(["openssl", "x509", "-in", "cert.pem", "-signkey", "cert.key", "-days", "0", "-out", "ended.pem"],
                            cwd=folder.folder, check=True, capture_output=True)
             (folder.folder / "ended.pem").replace(folder.folder / "cert.pem")
             server.send(signal.SIGHUP)
-            server.wait_log(r'\[ERR\] Health: in trouble: "The certificate of the client port has ended"\n')
+            server.wait_log(r'\[ERR\] Health: in trouble: "The certificate of the client port has expired"\n')
             equal(await_reason(server, "certificate", "trouble")["level"], "trouble")
             certify(100)
             server.send(signal.SIGHUP)
@@ -549,11 +549,11 @@ def consumers_that_hold_all_they_may():
 
         def told():
             return [(each["what"], each["more"]) for each in server.json("/overviewz")["reasons"] if "consumer" in each]
-        more = "All 1 that it may hold are unacknowledged, so it gets no more."
+        more = "All 1 messages that max_ack_pending allows are unacknowledged, so delivery has stopped."
         with NatsClient(server.port()) as reader:
             pull(reader, name="c0")
             wait_until(lambda: told() == [("c0 has stopped reading S", more)])
-        wait_until(lambda: told() == [("Nobody reads S for c0", more)])
+        wait_until(lambda: told() == [("No client is reading S for c0", more)])
 
 
 @contextlib.contextmanager

@@ -82,7 +82,7 @@ def expiring_certificates():
         issue("hub", days + 2)
 
     def warnings():
-        return sorted(re.sub(r" of (?!leaf).*| ends in.*", "", each["what"]) for each in server.json("/overviewz")["reasons"]
+        return sorted(re.sub(r" of (?!leaf).*| expires in.*", "", each["what"]) for each in server.json("/overviewz")["reasons"]
                       if each["kind"] == "certificate")
 
     with tempfile.TemporaryDirectory() as folder, WebServer(lambda handler: None) as no_hub:

@@ -157,7 +157,7 @@ def permissions():
         equal(Events(server, "/sub/other.a?stream=OTHER", basic("boss", "x")).answer.status, 404)
         for subject, cause in (("LAST.1.other.a", "no stream in"), ("LAST.x.chat.a", "missing"), ("AFTER.1", "missing"),
                                ("LAST.10001.chat.a", "more than"), ("LAST.1.chat.a q", "queue group"),
-                               ("NEW.CHAT.chat.a", "only for event streams")):
+                               ("NEW.CHAT.chat.a", "only for server-sent events")):
             check(cause in error_of(lambda subject=subject: follow(server, subject, "boss")), subject)
         boss.subscribe("say.ann")
         boss.flush()

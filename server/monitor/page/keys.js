@@ -7,7 +7,7 @@ async function showKeys(pattern) {
   const of = keys.of, stream = at.args[1], found = { entries: [], more: false, note: "" };
   // A mirror has the subjects of the bucket that it copies.
   const info = valid(pattern, true) ? await askJetStream(`STREAM.INFO.${stream}`, { subjects_filter: `$KV.*.${pattern}` })
-    : { error: { description: "A key has no blanks." } };
+    : { error: { description: "A key must not contain spaces or empty tokens." } };
   const subjects = Object.keys(info.state?.subjects ?? {}).sort();
   let error = info.error, tried = 0;
   // A deleted key still has a message, which says so.
@@ -30,7 +30,7 @@ function bucketKeys(s) {
     return section("Keys", "", `<p>${nats ? `Users of ${own(s.account)} can see them.` : `${data.server.login ? "Sign in" : "Connect"} below to see them.`}</p>`);
   if (keys.of !== JSON.stringify(at.args)) {
     const many = s.messages > kListedUnasked;
-    Object.assign(keys, { of: JSON.stringify(at.args), entries: [], more: false, note: many ? "This bucket is large. Say which keys you want to see." : "Asking the broker …" });
+    Object.assign(keys, { of: JSON.stringify(at.args), entries: [], more: false, note: many ? "This bucket is large. Enter a pattern to list its keys." : "Loading …" });
     if (!many) showKeys(">");
   }
   return section("Keys", `with their latest values${keys.more ? "; there are more" : ""}`, `<div id="keys">${keys.note ? `<p>${esc(keys.note)}</p>` : messageTable(keys.entries, true)

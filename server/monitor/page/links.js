@@ -7,7 +7,7 @@ function linkTable(id, part, ...more) {
     column("Server", l => l.name, l => lost(l) ? `${own(l.name)}<small>${inAccount(l.account)}</small>`
       : `<a href="${href("client", l.cid)}">${own(l.name)}</a><small>${l.is_hub ? "hub" : "leaf node"}${inAccount(l.account)}</small>`),
     column("State", l => lost(l) ? 0 : 1, l => lost(l) ? `<span class="${l.outbox ? "warn" : "bad"}">down</span>${l.fault ? `: ${own(l.fault)}` : ""}` : "connected"),
-    column("For", l => l.age, l => span(l.age), "n"), column("Round trip", l => l.rtt, l => l.rtt ? l.rtt.toFixed(1) + " ms" : "–", "n wideonly"), ...more], all, { column: 1, way: 1 });
+    column("Duration", l => l.age, l => span(l.age), "n"), column("Round trip", l => l.rtt, l => l.rtt ? l.rtt.toFixed(1) + " ms" : "–", "n wideonly"), ...more], all, { column: 1, way: 1 });
 }
 
 function outboxes(id, part, ...more) {
@@ -26,11 +26,11 @@ function fronts(id) {
   if (!data.fronts.length) return "";
   const states = { up: "connected", down: "the link is down", stalled: "the hub does not answer", silent: "silent" };
   const isCopying = f => f.copies?.some(c => !c.is_complete);
-  return section("Fronts", "servers that share the rooms of one hub", table(id, "Fronts", [
-    column("Front", f => f.name, f => `${own(f.name)}<small>${f.is_own ? "this server" : "another server"}${inAccount(f.account)}</small>`),
+  return section("Front-end servers", "servers that share the rooms of one hub", table(id, "Front-end servers", [
+    column("Server", f => f.name, f => `${own(f.name)}<small>${f.is_own ? "this server" : "another server"}${inAccount(f.account)}</small>`),
     column("Messages behind", f => f.lag, f => f.state === "up" ? num(f.lag) : "unknown", "n"),
     column("Revision of bans", f => f.bans_revision, f => num(f.bans_revision), "n wideonly"),
-    column("State", f => f.state, f => f.state !== "up" ? `<span class="warn">${states[f.state]}</span>` : isCopying(f) ? '<span class="warn">makes its first copy</span>' : states.up)],
+    column("State", f => f.state, f => f.state !== "up" ? `<span class="warn">${states[f.state]}</span>` : isCopying(f) ? '<span class="warn">initial copy in progress</span>' : states.up)],
     data.fronts, { column: 0, way: 1 }));
 }
 
@@ -49,5 +49,5 @@ views.links = () => {
   const count = (title, key) => column(title, o => o[key], o => num(o[key]), "n wideonly");
   return `${state()}<section><div class="head"><h2>Links</h2><span class="soft">${shown < data.links_total ? `${num(shown)} of ${num(data.links_total)}` : "to hubs and leaf nodes"}</span>${filterBox}</div>${
     linkTable("links", list, column("Address", l => l.ip ?? "–", null, "wideonly"), rate("In /s", "in"), rate("Out /s", "out"))}</section>${
-    fronts("fronts")}${outboxes("outboxes", list, column("Size", o => o.bytes, o => bytes(o.bytes), "n wideonly"), count("Sent", "sent"), count("Repeated", "repeated"), count("Deleted", "deleted"))}`;
+    fronts("fronts")}${outboxes("outboxes", list, column("Size", o => o.bytes, o => bytes(o.bytes), "n wideonly"), count("Sent", "sent"), count("Resent", "repeated"), count("Deleted", "deleted"))}`;
 };

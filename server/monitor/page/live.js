@@ -44,9 +44,9 @@ function signOut() {
 const status = message => /^NATS\/1\.0 (\d+)/.exec(message.headers)?.[1];
 
 const login = () => !safe()
-  ? `<p>Messages can be seen where this page is opened by https, or on the broker's own machine. By http others could read the password on its way.</p>`
+  ? `<p>To view messages, open this page over HTTPS, or on the broker's own machine. Plain HTTP would expose your password.</p>`
   : !data.server.login && !loginError ? `<p>${signing ? "Connecting …" : '<button class="main" id="enter">Connect</button>'}</p>`
-  : `<p>Any user who may connect by WebSocket can sign in. What you see and send is what that user may.</p>${loginError ? `<p class="bad" role="alert">${esc(loginError)}</p>` : ""
+  : `<p>Any user who may connect by WebSocket can sign in. That user's permissions apply.</p>${loginError ? `<p class="bad" role="alert">${esc(loginError)}</p>` : ""
     }<form class="row" id="login"><label>User<input id="user" autocomplete="username"></label><label>Password or token<input id="password" type="password" autocomplete="current-password"></label><button class="main"${signing ? " disabled" : ""}>Sign in</button></form>`;
 
 // ---- how a message is shown
@@ -125,9 +125,9 @@ async function trace(subject, payload, headers) {
 async function send(how) {
   const value = id => document.getElementById(id).value;
   const subject = value("to").trim(), payload = value("payload"), headers = value("headers").split("\n").map(line => line.trim()).filter(Boolean);
-  if (!valid(subject)) return tellResult("No such subject", "A subject has no blanks and no wildcards.");
+  if (!valid(subject)) return tellResult("Invalid subject", "A subject must not contain spaces, wildcards or empty tokens.");
   const wrong = headers.find(line => !/^[^\s:]+:/.test(line));
-  if (wrong) return tellResult("No such header", `“${wrong}” has no name and colon.`);
+  if (wrong) return tellResult("Invalid header", `“${wrong}” must start with a name and a colon.`);
   if (how === "request") {
     const began = performance.now(), { 0: answer, refused } = await nats.ask(subject, payload, headers, { ms: 5000 });
     if (refused) return tellResult("Refused", refused);
@@ -158,14 +158,14 @@ function showResult() {
   if (!result) return "";
   const { title, text, events, seq, message } = result;
   const line = e => {
-    if (e.type === "js") return `<tr><td>${who.account ? `<a href="${href("stream", who.account, e.stream)}">${own(e.stream)}</a>` : own(e.stream)}</td><td>${e.error ? `refuses it: ${esc(e.error)}` : `stores it${seq ? " as number " + num(seq) : ""}`}</td></tr>`;
+    if (e.type === "js") return `<tr><td>${who.account ? `<a href="${href("stream", who.account, e.stream)}">${own(e.stream)}</a>` : own(e.stream)}</td><td>${e.error ? `refuses it: ${esc(e.error)}` : `stores it${seq ? " as sequence " + num(seq) : ""}`}</td></tr>`;
     if (e.type !== "eg") return `<tr><td>account ${own(e.acc)}</td><td>gets it as <code>${own(e.to)}</code></td></tr>`;
     const by = e.sub ? ` <code>${own(e.sub)}</code>` : "";
     return `<tr><td>${own(e.name || `client ${e.cid}`)}</td><td>${e.queue ? `one of the queue group <code>${own(e.queue)}</code>, by${by}` : `subscribes to${by}`}${e.error ? `; does not get it: ${esc(e.error)}` : ""}</td></tr>`;
   };
   const shown = events?.filter(e => (e.type === "eg" && e.name !== "monitoring page") || ["js", "si", "se"].includes(e.type));
   const body = message ? messageTable([message]) : text !== undefined ? `<p>${esc(text)}</p>`
-    : !events ? "<p>The broker does not say who gets it: this user may not ask for that.</p>"
+    : !events ? "<p>The recipients are unknown, because this user may not trace messages.</p>"
     : shown.length ? `<table><tbody>${shown.map(line).join("")}</tbody></table>` : "<p>Nobody in this account: no client subscribes to this subject, and no stream stores it. Accounts that import the subject are shown only if their import has <code>allow_trace</code>.</p>";
   return `<section id="result" role="status"><div class="head"><h2>${esc(title)}</h2></div>${body}</section>`;
 }
@@ -176,10 +176,10 @@ views.live = () => {
   const heard = live.error ? `<span class="bad">${esc(live.error)}</span>` : live.paused ? "paused" : live.more ? "more than 100 a second; not all are shown"
     : live.messages.length ? `the latest ${num(Math.min(live.messages.length, kShown))}` : subject ? "nothing has arrived yet" : "";
   return `${state()}<div class="two live"><section><div class="head"><h2>Watch a subject</h2><span class="soft">${heard}</span></div>` +
-    `<form class="row" id="watching"><label class="wide">Subject, with * and &gt;<input id="watch" class="mono" autocomplete="off" spellcheck="false" placeholder="orders.&gt;" value="${esc(subject)}"></label><button class="main">Watch</button><button type="button" id="pause">${live.paused ? "Go on" : "Pause"}</button><button type="button" id="clear">Clear</button></form>${
-    live.messages.length ? messageTable(live.messages.slice(0, kShown)) : subject ? "<p>Publish something beside, and it appears here.</p>" : ""}</section>` +
+    `<form class="row" id="watching"><label class="wide">Subject, with * and &gt;<input id="watch" class="mono" autocomplete="off" spellcheck="false" placeholder="orders.&gt;" value="${esc(subject)}"></label><button class="main">Watch</button><button type="button" id="pause">${live.paused ? "Resume" : "Pause"}</button><button type="button" id="clear">Clear</button></form>${
+    live.messages.length ? messageTable(live.messages.slice(0, kShown)) : subject ? "<p>Messages published to this subject appear here.</p>" : ""}</section>` +
     `<div class="stack"><section><div class="head"><h2>Publish</h2></div><form class="row" id="publish"><label class="wide">Subject<input class="mono" id="to" autocomplete="off" spellcheck="false"></label>` +
-    `<label class="whole">Message<textarea id="payload" spellcheck="false"></textarea></label><label class="whole">Headers, one a line<textarea id="headers" class="low" spellcheck="false" placeholder="Nats-Msg-Id: 88415"></textarea></label>` +
+    `<label class="whole">Message<textarea id="payload" spellcheck="false"></textarea></label><label class="whole">Headers, one per line<textarea id="headers" class="low" spellcheck="false" placeholder="Nats-Msg-Id: 88415"></textarea></label>` +
     `<button class="main" type="submit">Publish</button><button type="button" id="request">Request a reply</button><button type="button" id="who">Who would get it?</button></form></section>${showResult()}${facts(strayFacts())}</div></div>`;
 };
 
@@ -227,6 +227,6 @@ function lastMessages(s) {
   if (!nats) return section("Last messages", "", login());
   if (who.account && who.account !== s.account) return section("Last messages", "", `<p>You are signed in to ${own(who.account)}. Users of ${own(s.account)} can see them.</p>`);
   if (stored.of !== JSON.stringify(at.args)) { Object.assign(stored, { of: JSON.stringify(at.args), messages: [] }); showStored(s.last_seq); }
-  return section("Last messages", "looking at them takes them from nobody", `${stored.error ? `<p>${esc(stored.error)}</p>` : stored.messages.length ? messageTable(stored.messages, true) : "<p>None.</p>"
-    }<form class="row" id="stored"><button type="button" id="latest">Latest</button><button type="button" id="earlier">Earlier ones</button><label>From number<input id="from" size="12" inputmode="numeric" autocomplete="off"></label><label>Of subject<input id="of-subject" class="mono" size="18" autocomplete="off" spellcheck="false" placeholder="&gt;"></label><button>Show</button></form>`);
+  return section("Last messages", "viewing does not consume them", `${stored.error ? `<p>${esc(stored.error)}</p>` : stored.messages.length ? messageTable(stored.messages, true) : "<p>None.</p>"
+    }<form class="row" id="stored"><button type="button" id="latest">Latest</button><button type="button" id="earlier">Earlier ones</button><label>From sequence<input id="from" size="12" inputmode="numeric" autocomplete="off"></label><label>Subject<input id="of-subject" class="mono" size="18" autocomplete="off" spellcheck="false" placeholder="&gt;"></label><button>Show</button></form>`);
 }

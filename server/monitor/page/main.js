@@ -29,7 +29,7 @@ function header() {
   const tab = (view, title, n) => `<a href="${href(...(view === "overview" ? [] : [view]))}"${at.view.startsWith(view.replace(/s$/, "")) ? ' aria-current="page"' : ""}>${
     title}${n === undefined ? "" : ` <small>${num(n)}</small>`}</a>`;
   const user = who ? `<span class="soft">${who.user ? own(who.user) + " in " : ""}${own(who.account ?? "")}</span><button id="out">Sign out</button>`
-    : data.server.login ? `<a href="${href("live")}">Sign in</a>` : '<span class="soft">everybody may connect</span>';
+    : data.server.login ? `<a href="${href("live")}">Sign in</a>` : '<span class="soft">no login required</span>';
   return `<h1 title="${esc(data.server.name)}">${own(serverName())}</h1><nav aria-label="Views">${tab("overview", "Overview")}${data.server.jetstream ? tab("streams", "Streams", data.streams_total) : ""}${
     tab("clients", "Clients", data.clients)}${data.links_total || data.outboxes_total ? tab("links", "Links", data.links_total) : ""}${tab("live", "Live")}</nav>${user}<button id="theme">${isDark() ? "Light" : "Dark"}</button>`;
 }
@@ -37,7 +37,7 @@ function draw() {
   if (!data) return;
   put("header", header());
   put("main", views[at.view]());
-  put("footer", `Pipit ${esc(data.server.version)}, speaks NATS as ${esc(data.server.nats)}. Up for ${span(data.at - data.server.start)}. Figures of ${time(data.at)}, new every 2 s while this page is in view.`);
+  put("footer", `Pipit ${esc(data.server.version)}, compatible with nats-server ${esc(data.server.nats)}. Up for ${span(data.at - data.server.start)}. Updated at ${time(data.at)}, and every 2 s while this page is visible.`);
   const when = document.querySelector("#when");
   if (when && document.activeElement !== when) when.value = cursor;
 }
@@ -153,7 +153,7 @@ document.addEventListener("submit", event => {
   if (event.target.id === "which-keys") showKeys(value("key-pattern").trim() || ">");
   if (event.target.id === "watching") {
     const subject = value("watch").trim();
-    if (!valid(subject, true)) { live.error = "A subject has no blanks."; return draw(); }
+    if (!valid(subject, true)) { live.error = "A subject must not contain spaces or empty tokens."; return draw(); }
     live.paused = false;
     if (location.hash === href("live", subject)) watch(subject); else location.hash = href("live", subject);
     draw();

@@ -18,7 +18,7 @@ class Nats {
 
   #connect(url, credentials) {
     return new Promise((resolve, reject) => {
-      let last = "The broker refuses the connection. Messages can be seen on its own machine, or by users of the broker.";
+      let last = "The broker refuses the connection. To view messages, open this page on the broker's machine, or configure users.";
       this.#socket = new WebSocket(url);
       this.#socket.binaryType = "arraybuffer";
       this.#socket.onmessage = event => this.#take(new Uint8Array(event.data));

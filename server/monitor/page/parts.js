@@ -53,7 +53,7 @@ function keepHour(history) {
 function why(c) {
   const read = reading(c), lag = c.oldest ? ago(c.oldest) : 0;
   if (c.paused) return ["", "paused"];
-  if (c.absent) return ["soft", "the client is absent"];
+  if (c.absent) return ["soft", "the client is offline"];
   if (c.owner === "outbox" && (c.waiting || c.ack_pending) && !(read > 0)) return [lag > 300000 ? "warn" : "", "waits for the hub"];
   const named = data.reasons.some(r => /^(stopped|unread)$/.test(r.kind) && r.consumer === c.name && r.stream === c.stream && r.account === c.account);
   if (!c.waiting && !named) {
@@ -65,7 +65,7 @@ function why(c) {
   if (c.held && c.held === c.waiting && c.ack_pending >= c.active_keys) return ["", "held behind jobs of their keys"];
   const active = Math.max(c.delivered_at, c.acked_at);
   if (!c.read && !(read > 0) && (!active || ago(active) > 5000))
-    return [lag > 300000 ? "warn" : "", active ? `nobody reads, for ${span(ago(active))}` : "nobody reads"];
+    return [lag > 300000 ? "warn" : "", active ? `no reader for ${span(ago(active))}` : "no reader"];
   if (lag < 5000) return ["soft", "up to date"];
   const arrive = arriving(c);
   if (read > (arrive ?? 0) * 1.02) return ["", `catching up, ${span(1000 * c.waiting / (read - (arrive ?? 0)))} to go`];
@@ -113,7 +113,7 @@ function state() {
   const worst = silentSince ? "gone" : kLevels[data.state], reasons = data.reasons, n = reasons.length;
   tell(worst);
   const text = {
-    gone: `The broker has not answered since ${time(silentSince)}. What you see is from then. Trying again every 2 s.`,
+    gone: `The broker has not answered since ${time(silentSince)}. This page shows the data from that time. Trying again every 2 s.`,
     ok: data.clients ? `Nothing to do. Up for ${span(data.at - data.server.start)}.` : "Ready. No client is connected.",
   }[worst] ?? `${n} ${n === 1 ? "thing" : "things"} to do${n === 1 ? "" : ", the most urgent first"}.`;
   const word = `<strong role="status">${kWords[worst]}</strong>`;

@@ -32,7 +32,7 @@ function hourTable() {
   });
   return `<section aria-labelledby="h-hour"><table id="hour"><col class="w1"><col class="w2"><col><col class="w5 wideonly"><thead><tr><th scope="col"><h2 id="h-hour">Last hour</h2></th>` +
     `<th scope="col" class="n">${back ? time(data.at - back) : "Now"}</th><td></td><th scope="col" class="n wideonly">Highest</th></tr></thead><tbody>${body.join("")}` +
-    `<tr><td colspan="2" class="soft">Earlier figures</td><td class="plot"><input type="range" min="${first}" max="${kPoints - 1}" id="when" aria-label="Time of the figures" aria-valuetext="${
+    `<tr><td colspan="2" class="soft">Earlier values</td><td class="plot"><input type="range" min="${first}" max="${kPoints - 1}" id="when" aria-label="Time of the values" aria-valuetext="${
       back ? span(back) + " ago" : "now"}"><div class="axis"><span>${first ? axisSpan(shown) : "1 h"} ago</span><span>${axisSpan(shown / 2)}</span><span>now</span></div></td><td class="wideonly"></td></tr></tbody></table></section>`;
 }
 
@@ -41,24 +41,24 @@ const consumerColumns = (...more) => [
   column("Oldest", c => c.oldest ? ago(c.oldest) : 0, c => c.waiting && c.oldest ? span(ago(c.oldest)) : "–", "n"),
   column("Read /s", reading, c => num(reading(c)), "n wideonly"),
   column("New /s", arriving, c => num(arriving(c)), "n wideonly"), ...more,
-  column("Why", c => why(c)[1], c => { const [css, text] = why(c); return `<span class="${css}">${text}</span>`; })];
+  column("Status", c => why(c)[1], c => { const [css, text] = why(c); return `<span class="${css}">${text}</span>`; })];
 // Of consumers with a key of job queues.
 function jobs(consumers) {
   const count = (title, of, css = "n") => column(title, of, c => num(of(c)), css), rows = consumers.filter(c => c.dead_letters);
   const receiver = c => !c.receiver ? "–" : `<a href="${href("stream", c.account, c.receiver)}">${own(c.receiver)}</a>${
     c.refusal ? `<small class="bad">refuses: ${own(c.refusal)}</small>` : ""}`;
-  return !rows.length ? "" : section("Jobs", "with dead letters by their reason, since the start", table("jobs", "Jobs", [column("Consumer", consumerName),
-    count("Held", c => c.held), count("Active keys", c => c.active_keys, "n wideonly"), count("Dying", c => c.dying, "n wideonly"),
+  return !rows.length ? "" : section("Jobs", "with dead letters since startup, by reason", table("jobs", "Jobs", [column("Consumer", consumerName),
+    count("Held", c => c.held), count("Active keys", c => c.active_keys, "n wideonly"), count("Pending dead letters", c => c.dying, "n wideonly"),
     count("Max deliver", c => c.dead_letters.max_deliver), count("Terminated", c => c.dead_letters.terminated),
-    count("Replaying", c => c.replaying, "n wideonly"), column("Receiver", c => c.receiver, receiver, "wideonly")], rows, { column: 1, way: -1 }));
+    count("Replaying", c => c.replaying, "n wideonly"), column("Dead-letter stream", c => c.receiver, receiver, "wideonly")], rows, { column: 1, way: -1 }));
 }
 const clientName = column("Client", c => c.name || c.user || c.ip,
-  c => `${c.cid ? `<a href="${href("client", c.cid)}">${own(c.name || "without a name")}</a>` : own(c.name || "without a name")}<small>${c.user ? own(c.user) + " in " : ""}${own(c.account)}</small>`);
+  c => `${c.cid ? `<a href="${href("client", c.cid)}">${own(c.name || "unnamed")}</a>` : own(c.name || "unnamed")}<small>${c.user ? own(c.user) + " in " : ""}${own(c.account)}</small>`);
 // The consumer of an MQTT session is named by a hash, which means nothing to people.
 const consumerName = c => c.mqtt_client ?? c.name;
 const dropped = column("Dropped", c => c.dropped, c => num(c.dropped), "n");
 const unsent = column("Unsent", c => c.unsent, c => c.unsent ? bytes(c.unsent, "MB") : "0", "n");
-const ofLimit = column("Of its limit", c => c.pending_peak, c => share(c.pending_peak, data.server.max_pending), "n");
+const ofLimit = column("Limit used", c => c.pending_peak, c => share(c.pending_peak, data.server.max_pending), "n");
 const peak = column("Peak", c => c.pending_peak, c => bytes(c.pending_peak, "MB"), "n");
 const trip = column("Round trip", c => c.rtt, c => c.rtt.toFixed(1) + " ms", "n wideonly");
 const streamLink = s => `<a href="${href("stream", s.account, s.name)}">${own(s.name)}</a>`;
@@ -68,27 +68,27 @@ const fullness = s => Math.max(s.max_bytes ? s.bytes / s.max_bytes : -1, s.max_m
   s.max_age ? Math.min(1, s.messages ? Math.max(0, s.seen - s.first_at) / s.max_age : 0) : -1);
 // Many streams are meant to stay at max_age or max_msgs, so that is red only where it makes them refuse messages.
 const isTight = s => (s.max_bytes && s.bytes > 0.9 * s.max_bytes) || (s.discard_new && s.max_msgs && s.messages > 0.9 * s.max_msgs);
-const ofStreamLimit = column("Of its limit", fullness, s => share(fullness(s), fullness(s) < 0 ? 0 : 1, Boolean(isTight(s))), "n");
+const ofStreamLimit = column("Limit used", fullness, s => share(fullness(s), fullness(s) < 0 ? 0 : 1, Boolean(isTight(s))), "n");
 const subjects = s => s.subjects.map(own).join(", ") + (s.more_subjects ? ` and ${num(s.more_subjects)} more` : "");
-const kRefused = { disk: "disk full", storage_limit: "limit of server or account", stream_limit: "stream full", too_large: "too large", other: "not as expected" };
+const kRefused = { disk: "disk full", storage_limit: "limit of server or account", stream_limit: "stream full", too_large: "too large", other: "failed other checks" };
 
 const fact = (title, value, unit = "") => `<div><dt>${title}</dt><dd>${value} <small>${unit}</small></dd></div>`;
 // The two usual reasons why nothing arrives: a subject that is misspelt, or forbidden.
 function strayFacts() {
   const tally = (title, t) => fact(title, num(t.count), t.count ? `last on <code>${own(t.subject)}</code> in ${own(t.account)} at ${time(t.at)}` : "");
-  return tally("Messages that reached nobody", data.unheard_msgs) + tally("Refused by permissions", data.permission_violations);
+  return tally("Messages without subscribers", data.unheard_msgs) + tally("Refused by permissions", data.permission_violations);
 }
 const facts = html => `<section><dl class="facts">${html}</dl></section>`;
 
-const kHolders = { buffers: "Messages that wait for clients", connections: "Connections", subscriptions: "Subscriptions", mqtt: "MQTT", outbox: "Outboxes", monitoring: "Monitoring",
-  store_caches: "Caches of the store", store_indexes: "Indexes of streams", store_writes: "Writes that wait", memory_streams: "Memory streams", consumers: "Consumers", other: "Other" };
+const kHolders = { buffers: "Pending messages for clients", connections: "Connections", subscriptions: "Subscriptions", mqtt: "MQTT", outbox: "Outboxes", monitoring: "Monitoring",
+  store_caches: "Caches of the store", store_indexes: "Indexes of streams", store_writes: "Pending disk writes", memory_streams: "Memory streams", consumers: "Consumers", other: "Other" };
 function memoryHolders() {
   const m = data.server.memory, rows = Object.entries(m.held_by).filter(([, size]) => size >= MB / 10).map(([kind, size]) => ({ name: kHolders[kind], size }));
   return rows.length ? section("Memory", m.limit ? `memory_limit is ${bytes(m.limit)}` : "", table("memory", "What holds the memory", [column("Held by", r => r.name), column("Size", r => r.size, r => bytes(r.size, "MB"), "n"),
-    ...(m.limit ? [column("Of the limit", r => r.size, r => share(r.size, m.limit), "n")] : [])], rows, { column: 1, way: -1 })) + memoryOwners(m) : "";
+    ...(m.limit ? [column("Limit used", r => r.size, r => share(r.size, m.limit), "n")] : [])], rows, { column: 1, way: -1 })) + memoryOwners(m) : "";
 }
 function memoryOwners(m) {
-  const rows = [...m.owners, ...m.accounts.map(r => ({ ...r, owner: "All of the account" }))];
+  const rows = [...m.owners, ...m.accounts.map(r => ({ ...r, owner: "Whole account" }))];
   return m.limit && rows.length ? section("Largest owners of memory", `${bytes(m.free)} are free`, table("owners", "Who holds the memory",
     [column("Owner", r => r.owner), column("Account", r => r.account), column("Size", r => r.bytes, r => bytes(r.bytes, "MB"), "n")], rows, { column: 2, way: -1 }, r => JSON.stringify([r.account, r.owner]))) : "";
 }
@@ -118,12 +118,12 @@ function noStreams() {
 
 function absentSessions() {
   if (!list.absent_total) return "";
-  return section("Absent MQTT clients", `${list.absent.length < list.absent_total ? `${num(list.absent.length)} of ${num(list.absent_total)}; ` : ""}their sessions keep messages for them`,
-    table("absent", "Absent MQTT clients", [clientName, column("Subscribed to", c => c.filter, c => c.subs ? own(c.filter) + (c.subs > 1 ? ` and ${num(c.subs - 1)} more` : "") : "–"),
-      column("Absent for", c => ago(c.since), c => span(ago(c.since)), "n")], list.absent, { column: 2, way: -1 }));
+  return section("Offline MQTT clients", `${list.absent.length < list.absent_total ? `${num(list.absent.length)} of ${num(list.absent_total)}; ` : ""}their sessions keep messages for them`,
+    table("absent", "Offline MQTT clients", [clientName, column("Subscribed to", c => c.filter, c => c.subs ? own(c.filter) + (c.subs > 1 ? ` and ${num(c.subs - 1)} more` : "") : "–"),
+      column("Offline for", c => ago(c.since), c => span(ago(c.since)), "n")], list.absent, { column: 2, way: -1 }));
 }
 
-const asked = () => state() + '<p class="soft">Asking the broker …</p>';
+const asked = () => state() + '<p class="soft">Loading …</p>';
 
 const views = {
   overview() {
@@ -134,7 +134,7 @@ const views = {
     return `${state()}<div class="two"><div class="stack">${hourTable()}${memoryHolders()}${happened()}</div><div class="stack">${linksInOverview()}${
       n ? section("Consumers", consumers.length < n ? `the ${consumers.length} furthest behind of ${num(n)}` : "", table("behind", "Consumers furthest behind", [
         column("Consumer", consumerName, c => `<a href="${href("stream", c.account, c.stream)}">${own(consumerName(c))}</a><small>${c.owner === "mqtt" ? "MQTT session" : own(c.stream)}${inAccount(c.account)}</small>`), ...consumerColumns()], consumers, { column: 2, way: -1 })) : ""}${
-      section("Slow clients", data.slow.length ? "in the last minute, more than 1 MB has waited for them or messages were dropped" : "", data.slow.length ? table("slow", "Slow clients", [clientName, column("Address", c => c.ip, null, "wideonly"), { ...unsent, css: "n wideonly" }, peak, ...(data.slow.some(c => c.dropped) ? [dropped] : [ofLimit]), trip], data.slow, { column: 3, way: -1 }) : "<p>None.</p>")}${
+      section("Slow clients", data.slow.length ? "in the last minute, they had more than 1 MB pending, or lost messages" : "", data.slow.length ? table("slow", "Slow clients", [clientName, column("Address", c => c.ip, null, "wideonly"), { ...unsent, css: "n wideonly" }, peak, ...(data.slow.some(c => c.dropped) ? [dropped] : [ofLimit]), trip], data.slow, { column: 3, way: -1 }) : "<p>None.</p>")}${
       data.streams_total ? section("Streams", (data.streams_total > 4 ? `the 4 largest of ${num(data.streams_total)}; ` : "") + folderSize(), table("largest", "The largest streams", [column("Stream", s => s.name, s => `${streamLink(s)}<small>${inAccount(s.account)}</small>`),
         column("New /s", newRate, s => num(newRate(s)), "n"), column("Size", s => s.bytes, s => bytes(s.bytes), "n"), ofStreamLimit], data.streams, { column: 2, way: -1 })) : noStreams()}</div></div>`;
   },
@@ -146,7 +146,7 @@ const views = {
       column("Stream", s => s.name, s => `${streamLink(s)}<small>${subjects(s)}</small>`), column("Account", s => s.account, null, "wideonly"),
       column("Messages", s => s.messages, s => num(s.messages), "n wideonly"), column("New /s", newRate, s => num(newRate(s)), "n wideonly"),
       column("Size", s => s.bytes, s => bytes(s.bytes), "n"), ofStreamLimit,
-      column("Goes back", s => s.messages ? ago(s.first_at) : 0, s => s.messages ? span(ago(s.first_at)) : "–", "n wideonly"), column("Consumers", s => s.consumers, s => num(s.consumers), "n wideonly"),
+      column("Oldest message", s => s.messages ? ago(s.first_at) : 0, s => s.messages ? span(ago(s.first_at)) : "–", "n wideonly"), column("Consumers", s => s.consumers, s => num(s.consumers), "n wideonly"),
       column("Furthest behind", s => s.furthest ? ago(s.furthest.oldest) : 0, s => !s.consumers ? "–" : !s.furthest || ago(s.furthest.oldest) < 5000 ? "up to date" : `${s.owner === "mqtt" ? "an MQTT client" : own(s.furthest.name)}, <span style="white-space:nowrap">${span(ago(s.furthest.oldest))}</span>`)],
       all, { column: 4, way: -1 })}</section>`;
   },
@@ -156,15 +156,15 @@ const views = {
     const s = list.streams?.find(x => x.account === at.args[0] && x.name === at.args[1]);
     if (!s) return state() + section("No such stream", "", `<p>It may have been deleted. <a href="${href("streams")}">All streams</a></p>`);
     const rate = newRate(s), left = s.max_bytes && rate > 0 && s.messages ? (s.max_bytes - s.bytes) / (rate * s.bytes / s.messages) * 1000 : 0;
-    const then = s.discard_new ? "then new messages are refused" : "then the oldest messages go";
+    const then = s.discard_new ? "then new messages are refused" : "then the oldest messages are deleted";
     const refused = Object.entries(s.refused).map(([reason, n]) => `${num(n)} ${kRefused[reason]}`).join(", ");
     return `${state()}<section><div class="head"><h2>${own(s.name)}</h2><span class="soft">${subjects(s)} in ${own(s.account)}${s.owner ? `; the broker uses it for ${s.owner === "mqtt" ? "MQTT" : "an outbox"}` : ""}</span><a href="${href("streams")}">all streams</a></div><dl class="facts">${
       fact("Messages", num(s.messages), s.max_msgs ? `of ${num(s.max_msgs)}; ${then}` : "")}${fact("New", num(rate), "/s")}${fact("Size", bytes(s.bytes), s.max_bytes ? `of ${bytes(s.max_bytes)}; ${then}` : "no limit")}${
-      s.messages ? fact("Goes back", span(ago(s.first_at)), s.max_age ? `of ${span(s.max_age)}` : "") : ""}${left > 0 ? fact("Reaches its limit", "in " + span(left)) : ""}${
+      s.messages ? fact("Oldest message", span(ago(s.first_at)), s.max_age ? `of ${span(s.max_age)}` : "") : ""}${left > 0 ? fact("Reaches its limit", "in " + span(left)) : ""}${
       refused ? fact("Refused", refused) : ""}${s.damaged ? fact("Damaged", num(s.damaged)) : ""}</dl></section>${
       section("Consumers", s.consumers > list.consumers.length ? `the ${num(list.consumers.length)} furthest behind of ${num(s.consumers)}` : "", list.consumers.length ? table("of", "Consumers", [column("Consumer", consumerName), ...consumerColumns(
         column("Unacknowledged", c => c.ack_pending, c => c.max_ack_pending > 0 ? `${num(c.ack_pending)} of ${num(c.max_ack_pending)}` : num(c.ack_pending), "n wideonly"),
-        column("Delivered again", c => c.redelivered, c => num(c.redelivered), "n wideonly"), column("Given up", c => c.given_up, c => num(c.given_up), "n wideonly"),
+        column("Redelivered", c => c.redelivered, c => num(c.redelivered), "n wideonly"), column("Given up", c => c.given_up, c => num(c.given_up), "n wideonly"),
         column("Read by", c => c.readers.join(), c => c.readers.map(own).join(", ") || "–", "wideonly"))], list.consumers, { column: 2, way: -1 }) : "<p>None.</p>")}${jobs(list.consumers)}${bucketKeys(s)}${lastMessages(s)}`;
   },
 
@@ -187,13 +187,13 @@ const views = {
     const accountRate = (a, way) => pace(`account ${a.name} ${way}`, a[way], a.seen);
     const s = data.server, limits = fact("Connected", num(data.clients), s.max_connections > 0 ? `of ${num(s.max_connections)}` : "") +
       fact("Open files", num(s.open_files), `of ${num(s.open_files_limit)}`);
-    const turn = fact("Longest turn of a reactor", (data.longest_turn_us / 1000).toFixed(1), "ms, in the last one to two minutes");
+    const turn = fact("Longest event loop iteration", (data.longest_turn_us / 1000).toFixed(1), "ms, in the last one to two minutes");
     return `${state()}${facts(limits + strayFacts() + turn)}<section><div class="head"><h2>Clients</h2><span class="soft">${all.length < data.clients ? `${num(all.length)} of ${num(data.clients)}; the broker has sorted them` : ""}</span>${filterBox}</div>${
-      table("clients", "Clients", [clientName, column("Address", c => c.ip), column("Over", c => c.over, null, "wideonly"), column("Library", c => `${c.lang} ${c.version}`.trim(), null, "wideonly"),
+      table("clients", "Clients", [clientName, column("Address", c => c.ip), column("Transport", c => c.over, null, "wideonly"), column("Library", c => `${c.lang} ${c.version}`.trim(), null, "wideonly"),
         column("In /s", c => rate(c, "in"), c => num(rate(c, "in")), "n wideonly"), column("Out /s", c => rate(c, "out"), c => num(rate(c, "out")), "n wideonly"), unsent, trip,
         column("Connected for", c => c.age, c => span(c.age), "n wideonly")], all, { column: 6, way: -1 })}</section>${absentSessions()}<div class="two">${
-      section("Cut off", "", list.cut_off?.length ? table("cut", "Clients that were cut off", [clientName, column("Address", c => c.ip), column("Unsent", c => c.unsent, c => bytes(c.unsent), "n"), column("At", c => c.at, c => time(c.at), "n")], list.cut_off, { column: 3, way: -1 }, r => r.at + r.name) : "<p>None.</p>")}${
-      section("Failed logins", "", list.failed_logins?.length ? table("logins", "Failed logins by address", [column("Address", l => l.ip), column("As", l => l.users.join(), l => l.users.map(own).join(", ")), column("How many", l => l.count, l => num(l.count), "n"), column("Last", l => l.at, l => time(l.at), "n")], list.failed_logins, { column: 2, way: -1 }) : "<p>None.</p>")}</div>${
+      section("Disconnected slow consumers", "", list.cut_off?.length ? table("cut", "Disconnected slow consumers", [clientName, column("Address", c => c.ip), column("Unsent", c => c.unsent, c => bytes(c.unsent), "n"), column("Time", c => c.at, c => time(c.at), "n")], list.cut_off, { column: 3, way: -1 }, r => r.at + r.name) : "<p>None.</p>")}${
+      section("Failed logins", "", list.failed_logins?.length ? table("logins", "Failed logins by address", [column("Address", l => l.ip), column("User names", l => l.users.join(), l => l.users.map(own).join(", ")), column("Attempts", l => l.count, l => num(l.count), "n"), column("Last", l => l.at, l => time(l.at), "n")], list.failed_logins, { column: 2, way: -1 }) : "<p>None.</p>")}</div>${
       section("Accounts", (list.accounts_total ?? 0) > (list.accounts?.length ?? 0) ? `the ${list.accounts.length} with most clients of ${num(list.accounts_total)}` : "", table("accounts", "Accounts", [column("Account", a => a.name), column("Clients", a => a.clients, a => num(a.clients), "n"),
         column("In /s", a => accountRate(a, "in"), a => num(accountRate(a, "in")), "n"), column("Out /s", a => accountRate(a, "out"), a => num(accountRate(a, "out")), "n")], list.accounts ?? [], { column: 1, way: -1 }))}`;
   },

@@ -35,8 +35,8 @@ HealthReason reason_of_damage(const js::DamageLog::Entry& damage) {
     reason.more = "It still has " + count_text(damage.messages, "message", "messages") + ".";
     reason.todo = "Stop the server, and run pipit check --repair on its store.";
   } else if (damage.kind == Kind::records) {
-    reason.text = "The start has found damage in the store";
-    reason.more = "It has found " + damage.detail + ". Messages and deletions may be lost.";
+    reason.text = "Damage was found in the store at startup";
+    reason.more = "Recovery found " + damage.detail + ". Messages and deletions may be lost.";
   } else if (damage.detail == js::kAwaitsRewind) {
     reason.text = "The consumers" + of_stream + " are unavailable after a repair";
     reason.more = damage.detail + ".";
@@ -46,7 +46,7 @@ HealthReason reason_of_damage(const js::DamageLog::Entry& damage) {
                                         : "The disk cannot read the consumers" + of_stream;
     reason.more = damage.detail + ". Requests for it fail, and its readers wait.";
     reason.todo =
-        "Check the disk. If the error stays, stop the server, and run pipit check --repair "
+        "Check the disk. If the error persists, stop the server, and run pipit check --repair "
         "--give-up-unreadable.";
   }
   reason.what = reason.text;
@@ -73,7 +73,7 @@ void JetStreamReports::add_fault_reasons(int64_t now_ns, std::vector<HealthReaso
         HealthReason::Kind::damaged, "Segments of the store were set aside", {}, {}};
     reason.what = reason.text;
     reason.text += " for pipit check --repair: " + files;
-    reason.more = "These files may have missing messages: " + files + ".";
+    reason.more = "These files may contain the missing messages: " + files + ".";
     reason.todo = "Stop the server, and run " + jetstream_.storage().repair_command() + ".";
     reasons.push_back(std::move(reason));
   }
@@ -107,7 +107,7 @@ void JetStreamReports::add_fault_reasons(int64_t now_ns, std::vector<HealthReaso
             manager->settings().account, stream->name()};
         reason.what = reason.text;
         reason.more = "The reason: " + name_text(fault) + ".";
-        reason.todo = "Remove the cause. The mirror or source then continues by itself.";
+        reason.todo = "Remove the cause. The mirror or source then resumes automatically.";
         reason.show = HealthReason::Show::stream;
         reasons.push_back(std::move(reason));
         if (--left == 0) return;

@@ -15,16 +15,19 @@ HealthReason reason_of_copy(const std::string& account, const std::string& strea
   HealthReason reason{HealthReason::Kind::import_leftover, {}, account, stream};
   if (report.progress.may_repeat) {
     reason.text = copy + " will copy all of " + origin + " again";
-    reason.more = "An import has lost the position of this source. Finished jobs would come again.";
+    reason.more =
+        "An import has lost the position of this source. Finished jobs would be delivered again.";
     reason.todo =
-        "Before the origin can be reached, give the source an opt_start_seq or an opt_start_time.";
+        "Before the origin becomes reachable, give the source an opt_start_seq or an "
+        "opt_start_time.";
   } else {
     reason.text = "A consumer of nats-server keeps the messages of " + origin;
-    reason.more = "nats-server has made " + name_text(report.progress.leftover) + " for " + copy +
-                  ", which no longer uses it. Nothing proves that all of its messages were copied.";
+    reason.more =
+        "nats-server created " + name_text(report.progress.leftover) + " for " + copy +
+        ", which no longer uses it. Pipit cannot verify that all of its messages were copied.";
     reason.todo = "If " + copy +
-                  " has had them, and no other server copies to a stream of that name, "
-                  "delete the consumer. From a work queue, also purge the copied messages.";
+                  " has received them, and no other server copies to a stream of that name, delete "
+                  "the consumer. From a work queue, also purge the copied messages.";
   }
   reason.what = reason.text;
   return reason;

@@ -165,9 +165,9 @@ void write_accounts_and_streams(MetricWriter& out, std::string_view system,
     write_each(out, system, "account", name, help, all.accounts, +value);
   };
   // No limit is -1, which nats-server prints without a sign.
-  account("max_memory", "Most bytes in memory that the account may use",
+  account("max_memory", "Maximum bytes in memory that the account may use",
           [](const Account& a) { return static_cast<uint64_t>(a.limits.max_memory); });
-  account("max_storage", "Most bytes in files that the account may use",
+  account("max_storage", "Maximum bytes in files that the account may use",
           [](const Account& a) { return static_cast<uint64_t>(a.limits.max_storage); });
   account("memory_used", "Bytes of the account in memory",
           [](const Account& a) { return a.usage.memory; });
@@ -184,9 +184,9 @@ void write_accounts_and_streams(MetricWriter& out, std::string_view system,
   stream("last_seq", "Sequence of the last message", [](const Stream& s) { return s.last_seq; });
   stream("consumer_count", "Consumers of the stream", [](const Stream& s) { return s.consumers; });
   stream("subject_count", "Subjects in the stream", [](const Stream& s) { return s.subjects; });
-  stream("limit_bytes", "Most bytes that the stream keeps; -1: no limit",
+  stream("limit_bytes", "Maximum bytes that the stream keeps; -1: no limit",
          [](const Stream& s) { return s.setup->config.max_bytes; });
-  stream("limit_messages", "Most messages that the stream keeps; -1: no limit",
+  stream("limit_messages", "Maximum messages that the stream keeps; -1: no limit",
          [](const Stream& s) { return s.setup->config.max_msgs; });
 }
 
@@ -212,13 +212,13 @@ void write_consumers(MetricWriter& out, std::string_view system, const AllOfJetS
            [](Consumer c) { return c.state->report.delivered.consumer; });
   consumer("delivered_stream_seq", "Stream sequence of the last message that was delivered",
            [](Consumer c) { return c.state->report.delivered.stream; });
-  consumer("ack_floor_consumer_seq", "Delivery up to which all are acknowledged",
+  consumer("ack_floor_consumer_seq", "Consumer sequence up to which all messages are acknowledged",
            [](Consumer c) { return c.state->report.ack_floor.consumer; });
-  consumer("ack_floor_stream_seq", "Stream sequence up to which all are acknowledged",
+  consumer("ack_floor_stream_seq", "Stream sequence up to which all messages are acknowledged",
            [](Consumer c) { return c.state->report.ack_floor.stream; });
   consumer("num_ack_pending", "Messages that were delivered and not acknowledged yet",
            [](Consumer c) { return c.state->report.ack_pending; });
-  consumer("num_redelivered", "Messages of these that were delivered more than once",
+  consumer("num_redelivered", "Unacknowledged messages that were delivered more than once",
            [](Consumer c) { return c.state->report.redelivered; });
   consumer("num_waiting", "Pull requests that wait for messages",
            [](Consumer c) { return c.state->report.waiting; });
@@ -258,7 +258,7 @@ void write_job_queues(MetricWriter& out, const AllOfJetStream& all) {
         [](Consumer c) { return c.state->report.jobs->held; });
   gauge("active_keys", "Keys with unacknowledged or held jobs",
         [](Consumer c) { return c.state->report.jobs->active_keys; });
-  out.begin("pipit", "consumer", "dead_letters_total", "Dead letters since the start, by reason",
+  out.begin("pipit", "consumer", "dead_letters_total", "Dead letters since startup, by reason",
             MetricType::counter);
   out.samples(all.job_queues.size(), [&all](MetricWriter& to, size_t i) {
     const std::string labels = labels_of(all.job_queues[i]);
@@ -279,28 +279,26 @@ void write_store(MetricWriter& out, const MonitorInput& in, const std::string& l
     write(name, help, value, MetricType::counter);
   };
   const js::store::CommitCounts& counts = in.broker.jetstream->storage().commit_counts();
-  count("commits", "Batches of messages that were written together, since the start",
+  count("commits", "Batches of messages that were written together, since startup",
         counts.commits.load());
-  count("commit_bytes", "Bytes of these batches", counts.bytes.load());
-  count("written_bytes", "Bytes that the store has written to all of its files, since the start",
+  count("commit_bytes", "Bytes written in batches since startup", counts.bytes.load());
+  count("written_bytes", "Bytes that the store has written to all of its files, since startup",
         in.broker.jetstream->storage().disk_activity().written_bytes());
-  count("compaction_bytes",
-        "Written bytes that copied stored messages to new segments, with their indexes",
+  count("compaction_bytes", "Bytes that compaction has written to new segments and their indexes",
         counts.compaction_bytes.load());
-  count("syncs", "Times that the disk was told to keep what was written, since the start",
-        counts.syncs.load());
-  count("sync_seconds", "Seconds that all syncs took",
+  count("syncs", "Number of disk syncs since startup", counts.syncs.load());
+  count("sync_seconds", "Total duration of disk syncs in seconds",
         static_cast<double>(counts.sync_ns.load()) / 1e9);
   uint64_t waits = 0;
   for (const ReactorSnapshot& reactor : in.reactors)
     waits += reactor.disk_waits.ended + reactor.disk_waits.waiting;
-  count("paused_publishers", "Times that a client was read no further until the disk had caught up",
-        waits);
+  count("paused_publishers",
+        "Number of times that a publisher was paused until the disk had caught up", waits);
   if (in.status.overview == nullptr) return;
   const Overview::Picture& seen = in.status.overview->latest();
   if (seen.store.disk_size == 0) return;  // nothing was looked at yet
-  write("disk_size_bytes", "Size of the disk of the store", seen.store.disk_size);
-  write("disk_free_bytes", "Room on that disk", seen.store.disk_free);
+  write("disk_size_bytes", "Size of the store's disk", seen.store.disk_size);
+  write("disk_free_bytes", "Free space on the store's disk", seen.store.disk_free);
   if (seen.disk_full_in_ns >= 0)
     write("disk_full_seconds",
           "Seconds until the disk is full at the pace of the last ten minutes; absent if it does "
@@ -311,7 +309,7 @@ void write_store(MetricWriter& out, const MonitorInput& in, const std::string& l
   for (size_t i = 0; i < kRefusals.size(); ++i)
     out.sample(metric_labels(labels, {{"reason", kRefusals[i]}}), seen.refused[i]);
   out.begin("pipit", "jetstream", "waiting_messages",
-            "Messages that consumers have still to deliver");
+            "Messages that consumers have not delivered yet");
   out.sample(labels, seen.waiting);
 }
 
@@ -330,12 +328,12 @@ void JetStreamReports::write_metrics(MetricWriter& out, const MonitorInput& in,
   server("total_consumers", "Consumers of the server", usage.consumers);
   server("total_messages", "Messages in all streams", usage.messages);
   server("total_message_bytes", "Bytes in all streams", usage.memory + usage.storage);
-  server("max_memory", "Most bytes in memory that all streams may use",
+  server("max_memory", "Maximum bytes in memory that all streams may use",
          static_cast<uint64_t>(jetstream_.settings().max->memory.load()));
-  server("max_storage", "Most bytes in files that all streams may use",
+  server("max_storage", "Maximum bytes in files that all streams may use",
          static_cast<uint64_t>(jetstream_.settings().max->file.load()));
   out.begin("pipit", "jetstream", "lost_messages",
-            "Messages that could not be read since the start, because the disk has damaged them",
+            "Messages that could not be read since startup, because the disk has damaged them",
             MetricType::counter);
   out.sample(labels, jetstream_.storage().lost_messages());
 

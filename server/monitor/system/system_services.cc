@@ -365,8 +365,8 @@ void SystemServices::lame_duck(const Question& question) {
 void SystemServices::reload(const Question& question) {
   const auto& reload = broker_.options.on_reload;
   if (!reload)
-    return refuse(question, 500, "the program that runs this server reloads no configuration");
-  if (reloads_.exchange(true)) return refuse(question, 500, "a reload is under way");
+    return refuse(question, 500, "the program that embeds this server does not support reloads");
+  if (reloads_.exchange(true)) return refuse(question, 500, "a reload is already in progress");
   if (reload_thread_.joinable()) reload_thread_.join();
   auto thread = net::start_thread("pipit-reload", [this, question, &reload] {
     const Result<void> done = reload();

@@ -151,7 +151,7 @@ export class Pipit {
   /** @param {string} subject @param {string | Uint8Array} [data] @param {RequestOptions} [options] */
   async request(subject, data = "", { timeoutMs = kRequestMs, headers: fields } = {}) {
     checkSubject(subject, false);
-    if (!(timeoutMs > 0 && timeoutMs <= kLongestTimerMs)) throw new RangeError(`\`timeoutMs\` is from 1 to ${kLongestTimerMs}`);
+    if (!(timeoutMs > 0 && timeoutMs <= kLongestTimerMs)) throw new RangeError(`\`timeoutMs\` must be from 1 to ${kLongestTimerMs}`);
     const payload = payloadOf(data), session = this.#session ?? await this.#online(timeoutMs);
     try {
       return messageOf(await session.exchange(subject, payload, fields, timeoutMs));

@@ -92,10 +92,10 @@ void send_older(Endpoint& client, std::string_view reply, const js::StreamSetup&
 
 void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::string_view reply) {
   if (asked.inner.empty() || asked.count == 0 || asked.count > kMaxCount)
-    return refuse_requester(client, reply, 400,
-                            "the subject is $PIPIT.BEFORE.SEQUENCE.COUNT.SUBJECT, with a count "
-                            "from 1 to " +
-                                std::to_string(kMaxCount));
+    return refuse_requester(
+        client, reply, 400,
+        "the subject must be $PIPIT.BEFORE.SEQUENCE.COUNT.SUBJECT, with a count from 1 to " +
+            std::to_string(kMaxCount));
   StreamChoice choice = choose_stream(reactor_.broker(), client, asked);
   if (awaits_copy(reactor_.broker(), client.account(), choice))
     return refuse_for_copy(client, reply, choice.awaited.front().name,
@@ -110,7 +110,7 @@ void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::s
     if (const auto state = choice.stream->store->committed(choice.stream->id);
         state && asked.sequence > state.value().last_seq + 1)
       return refuse_for_copy(client, reply, choice.stream->name(),
-                             "the copy of this server gets no new messages");
+                             "this server's copy of the stream is not receiving new messages");
   start_reads();
   const auto own = std::ranges::count_if(
       requests_, [&client](const Request& each) { return each.client.cid == client.cid(); });
@@ -151,7 +151,8 @@ void OlderMessages::start_reads() {
     Endpoint* const client = reactor_.find(at->client);
     if (now == nullptr || now->consumers != at->stream->consumers || client == nullptr) {
       if (client != nullptr && is_copy(*at->account, *at->stream))
-        refuse_requester(*client, at->reply, 503, "this server copies the stream again: ask again");
+        refuse_requester(*client, at->reply, 503,
+                         "this server is copying the stream again: ask again");
       else if (client != nullptr)
         refuse_requester(*client, at->reply, 404, "there is no such stream");
       at = requests_.erase(at);
@@ -161,8 +162,8 @@ void OlderMessages::start_reads() {
       const bool is_late = reactor_.now_ns() - at->ahead_since_ns > kCopyPatienceNs;
       if (is_late)
         refuse_for_copy(*client, at->reply, at->stream->name(),
-                        "the copy of this server ends before that sequence, and the hub may have "
-                        "more");
+                        "this server's copy of the stream ends before that sequence, and the hub "
+                        "may have more");
       at = is_late ? requests_.erase(at) : std::next(at);
       continue;
     }

@@ -48,7 +48,8 @@ bool may_get_directly(Endpoint& client, const std::string& stream) {
 
 StreamChoice choose_named(const Broker& broker, const js::Manager* manager, Endpoint& client,
                           const std::string& name, const std::vector<std::string>& open) {
-  if (client.way().protocol != Protocol::http) return {.refusal = "it is only for event streams"};
+  if (client.way().protocol != Protocol::http)
+    return {.refusal = "this subject is only for server-sent events"};
   if (broker.options.no_header_support) return {.refusal = "the server has headers switched off"};
   const bool is_open = std::ranges::find(open, name) != open.end();
   if (!is_open && !may_get_directly(client, name))

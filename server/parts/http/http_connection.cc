@@ -121,7 +121,7 @@ void HttpConnection::on_deadline() {
     case Step::head:
       if (scanned_ == 0) return close(CloseReason::client_closed);
       keeps_alive_ = false;
-      return refuse({408, "the request is not complete in time"});
+      return refuse({408, "timed out waiting for the complete request"});
     case Step::paced:
       carry_out();
       return work_now();
@@ -130,7 +130,7 @@ void HttpConnection::on_deadline() {
       if (pauses().any()) body_.start_clock(reactor_.now_ns());
       if (reactor_.keeps_waiting(deadline_, body_.wait())) return;
       keeps_alive_ = false;
-      return refuse({408, "the body does not come in time"});
+      return refuse({408, "timed out waiting for the request body"});
     case Step::published:
     case Step::reply:
       return refuse({504, "no reply in time"});
@@ -164,7 +164,7 @@ bool HttpConnection::read_head(std::string_view& bytes) {
   if (parsed != net::HttpParse::done) {
     keeps_alive_ = false;
     refuse(parsed == net::HttpParse::bad ? Refusal{400, "malformed HTTP request"}
-                                         : Refusal{431, "the head of the request is too large"});
+                                         : Refusal{431, "the request headers are too large"});
     return false;
   }
   if (head.has_token("Upgrade", "websocket")) {
@@ -428,7 +428,7 @@ Refusal HttpConnection::serve_public(const net::HttpHead& head, bool asks_health
   if (!asks_health && reactor_.settings().options.websocket.files.empty())
     return {404, "this port serves WebSockets"};
   if (head.method != "GET" && !head_only_)
-    return {405, "this path takes GET and HEAD", "GET, HEAD"};
+    return {405, "this path accepts only GET and HEAD", "GET, HEAD"};
   if (asks_health) {
     // Everybody may ask here, so the reasons are on the monitoring port only.
     answer(health_answer(shared_.is_healthy(broker_), cors_, !keeps_alive_));

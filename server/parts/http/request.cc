@@ -49,7 +49,7 @@ bool is_cache_buster(std::string_view name) {
 Refusal read_last_id(std::string_view id, Request& request) {
   if (id.empty()) return {};
   request.last_id = read_event_id(id);
-  return request.last_id ? Refusal() : Refusal{400, proto::quoted(id) + " is no id of an event"};
+  return request.last_id ? Refusal() : Refusal{400, proto::quoted(id) + " is not a valid event id"};
 }
 
 // Null: the API has no such path.
@@ -70,8 +70,8 @@ std::string subject_fault(const std::string& subject, Request::Kind kind) {
   if (subject.empty()) return "the path needs a subject, as in /pub/greet.joe";
   const std::string name = "the subject " + proto::quoted(subject);
   if (subject.find_first_of(" \t\r\n") != subject.npos || subject.find('\0') != subject.npos)
-    return name + " has a blank or a control character";
-  if (!proto::is_valid_subject(subject)) return name + " has an empty part, or something after '>'";
+    return name + " has a space or a control character";
+  if (!proto::is_valid_subject(subject)) return name + " has an empty token, or a token after '>'";
   if (kind != Request::Kind::subscribe && proto::has_wildcard(subject))
     return name + " has a wildcard, which only subscriptions may have";
   return {};
@@ -114,18 +114,18 @@ Refusal read_query(const net::HttpHead& head, Request& request) {
       request.subjects.push_back(value);
     } else if (name == "queue" && request.kind == Kind::subscribe) {
       if (!proto::is_valid_literal(value))
-        return {400, "queue=" + proto::quoted(value) + " is no name of a queue group"};
+        return {400, "queue=" + proto::quoted(value) + " is not a valid queue group name"};
       request.queue = value;
     } else if (name == "stream" && request.kind == Kind::subscribe) {
       if (!proto::is_valid_literal(value) || value.find('.') != value.npos)
-        return {400, "stream=" + proto::quoted(value) + " is no name of a stream"};
+        return {400, "stream=" + proto::quoted(value) + " is not a valid stream name"};
       request.stream = value;
     } else if (name == "slow_consumer" && request.kind == Kind::subscribe) {
       const auto* const found =
           std::ranges::find(kSlowConsumers, std::string_view(value),
                             &std::pair<std::string_view, SlowConsumer>::first);
       if (found == std::end(kSlowConsumers))
-        return {400, "slow_consumer is disconnect, drop_oldest or keep_newest"};
+        return {400, "slow_consumer must be disconnect, drop_oldest or keep_newest"};
       request.slow_consumer = found->second;
     } else if (name == "token" && request.kind == Kind::subscribe) {
       request.token = value;
@@ -135,17 +135,17 @@ Refusal read_query(const net::HttpHead& head, Request& request) {
     } else if (name == "format" && request.kind == Kind::subscribe) {
       const auto* const found = std::ranges::find(kEventFormats, std::string_view(value),
                                                   &std::pair<std::string_view, EventData>::first);
-      if (found == std::end(kEventFormats)) return {400, "format is json, named or plain"};
+      if (found == std::end(kEventFormats)) return {400, "format must be json, named or plain"};
       request.format.data = found->second;
     } else if (name == "timeout" && request.kind == Kind::request) {
       const std::optional<int64_t> timeout = proto::parse_go_duration(value);
       if (!timeout || *timeout <= 0 || *timeout > kMaxTimeoutNs)
-        return {400,
-                "timeout=" + proto::quoted(value) + " is no time up to 2m, such as 500ms or 5s"};
+        return {400, "timeout=" + proto::quoted(value) +
+                         " must be a duration of at most 2m, such as 500ms or 5s"};
       request.timeout_ns = *timeout;
     } else if (name == "inbox" && request.kind != Kind::publish) {
       if (!proto::is_valid_literal(value))
-        return {400, "inbox=" + proto::quoted(value) + " is no subject without wildcards"};
+        return {400, "inbox=" + proto::quoted(value) + " must be a subject without wildcards"};
       request.inbox = value + ".";
     } else if (request.kind != Kind::subscribe || !is_cache_buster(name)) {
       return {400, "unknown parameter " + proto::quoted(name)};
@@ -155,10 +155,9 @@ Refusal read_query(const net::HttpHead& head, Request& request) {
 }
 
 std::string stream_fault(const Request& request) {
-  if (request.stream.empty())
-    return request.last_id ? "an id of the last event needs stream=NAME" : "";
+  if (request.stream.empty()) return request.last_id ? "a last event id requires stream=NAME" : "";
   if (request.subjects.size() > 1 || !request.queue.empty())
-    return "with stream=NAME there is one subject, which may have wildcards, and no queue";
+    return "stream=NAME allows only one subject, which may have wildcards, and no queue";
   return {};
 }
 
@@ -194,10 +193,11 @@ Refusal read_request(const net::HttpHead& head, Request& request) {
   const std::string_view path = head.path();
   const Route* const route = route_of(path);
   if (route == nullptr)
-    return {404,
-            "there are POST /pub/SUBJECT, POST /req/SUBJECT, GET /sub/SUBJECT and POST /token"};
+    return {
+        404,
+        "unknown path: use POST /pub/SUBJECT, POST /req/SUBJECT, GET /sub/SUBJECT or POST /token"};
   if (head.method != route->method)
-    return {405, std::string(route->name) + " takes " + std::string(route->method),
+    return {405, std::string(route->name) + " requires " + std::string(route->method),
             std::string(route->method)};
   request.kind = route->kind;
   request.timeout_ns = kDefaultTimeoutNs;

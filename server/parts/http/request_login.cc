@@ -66,7 +66,7 @@ Refusal RequestLogin::issue_token(const std::shared_ptr<MemoryOwner>& owner, int
   const size_t size = shown_->size();
   if (owner != nullptr && !owner->may_grow(size)) return {503, owner->refuse(size)};
   token = tokens_.issue(std::move(*shown_), now_ns, owner);
-  return token.empty() ? Refusal{503, "too many tokens are valid: try again later"} : Refusal();
+  return token.empty() ? Refusal{503, "too many active tokens: try again later"} : Refusal();
 }
 
 void RequestLogin::end_request(int64_t now_ns) {

@@ -92,7 +92,7 @@ void validate_ack_rules(const Options& options, ConfigFaults& faults) {
   for (const LeafRemote& remote : options.leafnodes.remotes)
     denying.check(remote.deny_imports, remote.account);
   allowing.report("the permission, export or import", "which js_ack_fc_v2 replaces", faults);
-  denying.report("the deny rule", "so that of js_ack_fc_v2 bypasses it", faults);
+  denying.report("the deny rule", "so subjects in the js_ack_fc_v2 format bypass it", faults);
 }
 
 }  // namespace pipit

@@ -152,10 +152,10 @@ Result<void> Takeover::run() {
 Result<void> Takeover::import_all() {
   if (net::file_status(store_ + "/streams"))
     return import_error(
-        "its account \"pipit\" has the folder of Pipit's store; use `pipit import` "
-        "with another store_dir");
+        "its account \"pipit\" uses the same folder as Pipit's store; use `pipit import` with "
+        "another store_dir");
   if (const std::string user = find_user_of(source_, streams_); !user.empty())
-    return import_error("it is in use by " + user + "; stop that first");
+    return import_error("it is in use by " + user + "; stop that process first");
   // Keeps other servers from the store and from the staging folder.
   auto lock = js::store::DiskVfs::open_directory(store_);
   if (!lock) return lock.take_error();

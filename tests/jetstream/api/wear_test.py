@@ -77,7 +77,7 @@ def a_block_of_the_active_segment():
         kill(server)
         spoil(server, b"text of the stream")
         equal(check_definitions(start(server))["ack_floor"]["consumer_seq"], 1)
-        await_reason(server, "The start has found damage")
+        await_reason(server, "Damage was found in the store at startup")
 
 
 def a_block_of_a_store_that_had_no_copies():

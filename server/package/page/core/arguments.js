@@ -4,18 +4,18 @@ import { kEnd, kMaxCount } from "./messages.js";
 
 /** @param {string} subject @param {boolean} mayHaveWildcards */
 export function checkSubject(subject, mayHaveWildcards) {
-  if (typeof subject !== "string" || !/^[^\s.]+(\.[^\s.]+)*$/.test(subject)) throw new TypeError(`"${subject}" is no subject`);
+  if (typeof subject !== "string" || !/^[^\s.]+(\.[^\s.]+)*$/.test(subject)) throw new TypeError(`"${subject}" is not a valid subject`);
   if (!mayHaveWildcards && /(^|\.)[*>](\.|$)/.test(subject)) throw new TypeError(`"${subject}" must not have wildcards`);
 }
 
 /** @param {number} count */
 export function checkCount(count) {
-  if (!Number.isInteger(count) || count < 1 || count > kMaxCount) throw new RangeError(`a count is from 1 to ${kMaxCount}`);
+  if (!Number.isInteger(count) || count < 1 || count > kMaxCount) throw new RangeError(`the count must be an integer from 1 to ${kMaxCount}`);
 }
 
 /** @param {number | undefined} value @param {string} name */
 export function checkNatural(value, name) {
-  if (value !== undefined && !(Number.isInteger(value) && value >= 0 && value < kEnd)) throw new RangeError(`${name} is a whole number from 0 on`);
+  if (value !== undefined && !(Number.isInteger(value) && value >= 0 && value < kEnd)) throw new RangeError(`${name} must be a non-negative integer`);
 }
 
 /** Returns Unix milliseconds. @param {Date | number | undefined} time @param {string} name */
@@ -42,7 +42,7 @@ export function headersOf(fields) {
 export function payloadOf(data) {
   if (typeof data === "string") return data;
   if (data instanceof Uint8Array) return new Uint8Array(data);
-  throw new TypeError("A message is a string or a Uint8Array.");
+  throw new TypeError("A message must be a string or a Uint8Array.");
 }
 
 /**

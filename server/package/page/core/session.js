@@ -138,7 +138,7 @@ export class Session {
    */
   async store(subject, data, fields) {
     const { seq } = await this.request(subject, data, fields, kSendMs);
-    if (!(seq > 0)) throw new Error("The answer is not that of a stream.");
+    if (!(seq > 0)) throw new Error("The reply is not a stream's acknowledgement.");
     return seq;
   }
 

@@ -90,7 +90,7 @@ async function read(pipit, subject, from, end) {
   const pages = [];
   for (let before = end, stream; ;) {
     const batch = await readBefore(pipit, subject, before, Math.min(kMaxCount, before - from));
-    if (batch.partial) throw new Error("The front's copy of its edits may have a gap.");
+    if (batch.partial) throw new Error("The front-end server's copy of its edits may have a gap.");
     if (batch.stream !== (stream ??= batch.stream)) throw new Error("Its stream was replaced.");
     pages.push(batch.messages.filter(({ seq }) => seq >= from));
     before = batch.more ? batch.messages[0].seq : 0;

@@ -12,7 +12,7 @@ const kMaxParts = 1024, kWhole = 0, kPart = 1, kHeadBytes = 13;
 
 /** @param {string} subject */
 export function checkDocument(subject) {
-  if (typeof subject !== "string" || !/^[^\s.*>]+(\.[^\s.*>]+)*$/.test(subject)) throw new TypeError(`"${subject}" is no subject without wildcards`);
+  if (typeof subject !== "string" || !/^[^\s.*>]+(\.[^\s.*>]+)*$/.test(subject)) throw new TypeError(`"${subject}" must be a subject without wildcards`);
 }
 
 /** @param {Uint8Array} left @param {Uint8Array} right */
@@ -59,7 +59,7 @@ export class Assembler {
   add(message) {
     const { data } = message, key = keyOf(message), index = data[9] << 8 | data[10], count = data[11] << 8 | data[12];
     if (data[0] === kWhole) return data.slice(1);  // a view would keep the socket's buffer
-    if (key === undefined || data.length <= kHeadBytes || index >= count || count > kMaxParts) throw new TypeError("It has an unknown form.");
+    if (key === undefined || data.length <= kHeadBytes || index >= count || count > kMaxParts) throw new TypeError("It has an unknown format.");
     if (this.#finished.has(key)) return undefined;
     const parts = this.#parts.get(key) ?? new Map();
     this.#parts.set(key, parts.set(index, data.slice(kHeadBytes)));

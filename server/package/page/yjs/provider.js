@@ -57,7 +57,7 @@ export class PipitProvider {
   /** @param {Pipit} pipit @param {string} subject @param {Doc} doc @param {ProviderOptions} [options] */
   constructor(pipit, subject, doc, { connect = true, awareness, readOnly = false, snapshotEvery } = {}) {
     checkDocument(subject);
-    if (snapshotEvery !== undefined && !(snapshotEvery >= 1)) throw new RangeError("`snapshotEvery` is at least 1");
+    if (snapshotEvery !== undefined && !(snapshotEvery >= 1)) throw new RangeError("`snapshotEvery` must be at least 1");
     this.doc = doc;
     this.awareness = awareness ?? new Awareness(doc);
     this.roomname = subject;

@@ -21,7 +21,7 @@ export function headOf({ text }) {
   const { mark, incomplete, parts, size } = JSON.parse(text);
   const isValid = Array.isArray(incomplete) && Array.isArray(parts) && parts.length > 0 && parts.length <= kMaxParts &&
     [mark?.seq, mark?.time, mark?.count, ...parts].every(isPositive);
-  if (!isValid) throw new TypeError("Its head has an unknown form.");
+  if (!isValid) throw new TypeError("Its head has an unknown format.");
   return { mark, incomplete, parts, size: isPositive(size) ? size : parts.length * kPartBytes };
 }
 

@@ -162,7 +162,7 @@ std::string FileAnswer::begin() {
   const net::PublicFile file(folder_, name_, hidden);
   // The Location is relative, so it keeps a path prefix that a proxy has removed.
   if (file.kind() == Found::folder && name_ == *name)
-    return refusal(301, "the address of a folder ends with '/'",
+    return refusal(301, "the URL of a folder must end with '/'",
                    "Location: ./" + path_.substr(path_.rfind('/') + 1) +
                        (query_.empty() ? "/" : "/?") + query_ + "\r\n");
   if (file.kind() == Found::unreadable) return refusal(500, "the server cannot read this file");
@@ -183,13 +183,13 @@ std::string FileAnswer::head_for(const net::FileStatus& status, bool gzip) {
                           std::to_string(status.modified_ns) + (gzip ? "-gzip\"" : "\"");
   std::string headers =
       extra_ + "ETag: " + tag + "\r\nCache-Control: no-cache\r\nVary: Accept-Encoding\r\n";
-  if (!is_matched(if_match_, tag)) return refusal(412, "the file has none of the tags of If-Match");
+  if (!is_matched(if_match_, tag)) return refusal(412, "the file's ETag does not match If-Match");
   if (if_none_match_ == "*" || if_none_match_.find(tag) != std::string::npos)
     return web::text_answer(304, "", headers, close_);
   std::optional<ByteRange> range;
   if (if_range_.empty() || if_range_ == tag) range = range_in(range_, status.size);
   if (range && range->begin == range->end)
-    return refusal(416, "the file has none of these bytes",
+    return refusal(416, "the requested range is outside the file",
                    "Content-Range: bytes */" + size + "\r\n");
   if (range)
     headers += "Content-Range: bytes " + std::to_string(range->begin) + '-' +
