@@ -6,6 +6,7 @@
 #include "protocol/figure_text.h"
 #include "server/broker/broker.h"
 #include "server/broker/reactor.h"
+#include "server/monitor/health_log.h"
 #include "server/monitor/stream_reports.h"
 #include "transport/loop.h"
 
@@ -93,11 +94,11 @@ void HangWatch::look_at_reactors(int64_t passed_ns, Hangs& hangs) {
 void HangWatch::log_changes(const std::vector<HealthReason>& reasons) {
   std::vector<std::string> ended = std::exchange(logged_, {});
   for (const HealthReason& reason : reasons) {
-    logged_.push_back(reason.text);
-    if (std::erase(ended, reason.text) == 0)
-      broker_.log.line(LogLevel::error, "Health: in trouble: " + reason.text + ". " + reason.more);
+    logged_.push_back(health_end_line(reason));
+    if (std::erase(ended, logged_.back()) == 0)
+      broker_.log.line(LogLevel::error, health_start_line(reason));
   }
-  for (const std::string& text : ended) broker_.log.line(LogLevel::info, "Health: over: " + text);
+  for (const std::string& line : ended) broker_.log.line(LogLevel::info, line);
 }
 
 }  // namespace pipit

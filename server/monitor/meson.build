@@ -7,7 +7,7 @@ live_page = custom_target('live_page', input: ['page/embed_page.py', 'page/page.
                       'page/parts.js', 'page/text.js', 'page/views.js'),
   output: 'live_page_data.h', command: [find_program('python3'), '@INPUT0@', '@INPUT1@', '@OUTPUT@'])
 monitor_cold += live_page
-monitor_cold += files('client_scan.cc', 'cpu_meter.cc', 'hang_watch.cc', 'health.cc', 'health_reasons.cc',
+monitor_cold += files('client_scan.cc', 'cpu_meter.cc', 'hang_watch.cc', 'health.cc', 'health_log.cc', 'health_reasons.cc',
   'jetstream_metrics.cc', 'job_reasons.cc', 'live_page.cc', 'metric_writer.cc', 'metrics.cc', 'monitor_accounts.cc',
   'monitor_borders.cc', 'monitor_fronts.cc', 'monitor_http.cc', 'monitor_json.cc', 'monitor_page.cc',
   'monitor_peers.cc', 'monitor_query.cc', 'monitor_statsz.cc', 'overview.cc', 'overview_json.cc', 'page_access.cc',

@@ -7,7 +7,6 @@
 
 #include "protocol/ascii.h"
 #include "protocol/figure_text.h"
-#include "protocol/quote.h"
 #include "server/broker/broker.h"
 #include "server/broker/client_lookup.h"
 #include "server/broker/reactor.h"
@@ -16,6 +15,7 @@
 #include "server/files/control_groups.h"
 #include "server/files/process_usage.h"
 #include "server/monitor/hang_watch.h"
+#include "server/monitor/health_log.h"
 #include "server/monitor/overview_json.h"
 #include "server/monitor/reader_names.h"
 #include "server/monitor/status_sources.h"
@@ -46,20 +46,6 @@ bool is_unsteady(HealthReason::Kind kind) {
   using Kind = HealthReason::Kind;
   return kind == Kind::slower || kind == Kind::will_miss || kind == Kind::disk_full_soon ||
          kind == Kind::disk_full_later;
-}
-
-// The account that a reason is about. Those of the disk only point to the largest stream, which may change.
-std::string_view account_concerned(const HealthReason& reason) {
-  using Kind = HealthReason::Kind;
-  const bool of_disk = reason.kind == Kind::store || reason.kind == Kind::disk_full_soon ||
-                       reason.kind == Kind::disk_full_later;
-  return of_disk ? std::string_view() : reason.account;
-}
-
-// For the log. Accounts may have streams and clients of the same name.
-std::string logged_text(const HealthReason& reason) {
-  const bool named = !account_concerned(reason).empty() && reason.account != Accounts::kGlobal;
-  return proto::quoted(reason.text) + (named ? " in account " + proto::quoted(reason.account) : "");
 }
 
 std::vector<mqtt::AbsentSession> absent_sessions(const StatusSources& status,
@@ -379,9 +365,7 @@ void Overview::note_events(const HealthFigures& figures) {
     }
     const bool bad = reason.is_trouble();
     events_.add(now, bad ? Level::trouble : Level::attention, reason.what);
-    broker_.log.line(
-        bad ? LogLevel::error : LogLevel::warning,
-        (bad ? "Health: in trouble: " : "Health: needs attention: ") + logged_text(reason));
+    broker_.log.line(bad ? LogLevel::error : LogLevel::warning, health_start_line(reason));
   }
   for (HealthReason& reason : before) {
     if (is_unsteady(reason.kind) && now - reason.seen_ns < broker_.health_minute_ns) {
@@ -389,7 +373,7 @@ void Overview::note_events(const HealthFigures& figures) {
       continue;
     }
     events_.add(now, Level::good, "Resolved: " + reason.text);
-    broker_.log.line(LogLevel::info, "Health: over: " + logged_text(reason));
+    broker_.log.line(LogLevel::info, health_end_line(reason));
   }
   std::ranges::stable_sort(reasons, {}, &HealthReason::kind);
 }

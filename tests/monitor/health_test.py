@@ -66,7 +66,8 @@ def await_reason(server, kind, state, healthz=200, cause=lambda: None):
     wait_until(look)
     reason = found[kind]
     check(reason["what"] and reason["todo"], reason)
-    server.wait_log(r"\[ERR\] Health: in trouble: " if reason["level"] == "trouble" else r"\[WRN\] Health: needs attention: ")
+    prefix = r"\[ERR\] Health: in trouble: " if reason["level"] == "trouble" else r"\[WRN\] Health: needs attention: "
+    server.wait_log(rf"{prefix}\[{kind}\] .+\. .+\.")
     return reason
 
 
@@ -306,12 +307,12 @@ def the_log_without_a_monitoring_port():
     for streams in ("", 'jetstream { store_dir: "@DIR@/js" }\n'):
         with ServerProcess(PIPIT, 'listen: "127.0.0.1:-1"\nmax_connections: 1\n' + streams) as server:
             with NatsClient(server.ready().port()):
-                server.wait_log(r'\[ERR\] Health: in trouble: "No client can connect"\n')
+                server.wait_log(r'\[ERR\] Health: in trouble: \[no_connections\] No client can connect\. .+\. Raise .+\n')
                 server.config.write_text(server.config.read_text() + "max_payload: nonsense\n")
                 server.send(signal.SIGHUP)
-                server.wait_log(r'\[WRN\] Health: needs attention: "Configuration reload failed"\n')
-            log = server.wait_log(r'\[INF\] Health: over: "No client can connect"\n').string
-            equal(len(re.findall('Health: .*"(?:No client|Configuration reload)', log)), 3)
+                server.wait_log(r'\[WRN\] Health: needs attention: \[reload\] Configuration reload failed\. .*server\.conf:.*reload again\.\n')
+            log = server.wait_log(r'\[INF\] Health: over: \[no_connections\] No client can connect\n').string
+            equal(len(re.findall('Health: .*] (?:No client|Configuration reload)', log)), 3)
 
 
 def no_open_files_left():
@@ -380,7 +381,7 @@ def certificates_that_end():
                            cwd=folder.folder, check=True, capture_output=True)
             (folder.folder / "ended.pem").replace(folder.folder / "cert.pem")
             server.send(signal.SIGHUP)
-            server.wait_log(r'\[ERR\] Health: in trouble: "The certificate of the client port has expired"\n')
+            server.wait_log(r'\[ERR\] Health: in trouble: \[certificate\] The certificate of the client port has expired\. .* Renew .+\n')
             equal(await_reason(server, "certificate", "trouble")["level"], "trouble")
             certify(100)
             server.send(signal.SIGHUP)
@@ -460,7 +461,7 @@ def a_disk_with_room_for_small_messages_only():
         ballast.unlink()
         await_end(server, "store")
         log = server.stop()[1]
-        check(re.findall('Health: (.*): "JetStream cannot', log) == ["in trouble", "over"], log)
+        check(re.findall(r"Health: (.*): \[store\] ", log) == ["in trouble", "over"], log)
 
 
 def consumers_of_short_streams():
@@ -514,9 +515,9 @@ def no_open_files_left_and_no_attempt():
     with ServerProcess(PIPIT, 'listen: "127.0.0.1:-1"\n').ready() as server:
         limits = resource.prlimit(server.pid, resource.RLIMIT_NOFILE)
         resource.prlimit(server.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
-        server.wait_log(r'\[ERR\] Health: in trouble: "No client can connect"\n')
+        server.wait_log(r'\[ERR\] Health: in trouble: \[no_connections\] No client can connect\. .+\. Raise .+\n')
         resource.prlimit(server.pid, resource.RLIMIT_NOFILE, limits)
-        server.wait_log(r'\[INF\] Health: over: "No client can connect"\n')
+        server.wait_log(r'\[INF\] Health: over: \[no_connections\] No client can connect\n')
 
 
 def a_disk_that_other_files_fill():

@@ -61,7 +61,7 @@ def a_hung_fsync():
                 equal(reasons(server, query)[:1], ["disk_hung"])
             equal([server.get(path)[0] for path in ("/healthz", LIVENESS)], [200, 200])
         check(b'"seq":1' in client.answer(stored).data.replace(b" ", b""))
-        server.wait_log("Health: over: The disk does not respond")
+        server.wait_log(r"Health: over: \[disk_hung\] The disk does not respond")
         wait_until(lambda: 'stream_name="T"' in server.get("/metrics")[2])
 
 
@@ -79,7 +79,7 @@ def the_only_reactor_waits_for_the_disk():
             check('kind="disk_hung"' in server.get("/metrics")[2])
         equal(early.getresponse().status, 200)  # it came before the stall counted as a hang
         client.flush()
-        server.wait_log("Health: over: The disk does not respond")
+        server.wait_log(r"Health: over: \[disk_hung\] The disk does not respond")
         check("is stuck" not in server.stop()[1])
 
 
@@ -98,7 +98,7 @@ def a_stuck_reactor():
             equal(reasons(server, "?view=clients")[:1], ["reactor_hung"])
             check('kind="reactor_hung"' in server.get("/metrics")[2])
         second.flush()
-        server.wait_log("Health: over: Reactor 1 is stuck")
+        server.wait_log(r"Health: over: \[reactor_hung\] Reactor 1 is stuck")
         equal(server.get(LIVENESS)[0], 200)
 
 

@@ -204,7 +204,7 @@ def the_log_names_the_account_of_a_reason():
         client.request("$JS.API.STREAM.CREATE.S", '{"name":"S","max_msgs":1,"discard":"new","storage":"memory"}')
         wait_until(lambda: b"error" in client.request("S", "x").data and
                    any(reason["kind"] == "stream_full" for reason in server.json("/overviewz")["reasons"]))
-        server.wait_log('Health: in trouble: "S is full and refuses messages" in account "SHOP"')
+        server.wait_log(r'Health: in trouble: \[stream_full\] S is full and refuses messages in account "SHOP"')
 
 
 def messages_for_those_who_log_in():
