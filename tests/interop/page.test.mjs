@@ -86,6 +86,22 @@ test("names are text, whatever they look like", async () => {
   await manager.streams.delete(long);
 });
 
+test("low CPU usage stays low in its chart, and the memory rows add up to the total", async () => {
+  await go("#/");
+  await shows("#memory", /Program code/);
+  const [height, sizes, heading] = await chromium.evaluate(`{
+    hour.rows.cpu.fill(data.now.cpu = data.server.cores);
+    data.now.memory = 20 * MB;
+    data.server.memory.held_by = { buffers: 1.26 * MB, connections: 2.26 * MB, mqtt: 9000, other: MB };
+    draw();
+    const row = [...document.querySelectorAll("#hour tr")].find((each) => each.textContent.startsWith("CPU")), memory = document.getElementById("memory");
+    [row.querySelector(".area").getBBox().height, [...memory.querySelectorAll("td.n")].map((cell) => cell.textContent), memory.previousSibling.textContent];
+  }`);
+  ok(height > 0 && height < 2, `${height} % of the chart`);
+  deepEqual(sizes, ["16.4 MB", "2.3 MB", "1.3 MB"]);
+  match(heading, /20\.0 MB in total/);
+});
+
 test("the page is dark as the system is, until the person chooses", async () => {
   const colours = () => chromium.evaluate(`(({ backgroundColor, color }) => [backgroundColor, color].map((one) =>
     one.match(/\\d+/g).every((part) => part < 64) ? "dark" : "light"))(getComputedStyle(document.body))`);

@@ -15,8 +15,8 @@ function hourTable() {
     if (width === 1) row[first] ??= data.now[key];  // a line needs two points
     return key === "cpu" ? row.map(v => v === null ? v : v / s.cores) : row; };
   const marks = data.events.filter(e => e.level === "trouble").map(e => kPoints - 1 - (data.at - e.at) / step).filter(x => x >= first);
-  const plot = (row, limit) => {
-    const known = row.filter(v => v !== null), top = Math.max(limit ?? 0, ...known) * 1.05 || 1;
+  const plot = (row, limit, minTop) => {
+    const known = row.filter(v => v !== null), top = Math.max(limit ?? minTop, ...known) * 1.05 || 1;
     const y = v => (100 - 96 * v / top).toFixed(1), pieces = [];
     row.forEach((v, x) => { if (v === null) return; if (!x || row[x - 1] === null) pieces.push([]); pieces.at(-1).push(`${x} ${y(v)}`); });
     const mark = (css, x, y1 = 0, x2 = x, y2 = 100) => `<line class="${css}" x1="${x}" y1="${y1}" x2="${x2}" y2="${y2}"/>`;
@@ -28,7 +28,7 @@ function hourTable() {
   const body = rowsOfHour(s).map(([title, key, show, unit, limit]) => {
     const row = values(key), known = row.filter(v => v !== null);
     return `<tr><th scope="row">${title} <small>${unit}</small></th><td class="now${{ trouble: " bad", attention: " warn" }[reasonOf(key)?.level] ?? ""}">${row[i] === null ? "–" : show(row[i])}</td>` +
-      `<td class="plot">${plot(row, limit)}</td><td class="n soft wideonly">${known.length ? show(Math.max(...known)) : "–"}</td></tr>`;
+      `<td class="plot">${plot(row, limit, key === "cpu" ? 100 : 0)}</td><td class="n soft wideonly">${known.length ? show(Math.max(...known)) : "–"}</td></tr>`;
   });
   return `<section aria-labelledby="h-hour"><table id="hour"><col class="w1"><col class="w2"><col><col class="w5 wideonly"><thead><tr><th scope="col"><h2 id="h-hour">Last hour</h2></th>` +
     `<th scope="col" class="n">${back ? time(data.at - back) : "Now"}</th><td></td><th scope="col" class="n wideonly">Highest</th></tr></thead><tbody>${body.join("")}` +
@@ -81,11 +81,16 @@ function strayFacts() {
 const facts = html => `<section><dl class="facts">${html}</dl></section>`;
 
 const kHolders = { buffers: "Pending messages for clients", connections: "Connections", subscriptions: "Subscriptions", mqtt: "MQTT", outbox: "Outboxes", monitoring: "Monitoring",
-  store_caches: "Caches of the store", store_indexes: "Indexes of streams", store_writes: "Pending disk writes", memory_streams: "Memory streams", consumers: "Consumers", other: "Other" };
+  store_caches: "Caches of the store", store_indexes: "Indexes of streams", store_writes: "Pending disk writes", memory_streams: "Memory streams", consumers: "Consumers", other: "Program code and other" };
+// The last row completes the resident memory of the chart. Sizes are rounded first, so that the displayed rows add up.
 function memoryHolders() {
-  const m = data.server.memory, rows = Object.entries(m.held_by).filter(([, size]) => size >= MB / 10).map(([kind, size]) => ({ name: kHolders[kind], size }));
-  return rows.length ? section("Memory", m.limit ? `memory_limit is ${bytes(m.limit)}` : "", table("memory", "What holds the memory", [column("Held by", r => r.name), column("Size", r => r.size, r => bytes(r.size, "MB"), "n"),
-    ...(m.limit ? [column("Limit used", r => r.size, r => share(r.size, m.limit), "n")] : [])], rows, { column: 1, way: -1 })) + memoryOwners(m) : "";
+  const m = data.server.memory, rounded = size => Math.round(10 * size / MB) * MB / 10;
+  const rows = Object.entries(m.held_by).filter(([kind, size]) => kind !== "other" && size >= MB / 10).map(([kind, size]) => ({ name: kHolders[kind], size: rounded(size) }));
+  // Allocated memory need not be resident, so the categories can exceed the chart's value.
+  const listed = rows.reduce((sum, r) => sum + r.size, 0), total = Math.max(listed, rounded(data.now.memory ?? 0));
+  rows.push({ name: kHolders.other, size: total - listed });
+  return section("Memory", `${bytes(total, "MB")} in total${m.limit ? `; memory_limit is ${bytes(m.limit)}` : ""}`, table("memory", "What holds the memory", [column("Held by", r => r.name), column("Size", r => r.size, r => bytes(r.size, "MB"), "n"),
+    ...(m.limit ? [column("Limit used", r => r.size, r => share(r.size, m.limit), "n")] : [])], rows, { column: 1, way: -1 })) + memoryOwners(m);
 }
 function memoryOwners(m) {
   const rows = [...m.owners, ...m.accounts.map(r => ({ ...r, owner: "Whole account" }))];
