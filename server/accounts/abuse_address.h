@@ -1,4 +1,5 @@
-// IpAddress: what limits for each address go by, and the proxies whose word on an address counts.
+// IP addresses for per-address limits, and the proxies that are trusted to report a client's
+// address.
 #pragma once
 #include <array>
 #include <cstddef>
@@ -14,10 +15,11 @@ namespace pipit {
 struct IpAddress {
   std::array<uint8_t, 16> bytes{};
 
-  // Nothing: `text` is no address.
+  // Returns nullopt if `text` is not an IP address.
   static std::optional<IpAddress> parse(std::string_view text);
   bool is_v4() const;
-  // Whom it is counted as. One customer of a provider has a /64 of IPv6 at least.
+  // The network that limits count this address under. For IPv6 that is the /64, because one
+  // customer has at least that range.
   IpAddress network() const;
   bool operator==(const IpAddress&) const = default;
 };
@@ -42,14 +44,14 @@ inline bool is_loopback(std::string_view host) {
 class TrustedProxies {
  public:
   TrustedProxies() = default;
-  // Skips texts that are no block: validate_abuse() has refused them.
+  // Skips invalid entries, which validate_abuse() has already reported.
   explicit TrustedProxies(const std::vector<std::string>& blocks);
 
   bool empty() const { return blocks_.empty() && !trusts_unix_; }
   bool contain(std::string_view host) const;
-  // Whom a trusted proxy speaks for: in `forwarded`, the values of X-Forwarded-For with commas between
-  // them, the last address that is no trusted proxy itself. What stands before it is the client's own
-  // word. Empty: nobody that can be told.
+  // Returns the client's address: the last entry of `forwarded` (the comma-separated values of
+  // X-Forwarded-For) that is not a trusted proxy. The client can forge earlier entries. Empty: the
+  // address cannot be determined.
   std::string client_of(std::string_view forwarded) const;
 
  private:

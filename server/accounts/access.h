@@ -1,5 +1,5 @@
-// Access: what one connection may do: the rights of its user, and the requests that it may answer
-// because they reached it. An endpoint without one may do everything. One thread.
+// Access holds one connection's permissions, and the received requests that it may reply to. An
+// endpoint without an Access may do everything. One thread.
 //
 // A publish is checked by the reactor's PermissionCache, and a subscription has to lie within an allowed pattern. A
 // delivery is checked only for subscriptions that overlap with denied subjects.
@@ -23,15 +23,16 @@ class Access {
 
   const PermissionSet& rights() const { return *rights_; }
   const std::shared_ptr<const PermissionSet>& shared_rights() const { return rights_; }
-  // Other rights from now on. Requests that came before can be answered as long as those allow it.
+  // Replaces the permissions. The client can still reply to earlier requests if the permissions
+  // allow that.
   void change(std::shared_ptr<const PermissionSet> rights);
 
-  // Asked once for each publish: it counts answers.
+  // Call it exactly once per publish, because it counts replies.
   bool may_publish(std::string_view subject, PermissionCache& verdicts, int64_t now_ns) {
     return verdicts.allowed(*rights_, subject) ||
            (!requests_.empty() && requests_.take(subject, now_ns));
   }
-  // A message that wants an answer to `reply` was delivered.
+  // Records the delivery of a request with the reply subject `reply`.
   void delivered(std::string_view reply, PermissionCache& verdicts, int64_t now_ns) {
     if (rights_->max_responses() != 0 && !verdicts.allowed(*rights_, reply))
       requests_.add(reply, *rights_, now_ns);

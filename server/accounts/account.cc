@@ -49,11 +49,11 @@ std::vector<std::string> Accounts::configure(std::vector<AccountOptions> changed
     const std::lock_guard lock(mutex_);
     options_[kept->name] = kept;
   }
-  // Whoever imports from these may have something else now, or nothing.
+  // The imports from these accounts may have changed or become invalid.
   for (size_t i = 0, count = names.size(); i < count; ++i)
     for (const std::string& importer : rules_.importers_of(names[i])) add(importer);
   for (const std::string& name : names) rules_.set(options(name));
-  // Before a new import passes a message.
+  // Update the guards before a new import can pass a message.
   if (!guards_all_ && !(guarded_.empty() && always_guarded_.empty())) update_sender_guards();
   std::vector<std::string> faults;
   for (const std::string& name : names) rebuild(get(name), faults);

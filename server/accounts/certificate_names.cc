@@ -32,7 +32,7 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 10> kShortNa
 constexpr std::array<std::string_view, 9> kTextOrder = {
     "SERIALNUMBER", "CN", "POSTALCODE", "STREET", "ST", "L", "OU", "O", "C"};
 
-// Nothing: it is no text. UTF-16, as old authorities write it, becomes UTF-8.
+// Returns nullopt if the value is not text. Converts UTF-16, which old CAs use, to UTF-8.
 std::optional<std::string> text_of(const RawAttribute& attribute) {
   constexpr int kUtf8 = 0x0c, kNumeric = 0x12, kPrintable = 0x13, kT61 = 0x14, kIa5 = 0x16,
                 kBmp = 0x1e;
@@ -62,7 +62,7 @@ void append_escaped(std::string& out, std::string_view value) {
 
 struct SubjectReader {
   std::vector<DistinguishedName::Part> parts;  // as in the certificate: the least specific first
-  bool exact = true;                           // DistinguishedName can say all of it
+  bool exact = true;                           // DistinguishedName can represent all attributes
 
   void add(const std::vector<RawAttribute>& set) {
     DistinguishedName::Part part;

@@ -1,6 +1,6 @@
-// CertificateNames: whom a client's certificate names, as `verify_and_map` of a `tls` block asks for it.
-// The TLS library parses the certificate. Distinguished names are compared as
-// parsed (RFC 4517, 4.2.15), never as text, in which escapes and joined parts could pass for others.
+// CertificateNames holds the names in a client certificate, for `verify_and_map`. The TLS library
+// parses the certificate. Distinguished names are compared in parsed form (RFC 4517, 4.2.15),
+// because in text, escapes and joined parts could imitate another name.
 #pragma once
 #include <optional>
 #include <string>
@@ -15,27 +15,27 @@ struct DistinguishedName {
     std::string value;
     bool operator==(const Attribute&) const = default;
   };
-  using Part = std::vector<Attribute>;  // most have one attribute; sorted, their order says nothing
+  using Part = std::vector<Attribute>;  // usually one attribute; sorted for comparison
   std::vector<Part> parts;              // the most specific first, as in text
 
-  // Nothing: it is none, as RFC 4514 writes them.
+  // Parses the format of RFC 4514, and accepts a trailing comma. Returns nullopt for invalid text.
   static std::optional<DistinguishedName> parse(std::string_view text);
   bool operator==(const DistinguishedName&) const = default;
 };
 
 struct CertificateNames {
   std::vector<std::string> emails, dns_names, uris;  // of its subjectAltName
-  // The subject; nothing if some attribute of it is no text or has no short name.
+  // nullopt if an attribute of the subject is not text or has no short name.
   std::optional<DistinguishedName> subject;
-  // The subject as texts that users have been named by: with its domain components behind it, if it has
-  // any, and without.
+  // The text forms of the subject that may be user names: with its domain components appended, if
+  // it has any, and without them.
   std::vector<std::string> subject_texts;
 
   // `der` is one certificate. Nothing if it is malformed.
   static std::optional<CertificateNames> read(std::string_view der);
 };
 
-// What PEM files hold: `der` in base64, 64 characters a line, between lines of dashes.
+// Encodes `der` as PEM.
 std::string pem_certificate(std::string_view der);
 
 }  // namespace pipit

@@ -7,7 +7,7 @@
 namespace pipit {
 namespace {
 
-// The same for names with the same parts only.
+// Two names have the same key only if they have the same parts, in any order.
 std::string key_of_parts(const DistinguishedName& name) {
   std::vector<std::string> parts;
   for (const DistinguishedName::Part& part : name.parts) {

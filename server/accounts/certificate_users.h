@@ -19,12 +19,12 @@ class CertificateUsers {
   // `mapped`: the open ways on which a certificate names one of `users`.
   CertificateUsers(const std::vector<User>& users, std::vector<WayIn> mapped);
 
-  // Tries the names in nats-server's order: mail addresses, DNS names, URIs, the subject as a
-  // distinguished name, the subject as text. The first that is a user who may come this way. Empty:
-  // there is none.
+  // Tries the names in nats-server's order: e-mail addresses, DNS names, URIs, the subject as a
+  // distinguished name, and the subject as text. Returns the first that names a user who may
+  // connect by `way`, or an empty string.
   std::string find(const CertificateNames& names, const Users& users, WayIn way) const;
-  // Without a password he is known by his certificate alone: elsewhere an empty password would let
-  // anybody in by his name.
+  // True if only a certificate identifies the user. On other ports, its empty password would let
+  // anybody log in under its name.
   bool alone_vouch_for(const User& user) const {
     return user.password.empty() &&
            std::ranges::any_of(mapped_, [&user](WayIn way) { return may_use(user, way); });

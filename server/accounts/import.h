@@ -1,5 +1,5 @@
-// Imports, as they are used: which subject of another account stands behind a subject of this one.
-// Immutable, any thread. import_rules.h decides whether an import may be had at all.
+// Resolved imports, which map subjects of this account to subjects of another. Immutable, any
+// thread. import_rules.h decides whether an import is allowed.
 #pragma once
 #include <cstdint>
 #include <memory>
@@ -21,13 +21,13 @@ std::string intersection(std::string_view a, std::string_view b);
 
 // Delivers messages that are published in the account `from` to subscribers of this one.
 struct StreamRoute {
-  uint16_t id = 0;          // in SubRef::import, not 0; its own among those of an account
+  uint16_t id = 0;          // for SubRef::import; not 0, and unique in the account
   Account* from = nullptr;  // null: not known yet
-  std::string subject;      // there
-  std::string local;        // here; both with wildcards
+  std::string subject;      // in the exporting account
+  std::string local;        // in this account; both may have wildcards
   std::optional<proto::SubjectTransform> here, back;  // none: `local` is `subject`, or a literal
 
-  // What `subject` of the other account is called here.
+  // Translates a subject of the exporting account into this account.
   std::string name_here(std::string_view there) const;
   // The subject in the exporting account for a subscription of this one; empty: the import does not
   // concern it.
@@ -41,12 +41,12 @@ struct StreamRoute {
   bool allow_trace = false;  // as StreamImport::allow_trace
 };
 
-// Requests here go to a service in `to`.
+// Routes requests from this account to a service in `to`.
 struct ServiceRoute {
-  uint32_t id = 0;                               // in SubRef::connection; its own in this server
-  Account* to = nullptr;                         // null: not known yet
-  std::string local;                             // here
-  std::string subject;                           // there; both with wildcards
+  uint32_t id = 0;        // for SubRef::connection; unique in the server
+  Account* to = nullptr;  // null: not known yet
+  std::string local;      // in this account
+  std::string subject;    // in the exporting account; both may have wildcards
   std::optional<proto::SubjectTransform> there;  // none: see `as_published`
   bool as_published = false;                     // the subject stays; else it is `subject`
   bool share_client = false;

@@ -54,7 +54,7 @@ std::string ImportRules::fault_of(const ServiceExport& given, const AccountOptio
   if (latency.subject.empty()) return {};
   if (latency.sampling < 0 || latency.sampling > 100)
     return "bad sampling percentage, should be 1-100";
-  // The measurements would be requests that are measured.
+  // Each latency report would be a tracked request itself, and so cause a loop.
   const bool loops = std::ranges::any_of(account.service_exports, [&](const ServiceExport& other) {
     return proto::is_subset(latency.subject, other.subject);
   });
@@ -103,7 +103,7 @@ ImportRules::Node* ImportRules::exporter(const std::string& importer, const std:
   return nullptr;
 }
 
-// An export of the very subject counts before patterns that match it.
+// An export of exactly this subject takes precedence over matching patterns.
 template <class Export>
 const Export* ImportRules::allowing(const std::vector<Export>& exports, const std::string& exporter,
                                     std::string_view importer, std::string_view subject,

@@ -1,5 +1,5 @@
-// ImportRules: which imports may be had, by what the accounts say of each other: exported, to this
-// account, no duplicate, no circle. Gives nats-server's verdicts. One thread at a time.
+// ImportRules validates imports as nats-server does: the subject must be exported to this account,
+// and the import must not be a duplicate or form a cycle. One thread at a time.
 #pragma once
 #include <functional>
 #include <memory>
@@ -30,13 +30,14 @@ class ImportRules {
   static std::string fault_of(const ServiceExport& given, const AccountOptions& account,
                               const std::set<std::string_view>* accounts);
 
-  // Knows it from now on, without its imports: they are to be added again.
+  // Adds or replaces the account, without its imports. The caller must add those again.
   void set(std::shared_ptr<const AccountOptions> account);
   // Undoes set(). Call it for an account without imports.
   void forget(const std::string& account);
   // The accounts that import from it or have tried to.
   const std::set<std::string>& importers_of(const std::string& exporter) const;
-  // Takes one more import of `importer`, which is known. Nothing: `fault` says why not.
+  // Adds an import of `importer`, which set() has added. On failure, returns nullopt and sets
+  // `fault`.
   std::optional<StreamRoute> add(const std::string& importer, const StreamImport& given,
                                  std::string& fault);
   std::optional<ServiceRoute> add(const std::string& importer, const ServiceImport& given,

@@ -1,5 +1,5 @@
-// Mappings: what an account makes of the subjects that its clients publish to, before their rights are
-// asked and anybody is looked for. The first mapping that matches counts. Immutable; any thread.
+// Mappings rewrites the subjects that an account's clients publish to, before the permission check
+// and routing. The first matching mapping applies. Immutable; any thread.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -14,13 +14,15 @@ namespace pipit {
 
 class Mappings {
  public:
-  // Why nats-server refuses it; empty: it is fine. `account`: for {{account-hash()}}.
+  // Returns why nats-server would reject the mapping, or an empty string. `account` is for
+  // {{account-hash()}}.
   static std::string fault_of(const SubjectMapping& mapping, std::string_view account);
 
   // Requires: no mapping has a fault. Targets of other clusters are left out: there is no cluster.
   Mappings(const std::vector<SubjectMapping>& mappings, std::string_view account);
 
-  // Whether `subject` is mapped. `out` is where it goes, by weight; empty: the message is lost.
+  // Returns whether `subject` is mapped. `out` gets a destination chosen by weight; if it is empty,
+  // the message is dropped.
   bool apply(std::string_view subject, std::string& out, Random& random) const;
   // Calls `visit` with the pattern of each mapping.
   template <class Visit>
@@ -31,7 +33,7 @@ class Mappings {
  private:
   struct Target {
     proto::SubjectTransform transform;
-    uint32_t below;  // of 100: for numbers below this, and not below that of the one before
+    uint32_t below;  // cumulative weight in percent, including this target
   };
   struct Mapping {
     std::string from;

@@ -71,7 +71,7 @@ bool bcrypt_matches([[maybe_unused]] const std::string& configured,
                     [[maybe_unused]] const std::string& given) {
 #if PIPIT_BCRYPT
   crypt_data data{};
-  // Not crypt_r: that one's failures are strings, and the sanitizers' stand-in for it is broken.
+  // crypt_r is unsuitable: it reports failures as strings, and its sanitizer interceptor is broken.
   const char* hash = crypt_rn(given.c_str(), configured.c_str(), &data, sizeof data);
   return hash != nullptr && equal_constant_time(configured, hash);
 #else

@@ -23,7 +23,7 @@ bool PermissionCache::missed(const PermissionSet& rights, std::string_view subje
   }
   const size_t at = place_of(rights, subject);
   Entry& entry = entries_[at];
-  entries_[at ^ 1] = entry;  // the older one goes
+  entries_[at ^ 1] = entry;  // evicts the older entry
   entry.rights = rights.number();
   entry.size = static_cast<uint8_t>(subject.size());
   entry.allowed = allowed;

@@ -1,7 +1,6 @@
-// PermissionCache: what was asked lately of the permissions to publish, by rights and subject. One for
-// each reactor, for all of its connections. So a publish to a subject that came by before costs a
-// hash and a comparison, however long the permissions are, and one to the subject of the publish before
-// only the comparison.
+// PermissionCache caches recent publish permission checks by permission set and subject. All
+// connections of a reactor share one. A cached subject costs a hash and a comparison, however many
+// rules there are; repeating the previous subject costs only the comparison.
 //
 // Rejected: a cache for each connection, as in nats-server. Many connections have the same permissions, and an idle one
 // should need no memory for them.
@@ -31,10 +30,10 @@ class PermissionCache {
   }
 
  private:
-  // 1 MiB, of which only what is used is touched. Each subject has two places, side by side.
+  // The table takes 1 MiB, but unused pages stay untouched. Each subject has two adjacent slots.
   static constexpr size_t kEntries = 16 * 1024;
   struct Entry {
-    uint64_t rights;  // PermissionSet::number(): an address may be another one's later
+    uint64_t rights;  // PermissionSet::number(), because addresses are reused
     uint8_t size;
     bool allowed;
     char text[54];
@@ -56,7 +55,7 @@ class PermissionCache {
   bool find(const PermissionSet& rights, std::string_view subject);
   bool missed(const PermissionSet& rights, std::string_view subject);
 
-  const Entry* last_ = nullptr;             // asked for last; another's, perhaps, by now
+  const Entry* last_ = nullptr;             // the last entry used; it may have been overwritten
   std::unique_ptr<Entry[], Free> entries_;  // made when first needed
 };
 

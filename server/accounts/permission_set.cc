@@ -22,7 +22,7 @@ std::pair<std::string_view, std::string_view> split_rule(std::string_view patter
   return {text.substr(0, blank), proto::trimmed(text.substr(blank))};
 }
 
-// A queue name is text first: "v1.*" is one, too.
+// A queue name is compared literally first, because "v1.*" is also a valid name.
 bool queue_matches(std::string_view rule, std::string_view queue) {
   return rule == queue || (proto::has_wildcard(rule) && proto::is_subset(queue, rule));
 }
@@ -55,7 +55,7 @@ bool is_valid_rule(std::string_view pattern, bool with_queue) {
 
 SubjectRules::SubjectRules(const std::vector<std::string>& patterns, bool as_mqtt)
     : nodes_(1), as_mqtt_(as_mqtt) {
-  // In their order: new children come last then, and move none of the others.
+  // In sorted order, each new child is appended, so no other child has to move.
   std::vector<std::string_view> sorted(patterns.begin(), patterns.end());
   std::ranges::sort(sorted);
   for (const std::string_view pattern : sorted) {

@@ -1,5 +1,5 @@
-// PermissionSet: Permissions made ready to be asked for every message. Immutable, so all connections
-// of all users with the same rights share one, on whatever reactor.
+// PermissionSet is Permissions compiled for fast per-message checks. It is immutable, so all
+// connections with the same permissions share one across reactors.
 #pragma once
 #include <atomic>
 #include <cstddef>
@@ -15,7 +15,8 @@
 
 namespace pipit {
 
-// Patterns as a tree of tokens: a look-up costs the tokens of the subject, however many there are.
+// Patterns as a token tree. A lookup's cost depends on the subject's length, not on the number of
+// patterns.
 class SubjectRules {
  public:
   // "subject" or "subject queue". Requires: is_valid_rule().
@@ -23,8 +24,8 @@ class SubjectRules {
   explicit SubjectRules(const std::vector<std::string>& patterns, bool as_mqtt = false);
 
   bool empty() const { return nodes_.size() == 1 && !nodes_[0].rest.any(); }
-  // Does some pattern without a queue match all that `subject` does? Its wildcards are wildcards, but
-  // that `>` at its end counts as `*` with `loose`: "a.>" is then found by "a.*".
+  // True if a pattern without a queue covers everything that `subject` matches. With `loose`, a
+  // final `>` in `subject` counts as `*`, so "a.*" covers "a.>".
   bool find(std::string_view subject, bool loose) const;
 
   struct Found {
@@ -33,9 +34,9 @@ class SubjectRules {
     bool queue = false;   // one whose queue is `queue`, or matches it
   };
   Found find(std::string_view subject, std::string_view queue, bool loose) const;
-  // All of them, sorted.
+  // Returns all patterns, sorted.
   std::vector<std::string> patterns() const;
-  // On the heap.
+  // The heap memory in use.
   size_t bytes() const;
 
  private:
@@ -47,9 +48,9 @@ class SubjectRules {
   };
   struct Node {
     std::vector<std::pair<std::string, uint32_t>> children;  // by token, sorted
-    uint32_t any_token = kNone;                              // behind `*`
+    uint32_t any_token = kNone;                              // the child for `*`
     End here;                                                // patterns that end with this node
-    End rest;                                                // with `>` behind it
+    End rest;                                                // patterns that continue with `>`
   };
   void insert(std::string_view pattern);
   uint32_t child(uint32_t node, std::string_view token);
@@ -74,8 +75,8 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   bool may_publish(std::string_view subject) const;
   // An empty `queue` is an ordinary subscription.
   bool may_subscribe(std::string_view subject, std::string_view queue) const;
-  // Whether a subscription that may_subscribe() allows can match what is denied to it. Then each
-  // message asks may_receive().
+  // True if a subscription that may_subscribe() allows can match denied subjects. The caller must
+  // then check each message with may_receive().
   bool overlaps_deny(std::string_view subject, std::string_view queue) const;
   bool may_receive(std::string_view subject, std::string_view queue) const;
   // Whether a subscription to `subject` itself would get its messages.
@@ -93,7 +94,7 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   // With `filters`, patterns that cover all that may_receive() allows without a queue. Empty: they cover everything.
   std::vector<std::string> readable() const;
 
-  // As they were given, but for their order.
+  // Returns the original permissions, possibly in another order.
   Permissions permissions() const;
   // Whether a rule has "{{". Here that is text: see PermissionSets::for_client().
   bool has_templates() const { return has_templates_; }
@@ -102,7 +103,8 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   int64_t max_responses() const { return max_responses_; }
   int64_t responses_expire_ns() const { return responses_expire_ns_; }
 
-  // Before it is shared: counts its memory, and `more` bytes, for `keeper` until a login takes them over.
+  // Call it before sharing the set. Charges its memory, plus `more` bytes, to `keeper` until a
+  // login takes over the charge.
   void charge_to(std::shared_ptr<MemoryOwner> keeper, size_t more);
   // [any thread] What offer_owner() would move now.
   size_t unowned_bytes() const { return unowned_bytes_.load(std::memory_order_relaxed); }
@@ -122,9 +124,9 @@ class PermissionSet : public std::enable_shared_from_this<PermissionSet> {
   mutable std::atomic<size_t> unowned_bytes_{0};
 };
 
-// Whether this can stand in SubjectPermissions; `with_queue`: "subject queue", too.
+// True if `pattern` is valid in SubjectPermissions. `with_queue` also allows "subject queue".
 bool is_valid_rule(std::string_view pattern, bool with_queue);
-// The fault of permissions; empty: none.
+// Returns the error in `permissions`, or an empty string.
 std::string fault_of(const Permissions& permissions);
 
 }  // namespace pipit

@@ -7,7 +7,7 @@
 namespace pipit {
 namespace {
 
-// The same for equal permissions only.
+// Only equal permissions have the same key.
 std::string key_of(const Permissions& permissions) {
   std::string key;
   for (const std::vector<std::string>* list :

@@ -1,4 +1,5 @@
-// PermissionSets: one PermissionSet for all users with the same permissions, while somebody has it.
+// PermissionSets shares one PermissionSet among all users with the same permissions, for as long as
+// it is in use.
 #pragma once
 #include <memory>
 #include <mutex>
@@ -20,8 +21,9 @@ class PermissionSets {
 
   // [any thread] Null for permissions that limit nothing. PermissionSet says which ones are valid.
   std::shared_ptr<const PermissionSet> get(const Permissions& permissions, bool filters = false);
-  // [any thread] What `rights` are for one client. With `names`, their templates are expanded; null is for rights that
-  // do not come from the configuration. `filters`: see PermissionSet.
+  // [any thread] Specializes `rights` for one client. With `names`, it expands their templates;
+  // pass null for permissions that do not come from the configuration. `filters`: see
+  // PermissionSet.
   std::shared_ptr<const PermissionSet> for_client(std::shared_ptr<const PermissionSet> rights,
                                                   const ClientNames* names, bool filters = false);
 
@@ -29,7 +31,7 @@ class PermissionSets {
   const std::shared_ptr<MemoryOwner> keeper_;
   std::mutex mutex_;
   std::unordered_map<std::string, std::weak_ptr<const PermissionSet>> sets_;
-  size_t swept_ = 0;  // size after the last removal of those that nobody has
+  size_t swept_ = 0;  // size after the last removal of unused sets
 };
 
 }  // namespace pipit

@@ -22,7 +22,7 @@ std::string as_text(std::string_view call) {
   return std::string(kTemplateOpen).append(call).append(kTemplateClose);
 }
 
-// Up to the token in which `before` ends, and all from there on.
+// A pattern that matches everything from the last token of `before` on.
 std::string all_from_last_token(std::string_view before) {
   const size_t end = before.find_last_of(". \t");
   return std::string(before.substr(0, end == before.npos ? 0 : end + 1)) + ">";

@@ -1,8 +1,9 @@
 // Templates in permissions: "home.{{name()}}.>" becomes "home.lamp.>" for the user lamp. Pure.
 //
-// A client may choose the value, so it stands for a part of one token and never for more. A rule that lacks a value
-// restricts the client: it is left out of `allow`, and in `deny` it covers everything from the token of the template on. A rule
-// that its values would turn into one for the server's own subjects or for inboxes allows nothing.
+// A client may choose the value, so it never expands to more than part of one token. A missing
+// value restricts the client: the rule is omitted from `allow`, and in `deny` it covers everything
+// from the template's token on. A rule allows nothing if its values would make it match the
+// server's own subjects or inboxes.
 #pragma once
 #include <cstddef>
 #include <functional>
@@ -21,10 +22,11 @@ namespace pipit {
 struct TemplatePart {
   std::string_view text, call;
 };
-// Appends the parts of `text`. Returns what is wrong with it, or nothing; what it cannot read is text of the last part.
+// Appends the parts of `text`. Returns an error text, or an empty string. Unparsable input becomes
+// literal text of the last part.
 std::string split_template(std::string_view text, std::vector<TemplatePart>& parts);
 
-// Whether the value is a part of one token, and no wildcard.
+// True if the value fits into one subject token and is not a wildcard.
 bool fits_token(std::string_view value);
 
 // Whether the values in `filled` have made the first token of `rule` one of the server's own ("$JS") or of inboxes.
@@ -34,10 +36,10 @@ bool becomes_reserved(std::string_view rule, std::string_view filled);
 // give the user API all of "$JS.API.>". So it matches no reserved subject, except the user's own inbox.
 class WideRules {
  public:
-  // `filled`: what `rule` has become. `user_template`: that of the user's name; empty: there is none.
+  // `filled`: the expansions of `rule`. `user_template`: the template of the user's name, or empty.
   void add(std::string_view rule, std::span<const std::string> filled,
            std::string_view user_template = {});
-  // Appends what wide rules match of reserved subjects, unless another rule allows all of it.
+  // Appends the reserved subjects that wide rules match, unless another rule allows all of them.
   void deny_reserved(std::vector<std::string>& deny) const;
   // All rules for a list that cannot deny: see proto::kAnyUnreserved.
   std::vector<std::string> without_reserved() const;
@@ -56,7 +58,7 @@ struct ClientNames {
   std::optional<std::vector<std::string>> values(std::string_view call, bool in_deny = false) const;
 };
 
-// Subjects that one rule may become.
+// The maximum number of subjects that one rule may expand to.
 inline constexpr size_t kMaxTemplateSubjects = 1000;
 
 // The values of a call. Each gives a rule of its own, so without a value there is no rule.

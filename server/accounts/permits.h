@@ -1,8 +1,9 @@
 // Permits: the present rights of all connected clients whose permissions have a `reply` list, by user. It issues their
 // permits (protocol/permit.h), and checks them for JetStream.
 //
-// A permit holds while one connection of its user has the right. So it ends with a logout, a ban, the expiry of a token or
-// a reload, and holds again when the user returns with that right.
+// A permit is valid while at least one connection of its user has the permission. A logout, a ban,
+// an expired token or a reload can invalidate it, and it becomes valid again when the user
+// reconnects with that permission.
 //
 // One for each server. Any thread; each call takes a lock.
 #pragma once
@@ -32,7 +33,7 @@ class Permits {
 
   explicit Permits(std::string server_id) : server_id_(std::move(server_id)) {}
 
-  // What a client takes here, with an identity of `size` bytes. Its connection is charged for that.
+  // The memory used for a client whose identity has `size` bytes. Its connection is charged for it.
   static size_t bytes_of_client(size_t size);
   // Adds the client, or replaces its user and rights. Requires: rights->bounds_replies().
   void set_rights(Client client, std::string_view account, std::string_view identity,
@@ -46,7 +47,7 @@ class Permits {
   // `source`: a subject that the user has to be allowed to read; empty: none.
   Verdict check(const proto::Permit& permit, std::string_view source = {}) const;
   bool holds(const proto::Permit& permit) const { return check(permit) == Verdict::holds; }
-  // What check() asks of the rights of each connection.
+  // The test that check() applies to each connection's permissions.
   static bool allows(const PermissionSet& rights, const proto::Permit& permit,
                      std::string_view source);
   // Permit::user, and the identity in it.
@@ -66,7 +67,7 @@ class Permits {
   using Logins = std::multimap<std::string, Login, std::less<>>;  // by Permit::user
 
   const std::string server_id_;
-  mutable std::mutex mutex_;  // of what follows
+  mutable std::mutex mutex_;  // guards the members below
   Logins logins_;
   std::unordered_map<Client, Logins::iterator> clients_;
 };

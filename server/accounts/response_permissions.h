@@ -37,7 +37,7 @@ class ResponsePermissions {
 
   Requests requests_;
   std::unordered_map<std::string_view, Requests::iterator>
-      by_reply_;  // their texts lie in requests_
+      by_reply_;  // the keys point into requests_
 };
 
 }  // namespace pipit

@@ -6,7 +6,8 @@ namespace pipit {
 
 bool port_names_senders(const Options& options, WayIn way) {
   const WayRules& rules = rules_of(way);
-  // A leaf node with a user of the `leafnodes` block is no visitor of the WebSocket port that it comes by.
+  // The WebSocket port's settings do not apply to a leaf node with a user from the `leafnodes`
+  // block.
   if (rules.port_block == ConfigBlock::websocket && has_leaf_users(options, way)) return false;
   return (way.is_further_listener() && options.listeners[way.listener].sender_header) ||
          (rules.port_block == ConfigBlock::websocket && options.websocket.sender_header) ||

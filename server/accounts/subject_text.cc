@@ -55,7 +55,7 @@ void append_hex_byte(std::string& out, size_t byte) {
   out += {kDigits[(byte >> 4U) & 15U], kDigits[byte & 15U]};
 }
 
-// Bytes. The time of dotted_numbers() grows with the square. An OID with a UUID has 20.
+// In bytes, because dotted_numbers() takes quadratic time. An OID with a UUID has 20.
 constexpr size_t kLongestOid = 64;
 
 // The numbers have seven bits in each byte, and may exceed 64 bits. The first one stands for two.
@@ -81,7 +81,7 @@ std::string dotted_numbers(std::string_view oid) {
   return out;
 }
 
-// Nothing: the value is no text.
+// Returns nullopt if the value is not text.
 std::optional<std::string> utf8_value(const SubjectAttribute& attribute) {
   constexpr int kUtf8 = 0x0c, kBmp = 0x1e;
   constexpr std::array<int, 4> kOneByte = {0x12, 0x13, 0x14, 0x16};

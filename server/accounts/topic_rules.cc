@@ -65,7 +65,7 @@ bool has_plain_slash(std::string_view rule) {
   return false;
 }
 
-// A blank is part of a topic, or it stands before a queue. Both readings are denied.
+// A space may be part of a topic, or may precede a queue name. Both interpretations are denied.
 std::vector<std::string> denied_by_filter(std::string_view rule, bool with_queue) {
   std::vector<std::string> subjects;
   if (is_wildcard_filter(rule)) subjects = subjects_of_filter(rule);

@@ -1,4 +1,4 @@
-// Users: who may log in by name, and with which rights. Immutable; a reload makes another one.
+// Users indexes the configured users by login name. Immutable; a reload creates a new one.
 //
 // A configuration may have 100,000 users, of whom few are connected. So names and passwords are stored once, in the
 // options, a login searches an index of hashes, and permissions are built when a user logs in.
@@ -16,7 +16,7 @@ namespace pipit {
 // The no_auth_user where only the system account has users.
 inline constexpr std::string_view kGlobalUser = "nats-global";
 
-// What `user` logs in by: his public key, or else his name.
+// The user's public key if it has one, and otherwise its name.
 inline const std::string& login_name(const User& user) {
   return user.nkey.empty() ? user.name : user.nkey;
 }
@@ -24,7 +24,8 @@ inline const std::string& login_name(const User& user) {
 class Users {
  public:
   Users() = default;
-  // `users` stay where they are while this lives. Of several with the same login_name() the first one is found.
+  // `users` must outlive this object and must not move. Among users with the same login_name(),
+  // lookups find the first.
   explicit Users(const std::vector<User>& users);
 
   bool empty() const { return places_.empty(); }
@@ -47,8 +48,8 @@ class Users {
   size_t slot_of(std::string_view name) const;
 
   const User* users_ = nullptr;
-  // Places in `users` by the hash of what they are found by, or as soon behind that as there was room. There may
-  // be 100,000 users, so nothing of them is kept twice.
+  // A hash table of indexes into `users`, with linear probing. There may be 100,000 users, so it
+  // copies none of their data.
   std::vector<uint32_t> places_;
   bool has_keys_ = false;
   bool limit_rates_ = false;

@@ -96,7 +96,7 @@ const Authorization& authorization_of(const Options& options, WayIn way) {
   const WayRules& rules = rules_of(way);
   if (rules.own_block == ConfigBlock::mqtt && options.mqtt.authorization.required())
     return options.mqtt.authorization;
-  // What lets the visitors of a page in must not make them leaf nodes.
+  // The credentials of web visitors must not let them connect as leaf nodes.
   if (rules.port_block == ConfigBlock::websocket && rules.own_block != ConfigBlock::leafnodes &&
       options.websocket.authorization.required())
     return options.websocket.authorization;

@@ -90,7 +90,7 @@ bool is_user_of_a_listener(const Options& options, std::string_view name);
 const TlsOptions& tls_of(const Options& options, WayIn way);
 // True if the certificate of a client names its user.
 bool maps_certificates(const Options& options, WayIn way);
-// That of the listener, for an MQTT client; null for all other ways.
+// The listener's `mqtt_login` for an MQTT client; null for all other ways.
 const MqttLogin* mqtt_login_of(const Options& options, WayIn way);
 // Its `name`; `off` for all other ways.
 MqttLogin::Name mqtt_name_of(const Options& options, WayIn way);

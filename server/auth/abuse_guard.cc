@@ -56,8 +56,8 @@ AbuseGuard::AbuseGuard(MemoryLedger& ledger)
       users_memory_(ledger, MemoryKind::connections, 1024) {}
 
 size_t AbuseGuard::Hash::operator()(const IpAddress& address) const {
-  // Peers choose the lower half of an IPv6 address, but not what is left of it here; the multiplier
-  // spreads IPv4, which lies in the last bytes.
+  // Peers can choose the lower half of an IPv6 address, but that half is already cleared here. The
+  // multiplier spreads IPv4 addresses, which are in the last bytes.
   uint64_t high = 0, low = 0;
   std::memcpy(&high, address.bytes.data(), sizeof high);
   std::memcpy(&low, address.bytes.data() + sizeof high, sizeof low);
@@ -114,7 +114,8 @@ void AbuseGuard::login_failed(const IpAddress& network, int64_t max_per_minute, 
   const std::lock_guard lock(addresses_mutex_);
   const auto entry = addresses_.try_emplace(network).first;
   int64_t& clear_at = entry->second.clear_at_ns;
-  // Many may have been under way when the first of them failed: these count as one minute's.
+  // Many logins may have been in progress when the first one failed, so the penalty is capped at
+  // one minute.
   clear_at = std::min(std::max(clear_at, now_ns) + kMinuteNs / max_per_minute, now_ns + kMinuteNs);
   if (entry->second.connections == 0) settle(entry);
   forget(now_ns);
@@ -133,7 +134,7 @@ AbuseGuard::UserRate& AbuseGuard::rate_of(const std::string& user, int64_t now_n
   return entry->second;
 }
 
-// Forgets those without a client that owe nothing, or for which there is no room.
+// Removes disconnected users that have no debt, or for which there is no room.
 void AbuseGuard::forget_rates(int64_t now_ns) {
   size_t idle_bytes = 0;
   std::erase_if(users_, [&](const Users::value_type& entry) {

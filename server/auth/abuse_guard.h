@@ -1,9 +1,9 @@
-// AbuseGuard: what one address or one user may take from the others (Options::max_..._per_address and
-// the like). It keeps the figures, Admission asks it and acts. One a server, only used where a limit is
-// set.
+// AbuseGuard keeps the counters for per-address and per-user limits, such as
+// Options::max_connections_per_address. Admission queries it and enforces the limits. One per
+// server, used only if a limit is set.
 //
-// Any thread. Tables have a lock each, taken when a client comes, fails to log in or goes; a message
-// costs one compare-and-swap on the bucket of its user.
+// Any thread. Each table has a lock, which is taken when a client connects, fails to log in or
+// disconnects. A message costs one compare-and-swap on its user's bucket.
 #pragma once
 #include <array>
 #include <atomic>
@@ -42,14 +42,15 @@ struct RateLimits {
   bool operator==(const RateLimits&) const = default;
 };
 
-// The rate at which all clients that share it may publish. It holds one second's worth; a client that
-// takes more is told how long to wait, and the debt is shared, too.
+// A token bucket that holds one second of a publish rate. A client that takes more gets a time to
+// wait. All clients of the bucket share that debt.
 class RateBucket {
  public:
-  // Counts `messages` of `size` bytes together, and returns how long the client has to wait; 0: not at all. One
-  // message adds at most kMaxDebtNs, or a large one would silence a client past its own pings.
+  // Counts `messages` with a total of `size` bytes, and returns how long the client must wait, or
+  // 0. One message adds at most kMaxDebtNs, because a large one would otherwise pause a client
+  // until its pings time out.
   int64_t take(const RateLimits& limits, size_t size, int64_t now_ns, size_t messages = 1);
-  // How long a client would have to wait now, before it takes anything. -1 s at least: the bucket is full.
+  // How long a client would have to wait now. The minimum is -1 s, for a full bucket.
   int64_t debt_ns(int64_t now_ns) const;
   static constexpr int64_t kMaxDebtNs = 30 * kNsPerSecond;
 
@@ -64,13 +65,14 @@ class AbuseGuard {
   // Addresses without a connection whose failures are remembered; beyond that the oldest are forgotten.
   static constexpr size_t kMaxIdle = 65536;
   enum class Limit : uint8_t { connections, logins, rate, handshakes, origins, history };
-  // The memory for the rates of users without a client. Under a memory limit it is a 128th of that, if this is less.
+  // The maximum memory for the rates of disconnected users. It is also at most 1/128 of a memory
+  // limit.
   static constexpr size_t kMaxIdleRateBytes = size_t{8} << 20;
 
   // `ledger` outlives it.
   explicit AbuseGuard(MemoryLedger& ledger);
 
-  // Counts a connection. Returns how many there are now. leave() follows.
+  // Counts a connection, and returns the network's new total. Call leave() when it closes.
   int64_t enter(const IpAddress& network);
   void leave(const IpAddress& network);
   // Whether so many logins failed lately that the next one has to wait.
@@ -83,19 +85,19 @@ class AbuseGuard {
   // The bucket that all clients of `user` share, which is any text. After its last client has left, the guard keeps it
   // until it is full again, or there is no room.
   std::shared_ptr<RateBucket> bucket_of(const std::string& user, int64_t now_ns);
-  // These two are those of the user's HistoryAllowance.
+  // These two forward to the user's HistoryAllowance.
   int64_t history_wait_ns(const std::string& user, const HistoryRange& range, int64_t now_ns);
   void count_history(const std::string& user, const RateLimits& limits, const HistoryRange& range,
                      size_t messages, size_t bytes, int64_t now_ns);
 
-  // A limit was met. Returns what to log: how often since the last line, or 0: nothing, as there was
-  // one a moment ago.
+  // Records that a limit was reached. Returns the number of times since the last log line, or 0 if
+  // it is too early for another line.
   uint64_t count(Limit limit, int64_t now_ns);
   uint64_t counted(Limit limit) const { return met(limit).total.load(std::memory_order_relaxed); }
   size_t addresses() const;  // remembered
 
-  // A connection of this address came with the header X-Forwarded-For, which does not count: it may be a
-  // proxy that nobody has declared. Nothing happens unless enter() has counted the connection.
+  // Records that this address sent an untrusted X-Forwarded-For header, so it may be an undeclared
+  // proxy. Does nothing unless enter() has counted the connection.
   void forwards(const IpAddress& network);
   bool may_be_proxy(const IpAddress& network) const;
 
@@ -131,11 +133,11 @@ class AbuseGuard {
   void forget_rates(int64_t now_ns);
   static size_t bytes_of(const Users::value_type& user);
 
-  mutable std::mutex addresses_mutex_;  // of the next two
+  mutable std::mutex addresses_mutex_;  // guards the next two members
   Entries addresses_;
   std::list<IpAddress> idle_;  // without a connection, the oldest first
   const size_t max_idle_bytes_;
-  std::mutex users_mutex_;  // of the next three
+  std::mutex users_mutex_;  // guards the next three members
   Users users_;
   MemoryCharge users_memory_;
   uint64_t sweep_at_bytes_ = 0;

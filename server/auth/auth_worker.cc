@@ -12,7 +12,7 @@ namespace pipit {
 namespace {
 
 constexpr size_t kMaxAccepted = 100'000, kMaxDenied = 10'000;
-// Of the threads that hash. They may take all processors, and reactors shall not wait for them.
+// The hashing threads may occupy all CPUs, and must not delay the reactors.
 constexpr int kNiceness = 5;
 
 }  // namespace

@@ -36,8 +36,8 @@ class AuthWorker {
   static constexpr std::chrono::seconds kLongestWait{60};
 
   struct Asker {
-    // Called on a thread of the worker: `late`, and nothing is checked, if the turn comes after
-    // `deadline`. Where the system gives no thread, post() calls it with `late`.
+    // Called on a worker thread. If the check would start after `deadline`, it is skipped and the
+    // verdict is `late`. If no thread can be started, post() calls this with `late`.
     std::function<void(AuthVerdict)> done;
     // Returns true if the result is not needed any more: then `done` may be left out. May be null.
     // Called with a lock held, so it must not call the worker.
@@ -77,7 +77,7 @@ class AuthWorker {
   std::string digest(const Secret& secret, const Credentials& given) const;
 
   std::array<char, 32> salt_;                  // random bytes of this process, for digests
-  std::mutex mutex_;                           // of what follows
+  std::mutex mutex_;                           // guards the members below
   std::unordered_map<std::string, Job> jobs_;  // waiting and running ones, by digest
   // For each address the digests of its waiting jobs; no empty queues.
   std::map<std::string, std::deque<std::string>> by_source_;

@@ -14,7 +14,7 @@ Authenticators core_authenticators(Broker& broker) {
   Authenticators authenticators;
   authenticators.emplace_back(
       AuthMethod::proxy,
-      std::make_unique<ProxyAuthenticator>());  // which has the others asked behind it
+      std::make_unique<ProxyAuthenticator>());  // passes the client on to the others
   authenticators.emplace_back(AuthMethod::program, std::make_unique<ProgramAuthenticator>(broker));
   authenticators.emplace_back(AuthMethod::mqtt_login, std::make_unique<MqttLoginAuthenticator>());
   authenticators.emplace_back(AuthMethod::password,

@@ -10,7 +10,7 @@ namespace pipit {
 
 using Authenticators = std::vector<std::pair<AuthMethod, std::unique_ptr<Authenticator>>>;
 
-// Those of the core. The last one decides about every client. `broker` outlives them.
+// The core's authenticators. The last one handles every remaining client. `broker` outlives them.
 Authenticators core_authenticators(Broker& broker);
 
 }  // namespace pipit

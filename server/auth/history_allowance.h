@@ -1,4 +1,4 @@
-// HistoryAllowance: bounds how much history one limited user gets again.
+// HistoryAllowance limits how much history a rate-limited user can read repeatedly.
 //
 // It remembers which sequences of which subjects the user was sent in the present period. Other messages are free, so a
 // first read, scrolling back and catching up are never slowed. Repeated ones use up an allowance, which fills again evenly
@@ -24,7 +24,8 @@ class HistoryAllowance {
  public:
   // The allowance is the user's rate for this period, but at least enough for several reloads of a dashboard.
   static constexpr int64_t kPeriodNs = 30 * kNsPerSecond;
-  // Beyond it, gaps in known subjects are closed, and all of further subjects counts as repeated.
+  // Beyond this number, ranges of known subjects are merged, and all messages of other subjects
+  // count as repeated.
   static constexpr size_t kMaxRanges = 256;
 
   // The nanoseconds until `range` may be sent; 0: now.

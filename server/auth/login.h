@@ -1,14 +1,16 @@
-// Login: whether a client may come in, and as whom. One path for every way to log in.
+// Authentication: decides whether a client may connect, and as which user. All methods share this
+// path.
 //
 //   CONNECT -> LoginRequest -> Logins::authenticate() -> LoginDecision::accept() or deny()
 //
-// A Authenticator is one way: passwords, keys, tokens, a service, the program that embeds the server. The
-// first whose kind of credentials the client showed decides, and may take its time: it keeps the
-// LoginDecision and answers from any thread. Until then the client's bytes wait unread.
+// An Authenticator implements one method: passwords, keys, tokens, a callout service or the
+// embedding program. The first one that recognizes the client's credentials decides. It may keep
+// the LoginDecision and answer later from any thread. Until then, the server does not read from the
+// client.
 //
-// Whoever answers needs to know nothing of what became of the client. An answer is dropped when there
-// was one before, when the client has left or its time is over, and after the server has stopped. A
-// client that nobody answers is closed once Settings::auth_timeout_ns() has passed.
+// An authenticator need not track the client's state. An answer is dropped if it is not the first,
+// if the client has disconnected or timed out, or if the server has stopped. Without an answer, the
+// client is closed after Settings::auth_timeout_ns().
 //
 // Official clients stop reconnecting after two login errors in a row. So the server sends a login
 // error only to a client that has no right to log in. If an authenticator cannot decide now, the client is
@@ -44,27 +46,27 @@ struct Settings;
 // The credentials of a client, and its address. Immutable once it is judged. It contains secrets, so it
 // is kept no longer than the decision takes, and never logged.
 struct LoginRequest {
-  // As CONNECT says, and what that left out from the cookies of a WebSocket.
+  // The fields of CONNECT. A WebSocket's cookies fill in missing credentials.
   proto::Connect connect;
   bool connected = true;  // false: no CONNECT came, which Authorization::no_auth_user allows
   std::string nonce;      // of the INFO, which `connect.signature` signs; empty: none was sent
   uint64_t cid = 0;
-  uint16_t reactor = 0;  // where it lives: its index in Broker::reactors
+  uint16_t reactor = 0;  // the index of the client's reactor in Broker::reactors
   WayIn way;
   std::string host;  // of the client itself: see Settings::client_host()
   uint16_t port = 0;
   // Headers of the request that began a WebSocket: those that Options::login_headers names, and cookies.
   std::vector<std::pair<std::string, std::string>> headers;
-  // The one of Options::proxy_keys that has signed; empty: it comes by no proxy.
+  // The key in Options::proxy_keys that signed the nonce; empty: the client uses no such proxy.
   std::string proxy;
-  std::string certificate;         // its own, as DER; empty: it showed none, or Settings wants none
+  std::string certificate;         // DER; empty: the client sent none, or Settings needs none
   std::vector<std::string> chain;  // as in net::TlsPeer
   std::string tls_version, tls_cipher_suite;
 
   Credentials credentials() const { return {connect.user, connect.password, connect.auth_token}; }
   // The name for the log and monitoring. A leaf node sends a token as its user name, too, which must not be shown.
   std::string shown_user() const { return connect.user == connect.auth_token ? "" : connect.user; }
-  // Showed nothing at all that could say who it is.
+  // True if the client sent no credentials.
   bool unnamed() const {
     return nobody(credentials()) && connect.nkey.empty() && connect.jwt.empty();
   }
@@ -85,9 +87,10 @@ struct LoginGrant {
   // false, `proof` is checked. A client whose login is not valid any more is disconnected, and
   // judged again when it reconnects.
   bool by_settings = false;
-  // It comes in by one of Options::proxy_keys only, whatever an authenticator says.
+  // The client must connect through a proxy in Options::proxy_keys, even if an authenticator
+  // accepts it.
   bool proxy_required = false;
-  std::shared_ptr<const LoginProof> proof = nullptr;  // null: nobody takes it back
+  std::shared_ptr<const LoginProof> proof = nullptr;  // null: the login cannot be revoked
   // Limits of this client, beside those of its account: max_subscriptions and max_payload.
   AccountLimits limits = {};
   // Limits for publishing. Not used with `by_settings`, because the settings contain them.
@@ -96,7 +99,7 @@ struct LoginGrant {
   // change the hash of the same password.
   std::shared_ptr<const Credentials> given = nullptr;
   std::string identity = {};  // see user_identity.h
-  // Unix time at which the client's token or JWT was issued. 0: it has none, or that does not say.
+  // Unix time at which the client's token or JWT was issued. 0: unknown.
   int64_t issued_ns = 0;
   SenderSettings sender = {};
 };
@@ -109,7 +112,7 @@ struct AuthResult {
     denied,
     accepted,
     undecided,      // see LoginDecision::give_up()
-    proxy_trusted,  // of ProxyAuthenticator: the others have to be asked about the client
+    proxy_trusted,  // from ProxyAuthenticator: the other authenticators decide next
     proxy_not_trusted,
   };
   Kind kind = Kind::denied;
@@ -117,11 +120,12 @@ struct AuthResult {
   LoginGrant grant = {};
   std::string reason = {};  // of denied and undecided; only for the log
   std::string proxy = {};   // of proxy_trusted: its key
-  // Of denied: the client may have guessed, which counts towards max_failed_logins_per_minute. A
-  // token that has expired is no guess.
+  // For `denied`: the attempt counts towards max_failed_logins_per_minute. False if it cannot be a
+  // guess, as with an expired token.
   bool guess = true;
   std::string callout_account = {};  // where a service was asked; empty: none was
-  // Of denied: the cause that a web page may learn. It contains no configured value. Empty: there is none.
+  // For `denied`: the cause that a web page may learn, or empty. It contains no expected claim
+  // value.
   std::string notice = {};
 };
 
@@ -138,7 +142,7 @@ class LoginAnswers {
   bool closed_ = false;
 };
 
-// The right to answer one login. Copies answer for the same client; the first answer counts. Any
+// A handle for answering one login. Copies refer to the same login, and the first answer wins. Any
 // thread, at any time.
 class LoginDecision {
  public:
@@ -156,18 +160,19 @@ class LoginDecision {
   void give_up(std::string reason) const {
     answer({AuthResult::Kind::undecided, {}, std::move(reason)});
   }
-  // False: there was an answer before, or nobody waits for one.
+  // False: the login was already answered or abandoned.
   bool answer(AuthResult verdict) const;
-  // Nobody waits for an answer any more: an authenticator may save itself the work.
+  // True if the answer is no longer needed, so an authenticator may skip its work.
   bool over() const;
-  // The authenticator sees to it that the answer comes in time: no timer closes the client from now on.
+  // Disables the login timeout. The authenticator must then enforce its own deadline.
   void keep_time() const { state_->timed = false; }
   // Sets AuthResult::callout_account of the answer.
   void note_callout(const std::string& account) const;
 
-  // For who asked, once the authenticators have returned. True: `verdict` is there; false: it comes by `later`.
+  // The requester calls this after the authenticators have returned. True: `verdict` is set. False:
+  // `later` will deliver it.
   bool settle(AuthResult& verdict) const;
-  // For who asked: the client is gone. No answer comes.
+  // The requester calls this when the client has disconnected. No answer is delivered afterwards.
   void abandon() const;
   bool timed() const { return state_->timed; }
 
@@ -184,19 +189,20 @@ class LoginDecision {
   std::shared_ptr<State> state_;
 };
 
-// One way to log in. Lives as long as the server, over reloads.
+// One authentication method. It lives as long as the server, across reloads.
 class Authenticator {
  public:
   Authenticator() = default;
   virtual ~Authenticator() = default;
   Authenticator(const Authenticator&) = delete;
 
-  // [any thread, several at a time] Whether it decides about this client. Then it answers `decision`,
-  // now or later; it does not block. False: it did nothing, the next one is asked.
+  // [any thread, concurrently] Returns true if this authenticator handles the client; it then
+  // answers `decision`, now or later. Returns false to pass the client to the next one. Must not
+  // block.
   virtual bool authenticate(const Settings& now, const std::shared_ptr<const LoginRequest>& request,
                             const LoginDecision& decision) = 0;
-  // [any thread] These settings hold from now on, at the start or after a reload: what logins will need may be
-  // fetched. It does not block.
+  // [any thread] Called with the new settings at startup and after a reload, to prefetch data that
+  // logins will need. Must not block.
   virtual void prepare(const Settings&) {}
   // [any thread] The server stops: ends its threads. Idempotent. Reactors still run.
   virtual void stop() {}

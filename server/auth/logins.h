@@ -32,8 +32,8 @@ class Logins {
   // [before the reactors run] Adds the ways to log in that a part brings.
   void add(Authenticators more);
 
-  // Asks the authenticators that may decide for the way of `request`, in their order, until one takes the decision.
-  // Those before `first` are left out. False: none has taken it, which only happens to clients in the process.
+  // Tries the authenticators that apply to `request`, in order from `first`, until one handles it.
+  // False: none did, which happens only for in-process clients.
   bool authenticate(const Settings& now, const std::shared_ptr<const LoginRequest>& request,
                     const LoginDecision& decision, AuthMethod first = AuthMethod::proxy) const;
   // [the client's reactor] Calls client.turn_away() unless `given` matches `secret`; later, if the check is slow.
@@ -42,7 +42,7 @@ class Logins {
   void apply_account_change();
   // Call it at the start and after each reload, so that keys are fetched before the first login needs them.
   void prepare();
-  // No login is decided any more. Call it before the reactors end. Idempotent.
+  // Stops all authenticators. Call it before the reactors end. Idempotent.
   void stop();
 
  private:

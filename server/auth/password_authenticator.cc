@@ -46,7 +46,7 @@ bool PasswordAuthenticator::authenticate(const Settings& now,
     answer(AuthVerdict::accepted);
     return true;
   }
-  decision.keep_time();  // a client is not late because others wait for the worker, too
+  decision.keep_time();  // waiting for a busy worker must not time out the client
   worker_.post(secret, given, request->host, {answer, [decision] { return decision.over(); }});
   return true;
 }

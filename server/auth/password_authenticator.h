@@ -1,5 +1,5 @@
-// PasswordAuthenticator: logins by what the options say of users, one user or a token. The last authenticator: it
-// decides about everybody whom no other one takes.
+// PasswordAuthenticator checks configured users, the single user or the token. It comes last, and
+// handles every client that no other authenticator does.
 #pragma once
 #include <memory>
 

@@ -1,4 +1,5 @@
-// What JetStream asks the server about permits (protocol/permit.h). Any thread; `broker` has its Logins.
+// The permit checks that JetStream calls (protocol/permit.h). Any thread; `broker` must have its
+// Logins.
 #pragma once
 #include <cstddef>
 #include <cstdint>

@@ -77,7 +77,7 @@ bool ProgramAuthenticator::authenticate(const Settings&,
                                         const std::shared_ptr<const LoginRequest>& request,
                                         const LoginDecision& decision) {
   if (broker_.options.on_login == nullptr) return false;
-  // The program may use its clients in there, which a read under way does not expect.
+  // The callback may use in-process clients, which is not safe in the middle of a read.
   broker_.reactors[request->reactor]->mailbox().post([this, request, decision] {
     if (decision.over()) return;
     std::string subject;

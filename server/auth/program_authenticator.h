@@ -1,5 +1,5 @@
-// ProgramAuthenticator: logins that the program decides which embeds the server, by Options::on_login. It takes
-// every client on a socket.
+// ProgramAuthenticator lets the embedding program decide about logins through Options::on_login. It
+// handles every client on a socket.
 #pragma once
 #include <memory>
 

@@ -16,7 +16,7 @@ namespace {
 std::string signer_of(const std::vector<std::string>& keys, const LoginRequest& request) {
   const std::optional<std::string> signature =
       proto::base64url_decode(request.connect.proxy_signature);
-  // Without a nonce anybody could have recorded it elsewhere.
+  // Without a nonce, the signature could be a replay.
   if (!signature || request.nonce.empty()) return {};
   for (const std::string& text : keys)
     if (const std::optional<nkey::PublicKey> key = nkey::parse_public(text);
@@ -31,7 +31,7 @@ bool ProxyAuthenticator::authenticate(const Settings& now,
                                       const std::shared_ptr<const LoginRequest>& request,
                                       const LoginDecision& decision) {
   const std::vector<std::string>& keys = now.options.proxy_keys;
-  // As in nats-server, a signature says nothing where no proxy is trusted.
+  // As in nats-server, the signature is ignored if no proxy is trusted.
   if (request->connect.proxy_signature.empty() || keys.empty() || !request->proxy.empty())
     return false;
   thread_.post([request, decision, keys] {

@@ -19,7 +19,7 @@ void validate_abuse(const Options& options, ConfigFaults& faults) {
     if (*limit < 0)
       faults.errors.push_back(
           error_at(position_of(options, *limit), "a limit cannot be negative; use 0 for no limit"));
-  // Else anybody could say that he is somebody else, each time.
+  // Otherwise a client could claim a different address for each connection.
   if (options.proxy_protocol && options.trusted_proxies.empty() && limits_addresses(options))
     faults.errors.push_back(
         contradiction(position_of(options, options.proxy_protocol),

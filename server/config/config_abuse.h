@@ -1,4 +1,4 @@
-// Limits for one address and one user, and trusted proxies: what no single field of them shows.
+// Validates per-address limits, per-user limits and trusted proxies in combination.
 #pragma once
 #include "server/config/config_origins.h"
 

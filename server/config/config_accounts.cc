@@ -55,7 +55,8 @@ class AccountsReader : private ConfigReader {
   std::optional<int32_t> percent(const ConfigValue& v);
   std::optional<int32_t> sampling(const ConfigValue& v);
 
-  // Made once, as there may be 10,000 accounts. Of the one that is being read:
+  // The tables are built once, because there may be 10,000 accounts. These members refer to the
+  // account being read.
   AccountOptions* account_ = nullptr;
   const ConfigValue *users_ = nullptr, *permissions_ = nullptr;
   const Table account_table_;
@@ -156,7 +157,7 @@ void AccountsReader::presence(const ConfigValue& v, RoomOptions& out) {
   walk(v, {{"subjects", subjects}, {"grace", seconds(out.presence_grace_ns)}}, {}, "presence");
 }
 
-// Nothing asks for it: accounts are known by their names.
+// The key is only validated, because accounts are identified by name.
 void AccountsReader::public_key(const ConfigValue& v) {
   if (expect(v, Type::string) && !nkey::is_public(v.text, nkey::Kind::account))
     error(v.at, proto::quoted(v.text) + " is not a public account key");
@@ -291,7 +292,7 @@ void AccountsReader::exports(const ConfigValue& v, AccountOptions& out) {
 void AccountsReader::one_export(const ConfigValue& v, AccountOptions& out) {
   ServiceExport given;
   std::string stream, service;
-  const ConfigValue* of_service = nullptr;  // what streams do not have
+  const ConfigValue* of_service = nullptr;  // a key that is valid only for services
   const ConfigValue* traced = nullptr;
   const ConfigPosition* place = nullptr;
   const auto subject = [&](std::string& into) {

@@ -6,11 +6,10 @@
 
 namespace pipit {
 
-// Makes room for every account of the file `root`: fields of a list stay where they are while it is
-// read.
+// Reserves space for every account in `root`, so that field addresses stay stable during parsing.
 void reserve_accounts(const ConfigValue& root, Options& options);
-// Gives back the memory of each account that is read: there may be 10,000, and the options grow
-// meanwhile.
+// Frees each account's part of `v` after reading it, because there may be 10,000 and the options
+// grow meanwhile.
 void read_accounts(ConfigValue& v, ConfigOrigins& origins, ConfigFaults& faults);
 // The keys of an account that apply to the global one at the top of a file.
 inline constexpr std::string_view kGlobalAccountKeys[] = {"mappings", "maps", "history", "presence",

@@ -1,5 +1,5 @@
-// The way out of a mistake in a configuration or a command line. Each function returns the end of an error text, which begins
-// with "; ", or nothing if it has no advice. Pure.
+// Suggests remedies for mistakes in a configuration or command line. Each function returns a suffix
+// for the error text that begins with "; ", or an empty string. Pure.
 #pragma once
 #include <span>
 #include <string>
@@ -9,7 +9,7 @@
 
 namespace pipit {
 
-// Names the one of `known` that `word` seems to be a misspelling of, with `prefix` in front of it.
+// Suggests the entry of `known` that `word` seems to misspell, preceded by `prefix`.
 std::string spelling_advice(std::string_view word, std::span<const std::string_view> known,
                             std::string_view prefix = {});
 // `known` are the keys of `block`, which is empty for the top level.
@@ -18,7 +18,7 @@ std::string unknown_key_advice(std::string_view key, std::string_view block,
 // For a key or flag of nats-server that Pipit refuses. Never empty.
 std::string unsupported_key_advice(std::string_view key);
 std::string type_advice(const ConfigValue& found, ConfigValue::Type expected);
-// For a text that is no duration. Never empty.
+// For an invalid duration. Never empty.
 std::string duration_advice(std::string_view text);
 
 }  // namespace pipit

@@ -52,9 +52,9 @@ class AuthorizationReader : private LoginKeysReader {
  private:
   Table table_of_users();
   Table table_of_permissions();
-  // Adds them to `out`, where there is room.
+  // Appends the users to `out`, whose capacity is already reserved.
   void users(const ConfigValue& v, std::vector<User>& out);
-  // The default ones for the users from `first` on that have none of their own.
+  // Gives the default permissions to the users from `first` on that have none.
   void complete(std::vector<User>& users, size_t first, const Permissions& standard);
   void user(const ConfigValue& v, User& out);
   void subjects(const ConfigValue& v, SubjectPermissions& out, bool with_queue);
@@ -67,7 +67,7 @@ class AuthorizationReader : private LoginKeysReader {
   const Table user_table_;
   Permissions* permissions_ = nullptr;
   const Table permissions_table_;
-  std::vector<const User*> with_own_;  // permissions, by address; the others have the default ones
+  std::vector<const User*> with_own_;  // users with their own permissions, sorted by address
 };
 
 void AuthorizationReader::block(const ConfigValue& v, Authorization& out, bool websocket) {
@@ -349,7 +349,7 @@ void validate_authorization(const Options& options, ConfigFaults& faults) {
   const std::unordered_set<std::string_view> accounts(options.accounts.begin(),
                                                       options.accounts.end());
   auto known = [&accounts, last = std::string_view()](const std::string& account) mutable {
-    if (account == last) return true;  // most users stand beside others of their account
+    if (account == last) return true;  // users of one account are usually adjacent
     const bool found = account.empty() || accounts.contains(account);
     if (found) last = account;
     return found;

@@ -7,7 +7,7 @@
 
 namespace pipit {
 
-// The block `v` -> `out`, which lies in the options of `origins`.
+// Reads the block `v` into `out`, which is part of the options of `origins`.
 void read_authorization(const ConfigValue& v, Authorization& out, ConfigOrigins& origins,
                         ConfigFaults& faults);
 void read_websocket_authorization(const ConfigValue& v, Authorization& out, ConfigOrigins& origins,
@@ -17,13 +17,13 @@ void read_websocket_authorization(const ConfigValue& v, Authorization& out, Conf
 using AccountUsersReader = std::function<void(const ConfigValue* users, const ConfigValue* defaults,
                                               AccountOptions& account)>;
 AccountUsersReader account_users_reader(ConfigOrigins& origins, ConfigFaults& faults);
-// `permissions` of a user, or of those that another way to log in lets in.
+// Reads the `permissions` of a user or of another login method.
 void read_permissions(const ConfigValue& v, Permissions& out, ConfigOrigins& origins,
                       ConfigFaults& faults);
-// Makes room for every user of the file: fields of a list stay where they are while it is read.
+// Reserves space for every user in the file, so that field addresses stay stable during parsing.
 void reserve_users(const ConfigValue& root, Options& options);
-// Where only the system account has users and nothing else is said of logins, everybody else is a user
-// of the global account without one.
+// If only the system account has users and no other authentication is configured, lets other
+// clients use the global account without a login.
 void open_global_account(const ConfigValue& root, Options& options);
 // Checks combinations of fields, and values that only a program can set.
 void validate_authorization(const Options& options, ConfigFaults& faults);

@@ -1,4 +1,4 @@
-// What the options say about bans: who may be named in them, and where they are kept.
+// The options for bans: which identities are valid, and where bans are stored.
 #pragma once
 #include <string>
 #include <string_view>

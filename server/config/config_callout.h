@@ -1,4 +1,4 @@
-// What `auth_callout` of a configuration says: which service decides about logins.
+// Reads the `auth_callout` block, which names the service that decides about logins.
 #pragma once
 #include "server/config/config_origins.h"
 

@@ -9,8 +9,8 @@
 namespace pipit {
 namespace {
 
-// Keys sorted, no blanks: the same settings give the same digest however they are written. With the
-// newline that Go's encoder puts behind it, it is the digest that nats-server prints.
+// Sorts keys and omits spaces, so that formatting does not affect the digest. With the trailing
+// newline of Go's encoder, the digest equals nats-server's.
 class CanonicalText {
  public:
   void add(const ConfigValue& v);

@@ -1,4 +1,4 @@
-// The digest of a configuration, by which its users tell whether a server has read what they think.
+// The digest of a configuration, with which operators check which version a server has loaded.
 #pragma once
 #include <string>
 
@@ -6,7 +6,8 @@
 
 namespace pipit {
 
-// "sha256:...": the same for the same settings, however they are written, and the one that nats-server prints.
+// Returns "sha256:...", as nats-server prints it. Equal settings give the same digest regardless of
+// formatting.
 std::string digest_of(const ConfigValue& root);
 
 }  // namespace pipit

@@ -12,7 +12,7 @@
 namespace pipit {
 namespace {
 
-// In operator mode only the JWT of the account knows.
+// In operator mode, only the account's JWT says whether it has JetStream.
 bool may_have_jetstream(const Options& options, std::string_view account) {
   if (!options.jetstream.enabled) return false;
   if (options.operators.enabled() || options.jetstream.account == account) return true;

@@ -218,7 +218,7 @@ class LeafnodesReader : private ConfigReader {
           error(v.at, "subject " + proto::quoted(subject) + " is not a valid subject");
     };
   }
-  // The error does not show it.
+  // The error must not contain the seed.
   Handler seed(std::string& out) {
     return [this, &out](const ConfigValue& v) {
       text(out)(v);
@@ -287,8 +287,8 @@ void validate_hub(const Options& options, ConfigFaults& faults) {
   }
 }
 
-// The stream of an outbox could not be made with such a subject, and its messages would not pass the link in another way.
-// `taken`: the subjects of the account's outboxes so far.
+// Rejects a subject with which the outbox's stream could not be created, because its messages would
+// then never cross the link. `taken`: the subjects of the account's earlier outboxes.
 std::string fault_of_outbox_subject(const std::string& subject,
                                     const std::vector<std::string>& taken) {
   const auto covers = [&](std::string_view api, std::string_view but_not) {

@@ -5,7 +5,7 @@
 namespace pipit {
 
 void read_leafnodes(const ConfigValue& v, ConfigOrigins& origins, ConfigFaults& faults);
-// Faults of what the options say together.
+// Checks combinations of the leaf node options.
 void validate_leafnodes(const Options& options, ConfigFaults& faults);
 
 }  // namespace pipit

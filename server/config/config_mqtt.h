@@ -5,7 +5,7 @@
 namespace pipit {
 
 void read_mqtt(const ConfigValue& v, ConfigOrigins& origins, ConfigFaults& faults);
-// Faults of what the options say together.
+// Checks combinations of the MQTT options.
 void validate_mqtt(const Options& options, ConfigFaults& faults);
 
 }  // namespace pipit

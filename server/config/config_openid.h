@@ -1,4 +1,4 @@
-// What `openid` in an `authorization` block says: whose tokens let clients in.
+// Reads the `openid` entries of an `authorization` block: the providers whose tokens are accepted.
 #pragma once
 #include "server/config/config_origins.h"
 

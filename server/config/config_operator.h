@@ -6,7 +6,7 @@
 
 namespace pipit {
 
-// The value of one of kOperatorKeys, which stand at the top of a configuration.
+// Reads the value of one of the top-level keys in kOperatorKeys.
 void read_operator_key(std::string_view key, const ConfigValue& v, ConfigOrigins& origins,
                        ConfigFaults& faults);
 inline constexpr std::string_view kOperatorKeys[] = {

@@ -1,4 +1,4 @@
-// What `proxies` of a configuration says: which proxies may speak for clients, by their public keys.
+// Reads `proxies`: the public keys of the proxies that may connect on behalf of clients.
 #pragma once
 #include "server/config/config_origins.h"
 

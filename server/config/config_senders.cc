@@ -13,7 +13,7 @@
 namespace pipit {
 namespace {
 
-// The issuers of the logins that are no OpenID provider.
+// The issuers of the login methods other than OpenID.
 std::vector<std::string_view> own_issuers(const Options& options) {
   std::vector<std::string_view> issuers;
   if (options.auth_callout.enabled()) issuers.push_back(kCalloutIssuer);

@@ -16,7 +16,7 @@ inline constexpr std::string_view kUncompressedLevel = "s2_uncompressed";
 std::optional<LeafCompression::Mode> parse_compression_mode(std::string_view name);
 // As in an INFO. A static text.
 std::string_view name_of(LeafCompression::Mode mode);
-// Why these are no LeafCompression::rtt_thresholds_ns; empty: they are.
+// Validates LeafCompression::rtt_thresholds_ns. Returns an error text, or an empty string.
 std::string_view fault_of_thresholds(std::span<const int64_t> thresholds_ns);
 
 // The mode of this side if the INFO of the other side names `theirs`: off, or one of s2_*. `own` is not `standard`.

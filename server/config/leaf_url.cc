@@ -19,7 +19,7 @@ int hex_value(char c) {
   return letter >= 'a' && letter <= 'f' ? letter - 'a' + 10 : -1;
 }
 
-// Replaces %41 by A. Nothing if what follows a '%' is no number.
+// Decodes escapes such as %41. Returns nullopt for an invalid escape.
 std::optional<std::string> percent_decoded(std::string_view text) {
   std::string out;
   for (size_t i = 0; i < text.size(); ++i) {

@@ -27,7 +27,8 @@ struct LeafUrl {
 // except for WebSockets.
 std::optional<LeafUrl> parse_leaf_url(std::string_view text, int port = 7422);
 
-// The URL of a server that was announced as "host:port" by the one at `by`, whose scheme and credentials it has.
+// The URL of a server that the server at `by` has advertised as "host:port". It inherits the scheme
+// and credentials of `by`.
 std::optional<LeafUrl> announced_url(const LeafUrl& by, std::string_view text);
 
 // "http://host:port", of a proxy. nullopt: `text` is not valid.

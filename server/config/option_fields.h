@@ -1,6 +1,6 @@
-// OptionFields: every field of Options and of what lies in it, with its name and with what a reload
-// may do to it. Errors find the place of a field by its path through these tables, and a reload asks
-// them what cannot change. A field that is in no table does not compile.
+// These tables list every field of Options and its nested structs, with its name and reload policy.
+// Errors use them to find a field's position in the configuration, and reloads to find forbidden
+// changes. A field that is missing from its table causes a compile error.
 //
 // So an error that is found after a configuration was read, such as a port in use, names its line. Rejected: checks in
 // the reader, which does not know what flags and the program change.
@@ -17,11 +17,11 @@
 namespace pipit {
 
 enum class OnReload : uint8_t {
-  taken,     // the new value holds
+  taken,     // a reload applies the new value
   refused,   // a running server cannot change it; for a struct or a list of them, its fields decide
   switched,  // its values may change, but not whether it is enabled()
-  raised,    // a running server takes a higher value; one that was left to the server stays so
-  own,       // of the program or the reader: the first value stays, whatever comes
+  raised,    // a reload may raise it; an automatic value must stay automatic
+  own,       // set by the program or the parser; a reload keeps the first value
 };
 
 namespace option_fields {
@@ -69,8 +69,8 @@ constexpr auto all(Field<Owner, T>... fields) {
   return [=](const auto& visit) { return visit(fields...); };
 }
 
-// The table of a struct: kTableFor<T>(visit) is visit(field...). Null for what has no fields of its own
-// to errors and reloads.
+// The table of a struct: kTableFor<T>(visit) calls visit(field...). Null for types that errors and
+// reloads treat as a single value.
 template <class Owner>
 inline constexpr auto kTableFor = nullptr;
 

@@ -1,5 +1,5 @@
-// Tells routes of a cluster that lead to this server itself from those that lead to others. Files that all
-// members of a cluster share name each of them, also where there is only one.
+// Distinguishes cluster routes to this server from routes to others. A configuration that all
+// cluster members share lists every member, even if there is only one.
 #pragma once
 #include <string>
 #include <vector>

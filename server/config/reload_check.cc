@@ -24,7 +24,7 @@ struct RefusedField {
   const std::type_info* type;
 };
 
-// The key of a field, where a configuration has another one.
+// The configuration key of a field, which may differ from the field's name.
 std::string key_of(std::string path) {
   constexpr std::pair<std::string_view, std::string_view> kKeys[] = {
       {"operators.jwts", "operator"},
@@ -40,7 +40,8 @@ std::string key_of(std::string path) {
   return path;
 }
 
-// Adds the fields in which a running server cannot go from `was` to `now`. `as_listed`: what the table says of them.
+// Adds the fields that a running server cannot change from `was` to `now`. `as_listed` is their
+// reload policy.
 template <class T>
 void add_refused(std::vector<RefusedField>& all, std::string_view block, std::string_view name,
                  const T& was, const T& now, OnReload as_listed) {
@@ -133,7 +134,7 @@ std::string unreloadable(const Options& was, const Options& now) {
         names += " (" + after->text() + ")";
     }
   };
-  // What the program has changed since it was read is no word of either file.
+  // A value that the program changed after parsing comes from neither file.
   const auto compare = [&](const auto& field) {
     add_refused(refused, {}, field.name, was.*field.member, now.*field.member, field.on_reload);
     if (refused.empty()) return;
@@ -149,7 +150,7 @@ std::string unreloadable(const Options& was, const Options& now) {
   if (was.operators.enabled() && now.operators.enabled())
     compare(option_fields::refused("system_account", &Options::system_account));
   if (names.empty()) return names;
-  // What is only missing now is missing where it stood.
+  // For a removed key, the error names its former position.
   return error_at(place != nullptr ? place : former, "a running server cannot change " + names);
 }
 

@@ -6,8 +6,8 @@
 
 namespace pipit {
 
-// An error that names the fields of `now` that differ from `was` and that a running server cannot
-// change, by the whole paths of their keys, and where a configuration says them; empty: there are none.
+// Returns an error that lists the changed fields that a running server cannot apply, with their
+// full key paths and the position in the configuration. Empty: there are none.
 std::string unreloadable(const Options& was, const Options& now);
 
 // True if only the lists of users and accounts, the options of accounts, or fields that concern no open connection differ.

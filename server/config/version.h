@@ -6,7 +6,7 @@
 
 namespace pipit {
 
-// Major, minor and update. nullopt: `text` is no version.
+// Returns the major, minor and patch numbers, or nullopt if `text` is not a version.
 std::optional<std::array<int, 3>> parse_version(std::string_view text);
 
 }  // namespace pipit

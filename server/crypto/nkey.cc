@@ -44,8 +44,8 @@ std::string write_text(std::span<unsigned char> raw) {
   return text;
 }
 
-// False: another length, letter or checksum. Bits that the last letter has too many may be anything,
-// as in nats-server.
+// False: the length, a character or the checksum is invalid. As in nats-server, the last
+// character's surplus bits are ignored.
 bool read_text(std::string_view text, std::span<unsigned char> raw) {
   if (text.size() != (raw.size() * 8 + 4) / 5) return false;
   unsigned buffer = 0, bits = 0;
@@ -68,7 +68,7 @@ bool is_kind(unsigned prefix) {
   return std::ranges::any_of(kKinds, [&](Kind k) { return static_cast<unsigned>(k) == prefix; });
 }
 
-// Points of small order, without the sign: a signature that holds for them says nothing.
+// Points of small order, without the sign bit. Anybody can forge a signature for them.
 constexpr Bytes32 kWeak[] = {
     {},
     {1},
@@ -95,7 +95,7 @@ const unsigned char* bytes_of(std::string_view text) {
 }
 unsigned char* bytes_of(std::string& text) { return reinterpret_cast<unsigned char*>(text.data()); }
 
-// It chooses its fastest code, at the first call.
+// On the first call, libsodium selects its fastest implementations.
 void begin_sodium() { [[maybe_unused]] const int begun = sodium_init(); }
 
 constexpr std::string_view kBoxVersion = "xkv1";
@@ -151,7 +151,7 @@ KeyPair::~KeyPair() { sodium_memzero(seed_.data(), seed_.size()); }
 
 std::string KeyPair::sign(std::string_view message) const {
   PIPIT_ASSERT(kind() != Kind::curve);
-  // Its secret key is the seed with the public one behind it.
+  // libsodium's secret key is the seed followed by the public key.
   std::array<unsigned char, crypto_sign_SECRETKEYBYTES> secret;
   std::ranges::copy(public_.bytes, std::ranges::copy(seed_, secret.begin()).out);
   std::string signature(crypto_sign_BYTES, '\0');
@@ -167,7 +167,7 @@ std::string KeyPair::seal(std::string_view message, const PublicKey& recipient) 
   out.resize(kBoxHead + crypto_box_MACBYTES + message.size());
   unsigned char* const nonce = bytes_of(out) + kBoxVersion.size();
   fill_random(nonce, crypto_box_NONCEBYTES);
-  // It fails for a recipient that is no key; then nobody can open it.
+  // Encryption fails for an invalid recipient key; the result then cannot be opened.
   if (crypto_box_easy(bytes_of(out) + kBoxHead, bytes_of(message), message.size(), nonce,
                       recipient.bytes.data(), seed_.data()) != 0)
     out.clear();

@@ -27,29 +27,29 @@ enum class Kind : uint8_t {
 
 using Bytes32 = std::array<unsigned char, 32>;
 
-// Was this built with libsodium?
+// True if this build has libsodium.
 bool built();
 
 struct PublicKey {
   Kind kind;
   Bytes32 bytes;
 };
-// Nothing if it is no public key: another letter, length or checksum, or a point that everybody can sign
-// for.
+// Returns nullopt for a wrong prefix, length or checksum, and for a weak key that anybody could
+// sign for.
 std::optional<PublicKey> parse_public(std::string_view text);
 std::string write_public(const PublicKey& key);
-// Is `text` a public key of this kind?
+// True if `text` is a public key of this kind.
 bool is_public(std::string_view text, Kind kind);
 
-// `signature` is 64 raw bytes; of another length, or by a curve key, none is right.
+// `signature` is 64 raw bytes. Any other length, and any curve key, fails.
 bool verify(const PublicKey& key, std::string_view message, std::string_view signature);
 
-// The private half. Forgets its bytes at its end; seed() gives them away.
+// A key pair. The destructor erases the private key; seed() exports it.
 class KeyPair {
  public:
   // A new one. Requires: built().
   static KeyPair create(Kind kind);
-  // Nothing if `text` is no seed, or not built().
+  // Returns nullopt if `text` is not a seed, or if built() is false.
   static std::optional<KeyPair> from_seed(std::string_view text);
   KeyPair(const KeyPair&) = default;
   KeyPair& operator=(const KeyPair&) = default;
@@ -63,10 +63,10 @@ class KeyPair {
   // 64 raw bytes. Requires: no curve key.
   std::string sign(std::string_view message) const;
 
-  // For a curve key: `message` in a box that only `recipient`, another curve key, opens, and sees that it
-  // comes from here. "xkv1", 24 bytes of nonce, the box.
+  // For a curve key: encrypts and authenticates `message` for `recipient`, another curve key. The
+  // result is "xkv1", a 24-byte nonce and the box.
   std::string seal(std::string_view message, const PublicKey& recipient) const;
-  // Nothing if it is no box of `sender` for this key.
+  // Returns nullopt unless `sender` has sealed the message for this key.
   std::optional<std::string> open(std::string_view sealed, const PublicKey& sender) const;
 
  private:

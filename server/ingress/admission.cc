@@ -28,7 +28,7 @@ namespace {
 constexpr std::string_view kProxyNotTrusted = "proxy is not trusted";
 constexpr std::string_view kProxyRequired = "proxy connection required";
 
-// While the authenticators decide about it.
+// The memory that a request holds during authentication.
 size_t bytes_of_request(const LoginRequest& request) {
   const proto::Connect& connect = request.connect;
   size_t sum = sizeof request + connect.user.size() + connect.password.size() +
@@ -297,7 +297,7 @@ LoginDecision Admission::new_decision(const RequestRef& request) {
     answers->post(home.mailbox(), [&home, origin, request, version, result] {
       auto* const client = static_cast<RemoteEndpoint*>(home.find(origin));
       if (client == nullptr) return;
-      // After a reload the answer rests on rules that are gone.
+      // After a reload, the answer is based on outdated settings.
       if (home.settings().login_version == version)
         client->admission().finish_login(*request, result);
       else
@@ -407,7 +407,8 @@ bool Admission::filters_subscriptions(const Settings& rules) const {
   return client_.way_.protocol == Protocol::mqtt && rules.options.mqtt.filter_subscriptions;
 }
 
-// The rights of a token may contain text that its bearer has chosen, so they are no templates.
+// A token's permissions may contain text that its bearer has chosen, so they must not be expanded
+// as templates.
 void Admission::apply_rights(std::shared_ptr<const PermissionSet> rights) {
   const auto& details = client_.details();
   const ClientNames names{details.user, client_id_of(client_.way_, details.name)};
@@ -514,7 +515,7 @@ void Admission::on_timer(int64_t) {
       if (expiry_ns() != INT64_MAX) reactor().timers().arm(*this, expiry_ns());
       return;
     }
-    // The client has done all that it can, so it gets no error and comes back.
+    // The client is not at fault, so it gets no error and reconnects.
     log_denial("timed out waiting for the authentication result");
     return client_.reject(CloseReason::auth_timeout, {});
   }
@@ -555,7 +556,7 @@ void Admission::enforce_account_limits() {
   if (max >= 0 && client_.admitted_to_ != nullptr) {
     std::atomic<int64_t>& admitted = client_.admitted_to_->admitted;
     for (int64_t all = admitted.load(std::memory_order_relaxed); all > max;)
-      // The next client, on whatever reactor, finds one less.
+      // Decrement now, so that the next client on any reactor sees the lower count.
       if (admitted.compare_exchange_weak(all, all - 1, std::memory_order_relaxed)) {
         client_.admitted_to_ = nullptr;
         return client_.reject(CloseReason::max_account_connections,
@@ -598,7 +599,8 @@ void Admission::on_account_changed() {
 void Admission::on_reload(const Settings& before) {
   if (!is_open_) return;
   const Settings& now = settings();
-  // All clients of a reactor take the settings in one turn, so that a lost right ends at one point. Most need no work.
+  // All clients of a reactor apply the settings in one turn, so that they lose a permission at the
+  // same point. Most need no work.
   if (client_.accepted_ && client_.is_client() && !now.mapped(client_.way_) &&
       now.is_unchanged_for(before, client_.details().user, client_.account().name))
     return;

@@ -44,10 +44,10 @@ class Admission final : private net::Timer {
   Admission(RemoteEndpoint& client, AddressSlot address);
   ~Admission() override;
 
-  // Counts the connection, has it greeted, and refuses it if it is one too many. Without this call no rule applies, as
-  // on a link that this server has dialled.
+  // Counts the connection, sends the greeting, and rejects the connection if it exceeds a limit.
+  // Without this call no rule applies, as on an outgoing link.
   void open();
-  // The connection closes: no answer and no timer reaches it any more.
+  // Call it when the connection closes. Cancels the pending login and the timers.
   void stop();
   // Stops counting the connection for its address.
   void leave_address();
@@ -58,9 +58,9 @@ class Admission final : private net::Timer {
   bool awaits_login() const { return awaits_login_; }
   // True if a client that sends no credentials becomes a configured user.
   bool has_default_user() const;
-  // Fills in the credentials that are missing from the cookies of the HTTP request.
+  // Fills in missing credentials from the cookies of the HTTP request.
   void add_cookies(proto::Connect& connect) const;
-  // Has the authenticators decide, and pauses reading meanwhile. `connected`: see LoginRequest.
+  // Starts authentication, and pauses reading until it ends. `connected`: see LoginRequest.
   void log_in(proto::Connect&& connect, bool connected = true);
   // True if the client may stay accepted during another log_in(). Its present login then applies until the decision, and can
   // expire or be withdrawn. If the new login has the same identity and account, it keeps the subscriptions that it allows.
@@ -93,7 +93,7 @@ class Admission final : private net::Timer {
   proto::Permit::Rate rate() const;
   // True if an operation would have to wait for more than ten seconds.
   bool is_far_in_debt();
-  // Those of the HistoryAllowance of its user. Without a rate nothing waits.
+  // These forward to the user's HistoryAllowance. Without a rate limit there is no wait.
   int64_t history_wait_ns(const HistoryRange& range);
   void count_history(const HistoryRange& range, size_t messages, size_t bytes);
 
@@ -118,7 +118,8 @@ class Admission final : private net::Timer {
   void suspend_login_timeout();
   // A request has another X-Forwarded-For. True: the client's address has changed, so it has to log in again.
   bool change_client(const net::WsUpgrade& request);
-  // After an answer, the connection of a trusted proxy counts for no address. False: it is no such connection.
+  // After a response, stops counting a trusted proxy's connection for the client's address. False:
+  // it is not such a connection.
   bool leave_client();
   bool address_is_full() const;
   // Charges a request, in place of pace(). Returns the nanoseconds that it has to wait.
@@ -187,7 +188,7 @@ class Admission final : private net::Timer {
   bool has_account_ : 1 = false;  // a login has named one, so its limits apply
   bool unnamed_ : 1 = false;      // it gave no credentials, whatever name it has now
   bool by_settings_ : 1 = true;
-  bool anonymous_ : 1 = false;  // its identity is that of all who show nothing
+  bool anonymous_ : 1 = false;  // it shares its identity with all anonymous clients
   bool paces_ : 1 = false;
   bool was_blocked_ : 1 = false;
   bool is_reserved_ : 1 = false;  // see MemoryLedger::take_reserved_connection()

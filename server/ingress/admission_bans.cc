@@ -26,7 +26,7 @@ std::string error_with_notice(WayIn way, std::string_view lang, std::string_view
 
 }  // namespace
 
-// The credentials were right, so a refusal is no failed login of the address.
+// The credentials were valid, so a ban does not count as a failed login of the address.
 bool Admission::is_stopped_by_bans(const LoginRequest& request, const AuthResult& accepted) {
   Bans* const bans = Bans::of(client_.broker_);
   if (bans == nullptr) return false;

@@ -20,7 +20,7 @@ struct Admission::Limits {
   RateLimits rates{0, 0};              // those that apply now
   std::shared_ptr<RateBucket> bucket;  // null: not looked up since the login
   MemberTimer<Admission> pace_timer;
-  std::optional<int64_t> paid_until_ns;  // the next operation is charged, and its cost is over then
+  std::optional<int64_t> paid_until_ns;  // set if the next operation is charged: its start time
   int64_t presented_issued_ns = 0;       // see log_in_by_http()
   std::vector<SlowConsumerRule> chosen_slow_rules;
 };

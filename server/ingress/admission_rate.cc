@@ -1,4 +1,4 @@
-// The part of Admission that keeps a client to the rate of its user.
+// The part of Admission that enforces a user's publish rate.
 #include <cstddef>
 #include <cstdint>
 #include <memory>

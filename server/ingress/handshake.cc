@@ -145,7 +145,7 @@ bool Handshake::send_before_tls(std::string_view text) {
   return tls_ != nullptr;
 }
 
-// Where the client was free to wait or to stay plain, the time for TLS begins now.
+// If the client was allowed to wait or to stay unencrypted, the TLS timeout starts now.
 void Handshake::on_tls_hello() {
   reactor_.awake();
   const TlsOptions& tls = reactor_.settings().tls(client_way_);
@@ -176,7 +176,8 @@ void Handshake::on_tls_open(const net::TlsPeer* tls_peer) {
       own.certificate = tls_peer->certificate;
       own.chain = tls_peer->chain;
     }
-    // The TLS library has checked the pins of the time when the handshake began.
+    // The TLS library checked the pins that applied when the handshake began; a reload may have
+    // changed them.
     if (!is_pinned(now.tls(client_way_), own.tls_pin))
       return fail(proto::CloseReason::tls_handshake_error);
   }

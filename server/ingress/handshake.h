@@ -46,7 +46,7 @@ class Handshake final : public InternalEndpoint, private net::StreamHandler {
   bool awaits_proxy_header() const { return awaits_proxy_header_; }
   bool send_before_tls(std::string_view text);
   void fail_tls(std::string_view why);
-  // Leaves the endpoint alone from now on. The reactor destroys the handshake at the end of the turn.
+  // Detaches from the endpoint. The reactor destroys the handshake at the end of the turn.
   void end();
 
   // Endpoint

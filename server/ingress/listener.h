@@ -27,7 +27,8 @@ namespace pipit {
 // The fields of `options` that have the address of a listener.
 std::pair<const std::string&, const int&> host_and_port(const Options& options, WayIn way);
 
-// Returns `bound`. An error gets the place at which the configuration names `host` or `port`, which lie in `options`.
+// Returns `bound`, and adds to an error the position of `host` or `port` in the configuration. Both
+// are fields of `options`.
 Result<void> with_place_of_address(Result<void> bound, const Options& options,
                                    const std::string& host, const int& port);
 
@@ -65,7 +66,7 @@ class Listeners {
   // over, and for the monitoring port.
   explicit Listeners(const Options& options);
 
-  // As the functions of Listener, for all that `options` open.
+  // These call the same function on each Listener that `options` enable.
   Result<void> bind(const Options& options);
   Result<void> start(net::Loop& loop, Broker& broker, const Listener::OnAccept& on_accept);
   void close();
@@ -73,8 +74,8 @@ class Listeners {
   // [any thread, one at a time] Reads all certificates. After an error the former ones stay. A connection keeps those
   // that it was accepted with.
   Result<void> load_certificates(const Options& options);
-  // [any thread] Puts TLS on `stream`, and returns that. Null: the listener has no TLS. `home` is the mailbox of the
-  // stream's reactor.
+  // [any thread] Wraps `stream` in TLS, and returns the TLS stream. Null: the listener has no TLS.
+  // `home` is the mailbox of the stream's reactor.
   net::TlsStream* add_tls(WayIn way, std::unique_ptr<net::ByteStream>& stream,
                           net::TlsScratch& scratch, Mailbox& home, bool allow_plain,
                           net::TlsStream::Events events) const;
@@ -92,7 +93,7 @@ class Listeners {
   std::shared_ptr<const net::TlsContext> context(WayIn way) const;
 
   std::deque<Listener> all_;
-  mutable std::mutex mutex_;  // of Listener::tls_ and expiries_
+  mutable std::mutex mutex_;  // guards Listener::tls_ and expiries_
   std::vector<CertificateExpiry> expiries_;
   std::unique_ptr<net::TlsHandshakes> handshakes_;  // null: no listener has TLS
 };

@@ -68,13 +68,14 @@ class RemoteEndpoint : public Endpoint, protected net::StreamHandler {
 
   // Starts to read, and opens the Admission.
   virtual void start();
-  // The connection is counted: sends the first words of the protocol, and calls Admission::await_login() if one is due.
+  // Called after the connection is counted. Sends the protocol's greeting, and calls
+  // Admission::await_login() if a login is required.
   virtual void greet() {}
   // The login was accepted, and account and rights are set. Calls Admission::enter(), or closes the connection.
   // `connected`: see LoginRequest.
   virtual void on_logged_in([[maybe_unused]] bool connected) {}
-  // Closes the connection. `error` is the text of NATS for it. If it is empty, the client should come back, which the
-  // official clients do not after errors.
+  // Closes the connection with the NATS error text `error`. Pass an empty text if the client should
+  // reconnect, because official clients give up after errors.
   virtual void reject(proto::CloseReason reason, std::string_view error) = 0;
   // Called at the login, and when a reload may have changed the rights. Null: it may do everything.
   virtual void apply_rights(std::shared_ptr<const PermissionSet> rights) = 0;

@@ -1,6 +1,7 @@
-// The time that an MQTT client has before its login. A modem needs much longer than the usual timeouts allow. So each time
-// that one of them ends, it is started again, until kSlowDeviceNs have passed or the server has no room for slow clients.
-// Then a flood of silent connections holds no more than it would with the usual timeouts, and kMaxSlowDevices.
+// Extends the timeouts before an MQTT client's login, because a modem needs much longer than the
+// defaults allow. An expired timeout restarts until kSlowDeviceNs have passed or the server has no
+// room for slow clients. A flood of silent connections therefore holds at most kMaxSlowDevices more
+// connections than with the usual timeouts.
 //
 // Call these on the thread of the client's reactor.
 #pragma once

@@ -20,7 +20,7 @@ namespace {
 // because on a busy machine a client that reads may not run for tens of milliseconds.
 constexpr int64_t kStoppedNs = 200'000'000;
 constexpr size_t kTakenMin = 32 * 1024;
-// What one client is sent before others get their turn.
+// The bytes that one client is sent before other clients get their turn.
 constexpr size_t kCaughtUpAtOnce = 1024 * 1024;
 // Proxies cut a WebSocket that is silent for a minute (nginx, HAProxy) or for 30 s.
 constexpr int64_t kWebsocketPingNs = 25 * kNsPerSecond;
@@ -290,7 +290,7 @@ void SocketClient::trace_delivery(const SubscriptionRecord& sub, const proto::Me
                                   bool with_headers, std::string_view size_text) const {
   trace("->>", {with_headers ? "HMSG" : "MSG", message.subject, sub.sid(), message.reply,
                 with_headers ? message.header_size_text : std::string_view(), size_text});
-  // A request about a login holds what the client gave, passwords included.
+  // An auth callout request contains the client's credentials, including passwords.
   if (message.subject != kCalloutRequests)
     trace_payload("->>", with_headers ? message.headers() : std::string_view(), message.body());
 }

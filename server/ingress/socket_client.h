@@ -40,7 +40,7 @@ class SocketClient : public SocketEndpoint<SocketClient> {
 
     ConflationQueue messages;
     ReadReceipts receipts;            // only NATS has PINGs
-    MemberTimer<SocketClient> timer;  // the client is sent more
+    MemberTimer<SocketClient> timer;  // resumes sending to the client
     bool catching_up = false;         // what is delivered now has waited in `messages`
     bool owes =
         false;  // a message that must not be dropped waits in Outbound: write_deadline holds
@@ -100,7 +100,7 @@ class SocketClient : public SocketEndpoint<SocketClient> {
   }
   // These require late_. Sends the messages that wait there until the stream is full.
   void send_late_until_blocked() { send_late_until(&SocketClient::is_blocked); }
-  // Sends those of this subscription, and all before them, so that none has to be searched for.
+  // Sends the queued messages of this subscription and all earlier ones, which avoids a search.
   void send_late_of(const SubscriptionRecord& sub);
 
   // ---- Refusals and traces.
@@ -129,7 +129,7 @@ class SocketClient : public SocketEndpoint<SocketClient> {
   void on_removed(const SubscriptionRecord& sub) final;
   void on_room();
 
-  // With `more` bytes to come.
+  // `more`: the bytes that are about to be appended.
   Delivered check_behind(size_t more);
   // For a client that check_pending() has found to be behind. `pending`: bytes that wait for it.
   Delivered how_far_behind(size_t pending);
@@ -156,10 +156,10 @@ class SocketClient : public SocketEndpoint<SocketClient> {
 
   PausedPublishers paused_;
   uint64_t flushed_msgs_ = 0;  // of stats_.traffic().out_msgs
-  // With more bytes pending, deliver() looks closer: three quarters of max_pending, consumer_pause_limit() if that is
-  // less, or 0 while late_ may be needed.
+  // Above this many pending bytes, deliver() runs the slow consumer checks. It is the lower of
+  // three quarters of max_pending and consumer_pause_limit(), or 0 while late_ may be needed.
   size_t unchecked_max_ = 0;
-  uint8_t refusals_ = 0;  // that are in the log
+  uint8_t refusals_ = 0;  // the number that have been logged
   // Messages that follow the client's pace are pending, so write_deadline does not apply: see has_room().
   bool paced_ = false;
 };

@@ -152,7 +152,7 @@ class SocketEndpoint : public RemoteEndpoint {
   int64_t last_read_ns_;  // when bytes last arrived, or a pause ended
   [[no_unique_address]] WriteProgress progress_;
   bool blocked_ = false;  // the stream took less than all
-  bool compresses_;       // the stream does
+  bool compresses_;       // the stream compresses its output
 
  private:
   // After so many inflated bytes a client waits for the reactor's next turn. A plain socket reads as much.
@@ -218,7 +218,7 @@ class SocketEndpoint : public RemoteEndpoint {
     reactor_.memory().uploads().end(*this);
     reactor_.timers().cancel(write_timer_);
     self().before_close();
-    // One that stays open has to see the end of its peer.
+    // A connection that stays open must keep reading to notice that its peer has closed.
     if (self().stays_open_ns() == 0) stream_->pause_reading();
     if (!proto::flush_before_close(reason_))
       outbound_.clear(reactor_.chunks());
@@ -247,7 +247,7 @@ class SocketEndpoint : public RemoteEndpoint {
     if (reactor_.memory().has_limit() && !closing_) [[unlikely]] {
       UploadQueue& uploads = reactor_.memory().uploads();
       if (bytes.size() != unparsed) uploads.end(*this);
-      // One that has to wait gets no slab yet.
+      // An upload that must wait gets no slab yet.
       if (!uploads.may_receive(*this, operation_size, bytes.size())) operation_size = 0;
     }
     if (closing_)

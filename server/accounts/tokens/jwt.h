@@ -1,12 +1,14 @@
-// JWT: the signed statements by which operators, accounts and users of NATS vouch for each other.
+// JWTs: the signed claims that link NATS operators, accounts and users in a chain of trust.
 //
 //   base64url(header) "." base64url(claims) "." base64url(signature)
 //
-// The claims are JSON. What all kinds have in common is in Claims; what one kind says stands in its member
-// "nats", whose text is in Claims::nats: user_claims.h, account_claims.h and operator_claims.h read it.
+// The claims are JSON. Claims has the fields that all types share. Type-specific fields are in the
+// member "nats", whose text is in Claims::nats; user_claims.h, account_claims.h and
+// operator_claims.h parse it.
 //
-// decode() shows that `issuer` signed the token, not that the issuer may say so: that is for the caller,
-// as are its times. Any thread; a signature takes up to 100 us, which is too long for a reactor.
+// decode() verifies that `issuer` signed the token. The caller must check the issuer's authority
+// and the validity period. Any thread; a signature takes up to 100 us, which is too long for a
+// reactor.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -25,9 +27,9 @@ inline constexpr std::string_view kUser = "user", kAccount = "account", kOperato
                                   kActivation = "activation",
                                   kAuthorizationRequest = "authorization_request",
                                   kAuthorizationResponse = "authorization_response",
-                                  kGeneric = "";  // an order of an operator
+                                  kGeneric = "";  // an operator's command
 
-// Times are Unix seconds; 0: not said.
+// Times are Unix seconds; 0: not set.
 struct Claims {
   std::string type;
   std::string issuer, subject;  // public nkeys
@@ -41,8 +43,8 @@ struct Claims {
   std::string nats = "{}";  // the JSON object of this type
 };
 
-// Errc::invalid_argument: it is no JWT of NATS, is signed by another key than it says, or by a kind of key
-// that may not sign this type. The text never quotes the token.
+// Errc::invalid_argument: the token is not a NATS JWT, its issuer did not sign it, or that kind of
+// key may not sign this type. The error never quotes the token.
 Result<Claims> decode(std::string_view token);
 // The same, and Errc::invalid_argument if it is of another type.
 Result<Claims> decode(std::string_view token, std::string_view type);
@@ -51,13 +53,14 @@ Result<Claims> decode(std::string_view token, std::string_view type);
 // format, and `allowed` (Options::allowed_algorithms) excludes it. All other checks are those of decode().
 Result<void> check_algorithm(std::string_view token, const std::vector<std::string>& allowed);
 
-// The token of `claims`, signed by `issuer`; who it is and `now` replace what the claims say of them, and
-// type, version and tags what `nats` says. Requires: `claims.nats` is a JSON object without these.
+// Returns `claims` as a token signed by `issuer`. It takes the issuer and issue time from the
+// arguments, and adds type, version and tags to `nats`. Requires: `claims.nats` is a JSON object
+// without these.
 std::string encode(const Claims& claims, const nkey::KeyPair& issuer, int64_t now);
 
-// The time now, as claims have it.
+// The current time, in the unit of claims.
 int64_t unix_seconds();
-// Whether it holds at `now`, as for its times.
+// True if `now` is within the validity period of the claims.
 bool holds_at(const Claims& claims, int64_t now);
 // Accounts and activations end when the second of `expires` begins: their clients are closed, and their imports removed.
 inline bool has_ended(const Claims& claims, int64_t now) {

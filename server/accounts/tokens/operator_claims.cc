@@ -44,7 +44,7 @@ Result<OperatorClaims> decode_operator(std::string_view token) {
       return bad(proto::quoted(key) + " is not an operator key");
   if (!out.system_account.empty() && !nkey::is_public(out.system_account, nkey::Kind::account))
     return bad(proto::quoted(out.system_account) + " is not an account key");
-  out.claims.nats.clear();  // it is read
+  out.claims.nats.clear();  // already parsed
   return out;
 }
 

@@ -1,4 +1,4 @@
-// Whom a server trusts: operators, by their JWTs or keys.
+// The operators that a server trusts, given by their JWTs or keys.
 #pragma once
 #include <map>
 #include <string>
@@ -20,7 +20,7 @@ struct OperatorClaims {
   bool strict = false;  // only signing keys sign accounts, and only those of accounts sign users
 };
 
-// Errc::invalid_argument: it is no operator, or no sense.
+// Errc::invalid_argument: the token is not a valid operator JWT.
 Result<OperatorClaims> decode_operator(std::string_view token);
 
 class Trust {
@@ -28,16 +28,16 @@ class Trust {
   // `options`: as validate_operators() accepts them.
   explicit Trust(const OperatorOptions& options);
 
-  // May this key sign accounts?
+  // True if this key may sign accounts.
   bool trusts(const std::string& operator_key) const { return keys_.contains(operator_key); }
-  // And then: do only signing keys of an account sign its users?
+  // For a trusted key: true if only an account's signing keys may sign its users.
   bool strict(const std::string& operator_key) const {
     const auto found = keys_.find(operator_key);
     return found != keys_.end() && found->second;
   }
 
  private:
-  std::map<std::string, bool> keys_;  // -> strict
+  std::map<std::string, bool> keys_;  // the value is strict()
 };
 
 }  // namespace pipit::jwt

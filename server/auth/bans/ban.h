@@ -17,7 +17,8 @@ struct Ban {
 
   int64_t until_ns = 0;    // 0: it was lifted
   int64_t changed_ns = 0;  // 0: on a server that has never been a front
-  // The latest end of this ban and of those that it replaced. It is kept so long, because a front may still have one of them.
+  // The latest end of this ban and of the bans that it replaced. The entry is kept until then,
+  // because a front-end server may still have one of them.
   int64_t keep_ns = 0;
   std::string reason = {};
 
@@ -29,7 +30,7 @@ struct Ban {
 
   // Reads what write() has written. False: `json` is something else.
   bool read(std::string_view json);
-  // An object; or only the number `until_ns`, if that is all there is to it.
+  // Writes an object, or only the number `until_ns` if the other fields are not set.
   void write(proto::JsonWriter& json) const;
 };
 

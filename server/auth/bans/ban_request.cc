@@ -114,7 +114,8 @@ std::optional<BanEntry> BanRequest::entry_after(const Ban& known, size_t& bans, 
   if (error.code != 0) return std::nullopt;
   if (!is_banned) ++bans;
   if (verb == Verb::unban && bans > 0) --bans;
-  // What was shared once has to win against the hub's entry, if this server becomes a front again.
+  // An entry that was ever shared must win against the hub's entry if this server becomes a
+  // front-end server again.
   if (goes_to_hub || known.changed_ns != 0)
     return BanEntry{key(), known.followed_by(time_ns, reason, now_ns)};
   return BanEntry{key(), {time_ns, 0, time_ns, reason}};

@@ -1,4 +1,4 @@
-// BanRequest: one request of a moderator, from its text to that of its answer. A plain value.
+// BanRequest holds one moderator request, from parsing to the response. A plain value.
 //
 //   $PIPIT.BAN     {"identity": "ben", "duration": "10m", "reason": "Spam"}
 //   $PIPIT.UNBAN   {"identity": "ben"}
@@ -30,17 +30,17 @@ struct BanRequest {
   static constexpr size_t kMaxBytes = 8192;
   static constexpr size_t kPageSize = 256;  // bans in one answer
 
-  // Nothing: `subject` is none of the four.
+  // Returns nullopt if `subject` is not a moderator request.
   static std::optional<Verb> verb_of(std::string_view subject);
   // Reads the JSON of a request whose verb, moderator and account are set. False: `error` says what is wrong with it.
   bool read(std::string_view body, const Options& options);
 
   BanKey key() const { return {verb == Verb::logout, identity}; }
-  // The entry that replaces `known`, which is the one with the same key(). `bans` counts those of the account, and is updated.
-  // Nothing: the change is refused, and has the `error`.
+  // Returns the entry that replaces `known`, which has the same key(). Updates `bans`, the
+  // account's number of bans. If the change is refused, returns nullopt and sets `error`.
   std::optional<BanEntry> entry_after(const Ban& known, size_t& bans, int64_t now_ns);
 
-  // Its memory while it waits. That is more than its entry in the table.
+  // The memory of a pending request, which exceeds that of its table entry.
   size_t bytes() const;
   std::string log_line() const;
   // The answer to a change, or to any request that has failed.

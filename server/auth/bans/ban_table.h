@@ -22,10 +22,10 @@ class BanTable {
  public:
   using BansById = std::map<std::string, Ban, std::less<>>;
   using Times = std::map<std::string, int64_t, std::less<>>;  // by identity
-  // Of each account. Ended bans are those that fronts keep: see Ban::keep_ns.
+  // Limits per account. Front-end servers also keep expired bans: see Ban::keep_ns.
   static constexpr size_t kMaxBans = 10'000, kMaxEndedBans = 10'000, kMaxLogouts = 10'000;
 
-  // Returns why `text` is no such table, or nothing. An empty text is an empty table.
+  // Returns a parse error, or an empty string. An empty `text` is an empty table.
   std::string read(std::string_view text);
   std::string write() const;
 
@@ -40,7 +40,8 @@ class BanTable {
   void set_ban(const std::string& account, const std::string& identity, Ban ban);
   // Beyond kMaxLogouts the oldest logout is extended to the whole account, so that no refused token becomes valid again.
   void log_out(const std::string& account, const std::string& identity, int64_t at_ns);
-  // Adds what another front knows, even beyond kMaxBans. False: it was known.
+  // Adds an entry from another front-end server, even beyond kMaxBans. False: the table already had
+  // it.
   bool merge(const std::string& account, const BanEntry& entry, int64_t now_ns);
   // Also drops the oldest ended bans beyond kMaxEndedBans.
   void drop_expired(int64_t now_ns);

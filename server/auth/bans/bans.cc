@@ -27,8 +27,9 @@ using BanClock = net::WorkerPool::Clock;
 // A write makes a new table and its text, while the heap may still hold the text of the last one.
 constexpr size_t kCopiesOfTable = 3;
 
-// The copies last for one write, and are of the bans of all accounts, so they are no growth of `owner`. Its own bytes count once
-// more: thus the longest list is refused first. Writes that run now have ended before the next copies are made.
+// The copies exist only during one write and cover all accounts, so they do not count as growth of
+// `owner`. Its own bytes count twice, so that the longest list is refused first. Running writes end
+// before the next copies are made.
 bool has_room_for_copies(const MemoryOwner& owner, uint64_t copies) {
   const MemoryUse& use = owner.use();
   const uint64_t writes = use.bytes_of(MemoryKind::store_writes);

@@ -58,7 +58,8 @@ class Bans final : public BanService {
   // ---- Logins.
   // `presented_ns`: the Unix time at which a further token was issued that stands for the credentials; 0: there is none.
   BanRefusal refusal_of(const LoginGrant& grant, int64_t presented_ns = 0) const;
-  // True if nobody can say yet whether the user is banned, because this front has never read the hub's bans.
+  // True if it is not yet known whether the user is banned, because this front-end server has never
+  // read the hub's bans.
   bool awaits_hub(const LoginGrant& grant) const;
   // Answers `decision` with `accepted` as soon as awaits_hub() is false, or gives up after `timeout_ns`.
   void await_hub(const LoginDecision& decision, AuthResult accepted, int64_t timeout_ns);
@@ -66,8 +67,8 @@ class Bans final : public BanService {
   // ---- For the front of an account.
   std::shared_ptr<const BanTable> table() const;
   void share(const std::string& account, SendToHub send);
-  // Puts entries of the hub in force, even if the file cannot be written, and then calls `done` on the worker thread.
-  // `is_all`: the hub has no others than these and those of earlier calls.
+  // Applies the hub's entries, even if the file cannot be written, and then calls `done` on the
+  // worker thread. `is_all`: this call and earlier ones have delivered all of the hub's entries.
   void merge(std::string account, std::vector<BanEntry> entries, bool is_all,
              std::function<void()> done);
   // Logs a change that has succeeded, and sends the response to the moderator.
@@ -93,7 +94,7 @@ class Bans final : public BanService {
     bool is_from_hub;
   };
 
-  // False: it is refused, and has the error.
+  // False: the request is refused, and its `error` is set.
   bool enqueue(BanRequest& request);
   // These two need mutex_.
   MemoryCharge& charge_of(const std::string& account);
@@ -113,13 +114,13 @@ class Bans final : public BanService {
 
   Broker& broker_;
   std::string path_;          // empty: there is no file
-  mutable std::mutex mutex_;  // of what follows, up to is_saved_
+  mutable std::mutex mutex_;  // guards the members below, up to is_saved_
   std::shared_ptr<const BanTable> table_ = std::make_shared<BanTable>();
   std::vector<BanRequest> waiting_;
   size_t unanswered_ = 0;  // also those that wait for the hub
   // The connections of moderators who log themselves out. They get their answer before they are closed.
   std::multiset<uint64_t> leaving_;
-  // Of the entries and the unanswered requests of each account.
+  // The memory charge for each account's entries and unanswered requests.
   std::map<std::string, MemoryCharge> charges_;
   std::map<std::string, size_t> entry_bytes_;
   size_t table_bytes_ = 0;

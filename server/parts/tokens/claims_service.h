@@ -26,7 +26,7 @@ class ClaimsService final : js::Guest, js::Receiver {
   void closed() override { host_ = nullptr; }
   void publish(std::string_view reply, const jwt::ClaimsRequests::Reply& answer);
   jwt::HubAccounts::Link link_to_hub();
-  // Which server answers.
+  // Identifies this server in a response.
   std::string stamp();
 
   Broker& broker_;

@@ -55,7 +55,7 @@ struct Callout::Asked {
   Weigh weigh;
   std::shared_ptr<LoginAnswers> answers;  // ways back to the reactor
   Mailbox& reactor;
-  std::string user_key = {};  // made for this question: the answer has to be about it
+  std::string user_key = {};  // generated per request; the response must name it
 };
 
 void Callout::ask(Question question, const LoginDecision& decision, Weigh weigh) {
@@ -187,7 +187,7 @@ void Callout::send(const AskedRef& asked, const std::string& headers, const std:
             });
 }
 
-// [the thread] What the service says, or why it is worth nothing.
+// [the thread] Returns the service's response, or why it is invalid.
 Result<Callout::Answer> Callout::open(const Asked& asked, std::string_view answer) const {
   const std::string& xkey = asked.question.xkey;
   if (answer.empty()) return violation("refused without a reason");

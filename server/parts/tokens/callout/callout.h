@@ -1,6 +1,7 @@
-// Callout: asks a service, which is a client of this server, about another client that wants to log in. The
-// service is sent what that client gave, signed by the server, and answers with a user's JWT. For whom it is
-// asked, and what the answer may say, is for the authenticators: CalloutAuthenticator, and JwtAuthenticator with operators.
+// Callout asks a service, which is a client of this server, whether another client may log in. The
+// server sends the client's credentials in a signed request, and the service responds with a user
+// JWT. CalloutAuthenticator, or JwtAuthenticator in operator mode, decides when to call the service
+// and what it may grant.
 //
 //   ask() -> compose (thread) -> CalloutClient (reactor) -> service -> open (thread) -> Weigh
 //
@@ -45,13 +46,13 @@ class Callout {
 
   // `broker` outlives this.
   explicit Callout(Broker& broker) : broker_(broker) {}
-  // [any thread] `decision` is denied here if there is no answer in time, or one that is worth nothing.
+  // [any thread] Denies `decision` itself if the response is late or invalid.
   void ask(Question question, const LoginDecision& decision, Weigh weigh);
-  // [any thread] Nothing is asked or weighed after it.
+  // [any thread] No request is sent and no response is evaluated afterwards.
   void stop() { thread_.stop(); }
 
-  // Keeps a user of the account where the service listens from reading what others log in with, and from
-  // answering for the service. The service itself only may not ask.
+  // Prevents users in the service's account from reading other clients' credentials, and from
+  // responding in place of the service. The service itself is only barred from sending requests.
   static void keep_out(Permissions& permissions, bool is_service);
 
  private:

@@ -77,7 +77,7 @@ bool CalloutAuthenticator::authenticate(const Settings& now,
                                         const LoginDecision& decision) {
   if (!now.options.auth_callout.enabled()) return false;
   const auto waiting = std::make_shared<const Case>(Case{request, decision, broker_.settings()});
-  decision.keep_time();  // the others have limits of their own, and so has the question
+  decision.keep_time();  // the other authenticators and the callout have their own timeouts
   const LoginDecision first(
       [this, waiting](const AuthResult& verdict) { consider(waiting, verdict); });
   Logins::of(broker_).authenticate(now, request, first, AuthMethod::jwt);
@@ -106,7 +106,7 @@ void CalloutAuthenticator::consider(std::shared_ptr<const Case> waiting,
     return;
   }
   if (waiting->request->unnamed() && !grant.user.empty()) {
-    // The service hears whom no_auth_user makes of it.
+    // The service receives the name of the no_auth_user.
     auto named = std::make_shared<LoginRequest>(*waiting->request);
     named->connect.user = grant.user;
     waiting =

@@ -22,7 +22,8 @@ class CalloutAuthenticator final : public Authenticator {
   struct Case;  // a client that waits
 
   void consider(std::shared_ptr<const Case> waiting, const AuthResult& verdict);
-  // The grant, or why not. `first` is the verdict of the other authenticators.
+  // Returns the grant, or the reason for the denial. `first` is the verdict of the other
+  // authenticators.
   Result<LoginGrant> weigh(const Case& waiting, const AuthResult& first,
                            const Callout::Answer& answer) const;
 

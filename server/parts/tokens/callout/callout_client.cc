@@ -51,7 +51,7 @@ void CalloutClient::ask(std::string_view headers, std::string_view payload, int6
 Delivered CalloutClient::deliver(const router::SubRef& ref, const proto::Message& message,
                                  const net::SlabRef&, uint64_t origin_cid) {
   if (wanted(ref, message.subject, origin_cid) == nullptr) return Delivered::no;
-  // A stream may deliver here what has a name of its own.
+  // A consumer may deliver messages here under their original subjects.
   if (!message.subject.starts_with(inbox_)) return Delivered::no;
   const std::string_view digits = message.subject.substr(inbox_.size());
   uint64_t number = 0;
@@ -72,7 +72,7 @@ void CalloutClient::arm() {
 }
 
 void CalloutClient::on_late_timer() {
-  // Older questions are due first, but for a reload that shortened the time.
+  // Older requests expire first, unless a reload has shortened the timeout.
   while (!waiting_.empty() &&
          reactor_.peer_time().is_over(waiting_.begin()->second.wait, reactor_.now_ns())) {
     const Answered answered = std::move(waiting_.begin()->second.answered);

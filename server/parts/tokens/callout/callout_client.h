@@ -1,6 +1,6 @@
-// CalloutClient: the server's own end in an account, by which it asks the service that decides about logins
-// (`auth_callout`) and hears its answers. One for each reactor and account that needs it; opened with the
-// first question, owned by the reactor.
+// CalloutClient is the internal endpoint that sends requests to the `auth_callout` service and
+// receives its responses. There is one per reactor and account, opened for the first request and
+// owned by the reactor.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -19,8 +19,8 @@ class CalloutClient final : public InternalEndpoint {
  public:
   static constexpr std::string_view kRequests = kCalloutRequests;
   static constexpr std::string_view kInboxes = "$SYS._INBOX.";
-  // The body of the answer; nothing: there was none in time. Called inside a delivery, where nothing
-  // can be published.
+  // Receives the response body, or null after a timeout. Called inside a delivery, so it must not
+  // publish.
   using Answered = std::function<void(const std::string* body)>;
 
   // [the reactor] `closed` is called when the reactor closes it: it is gone soon.
@@ -48,7 +48,7 @@ class CalloutClient final : public InternalEndpoint {
   void on_late_timer();
   void arm();
 
-  const std::string inbox_;  // and the number of the question behind it
+  const std::string inbox_;  // a prefix; the request's number follows it
   std::map<uint64_t, Question> waiting_;
   uint64_t next_ = 1;
   std::function<void()> closed_;

@@ -1,4 +1,4 @@
-// WebAddress: an address of http or https, as settings name it, taken apart.
+// WebAddress is a parsed http or https URL.
 #pragma once
 #include <string>
 #include <string_view>
@@ -13,7 +13,7 @@ struct WebAddress {
   int port = 443;
   std::string path = "/";  // with what follows '?'
 
-  // "https://host:port", the port only where it is another than usual.
+  // Returns "https://host:port", and omits a default port.
   std::string origin() const;
   // For errors and logs: without what follows '?', which may be a secret.
   std::string shown() const;
@@ -23,7 +23,7 @@ struct WebAddress {
   }
 };
 
-// Errc::invalid_argument: it is none, or has a name and a password in it.
+// Errc::invalid_argument: the URL is invalid, or contains a user name and password.
 Result<WebAddress> parse_web_address(std::string_view text);
 // Resolves the link `text` of the page at `base`, like a browser: `text` is a complete address, or
 // relative to `base`.

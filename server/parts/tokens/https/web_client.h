@@ -1,7 +1,7 @@
-// WebClient: gets what lies behind an address of http or https. It waits for the answer, so no reactor calls it.
+// WebClient fetches http and https URLs. It blocks, so reactors must not call it.
 //
-// The server's certificate has to be good for the name, by an authority that is trusted. A redirect is followed
-// on the same host and port only: nobody else is trusted with the answer.
+// The server's certificate must match the host name and come from a trusted CA. The client follows
+// redirects only to the same host and port, because no other server is trusted.
 //
 // After a failure it tries the host's next address: at once while time is left, and otherwise in the next get().
 #pragma once
@@ -28,7 +28,7 @@ Result<std::shared_ptr<const net::TlsContext>> load_client_tls(const std::string
 class WebClient {
  public:
   struct Settings {
-    std::string ca_file;  // whom it trusts; empty: the system's authorities
+    std::string ca_file;  // the trusted CAs; empty: the system's
     int64_t timeout_ns = 10'000'000'000;
     size_t max_size = 1024 * 1024;    // of what is fetched
     TlsCertificate certificate = {};  // for a server that asks for one; empty: none
@@ -37,10 +37,11 @@ class WebClient {
 
   explicit WebClient(Settings settings);
 
-  // [any thread, several at a time] What the address holds. Errc::not_found: status 404; Errc::timeout; Errc::exhausted:
-  // it is too large; Errc::io: anything else. The text begins with the address.
+  // [any thread, concurrently] Returns the response body. Errc::not_found: status 404;
+  // Errc::timeout; Errc::exhausted: the body is too large; Errc::io: any other failure. The error
+  // text begins with the URL.
   Result<std::string> get(const WebAddress& address);
-  // [any thread] Ends what is under way, and all that comes.
+  // [any thread] Cancels current and future requests.
   void cancel();
 
  private:
@@ -54,7 +55,7 @@ class WebClient {
   const Settings settings_;
   net::Wake cancelled_;
   FailedAddresses failed_;
-  std::mutex mutex_;  // of what follows
+  std::mutex mutex_;  // guards the members below
   std::shared_ptr<const net::TlsContext> context_;
   std::chrono::steady_clock::time_point loaded_;
 };

@@ -1,5 +1,5 @@
-// WebFetcher: a WebClient for those who cannot wait. It fetches a few addresses at a time, each once for all who
-// ask for it meanwhile.
+// WebFetcher is an asynchronous WebClient. It fetches a few URLs at a time, and concurrent callers
+// for one URL share a request.
 #pragma once
 #include <cstddef>
 #include <functional>
@@ -18,19 +18,20 @@ class WebFetcher {
  public:
   using Done = std::function<void(const Result<std::string>&)>;
 
-  // At most `threads` addresses at a time; they start when they are needed. `max_waiting` askers.
+  // Fetches at most `threads` URLs at a time, on threads that start on demand. At most
+  // `max_waiting` callers may wait.
   WebFetcher(WebClient::Settings settings, size_t threads, size_t max_waiting)
       : client_(std::move(settings)), max_waiting_(max_waiting), pool_(threads) {}
   ~WebFetcher() { stop(); }
   WebFetcher(const WebFetcher&) = delete;
 
-  // [any thread] `done` is called on a thread of this, but not after stop(). If `over` says that nobody waits
-  // any more when its turn comes, neither. False: too many wait, or the system gives no thread, and
-  // nothing will be called.
+  // [any thread] Calls `done` on a fetcher thread, except after stop(), or if `over` returns true
+  // when the request is due. False: too many callers wait or no thread could start, and nothing is
+  // called.
   bool get(const WebAddress& address, Done done, std::function<bool()> over = nullptr);
-  // For who can wait. It ends with this.
+  // For callers that may block. The client lives as long as this object.
   WebClient& client() { return client_; }
-  // [any thread but its own] Ends what is under way. Idempotent.
+  // [any thread except the fetcher's] Cancels the running requests. Idempotent.
   void stop();
 
  private:
@@ -46,7 +47,7 @@ class WebFetcher {
 
   WebClient client_;
   const size_t max_waiting_;
-  std::mutex mutex_;                 // of what follows
+  std::mutex mutex_;                 // guards the members below
   std::map<std::string, Job> jobs_;  // by address; those under way, too
   size_t waiting_ = 0;
   bool stopping_ = false;

@@ -75,7 +75,7 @@ constexpr JsonField<ImportClaim> kImportFields[] = {
 };
 constexpr JsonShape<ImportClaim> kImport{"Import", kImportFields};
 
-struct StorageLimits {  // 0: none of it
+struct StorageLimits {  // 0: no storage of that kind
   int64_t memory = 0, disk = 0, streams = 0, consumers = 0, max_ack_pending = 0;
   int64_t memory_stream = 0, disk_stream = 0;
   bool max_bytes_required = false;
@@ -236,7 +236,7 @@ class AccountBuilder {
     out_.disallow_bearer = l.disallow_bearer;
     out_.options.limits = {l.conn, l.subs, l.payload, l.leaf};
 
-    // Tiers are for clusters of several machines: R1 is all that there is on one.
+    // Tiers are for clusters; a single server uses only R1.
     for (const auto& [name, text] : l.tiers) {
       StorageLimits tier;
       check(read_text(text.text, tier, kStorage));
@@ -410,7 +410,7 @@ Result<std::shared_ptr<const AccountClaims>> decode_account(std::string_view tok
   if (!fault.empty()) return bad(fault);
   account->revocations = std::move(fields.revocations);
   account->external = std::move(fields.external);
-  account->claims.nats.clear();  // it is read
+  account->claims.nats.clear();  // already parsed
   return std::shared_ptr<const AccountClaims>(std::move(account));
 }
 

@@ -1,5 +1,5 @@
-// The claims of an account's JWT: its signing keys, revoked users, and, as
-// AccountOptions, what it may do, shows to others and takes from them.
+// The claims of an account JWT: its signing keys, its revoked users, and its limits, exports and
+// imports as AccountOptions.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -17,14 +17,15 @@
 
 namespace pipit::jwt {
 
-// Public key, or "*" for all -> Unix time: what was issued to it until then is void.
+// Maps a public key, or "*" for all keys, to a Unix time. JWTs issued to it up to that time are
+// revoked.
 using Revocations = std::map<std::string, int64_t>;
 bool is_revoked(const Revocations& revocations, const std::string& key, int64_t issued_at);
 
 // A service decides who the users of the account are; see Callout.
 struct ExternalAuthorization {
-  std::vector<std::string> auth_users;        // who is the service itself; none: there is none
-  std::vector<std::string> allowed_accounts;  // others whose users it may make clients; "*": any
+  std::vector<std::string> auth_users;        // the service's own users; empty: no callout
+  std::vector<std::string> allowed_accounts;  // other accounts that it may assign; "*": any
   std::string xkey;                           // a curve key; empty: nothing is sealed
 
   bool enabled() const { return !auth_users.empty(); }
@@ -33,7 +34,7 @@ struct ExternalAuthorization {
 struct AccountClaims {
   Claims claims;  // `subject` is the account
   std::string token;
-  // With the terms of all users that a key signs, if it has some.
+  // A scoped key has the permissions and limits of all users that it signs.
   std::map<std::string, std::optional<UserTerms>> signing_keys;
   Revocations revocations;                         // of users
   std::optional<Permissions> default_permissions;  // of users without any
@@ -47,8 +48,8 @@ struct AccountClaims {
   std::map<std::string, AccountJetStream> tiers;
 };
 
-// decode(), and what stands in "nats". Errc::invalid_argument: it is no account, or contradicts itself.
-// Whether a trusted operator signed it is for the caller.
+// Calls decode(), and parses "nats". Errc::invalid_argument: the token is not a consistent account
+// JWT. The caller must check that a trusted operator signed it.
 Result<std::shared_ptr<const AccountClaims>> decode_account(std::string_view token);
 
 }  // namespace pipit::jwt

@@ -8,7 +8,7 @@
 
 namespace pipit::jwt {
 
-// The most bytes that one account may be promised; 0 or less: any number.
+// The maximum bytes that one account may reserve; 0 or less: no limit.
 struct ServerStorage {
   int64_t memory = 0, file = 0;
 };

@@ -26,8 +26,8 @@ constexpr JsonField<Activation> kActivationFields[] = {
 };
 constexpr JsonShape<Activation> kActivationShape{"Activation", kActivationFields};
 
-// The export for which `subject` needs a token; null: there is none. Others that match it say who may do
-// without one, and are asked elsewhere.
+// The export that requires a token for `subject`, or null. Other matching exports list the accounts
+// that need no token, and are checked elsewhere.
 template <class Export>
 const Export* export_of(const std::vector<Export>& exports, std::string_view subject) {
   const Export* best = nullptr;

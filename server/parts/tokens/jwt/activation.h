@@ -1,4 +1,4 @@
-// Activation tokens: by them an account lets another one import what it exports to chosen accounts only.
+// Activation tokens, with which an account lets another account import a private export.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -12,11 +12,11 @@ namespace pipit::jwt {
 Result<Claims> decode_activation(std::string_view token, std::string_view exporter,
                                  std::string_view importer, std::string_view subject, bool stream);
 
-// When the first of the tokens by which `account` imports expires, of those that have not yet; 0: none does.
+// The earliest future expiry among the activation tokens of the account's imports; 0: none expires.
 int64_t next_expiry(const AccountClaims& account, int64_t now);
 
-// Empty: `importer` may import `subject` of `source`, as far as activations go. Else why not: the export asks
-// for a token, and `token` is none, of somebody else, for other subjects, expired or revoked.
+// Returns an error text if the export needs a token, and `token` is missing, expired, revoked, or
+// for another account or subject. Empty: activation does not prevent the import.
 std::string import_fault(const AccountClaims& source, const AccountClaims& importer,
                          std::string_view subject, std::string_view token, bool stream,
                          int64_t now);

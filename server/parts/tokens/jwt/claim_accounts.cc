@@ -73,12 +73,14 @@ void ClaimAccounts::apply_preload(const std::map<std::string, std::string>& toke
         warn_("the account " + account + " keeps its JWT, which is newer than the preloaded one");
       continue;
     }
-    // What has replaced it since the last reload is newer, even if both are of the same second.
+    // A JWT that has replaced it since the last reload is newer, even if both were issued in the
+    // same second.
     if (const auto former = before.find(account);
         kept && former != before.end() && former->second == hash)
       continue;
     std::string fault;
-    // Without a present JWT it is judged when its first user comes, so that a start with many accounts is fast.
+    // An account that is not loaded is validated at its first login, so that a start with many
+    // accounts is fast.
     if (known(account) != nullptr || announced_.contains(account)) {
       if (const Result<Account> changed = store(token, account); !changed)
         fault = " keeps its permissions: " + changed.error().text;
@@ -166,7 +168,7 @@ void ClaimAccounts::find(const std::string& account, std::function<void(Result<A
   if (const Account found = unexpired(account)) return done(found);
   if (resolver_->remote()) return ask(account, std::move(done), std::move(over));
   thread_.post([this, account, done = std::move(done), over = std::move(over)] {
-    // Anybody can name accounts that nobody has, and leave.
+    // Any client can name accounts that do not exist, and then disconnect.
     if (over != nullptr && over()) return;
     const auto search = std::make_shared<Search>();
     search->account = account;
@@ -184,7 +186,8 @@ bool ClaimAccounts::is_starting(const AccountClaims& account) const {
   return found == started_.end() || (needs_jetstream && !found->second);
 }
 
-// By way of the resolver's thread, because an account is known before that has applied it.
+// Goes through the resolver's thread, because an account becomes known before that thread has
+// applied it.
 void ClaimAccounts::await_start(const std::string& account, std::function<void()> then) {
   thread_.post([this, account, then = std::move(then)] {
     const Account now = known(account);
@@ -234,7 +237,7 @@ void ClaimAccounts::end_step(Search& search) {
   search.done(std::move(found));
 }
 
-// Many accounts at a time, so that those which nobody has do not delay the others.
+// Lookups run concurrently, so that unknown accounts do not delay the others.
 void ClaimAccounts::ask(const std::string& account, std::function<void(Result<Account>)> done,
                         std::function<bool()> over) {
   if (std::optional<Error> why = refused_.find(account)) return done(*std::move(why));
@@ -344,7 +347,8 @@ void ClaimAccounts::install(const Account& account) {
   apply(account);
 }
 
-// Circles end at accounts that are known. An import begins to work when its source is applied, also if that is later.
+// Import cycles end at known accounts. An import starts working when its source is applied, even if
+// that happens later.
 void ClaimAccounts::load_sources(const AccountClaims& account) {
   for (const std::string& source : sources_of(account)) {
     if (known(source) != nullptr) continue;
@@ -365,7 +369,7 @@ void ClaimAccounts::load_sources(const AccountClaims& account) {
   }
 }
 
-// And again when an activation expires, unless there is a newer JWT by then.
+// Applies the account again when an activation expires, unless a newer JWT has arrived by then.
 void ClaimAccounts::apply(const Account& account) {
   const int64_t now = unix_seconds(), end = next_expiry(*account, now);
   changed_(account->claims.subject, &account->options);

@@ -1,8 +1,9 @@
-// ClaimAccounts: the accounts of operator mode, by their newest JWTs. Asks the resolver for one when a user
-// of it comes, or another account imports from it, and keeps it from then on. Only
-// accounts that a trusted operator has signed exist, and the system account of a `full` resolver that lacks its JWT.
+// ClaimAccounts holds the newest JWT of each account in operator mode. It asks the resolver for an
+// account when one of its users logs in or another account imports from it, and then keeps it. Only
+// accounts that a trusted operator has signed exist, plus the system account of a `full` resolver
+// that lacks its JWT.
 //
-// The resolver is asked on a thread of its own, so a slow one holds up only those who need it.
+// The resolver runs on its own thread, so a slow resolver delays only the logins that need it.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -30,8 +31,8 @@ namespace pipit::jwt {
 class ClaimAccounts {
  public:
   using Account = std::shared_ptr<const AccountClaims>;
-  // [the resolver's thread] What an account may do from now on: the first time, after each change of it, and
-  // when an activation of it expires. Null: it was deleted.
+  // [the resolver's thread] Receives an account's options when it is loaded, when it changes, and
+  // when one of its activations expires. Null: the account was deleted.
   using Changed = std::function<void(const std::string& account, const AccountOptions* now)>;
   using Warn = std::function<void(const std::string& line)>;
 
@@ -40,7 +41,7 @@ class ClaimAccounts {
    public:
     using Done = std::function<void(const Result<void>&)>;
     virtual ~Hub() = default;
-    // Whether the configuration names one. It may be out of reach.
+    // True if a hub is configured, even if it is unreachable.
     virtual bool exists() const = 0;
     // Calls `done` once, perhaps at once: when the resolver has the hub's JWT, or with Errc::not_found, Errc::timeout,
     // Errc::slow_consumer (too many wait), or an error of store().
@@ -53,7 +54,7 @@ class ClaimAccounts {
   ClaimAccounts(const Options& options, std::unique_ptr<Resolver> resolver, Changed changed,
                 Warn warn);
   ~ClaimAccounts() { stop(); }
-  // [any thread but the resolver's] No callback comes after it.
+  // [any thread except the resolver's] No callback runs afterwards.
   void stop() {
     resolver_->stop();
     thread_.stop();
@@ -70,9 +71,9 @@ class ClaimAccounts {
 
   // [any thread] Null: not heard of yet, or deleted. Its `token` is empty for a system account without a JWT.
   Account known(const std::string& account) const;
-  // [any thread] `done` is called with it, at once if it is known, else on the resolver's thread.
-  // Errc::not_found, and others with the reason. Never, if its turn comes when `over` says that nobody waits
-  // for it any more.
+  // [any thread] Calls `done` with the account: immediately if it is known, and otherwise on the
+  // resolver's thread. Errors include Errc::not_found. `done` is not called if `over` returns true
+  // when the lookup is due.
   void find(const std::string& account, std::function<void(Result<Account>)> done,
             std::function<bool()> over = nullptr);
 
@@ -83,7 +84,8 @@ class ClaimAccounts {
   void await_jetstream_by(Wait wait) { wait_for_jetstream_ = std::move(wait); }
   // [any thread] Whether the account's limits, imports, services or JetStream may not be in effect yet.
   bool is_starting(const AccountClaims& account) const;
-  // [any thread] If it is starting: calls `then`, on any thread, when they are, unless the server stops first.
+  // [any thread] For an account that is_starting(): calls `then` on any thread when the account is
+  // ready, unless the server stops first.
   void await_start(const std::string& account, std::function<void()> then);
 
   // [any thread] Runs `task` on the resolver's thread, where the following may be called.
@@ -112,7 +114,7 @@ class ClaimAccounts {
   Result<void> check_algorithm(std::string_view token) const {
     return jwt::check_algorithm(token, allowed_algorithms_);
   }
-  // Whether `key` may sign users of `account`. `terms`: those of all its users, if it has some.
+  // True if `key` may sign users of `account`. `terms` receives the key's scope, if it has one.
   bool may_sign(const AccountClaims& account, const std::string& key,
                 const std::optional<UserTerms>** terms = nullptr) const;
 

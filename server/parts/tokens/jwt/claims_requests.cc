@@ -132,7 +132,7 @@ Reply ClaimsRequests::update(std::string_view account, const std::string& token,
   const std::string& subject = claims.value().subject;
   if (!account.empty() && subject != account)
     return failed(account, wrong, "subject does not match jwt content");
-  // Only a full directory keeps what nobody has asked for.
+  // Only a `full` resolver stores JWTs that it has not requested.
   if (options_.resolver.type != ResolverOptions::Type::full &&
       accounts_.known(subject) == nullptr &&
       (accounts_.resolver().remote() || !nkey::is_public(subject, nkey::Kind::account) ||
@@ -181,7 +181,8 @@ Reply ClaimsRequests::remove(const std::string& token) {
                 faults);
 }
 
-// An empty message is the end. An asker that has the same JWTs already gets only that.
+// An empty message ends the list. A requester that already has the same JWTs gets only that
+// message.
 void ClaimsRequests::pack(const std::string& their_hash, const Send& send) {
   Pack ours = pack_of(accounts_.resolver());
   if (ours.hash != their_hash)

@@ -1,5 +1,5 @@
-// ClaimsRequests: by messages in the system account, tools such as `nsc push` and `nsc pull` bring, list, fetch
-// and delete the JWTs of accounts. Subjects and answers are those of nats-server.
+// ClaimsRequests handles the system account's requests with which tools such as `nsc push` and `nsc
+// pull` upload, list, fetch and delete account JWTs. Subjects and responses match nats-server's.
 //
 //   $SYS.REQ.CLAIMS.UPDATE            body: a JWT           resolvers with a directory
 //   $SYS.REQ.CLAIMS.LIST              all accounts          the same
@@ -31,7 +31,7 @@ Pack pack_of(Resolver& resolver);
 class ClaimsRequests {
  public:
   struct Reply {
-    // True: `text` is what follows {"server":{...} in an answer. False: it is all.
+    // True: `text` follows {"server":{...} in the response. False: it is the whole response.
     bool with_server = false;
     std::string text;
     bool confirms_change = false;  // send it only when the server has applied the change
@@ -42,7 +42,8 @@ class ClaimsRequests {
                  std::string_view system_account)
       : accounts_(accounts), options_(options), system_account_(system_account) {}
 
-  // [any thread] Is this one of the above? A cache gives no JWTs to a hub, which would get deleted accounts back that way.
+  // [any thread] True for the subjects listed above. A cache does not serve JWTs to a hub, because
+  // that would restore deleted accounts there.
   bool takes(std::string_view subject, bool from_hub) const;
   // [the resolver's thread] Any number of answers. A pushed JWT has to fit into `storage`.
   void answer(std::string_view subject, const std::string& body, ServerStorage storage,

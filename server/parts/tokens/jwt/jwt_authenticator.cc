@@ -95,7 +95,7 @@ std::optional<jwt::UserTerms> without_permissions(const jwt::UserTerms* scope) {
   return rest;
 }
 
-// A user's JWT is accepted for as long as his account says so.
+// A user's JWT stays valid for as long as its account's JWT accepts it.
 class JwtProof final : public LoginProof {
  public:
   // `user` has its terms filled in. `accounts` outlives the proof.
@@ -242,7 +242,7 @@ void JwtAuthenticator::check(const RequestRef& request, const LoginDecision& dec
                  if (!fault.empty()) return decision.deny(std::move(fault));
                  if (!left_to_service(*account, user.claims.subject))
                    return accept(*account, std::move(grant), decision);
-                 decision.keep_time();  // the question has a limit of its own
+                 decision.keep_time();  // the callout has its own timeout
                  callout_.ask({request, settings, account->claims.subject, account->claims.subject,
                                account->external.xkey, token, user.claims.subject, user.claims.name,
                                user.claims.tags},
@@ -254,7 +254,7 @@ void JwtAuthenticator::check(const RequestRef& request, const LoginDecision& dec
                });
 }
 
-// [any thread] `found` is called with the account of a user, unless there is none for him.
+// [any thread] Calls `found` with the user's account, unless that cannot be found.
 void JwtAuthenticator::find_account(const jwt::UserClaims& user, const LoginDecision& decision,
                                     std::function<void(const AccountRef&)> found) {
   const std::string& name = user.account();
@@ -290,8 +290,8 @@ std::string JwtAuthenticator::signature_of(const jwt::AccountClaims& account,
   return signature_fault(*key, request.nonce, request.connect.signature);
 }
 
-// Whom the JWT of a user makes a client, whoever showed it: the client, or the service of its account. `token` is empty
-// for the service's.
+// Builds the grant for a user JWT from the client or from the callout service. For the service's
+// JWT, `token` is empty.
 std::string JwtAuthenticator::admit(const AccountRef& account, jwt::UserClaims user,
                                     std::string_view token, const LoginRequest& request,
                                     LoginGrant& grant) {
@@ -336,7 +336,8 @@ void JwtAuthenticator::accept(const jwt::AccountClaims& account, LoginGrant gran
                                   [decision, grant = std::move(grant)] { decision.accept(grant); });
 }
 
-// [the callout's thread] What the service of `asker` says of a client: whose user it is may be up to it.
+// [the callout's thread] Evaluates the response of `asker`'s callout service, which may assign the
+// client to another account.
 void JwtAuthenticator::weigh(const AccountRef& asker, const Callout::Answer& answer, bool by_proxy,
                              const RequestRef& request, const LoginDecision& decision) {
   const std::string& own = asker->claims.subject;

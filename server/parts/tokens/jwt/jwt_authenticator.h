@@ -1,11 +1,11 @@
-// JwtAuthenticator: logins in operator mode. A user shows a JWT that his account has signed, whose own JWT an operator
-// has signed, and signs the nonce of the INFO with his key. All of it runs on a thread of its own, or on that
-// of the resolver if the account is not known yet.
+// JwtAuthenticator handles logins in operator mode. A user presents a JWT signed by its account,
+// whose JWT an operator has signed, and signs the INFO nonce with its own key. The checks run on a
+// separate thread, or on the resolver's thread if the account is not loaded yet.
 //
 //   operator --signs--> account --signs, or its signing key--> user --signs--> nonce
 //
-// An account can leave its users to a service: then this is who they are at first, and the service says who they
-// are in the end.
+// An account can delegate to an auth callout. The JWT then gives only the client's initial
+// identity, and the service assigns the final one.
 //
 // The two signatures of a login take 0.1 to 0.2 ms. On a reactor, 1,000 clients that return at once would stop all
 // others for 0.1 to 0.2 s.
@@ -39,7 +39,7 @@ class JwtAuthenticator final : public Authenticator {
   void check(const RequestRef& request, const LoginDecision& decision);
   void find_account(const jwt::UserClaims& user, const LoginDecision& decision,
                     std::function<void(const AccountRef&)> found);
-  // Both: empty, or why not.
+  // Both return the reason for a denial, or an empty string.
   std::string signature_of(const jwt::AccountClaims& account, const jwt::UserClaims& user,
                            const LoginRequest& request) const;
   std::string admit(const AccountRef& account, jwt::UserClaims user, std::string_view token,

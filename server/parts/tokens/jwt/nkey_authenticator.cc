@@ -13,7 +13,7 @@ std::string signature_fault(const nkey::PublicKey& key, std::string_view nonce,
   std::optional<std::string> bytes = proto::base64url_decode(signature);
   if (!bytes) bytes = proto::base64_decode(signature);
   if (!bytes) return "the signature is not valid base64";
-  // Without a nonce anybody could have recorded it elsewhere.
+  // Without a nonce, the signature could be a replay.
   if (nonce.empty() || !nkey::verify(key, nonce, *bytes)) return "the signature is wrong";
   return {};
 }

@@ -1,5 +1,5 @@
-// NkeyAuthenticator: logins of users whose nkeys stand in the options. They sign the nonce of the INFO; that is
-// checked on a thread of its own.
+// NkeyAuthenticator handles users whose nkeys are in the options. They sign the INFO nonce, and a
+// separate thread verifies the signature.
 #pragma once
 #include <memory>
 #include <optional>
@@ -12,7 +12,8 @@
 
 namespace pipit {
 
-// Empty: `signature`, as a CONNECT has it, is that of `key` for `nonce`. Else why not.
+// Verifies that `key` has signed `nonce`; `signature` is encoded as in CONNECT. Returns an error
+// text, or an empty string.
 std::string signature_fault(const nkey::PublicKey& key, std::string_view nonce,
                             std::string_view signature);
 

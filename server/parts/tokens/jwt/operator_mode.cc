@@ -90,7 +90,8 @@ void OperatorMode::apply(const std::string& name, const AccountOptions* now) {
     broker_.owner->on_accounts_removed(removed);
 }
 
-// An outbox has its stream before the first client comes. A resolver that is away holds up the start once, and not for long.
+// An outbox needs its stream before the first client connects. An unreachable resolver delays
+// startup only once, and briefly.
 void OperatorMode::await_accounts_of_outboxes() {
   std::vector<std::future<void>> answers;
   for (const LeafRemote& remote : broker_.options.leafnodes.remotes) {

@@ -18,7 +18,8 @@
 namespace pipit {
 namespace {
 
-// Whether "2.10.3" is not above the version of nats-server that this is like; nothing: it is none.
+// True if a version such as "2.10.3" is at most the nats-server version that Pipit is compatible
+// with; nullopt if it is invalid.
 std::optional<bool> is_new_enough(std::string_view wanted) {
   const auto parts = [](std::string_view text) -> std::optional<std::array<int, 3>> {
     std::array<int, 3> out{};

@@ -15,7 +15,8 @@ void RecentRefusals::add(const std::string& account, Error why, Clock::time_poin
   const std::lock_guard lock(mutex_);
   if (all_.size() >= kMax)
     std::erase_if(all_, [now](const auto& one) { return one.second.until <= now; });
-  // More names than that are made up: to ask again costs less than to remember them.
+  // So many names are probably invented, and repeating a lookup is cheaper than remembering them
+  // all.
   if (all_.size() >= kMax) all_.clear();
   all_.insert_or_assign(account, Refusal{std::move(why), now + kLasts});
 }

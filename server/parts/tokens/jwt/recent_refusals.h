@@ -1,5 +1,5 @@
-// RecentRefusals: accounts that were asked for a moment ago, and why they cannot be had. Whoever names one
-// again gets the same answer without anybody being asked. Any thread.
+// RecentRefusals caches failed account lookups, so that a repeated lookup gets the same error
+// without another request. Any thread.
 #pragma once
 #include <chrono>
 #include <cstddef>
@@ -15,7 +15,7 @@ namespace pipit::jwt {
 class RecentRefusals {
  public:
   using Clock = std::chrono::steady_clock;
-  // Whoever has just published an account waits no longer than this for it to be found.
+  // A newly published account is found after at most this time.
   static constexpr std::chrono::seconds kLasts{5};
   static constexpr size_t kMax = 10'000;
 

@@ -1,8 +1,8 @@
-// Resolver: where the JWTs of accounts are kept: in memory, in a directory, behind an address. It does not
-// judge them. One thread at a time, unless said otherwise.
+// A Resolver keeps account JWTs in memory or in a directory, or fetches them from a URL. It does
+// not validate them. One thread at a time, unless noted.
 //
-// The directory is that of nats-server: a file ACCOUNT.jwt for each, "ACCOUNT.jwt.deleted" for what was
-// deleted but not for good.
+// The directory has nats-server's layout: ACCOUNT.jwt for each account, and ACCOUNT.jwt.deleted
+// after a soft delete.
 #pragma once
 #include <cstddef>
 #include <functional>
@@ -21,18 +21,19 @@ class Resolver {
   virtual ~Resolver() = default;
   Resolver(const Resolver&) = delete;
 
-  // Errc::not_found: there is none of this account. Requires: it is a public key.
+  // Errc::not_found: the account has no JWT. Requires: `account` is a public key.
   virtual Result<std::string> fetch(const std::string& account) = 0;
   // [any thread] Whether fetch() has to wait for another machine.
   virtual bool remote() const { return false; }
-  // [any thread] The same for who cannot wait. Calls `answer` once, on any thread, perhaps at once; but not after
-  // stop(), and not if `over` says that nobody wants to know any more. Errc::slow_consumer: too many wait.
+  // [any thread] An asynchronous fetch(). Calls `answer` once, on any thread, possibly immediately,
+  // except after stop() or if `over` returns true. Errc::slow_consumer: too many requests are
+  // pending.
   using Answer = std::function<void(const Result<std::string>&)>;
   // Those that override it keep both. NOLINTNEXTLINE(performance-unnecessary-value-param)
   virtual void ask(const std::string& account, Answer answer, std::function<bool()> /*over*/) {
     answer(fetch(account));
   }
-  // [any thread] Ends what waits for other machines. Idempotent.
+  // [any thread] Cancels requests to other machines. Idempotent.
   virtual void stop() {}
   // Errc::not_built: it is read-only.
   virtual Result<void> store(const std::string& account, const std::string& token) = 0;

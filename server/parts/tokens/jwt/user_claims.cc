@@ -86,7 +86,7 @@ Error bad_user(std::string text) {
   return {Errc::invalid_argument, 0, "jwt::decode_user", std::move(text)};
 }
 
-// "10.0.0.0/8"; nothing if it is no address with the length of a prefix.
+// Parses a CIDR range such as "10.0.0.0/8". Returns nullopt for invalid text.
 std::optional<IpBlock> range_of(const std::string& source) {
   return source.find('/') == std::string::npos ? std::nullopt : IpBlock::parse(source);
 }
@@ -158,7 +158,7 @@ void replace_all(std::string& text, std::string_view what, std::string_view by) 
     text.replace(at, what.size(), by);
 }
 
-// Appends what `pattern` becomes; empty, or why the user cannot come in.
+// Appends the expansions of `pattern`. Returns why the user cannot log in, or an empty string.
 std::string fill_in(const std::string& pattern, const TemplateValues& values, bool deny,
                     std::vector<std::string>& out) {
   std::vector<TemplatePart> parts;
@@ -196,7 +196,7 @@ std::string fill_in(const std::string& pattern, const TemplateValues& values, bo
   return {};
 }
 
-// Nothing: the system does not know it.
+// Returns nullopt for an unknown time zone.
 std::optional<proto::TimeZone> zone_of(const std::string& name) {
   return system_time_zone(name.empty() ? std::string_view("Local") : name);
 }
@@ -243,7 +243,7 @@ Result<UserClaims> decode_user(std::string_view token) {
   if (!claims) return claims.take_error();
   UserClaims user;
   user.claims = std::move(claims).value();
-  // A limit that is missing is none in version 1, and 0 in version 2.
+  // A missing limit means no limit in version 1, and 0 in version 2.
   if (user.claims.version == 1)
     user.terms.max_subscriptions = user.terms.max_data = user.terms.max_payload = -1;
   std::string fault = read_terms(user.claims.nats, user.terms);
@@ -252,7 +252,7 @@ Result<UserClaims> decode_user(std::string_view token) {
   const std::string& account = user.claims.issuer_account;
   if (!account.empty() && !nkey::is_public(account, nkey::Kind::account))
     return bad_user("the JWT of a user names an invalid account key");
-  user.claims.nats.clear();  // it is read
+  user.claims.nats.clear();  // already parsed
   return user;
 }
 
@@ -285,7 +285,7 @@ std::optional<int64_t> allowed_until(const UserTerms& terms, int64_t now) {
     } else if (time < *from || time >= *to) {
       continue;
     }
-    // The clocks may change until then.
+    // The UTC offset may change before then.
     const int64_t guess = end - zone->at(now).utc_offset_s;
     until = std::max(until.value_or(INT64_MIN), end - zone->at(guess).utc_offset_s);
   }
@@ -305,7 +305,7 @@ Result<UserTerms> filled_in(UserTerms terms, const TemplateValues& values) {
         if (list == &side->allow) allowed.add(pattern, std::span(*list).subspan(before));
       }
     allowed.deny_reserved(side->deny);
-    // Nothing would mean everything.
+    // An empty list would allow everything.
     if (limited && side->allow.empty()) side->deny.emplace_back(">");
   }
   return terms;

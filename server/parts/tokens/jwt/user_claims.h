@@ -1,5 +1,5 @@
-// The claims of a user's JWT: where, when and how he may connect, and his rights. A signing key
-// of an account can have the same terms as a template for all users that it signs.
+// The claims of a user JWT: from where, when and how the user may connect, and its permissions. An
+// account's scoped signing key has the same fields, as a template for all users that it signs.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -27,7 +27,7 @@ struct Responses {
   bool operator==(const Responses&) const = default;
 };
 
-// 0 as a limit is what a token of a scoped user has, -1 none.
+// A limit of -1 means no limit. A scoped user's token has limits of 0.
 struct UserTerms {
   SubjectPermissions publish, subscribe;
   std::optional<Responses> responses;
@@ -40,7 +40,7 @@ struct UserTerms {
   std::vector<std::string> connection_types;
   bool operator==(const UserTerms&) const = default;
 
-  // Nothing: it says none, and those of the account hold.
+  // nullopt: the JWT has no permissions, so the account's defaults apply.
   std::optional<Permissions> permissions() const;
   AccountLimits limits() const {
     AccountLimits own;
@@ -59,17 +59,19 @@ struct UserClaims {
   }
 };
 
-// decode(), and what stands in "nats". Errc::invalid_argument: it is no user, or no sense.
+// Calls decode(), and parses "nats". Errc::invalid_argument: the token is not a valid user JWT.
 Result<UserClaims> decode_user(std::string_view token);
-// The fields of UserTerms in the JSON object `text`, on top of `out`; empty, or what is wrong.
+// Overwrites the fields of `out` that the JSON object `text` has. Returns an error text, or an
+// empty string.
 std::string read_terms(std::string_view text, UserTerms& out);
-// Empty, or what no server can obey. `templates`: subjects may have functions in them, see filled_in().
+// Returns why the terms are invalid, or an empty string. With `templates`, subjects may contain
+// functions: see filled_in().
 std::string fault_of(const UserTerms& terms, bool templates = false);
 
-// Whether he may connect from `host`.
+// True if the user may connect from `host`.
 bool source_allowed(const UserTerms& terms, const std::string& host);
-// Until when he may be connected that is so at `now`, both Unix time; INT64_MAX: for ever, nothing: he
-// may not.
+// The Unix time until which a user that is connected at `now` may stay. INT64_MAX: no limit;
+// nullopt: the user may not connect now.
 std::optional<int64_t> allowed_until(const UserTerms& terms, int64_t now);
 
 // The values of the functions in a template.
@@ -77,9 +79,9 @@ struct TemplateValues {
   std::string name, subject, account_name, account_subject;
   std::vector<std::string> tags, account_tags;
 };
-// `terms` with {{name()}}, {{tag(x)}} and the like replaced. A tag with several values makes a subject of
-// each. What has no value in `allow` is left out, in `deny` it is Errc::invalid_argument: it would open
-// what was meant to be closed.
+// Expands functions such as {{name()}} and {{tag(x)}} in `terms`. A tag with several values gives
+// one subject per value. An `allow` rule without a value is omitted. In `deny` that is
+// Errc::invalid_argument, because omitting the rule would grant access.
 Result<UserTerms> filled_in(UserTerms terms, const TemplateValues& values);
 
 }  // namespace pipit::jwt

@@ -9,14 +9,15 @@
 
 namespace pipit::jwt {
 
-// Empty, or why this user may not come now, from there or this way. Else `limits`, `expires_ns` and
-// `proxy_required` of `grant` are set.
+// Returns why the user may not connect at this time, from this address or by this connection type.
+// On success, returns an empty string and sets `limits`, `expires_ns` and `proxy_required` in
+// `grant`.
 std::string apply_user_terms(const UserClaims& user, const LoginRequest& request,
                              LoginGrant& grant);
 
-// Seconds -> nanoseconds, where 0 and INT64_MAX are never.
+// Converts an expiry from seconds to nanoseconds. Both 0 and INT64_MAX mean never.
 int64_t end_ns(int64_t seconds);
-// The earlier of two ends, of which 0 is never.
+// The earlier of two expiry times; 0 means never.
 int64_t earlier_end(int64_t a, int64_t b);
 
 }  // namespace pipit::jwt

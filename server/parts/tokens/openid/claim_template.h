@@ -1,10 +1,10 @@
-// Templates in the settings of an OpenID provider: "chat.{{claim(sub)}}.>" becomes what the claims of a
-// token say.
+// Expands templates in an OpenID provider's settings, such as "chat.{{claim(sub)}}.>", with the
+// claims of a token.
 //
-// Whoever may choose a claim of his token, his name perhaps, shall gain nothing by it. In a subject a claim
-// stands for a part of one token, and a value with a dot, a wildcard, a blank or nothing in it makes the login fail. A claim with
-// a list of values gives a subject for each, so an empty list gives none. In `allow`, values of a list that cannot be part of a
-// subject are left out.
+// A user who can choose a claim, such as its name, must not gain permissions by that. A claim
+// therefore expands to part of one subject token, and the login fails if the value is empty or
+// contains a dot, a wildcard or a space. A list gives one subject per value, so an empty list gives
+// none. In `allow`, unusable values of a list are omitted.
 //
 // Only `sub` may have dots, which are written as "//". So `allow` leaves out a `sub` such as "a//b", which is the token of "a.b".
 #pragma once
@@ -19,15 +19,17 @@
 
 namespace pipit::openid {
 
-// Empty, or what is wrong with it. Permissions may also have the templates of ClientNames.
+// Returns the error in the template, or an empty string. Permissions may also use the templates of
+// ClientNames.
 std::string fault_of_template(std::string_view text, bool in_permissions = false);
 
-// A name: each claim stands for one text. Errc::invalid_argument: a claim is missing or is a list.
+// Expands a user or account name. Errc::invalid_argument: a claim does not have exactly one value.
 Result<std::string> expand_name(std::string_view text, const TokenClaims& claims);
 
-// What `templates` are for this token. A subject whose claim is missing is left out of what is allowed; if
-// nothing is left, nothing is allowed. Errc::invalid_argument: a claim cannot stand in a subject, or is
-// missing in what is denied. `left_out` gets a log line for each claim of which a value was left out. `user_template`: see WideRules.
+// Expands `templates` for this token. An allowed subject whose claim is missing is omitted; if none
+// remains, nothing is allowed. Errc::invalid_argument: a claim cannot be used in a subject, or a
+// deny rule's claim is missing. `left_out` gets a log line for each claim with an omitted value.
+// `user_template`: see WideRules.
 Result<Permissions> expand_permissions(const Permissions& templates, const TokenClaims& claims,
                                        std::vector<std::string>& left_out,
                                        const ClientNames& names = {},

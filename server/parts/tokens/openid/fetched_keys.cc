@@ -13,7 +13,7 @@ bool FetchedKeys::has(std::string_view key_id) const {
 bool FetchedKeys::wait_for(std::string_view key_id, int64_t now_ns, std::function<void()> ready) {
   const bool known = has(key_id);
   const bool old = keys_.empty() || now_ns - taken_ns_ >= kOldNs;
-  // Anybody can make up ids, so their limit is one of its own.
+  // Anybody can invent key ids, so these fetches have their own rate limit.
   const bool seeks = !known && !keys_.empty() && now_ns - sought_ns_ >= kAgainNs;
   if (!fetching_ && (seeks || (old && now_ns - asked_ns_ >= kAgainNs))) {
     fetching_ = true;

@@ -1,4 +1,4 @@
-// FetchedKeys: the keys of a provider behind an address. One thread.
+// FetchedKeys holds the keys that were fetched from a provider's URL. One thread.
 //
 // A well-formed key set replaces the keys, even if it is empty. After a failed or malformed answer, the last keys stay in use.
 // Until the first set has arrived, logins wait, and the keys are requested every second.
@@ -34,9 +34,9 @@ class FetchedKeys {
   FetchedKeys(std::string address, Fetch fetch, Tell tell)
       : address_(std::move(address)), fetch_(std::move(fetch)), tell_(std::move(tell)) {}
 
-  // Fetches them if they are needed. False: a token whose key has this id may be judged now, as far as
-  // that is possible. True: `ready` is called after the next take(), and has to call wait_for() again.
-  // The number of waiting callbacks has no limit here; the caller has to limit it.
+  // Fetches the keys if necessary. False: the caller can check a token with this key id now. True:
+  // `ready` is called after the next take(), and must call wait_for() again. The caller must limit
+  // the number of waiting callbacks.
   bool wait_for(std::string_view key_id, int64_t now_ns, std::function<void()> ready);
   void take(const Result<std::string>& text, int64_t now_ns);
   // Fetches the keys now. If a fetch is under way, another one follows it, because its answer may be outdated.
@@ -50,7 +50,7 @@ class FetchedKeys {
   bool has(std::string_view key_id) const;
   // Whether the last attempt to fetch the keys failed.
   bool away() const { return is_away_; }
-  // Another one with each change of the keys. 0: no key set has arrived.
+  // Changes whenever the keys change. 0: no key set has arrived.
   uint64_t version() const { return version_; }
 
  private:

@@ -1,4 +1,4 @@
-// KeyFile: the keys of a provider in a file, which somebody replaces now and then. One thread.
+// KeyFile holds a provider's keys from a file that may be replaced at any time. One thread.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -17,16 +17,17 @@ Result<std::vector<TokenKey>> read_keys(const std::string& path, bool may_be_emp
 
 class KeyFile {
  public:
-  // How often an unknown id makes it read a file again that looks as it was.
+  // The minimum interval at which an unknown key id causes an apparently unchanged file to be read
+  // again.
   static constexpr int64_t kAgainNs = 1'000'000'000;
 
   explicit KeyFile(std::string path) : path_(std::move(path)) {}
 
-  // Reads the file if it has changed, or if no key has this id. True: `fault` says why the keys that were
-  // there before stay.
+  // Reads the file if it has changed, or if no key has this id. True: the read failed, `fault` has
+  // the cause, and the previous keys stay in use.
   bool refresh(std::string_view key_id, int64_t now_ns, std::string& fault);
   const std::vector<TokenKey>& keys() const { return keys_; }
-  // Another one with each change of the keys.
+  // Changes whenever the keys change.
   uint64_t version() const { return version_; }
 
  private:

@@ -73,8 +73,9 @@ Result<Permissions> permissions_of_client(const Permissions& templates,
       left_out, names, provider.user);
 }
 
-// Holds until the provider's settings change. Of its secrets only the one counts that has signed the token. The claims are
-// not kept, so the default permissions of the account change in place only if they use none.
+// Valid until the provider's settings change; among its secrets, only the one that signed the token
+// matters. The claims are not kept, so the account's default permissions change in place only if
+// they use no claims.
 class OpenIdProof : public LoginProof {
  public:
   OpenIdProof(std::shared_ptr<const OpenIdAuthenticator::Terms> terms, int64_t expires_ns,
@@ -158,7 +159,7 @@ AuthResult denied_for_claim(const std::string& reason) {
 
 double token_time_s() { return static_cast<double>(net::unix_clock_ns()) / 1e9; }
 
-// NATS's own tokens are for others.
+// Returns the first credential that looks like a token, or an empty view.
 std::string_view token_in(const proto::Connect& connect) {
   for (const std::string* text : {&connect.auth_token, &connect.jwt, &connect.password})
     if (openid::looks_like_token(*text)) return *text;
@@ -200,7 +201,7 @@ void OpenIdAuthenticator::prepare(const Settings& now) {
       thread_.post([this, path = provider.keys_file] { read_file(path, {}); });
 }
 
-// Fetchers call the thread, and the thread calls them: it ends first.
+// The fetchers and the thread call each other, so the thread must stop first.
 void OpenIdAuthenticator::halt() {
   thread_.stop();
   for (const auto& [name, source] : sources_) source->fetcher.stop();
@@ -307,7 +308,7 @@ void OpenIdAuthenticator::poll_file(const std::string& path) {
 
 OpenIdAuthenticator::Source& OpenIdAuthenticator::source_of(const OpenIdProvider& provider) {
   std::unique_ptr<Source>& source = sources_[provider.keys_url + '\n' + provider.keys_ca_file];
-  // validate_openid() has seen to it that it is an address.
+  // validate_openid() has checked the URL.
   if (source == nullptr)
     source = std::make_unique<Source>(*this, provider,
                                       web::parse_web_address(provider.keys_url).value());
@@ -393,7 +394,7 @@ AuthResult OpenIdAuthenticator::weigh(const Login& login, const openid::OpenIdTo
   if (!user.ok()) return denied_for_claim(user.take_error().text);
   auto account = openid::expand_name(provider.account, claims);
   if (!account.ok()) return denied_for_claim(account.take_error().text);
-  // No claim opens the account of those who run the server.
+  // A claim must never select the system account.
   const bool chosen = account.value() != provider.account;
   if (!account.value().empty() &&
       (!now.has_account(account.value()) || (chosen && account.value() == now.system_account())))
@@ -443,7 +444,7 @@ std::shared_ptr<const openid::UsedKey> OpenIdAuthenticator::signing_key(
   if (provider.keys_url.empty() && provider.keys_file.empty()) return nullptr;
   openid::KeysInUse* in_use = nullptr;
   const std::vector<openid::TokenKey>* keys = nullptr;
-  std::string source;  // and which keys of it
+  std::string source;  // identifies the key set and its version
   if (!provider.keys_url.empty()) {
     const openid::FetchedKeys& fetched = source_of(provider).keys;
     in_use = &source_of(provider).in_use;

@@ -65,7 +65,7 @@ class OpenIdAuthenticator final : public Authenticator {
     openid::FetchedKeys keys;
     openid::KeysInUse in_use;
     openid::WithdrawnKeys withdrawn;
-    uint64_t fetches = 0;  // that have ended; a later one replaces the planned refresh
+    uint64_t fetches = 0;  // completed fetches; a later one cancels the planned refresh
     web::WebFetcher fetcher;
   };
   struct FileSource {
@@ -108,10 +108,10 @@ class OpenIdAuthenticator final : public Authenticator {
 
   Broker& broker_;
   openid::WithdrawnKeys withdrawn_secrets_;  // of all providers
-  // The thread's own. Whoever comes back with the same token, perhaps with thousands of others, costs no
-  // second check of its signature: digests of those that were right, with the keys that said so.
+  // Only the thread uses these. right_ caches the digests of verified tokens, so that thousands of
+  // reconnecting clients need no second signature check.
   std::map<std::string, FileSource> files_;                 // by name of the file
-  std::map<std::string, std::unique_ptr<Source>> sources_;  // by address, and whom it trusts
+  std::map<std::string, std::unique_ptr<Source>> sources_;  // by URL and CA file
   std::unordered_map<std::string, size_t> right_;           // with the index of the key
   std::unordered_set<std::string> warned_;                  // lines that warn_once() has logged
   std::vector<std::shared_ptr<const Terms>> shared_;        // of the clients that are connected

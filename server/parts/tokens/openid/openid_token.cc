@@ -24,7 +24,7 @@ std::optional<Algorithm> algorithm_of(const std::string& name) {
   return std::nullopt;
 }
 
-// For the log. Others choose what their tokens say.
+// Quotes and truncates untrusted claim values for the log.
 std::string listed(const std::vector<std::string>& texts) {
   constexpr size_t kMaxShown = 200;
   std::string list;
@@ -68,7 +68,7 @@ int64_t unix_ns_of(double unix_s) {
 bool looks_like_token(std::string_view text) {
   if (std::ranges::count(text, '.') != 2) return false;
   if (text.starts_with("eyJ")) return true;  // {"
-  // A password may have points, too.
+  // A password may contain dots, too.
   const auto head = proto::base64url_decode(text.substr(0, text.find('.')));
   const std::optional<TokenClaims> header = head ? TokenClaims::parse(*head) : std::nullopt;
   return header && header->has("alg");
@@ -85,7 +85,7 @@ Result<OpenIdToken> parse_token(std::string_view text) {
   const std::optional<TokenClaims> header = TokenClaims::parse(*head);
   std::optional<TokenClaims> claims = TokenClaims::parse(*body);
   if (!header || !claims) return no_token("a part of the token is not a JSON object");
-  // Extensions that have to be understood.
+  // "crit" lists mandatory extensions, and Pipit supports none.
   if (header->has("crit")) return no_token("the token needs an extension that is not known");
   const std::optional<Algorithm> algorithm = algorithm_of(header->text("alg").value_or(""));
   if (!algorithm) return no_token("the token is not signed with RS256, ES256, EdDSA or HS256");

@@ -1,5 +1,5 @@
-// OpenIdToken: a signed token of an OpenID provider (a JWT in compact form, RFC 7519), taken apart.
-// Nothing in it is true before a key has verified it.
+// OpenIdToken is a parsed token of an OpenID provider (a compact JWT, RFC 7519). Do not trust its
+// content before a key has verified it.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -13,8 +13,8 @@
 
 namespace pipit::openid {
 
-// Whether `text` looks like such a token: three parts separated by points, of which the first is a
-// JSON object that names an algorithm.
+// True if `text` has three parts separated by dots, and the first is a JSON object that names an
+// algorithm.
 bool looks_like_token(std::string_view text);
 
 struct OpenIdToken {
@@ -24,8 +24,8 @@ struct OpenIdToken {
   TokenClaims claims;
 };
 
-// Errc::invalid_argument: it is none, or asks for another algorithm, as "none". The text quotes nothing of
-// it.
+// Errc::invalid_argument: the token is malformed, or uses an unsupported algorithm such as "none".
+// The error never quotes the token.
 Result<OpenIdToken> parse_token(std::string_view text);
 
 // The provider whose issuer and audience match the token. Several providers may have the same issuer
@@ -34,8 +34,8 @@ Result<OpenIdToken> parse_token(std::string_view text);
 Result<const OpenIdProvider*> provider_of(const TokenClaims& claims,
                                           const std::vector<OpenIdProvider>& providers);
 
-// Whether `provider` issued the token for us, and it holds at `now_s`, in seconds since 1970. Empty, or
-// why not.
+// Checks that `provider` issued the token for this service, and that it is valid at `now_s` (Unix
+// seconds). Returns an error text, or an empty string.
 std::string fault_of_claims(const TokenClaims& claims, const OpenIdProvider& provider,
                             double now_s);
 
@@ -45,7 +45,7 @@ std::string mistake_in_claims(const TokenClaims& claims, const OpenIdProvider& p
 // Whether `key` verifies the token. Slow, unless their algorithms or key ids differ.
 bool has_signed(const TokenKey& key, const OpenIdToken& token);
 
-// Unix time at which the login ends that such a token allows.
+// The Unix time at which a login with this token expires.
 int64_t end_of_login_ns(const TokenClaims& claims, const OpenIdProvider& provider);
 // Unix time of the claim "iat"; 0: there is none.
 int64_t issued_at_ns(const TokenClaims& claims);

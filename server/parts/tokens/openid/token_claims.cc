@@ -17,7 +17,7 @@ std::string unquoted(const std::string& value) {
   return text;
 }
 
-// Nothing for null and for what has parts.
+// Returns nullopt for null, objects and arrays.
 std::optional<std::string> as_text(const std::string& value) {
   switch (value.front()) {
     case '"':
