@@ -34,7 +34,7 @@ uint64_t rank_of(const Endpoint& client, uint64_t pending, uint64_t peak, Client
   return pending;
 }
 
-// One look at all reactors. Each has a part of its own, which it alone touches until all have ended.
+// One scan of all reactors. Each reactor has exclusive use of its own part until all have finished.
 struct ClientScan {
   struct Ranked {
     uint64_t rank;

@@ -1,4 +1,4 @@
-// Looks at all clients, some hundred at a time, so that no reactor is held up, and returns only those that are wanted.
+// Scans all clients in small batches, so that no reactor stalls, and returns the requested ones.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -14,15 +14,15 @@ namespace pipit {
 
 struct Broker;
 
-// What clients are sorted by, the highest first.
+// The sort key for clients, in descending order.
 enum class ClientOrder : uint8_t { unsent, in, out, rtt, subscriptions, age, peak };
-// By the names that /overviewz takes; nothing: it is none of them.
+// Parses a `sort` value of /overviewz. Returns nullopt for an unknown name.
 std::optional<ClientOrder> client_order(std::string_view name);
 
 struct ClientsWanted {
   ClientOrder order = ClientOrder::unsent;
   size_t most = 10;
-  // Only clients for which this many bytes have waited in the server lately, or for which messages were dropped.
+  // Selects clients that recently had at least this many bytes pending, or that lost messages.
   uint64_t peak_from = 0;
   std::string text;  // only clients with this in their name, user, account or address; empty: all
 };

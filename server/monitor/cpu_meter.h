@@ -1,4 +1,4 @@
-// CpuMeter: how busy the process is now. One thread.
+// CpuMeter measures the current CPU usage of the process. Use it on one thread.
 #pragma once
 #include <cstdint>
 
@@ -10,12 +10,12 @@ using net::used_cpu_ns;
 
 class CpuMeter {
  public:
-  // `used_ns`: by the program before the server began.
+  // `used_ns` is the CPU time that the process used before the server started.
   explicit CpuMeter(int64_t start_ns, int64_t used_ns = 0)
       : since_ns_(start_ns), used_ns_(used_ns) {}
 
-  // Percent of one core, between the last two calls that were a second or more apart. Who asks at intervals,
-  // as dashboards do, is told of each interval.
+  // Returns the percentage of one core used between the last two calls that were at least a second
+  // apart. A dashboard that polls therefore gets the average of each interval.
   double percent(int64_t now_ns, int64_t used_ns);
 
  private:

@@ -34,7 +34,8 @@ struct Backlog {
 };
 
 // True if a consumer has not delivered all the messages that it should have, after its stream has removed `backlog`.
-// `delivered` and `next_seq` are its present figures. `takes_each`: every sequence is a message for this consumer.
+// `delivered` and `next_seq` are the consumer's current values. `takes_each` is true if every
+// message of the stream matches the consumer.
 inline bool has_missed(const Backlog& backlog, uint64_t delivered, uint64_t next_seq,
                        bool takes_each) {
   uint64_t due = backlog.waiting;

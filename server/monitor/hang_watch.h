@@ -1,7 +1,8 @@
 // HangWatch finds disk calls and reactors that make no progress, and logs when such a hang begins and ends.
 //
-// It has no thread. Reactor 0 calls look() for health and monitoring, and the binary's Watchdog calls it every second. Only
-// time between two nearby looks counts, so a pause of the whole process is no hang.
+// It has no thread. Reactor 0 calls look() for health and monitoring, and the binary's Watchdog
+// calls it every second. Long gaps between calls are capped, so that a pause of the whole process
+// does not count as a hang.
 //
 // Any thread, while the reactors and JetStream exist. It waits for no reactor, and never takes the store's lock.
 #pragma once

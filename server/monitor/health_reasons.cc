@@ -22,7 +22,8 @@ namespace {
 using HealthKind = HealthReason::Kind;
 using Show = HealthReason::Show;
 
-// Both kinds of a certificate have one name, so that an alert on it does not end when the certificate does.
+// Both certificate kinds have the same name, so that an alert does not clear when the certificate
+// expires.
 constexpr auto kKindNames = std::to_array<std::string_view>({"store",
                                                              "stream_not_opened",
                                                              "front_not_ready",
@@ -73,7 +74,7 @@ const StreamSample* largest(const HealthFigures& now) {
   return now.store.largest.empty() ? nullptr : &now.store.largest.front();
 }
 
-// How a stream of the server's own becomes smaller, in place of the advice to purge it.
+// The remedy for an internal stream, which operators must not purge.
 std::string advice_for_own(const StreamSample& stream) {
   return stream.owner == StreamOwner::outbox
              ? "The outbox " + name_text(stream.name) +
@@ -262,7 +263,7 @@ HealthReason stalled_outbox(const std::string& account, const std::string& strea
 
 void judge_lost_link(const LeafnodeInfo& remote, const HealthFigures& now,
                      std::vector<HealthReason>& reasons) {
-  // A start, or a hub that restarts, is no reason.
+  // Startup or a short restart of the hub should not raise a warning.
   if (now.now_ns - remote.start_ns < now.minute_ns / 2 || remote.urls.empty()) return;
   const OutboxInfo* const outbox = find_outbox(now, remote.account, remote.outbox);
   HealthReason reason{outbox != nullptr ? HealthKind::link_lost_with_outbox : HealthKind::link_lost,
@@ -304,7 +305,8 @@ void judge_links(const HealthFigures& now, std::vector<HealthReason>& reasons) {
   }
 }
 
-// The consumer of an outbox or an MQTT session. It has no program that somebody could start or change.
+// The consumer of an outbox or MQTT session needs other remedies, because the server itself runs
+// it.
 void judge_own_consumer(const ConsumerSample& consumer, const HealthFigures& now,
                         std::vector<HealthReason>& reasons) {
   using Trouble = ConsumerSample::Trouble;
@@ -506,7 +508,7 @@ void judge_configuration(const Listeners& listeners, const HealthFigures& now,
   for (const auto& [which, file, unix_seconds, warning_unix_seconds] : listeners.expiries()) {
     if (now.now_ns / kNsPerSecond < warning_unix_seconds || which == reported) continue;
     reported = which;
-    // Saturates: certificates of devices often end in the year 9999.
+    // This saturates, because device certificates often expire in the year 9999.
     const int64_t end = proto::Timestamp{unix_seconds}.unix_ns();
     const bool over = end <= now.now_ns;
     HealthReason reason{over ? HealthKind::certificate_ended : HealthKind::certificate,

@@ -1,5 +1,4 @@
-// The reasons why the server is not well, the most urgent one first. They are derived from figures that the server
-// keeps anyway.
+// Health warnings, most urgent first. They are derived from the server's existing statistics.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -21,55 +20,55 @@ struct HealthReason {
     // /healthz answers with an error because of these:
     store,   // nothing can be stored: the disk is full or fails, or the files of the store are gone
     stream,  // this stream could not be opened
-    front_not_ready,  // this front lacks what pages need, such as its first copy of history
+    front_not_ready,  // this front-end server lacks data, such as its initial history copy
     reactor_hung,     // this one also fails the liveness probe
     // Messages are refused or lost, or soon will be:
     disk_hung,
     disk_full_soon,
-    storage_limit,      // all streams together hold as much as they may
-    memory_limit,       // it has made the server drop or refuse something
+    storage_limit,      // the server or an account has reached its storage limit
+    memory_limit,       // the limit has made the server drop data or refuse requests
     stream_full,        // this stream refuses messages
     damaged,            // the disk has damaged messages of this stream, or other stored data
-    part_failed,        // an error keeps a part of the server from its work
+    part_failed,        // an optional part of the server is failing
     no_connections,     // no client can connect
     certificate_ended,  // clients refuse to connect
     link_lost,          // a remote of `leafnodes` has no connection
-    front,              // the rooms of this front are not as those of the hub
+    front,              // this front-end server's rooms differ from the hub's
     stopped,            // a consumer gets no more messages, because its clients do not acknowledge
     will_miss,          // the stream soon removes messages that a consumer has not delivered
     dead_letters_refused,  // failed jobs cannot leave their stream
-    // Something will go wrong, or one client suffers:
+    // A problem is imminent, or affects only one client:
     disk_full_later,        // within a day
     link_lost_with_outbox,  // as link_lost, but its messages are stored
-    outbox_stalled,         // the hub does not take the messages of an outbox
+    outbox_stalled,         // the hub does not accept an outbox's messages
     copy_stalled,           // a mirror or source fails
     unread,                 // no client reads for a consumer
     slower,                 // a consumer is slower than its stream
-    gave_up,                // a consumer has given up messages
+    gave_up,                // messages of a consumer have reached max_deliver
     dead_letters,           // jobs of a consumer have become dead letters
-    key_stuck,              // a job holds the others of its key
+    key_stuck,              // a job blocks later jobs with the same key
     cut_off,                // a client did not read fast enough
     failed_logins,          // from one address
-    certificate,            // it ends soon
+    certificate,            // a certificate expires soon
     import_outdated,        // nats-server has written to its store since the import
     import_leftover,    // an earlier import has left a mirror or a source that needs the operator
-    leftover_consumer,  // a mirror or a source has changed its consumer with the domain
+    leftover_consumer,  // a domain change left an unused mirror or source consumer
     declared_stream,    // JetStream refuses a stream of the configuration
-    reload,             // the new configuration was not taken
+    reload,             // a configuration reload failed
   };
-  // What to show of it.
+  // The view of the monitoring page that the warning links to.
   enum class Show : uint8_t { nothing, stream, clients, links };
 
   Kind kind;
   std::string
-      text;  // one sentence without figures, so it stays the same as long as the reason exists
-  std::string account, stream;  // empty: it is about none
+      text;  // a summary without measurements, which is constant while the warning is active
+  std::string account, stream;  // empty if not applicable
   std::string consumer = {};
   std::string what = {}, more = {},
-              todo = {};  // for people: a title, the figures, what to do about it
+              todo = {};  // for display: the title, the details and the remedy
   Show show = Show::nothing;
   int64_t since_ns = 0,
-          seen_ns = 0;  // Unix time: when it began, and when it was found last; 0: not known
+          seen_ns = 0;  // Unix times of the first and latest detection; 0: unknown
 
   bool is_trouble() const { return kind < Kind::disk_full_later; }
 };
@@ -77,20 +76,20 @@ struct HealthReason {
 std::string_view kind_name(HealthReason::Kind kind);
 HealthReason damaged_messages(const std::string& account, const std::string& stream,
                               uint64_t count);
-// `what` is a sentence without figures, and `why` the error.
+// `what` is a summary without measurements, and `why` is the error.
 HealthReason failed_part(const std::string& what, const std::string& why);
 
 // The reasons for which /healthz answers with an error. It reads no file and waits for no thread. [any thread]
 std::vector<HealthReason> judge_health(const Broker& broker);
 
-// What the server knows about itself at one moment.
+// The measurements from which the health warnings are derived.
 struct HealthFigures {
   int64_t now_ns = 0;     // Unix time, as all times here
   int64_t minute_ns = 0;  // Broker::health_minute_ns
   StoreSample store;
   int64_t disk_full_in_ns = -1;  // at the pace of the last minutes; -1: it does not fill up
   uint64_t disk_growth = 0;      // bytes a second
-  bool grows_by_others = false;  // most of that growth is not of streams
+  bool grows_by_others = false;  // files other than streams cause most of the growth
   uint64_t clients = 0;
   std::vector<Incidents::CutOff> cut_off;
   std::vector<Incidents::Guesser> guessers;

@@ -1,4 +1,4 @@
-// The beginning of JetStream's metrics, which a server has also without JetStream.
+// The JetStream metrics that a server exports even without JetStream.
 #include <cstdint>
 #include <string>
 #include <string_view>

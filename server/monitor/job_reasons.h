@@ -1,4 +1,4 @@
-// The reasons of health that concern the failed and held jobs of a consumer. Any thread.
+// Health warnings about the failed and held jobs of a consumer. Any thread.
 #pragma once
 #include <cstdint>
 #include <vector>

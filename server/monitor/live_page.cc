@@ -8,7 +8,7 @@ std::string_view live_page() {
   return {reinterpret_cast<const char*>(kLivePage), sizeof kLivePage};
 }
 
-// What users chose as names can run nothing, and no other site can put the page into a frame.
+// The Content Security Policy blocks scripts in user-chosen names, and framing by other sites.
 std::string_view live_page_headers() {
   return "Content-Encoding: gzip\r\nVary: Accept-Encoding\r\nCache-Control: no-cache\r\n"
          "Content-Security-Policy: default-src 'none'; script-src '" PIPIT_PAGE_SCRIPT

@@ -1,11 +1,11 @@
-// The page for people at / of the monitoring port: one file, compressed by gzip, which asks nobody but its server.
+// The monitoring page at /. It is one gzip-compressed file, and contacts only its own server.
 #pragma once
 #include <string_view>
 
 namespace pipit {
 
 std::string_view live_page();
-// Lines of the answer's head that go with it.
+// The HTTP response headers for the page.
 std::string_view live_page_headers();
 
 }  // namespace pipit

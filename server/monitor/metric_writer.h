@@ -1,8 +1,7 @@
 // MetricWriter: writes metrics in the text format of Prometheus. It is not OpenMetrics, which allows a counter only
 // with a name that ends in "_total".
 //
-// The samples of a metric stand together: begin() opens a metric, and each sample() belongs to the
-// latest one.
+// The samples of a metric must be consecutive: begin() starts a metric, and sample() adds to it.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -20,10 +19,10 @@ using MetricLabel = std::pair<std::string_view, std::string_view>;
 
 // `{name="value",...}`. Values are escaped, and may be any text.
 std::string metric_labels(std::initializer_list<MetricLabel> labels);
-// `labels` with `more` behind them. Requires: `labels` has at least one.
+// Returns `labels` with `more` appended. Requires: `labels` has at least one label.
 std::string metric_labels(std::string_view labels, std::initializer_list<MetricLabel> more);
 
-// The metrics of prometheus-nats-exporter are all gauges, as they are there.
+// Metrics that prometheus-nats-exporter also exports are gauges, to match its types.
 enum class MetricType : uint8_t { gauge, counter };
 
 class MetricWriter {
@@ -37,7 +36,7 @@ class MetricWriter {
   void sample(std::string_view labels, uint64_t value);
   void sample(std::string_view labels, int64_t value);
   void sample(std::string_view labels, double value);
-  // Samples of many things, as PageText::add_items().
+  // Adds the samples of `count` items lazily; see PageText::add_items().
   void samples(size_t count, std::function<void(MetricWriter& out, size_t item)> write);
 
   PageText& page() const { return page_; }

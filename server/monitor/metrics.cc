@@ -26,7 +26,8 @@
 namespace pipit {
 namespace {
 
-// Texts that become a metric with the label `value`; of the last two, the time in milliseconds.
+// Text fields become metrics with the label `value`. Time fields also export their time in
+// milliseconds.
 constexpr std::array<std::string_view, 6> kTextMetrics = {"server_id", "server_name", "version",
                                                           "domain",    "leader",      "name"};
 constexpr std::array<std::string_view, 2> kTimeMetrics = {"start", "config_load_time"};
@@ -87,7 +88,7 @@ class PageMetrics final : public proto::DocumentWriter {
     return *this;
   }
 
-  // As "http_req_stats_varz": a path's slash and doubled underlines are left out.
+  // Builds a name such as "http_req_stats_varz", without slashes and doubled underscores.
   static std::string joined(const std::string& path, std::string_view key) {
     std::string name = path;
     if (!name.empty()) name += '_';
@@ -175,7 +176,7 @@ constexpr auto kSingleConnection = std::to_array<ConnectionMetric>({
 std::string labels_of_connection(std::string_view labels, const MonitorInput& in,
                                  const ConnectionSnapshot& c) {
   const std::string cid = std::to_string(c.cid), port = std::to_string(c.port);
-  // /connz leaves out the account that exists without a configuration.
+  // /connz omits the name of the global account.
   const std::string_view account = c.account == Accounts::kGlobal ? "" : c.account;
   return metric_labels(labels, {{"cid", cid},
                                 {"kind", "Client"},
@@ -250,7 +251,8 @@ void write_connection_metrics(MetricWriter& out, std::string_view system, std::s
 
 void write_link_metrics(MetricWriter& out, std::string_view system, std::string_view labels,
                         const MonitorInput& in) {
-  // By their labels. Two remotes to one hub may have the same, and Prometheus takes a series only once.
+  // Keyed by labels: two remotes to one hub may have equal labels, and Prometheus rejects duplicate
+  // series.
   std::map<std::string, ConnectionSnapshot> links;
   uint64_t total = 0;
   for (const ReactorSnapshot& reactor : in.reactors)
@@ -372,7 +374,7 @@ void write_health_metrics(MetricWriter& out, std::string_view system, std::strin
   out.begin(system, "healthz", "status_value", "1 if /healthz answers ok, else 0");
   out.sample(metric_labels(labels, {{"value", well ? "ok" : "unavailable"}}),
              uint64_t{well ? 1U : 0U});
-  // Those that the server finds out by and by are as of the latest look; the others are as of now.
+  // Warnings that fail /healthz are evaluated now. The others come from the latest sample.
   std::vector<HealthReason> reasons = judge_health(broker);
   if (status.overview != nullptr)
     for (const HealthReason& each : status.overview->latest().reasons)

@@ -19,13 +19,14 @@ inline constexpr std::string_view kPrometheusText = "text/plain; version=0.0.4; 
 // beginning of the exporter's names, like its option -prefix. `query.connections` adds metrics of single connections, at most
 // `query.limit`.
 void write_metrics(PageText& page, MonitorInput& in, const MonitorQuery& query);
-// [any thread] A whole page with only these reasons of health, for a server whose reactors do not all answer.
+// [any thread] Writes a complete page with only these health warnings. It is used while a reactor
+// is unresponsive.
 void write_hang_metrics(PageText& page, const Broker& broker,
                         const std::vector<HealthReason>& reasons);
 
 // The metrics of JetStream as a whole.
 void write_jetstream_metrics(MetricWriter& out, const MonitorInput& in, const MonitorQuery& query);
-// What the names of JetStream's metrics begin with, and the labels that all of them have.
+// The name prefix and the common labels of JetStream's metrics.
 std::string_view jetstream_system(const MonitorQuery& query);
 std::string jetstream_labels(const Broker& broker);
 

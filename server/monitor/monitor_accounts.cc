@@ -17,7 +17,7 @@
 namespace pipit {
 namespace {
 
-// Those that there are now: an account that a reload has removed may still be in use.
+// Lists the current accounts. An account that a reload has removed may still be in use.
 std::vector<const Account*> accounts_of(const Broker& broker) {
   std::vector<const Account*> list = broker.accounts.all();
   const std::shared_ptr<const Settings> settings = broker.settings();
@@ -62,7 +62,7 @@ void write_traffic(proto::JsonWriter& w, std::string_view name, uint64_t msgs, u
   w.end_object();
 }
 
-// The members of an object.
+// Appends members to the open JSON object.
 void write_account_detail(proto::JsonWriter& w, const Broker& broker, const Account& account) {
   w.field("account_name", account.name);
   w.field("update_time", proto::format_unix_ns(broker.settings()->since_wall_ns));
@@ -90,7 +90,7 @@ AccountStats stats_of(const MonitorInput& in, const Account& account) {
           .traffic = traffic_of(in, account)};
 }
 
-// The members of an object.
+// Appends members to the open JSON object.
 void write_account_stats(proto::JsonWriter& w, const AccountStats& account) {
   w.field("acc", account.name).field("name", account.name_tag);
   w.field("conns", account.connections).field("leafnodes", account.leaf_nodes);

@@ -12,9 +12,9 @@
 
 namespace pipit {
 
-// The accounts, or the one that `query` names.
+// Lists the accounts, or describes the one that `query` names.
 void write_accountz(PageText& page, const MonitorInput& in, const MonitorQuery& query);
-// The traffic of each account that has a client, or of all.
+// Writes the traffic of each account that has clients, or of all accounts if `query` asks for that.
 void write_accstatz(PageText& page, const MonitorInput& in, const MonitorQuery& query);
 
 // The figures of one account in /accstatz and /metrics.
@@ -31,9 +31,9 @@ std::vector<AccountStats> account_stats(const MonitorInput& in, const MonitorQue
 std::string account_info_json(const MonitorInput& in, const MonitorQuery& query);
 std::string account_conns_json(const MonitorInput& in, const MonitorQuery& query);
 
-// With clients.
+// Counts the accounts that have clients.
 uint64_t count_active_accounts(const Broker& broker);
-// Would write_accstatz() list any?
+// True if write_accstatz() would list at least one account.
 bool has_account_stats(const Broker& broker, const MonitorQuery& query);
 
 // True if the account is known by a JWT that has expired.

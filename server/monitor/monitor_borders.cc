@@ -18,7 +18,7 @@ void write_mappings(JsonWriter& json, const std::vector<SubjectMapping>& mapping
   json.key("mappings").begin_object();
   for (const SubjectMapping& mapping : mappings) {
     json.key(mapping.from).begin_array();
-    uint32_t sum = 0;  // as nats-server tells weights
+    uint32_t sum = 0;  // nats-server reports cumulative weights
     for (const MappingTarget& target : mapping.targets) {
       json.begin_object().field("subject", target.subject).field("weight", sum += target.weight);
       if (!target.cluster.empty()) json.field("cluster", target.cluster);
@@ -67,7 +67,7 @@ void write_exports(JsonWriter& json, const AccountOptions& options) {
   json.end_array();
 }
 
-// One that the other account does not export, or not to this one, is invalid: there is no route.
+// An import without a matching export for this account has no route, and is reported as invalid.
 void write_imports(JsonWriter& json, const AccountOptions& options, const Borders* borders) {
   if (options.service_imports.empty() && options.stream_imports.empty()) return;
   const auto end = [&json](bool valid, bool share) {

@@ -1,4 +1,5 @@
-// What health, metrics and the page show of the fronts (server/parts/fronts/). Any thread.
+// Reports on front-end servers (server/parts/fronts/) for health, metrics and the monitoring page.
+// Any thread.
 #pragma once
 #include <string_view>
 #include <vector>
@@ -11,9 +12,9 @@ namespace pipit {
 
 struct Broker;
 
-// Adds the troubles of the fronts: with `failing` those for which /healthz answers with an error, else the others.
+// Appends the warnings that fail /healthz if `failing` is true, and the other warnings otherwise.
 void judge_fronts(const Broker& broker, bool failing, std::vector<HealthReason>& reasons);
-// Writes the member "fronts" of /overviewz: this server and all others that it has heard of, for each account.
+// Writes "fronts" of /overviewz: this server and all known front-end servers, for each account.
 void write_fronts(proto::JsonWriter& json, const Broker& broker);
 void write_front_metrics(MetricWriter& out, std::string_view labels, const Broker& broker);
 

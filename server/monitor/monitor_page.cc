@@ -107,7 +107,7 @@ bool is_about_connections(MonitorPage page) {
   return page == MonitorPage::connz || page == MonitorPage::subsz || page == MonitorPage::leafz;
 }
 
-// A page on its way. One reactor after the other uses it.
+// A response in progress. Only one reactor uses it at a time.
 struct PageRequest {
   MonitorPage page;
   MonitorQuery query;

@@ -1,4 +1,4 @@
-// The answers of monitoring pages, whoever asks for them: HTTP, or a request in the system account.
+// Builds monitoring responses, for both HTTP requests and requests in the system account.
 #pragma once
 #include <functional>
 #include <memory>
@@ -12,9 +12,10 @@ namespace pipit {
 struct Broker;
 struct StatusSources;
 
-// Empty, or why there is no such answer.
+// Returns the error for an invalid query, or an empty string.
 std::string fault_of_query(const Broker& broker, MonitorPage page, const MonitorQuery& query);
-// Empty, or why the answer cannot be gathered within `memory_limit` now. That counts as a refusal.
+// Returns an error, and counts a refusal, if the response does not fit within `memory_limit` now.
+// Otherwise returns an empty string.
 std::string lack_of_memory(const Broker& broker, MonitorPage page, const MonitorQuery& query);
 
 // [reactor 0] Collects the page's data from all reactors, and calls `then` on reactor 0, unless the
@@ -22,7 +23,8 @@ std::string lack_of_memory(const Broker& broker, MonitorPage page, const Monitor
 void gather_page(StatusSources& status, MonitorPage page, const MonitorQuery& query, bool indented,
                  std::function<void(std::shared_ptr<PageText> text)> then);
 
-// [reactor 0] Like gather_page() for /metrics, without those of single streams and consumers, which may wait for the disk.
+// [reactor 0] Like gather_page() for /metrics, but omits the metrics of individual streams and
+// consumers, which may wait for the disk.
 void gather_server_metrics(StatusSources& status, const MonitorQuery& query,
                            std::function<void(std::shared_ptr<PageText> text)> then);
 

@@ -33,7 +33,8 @@ std::string gatewayz_json(const MonitorInput& in) {
 
 namespace {
 
-// Only the subscriptions are a list of `page`: the rest is small beside the memory of a link.
+// Only the subscriptions are rendered lazily. The other fields are small compared with a link's
+// memory.
 void write_leaf(PageText& page, proto::JsonWriter& w, const ConnectionSnapshot& link,
                 bool with_subscriptions) {
   w.begin_object().field("id", shown_number(link.cid)).field("name", link.name);

@@ -1,5 +1,5 @@
-// /routez, /gatewayz and /leafz, as a server without routes, gateways and leaf nodes answers them. The
-// Prometheus exporter of the NATS project's Helm chart asks for them always.
+// /routez, /gatewayz and /leafz. Pipit has no routes or gateways, but the Prometheus exporter of
+// the NATS Helm chart always requests these pages.
 #pragma once
 #include <string>
 

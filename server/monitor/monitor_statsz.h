@@ -1,4 +1,4 @@
-// The counters of a server that its system account hears of every few seconds.
+// The statistics that the server publishes in its system account every few seconds.
 #pragma once
 #include <string>
 

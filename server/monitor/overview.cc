@@ -25,12 +25,12 @@
 namespace pipit {
 namespace {
 
-constexpr int64_t kFreshNs = kNsPerSecond;  // a picture that is younger is used again
+constexpr int64_t kFreshNs = kNsPerSecond;  // a more recent sample is reused
 constexpr int64_t kPatienceNs = 3 * kNsPerSecond;
 constexpr size_t kSlowClients = 10, kClientsShown = 100, kStreamsShown = 500, kConsumersShown = 200;
 constexpr uint64_t kSlowFrom = 1 << 20;  // unsent bytes
 constexpr size_t kMaxText = 256;         // of a filter
-// A look at the streams may take a 600th of one core.
+// Stream scans may use 1/600 of one core.
 constexpr int64_t kRestFactor = 600;
 constexpr int64_t kRestMostNs = 60 * kNsPerSecond;
 constexpr uint64_t kSegmentBytes = 32 << 20;  // the usual size of a file of the store
@@ -41,7 +41,7 @@ float rate(uint64_t before, uint64_t now, int64_t span_ns) {
                                                            static_cast<double>(span_ns));
 }
 
-// These come and go with the pace of clients, so they stay for a minute.
+// These warnings flap with the clients' speed, so they stay active for at least a minute.
 bool is_unsteady(HealthReason::Kind kind) {
   using Kind = HealthReason::Kind;
   return kind == Kind::slower || kind == Kind::will_miss || kind == Kind::disk_full_soon ||
@@ -146,7 +146,7 @@ void Overview::stop() {
 
 void Overview::on_timer() {
   Reactor& home = *broker_.reactors[0];
-  // At the beginning of each step: a timer that drifts would leave out points of the history.
+  // Align the timer with the interval, because drift would skip chart points.
   home.timers().arm(timer_, home.after(step_ns() - now_ns() % step_ns()));
   if (broker_.options.monitor_port() != 0) look_at_process();
   broker_.hangs->look();
@@ -300,7 +300,7 @@ void Overview::note_point(const ClientsSeen& clients) {
   history_.add(number, kept);
 }
 
-// At the pace of the last ten minutes, of which at least five are known.
+// Extrapolates the disk usage of the last ten minutes. Needs at least five minutes of samples.
 void Overview::judge_growth(HealthFigures& figures) const {
   constexpr uint64_t kLongest = 60, kShortest = 30;  // points
   if (!figures.store.enabled || history_.count() <= kShortest) return;

@@ -1,8 +1,9 @@
-// Overview: how the server is, for the page at / of monitoring (/overviewz), for the log and for /metrics.
+// Overview samples the server's state for the monitoring page (/overviewz), the log and /metrics.
 //
-// A timer looks every ten seconds. Whoever asks has it look again, but at most once a second. What is kept while nobody
-// looks is bounded: an hour of RecentSamples, the latest events, and notes about the consumers that are furthest behind.
-// Without a monitoring port only the log shows health, so the clients and the open files are not counted.
+// A timer takes a sample every ten seconds. A request triggers another, at most once a second. The
+// retained data is bounded: an hour of RecentSamples, the latest events, and notes on the consumers
+// with the most lag. Without a monitoring port, only the log shows health, so clients and open
+// files are not counted.
 //
 // Lives on reactor 0, which outlives it.
 #pragma once
@@ -32,34 +33,34 @@ struct Broker;
 struct StatusSources;
 class StreamWatch;
 
-// What the page shows; everything else is in each answer.
+// Selects the view-specific part of a response.
 struct OverviewQuery {
   enum class View : uint8_t { overview, streams, stream, clients, client, links };
   View view = View::overview;
-  uint64_t since = 0;  // points of the history after this one
+  uint64_t since = 0;  // return only the chart points after this one
   ClientOrder order = ClientOrder::unsent;
-  std::string text = {};  // of streams, clients and links: only those with this text
+  std::string text = {};                  // filters streams, clients and links
   std::string account = {}, stream = {};  // of View::stream
   uint64_t cid = 0;                       // of View::client, which may be a link
   bool skips_list = false;                // set by the server, while a hang would hold up the list
 };
-// Nothing, and why not in `error`, if a value makes no sense.
+// Returns nullopt and sets `error` if a parameter is invalid.
 std::optional<OverviewQuery> parse_overview_query(std::string_view query, std::string& error);
 
 class Overview {
  public:
-  // The most memory that the history, the events, and the lists of cut clients and failed logins take.
+  // The maximum memory for chart points, events, disconnected slow consumers and failed logins.
   static constexpr size_t kKeptBytes =
       sizeof(RecentSamples) + RecentEvents::kKeptBytes + Incidents::kept_bytes();
   static_assert(kKeptBytes <= size_t{64} * 1024);
 
-  // What was found last.
+  // The latest sample.
   struct Picture {
     int64_t at_ns = 0;  // Unix time; 0: nothing yet
     FiguresPoint now;
     uint64_t clients = 0, waiting = 0;
-    int64_t disk_full_in_ns = -1;  // as HealthFigures has it
-    ClientsSeen seen;              // its `top` are the clients that were slow lately
+    int64_t disk_full_in_ns = -1;  // see HealthFigures
+    ClientsSeen seen;              // `top` lists the recently slow clients
     StoreSample store;
     uint64_t mem_limit = 0, open_files = 0, open_files_limit = 0;  // as of the latest timer
     std::vector<ConnectionSnapshot> links;  // those to hubs first, then the newest
@@ -70,11 +71,11 @@ class Overview {
     std::vector<HealthReason> reasons;
   };
 
-  explicit Overview(const StatusSources& status);  // which outlives this
+  explicit Overview(const StatusSources& status);  // `status` must outlive this object
   ~Overview();
 
   void start();  // [reactor 0] Once the reactors run.
-  void stop();   // [reactor 0, or when none runs] Nothing is looked at any more.
+  void stop();   // [reactor 0, or when none runs] Stops sampling.
 
   // [reactor 0] Calls `then` there with JSON. It is never called if the server stops first.
   void ask(const OverviewQuery& query, std::function<void(std::string json)> then);
@@ -103,12 +104,12 @@ class Overview {
   const StatusSources& status_;
   Broker& broker_;
   MemberTimer<Overview> timer_;
-  MemberTimer<Overview> patience_timer_;  // those who wait for a look get the last picture then
+  MemberTimer<Overview> patience_timer_;  // answers pending requests from the previous sample
   CpuMeter cpu_;
-  std::shared_ptr<StreamWatch> streams_;  // null without JetStream; used by one look at a time
+  std::shared_ptr<StreamWatch> streams_;  // null without JetStream; one scan at a time
   bool looking_ = false, counting_ = false, stopped_ = false;
-  int64_t rest_until_ns_ = 0;  // streams are not looked at before, so that it costs little
-  // The traffic at the latest point in the history, and at the latest look.
+  int64_t rest_until_ns_ = 0;  // the earliest time of the next stream scan, to limit CPU usage
+  // The traffic counters at the latest chart point, and at the latest sample.
   Traffic before_, previous_;
   int64_t before_ns_ = 0, previous_ns_ = 0;
   Picture picture_;
@@ -116,8 +117,8 @@ class Overview {
   RecentEvents events_;
   uint64_t cut_off_told_ = 0;
   int64_t settings_since_ns_ = 0;
-  int64_t clock_offset_ns_;                     // by which the dates here were taken
-  std::vector<std::function<void()>> waiting_;  // for the look at hand
+  int64_t clock_offset_ns_;                     // the clock offset of the stored times
+  std::vector<std::function<void()>> waiting_;  // requests that wait for the current scan
 };
 
 }  // namespace pipit

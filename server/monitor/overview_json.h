@@ -8,7 +8,7 @@
 
 namespace pipit {
 
-// `list`: what query.view shows besides.
+// The additional list for the view that the query selects.
 struct OverviewList {
   ClientsSeen clients{};
   std::vector<mqtt::AbsentSession> absent{};

@@ -11,7 +11,7 @@
 namespace pipit {
 namespace {
 
-// Of "host:port"; an IPv6 address without its brackets.
+// Returns the host of "host:port", without the brackets of an IPv6 address.
 std::string_view host_of(std::string_view field) {
   if (field.starts_with('[')) return field.substr(1, field.find(']') - 1);
   return field.substr(0, field.find(':'));
@@ -31,7 +31,7 @@ bool is_private_name(std::string_view name) {
          std::ranges::any_of(kPrivate, [name](auto each) { return is_covered(name, each); });
 }
 
-// A program on this machine passes on the request of somebody else.
+// True if a proxy has forwarded the request.
 bool is_forwarded(const net::HttpHead& head) {
   constexpr std::array<std::string_view, 5> kFields = {"Forwarded", "X-Forwarded-For",
                                                        "X-Forwarded-Host", "X-Real-IP", "Via"};
@@ -45,13 +45,15 @@ net::WsHandshakeRules page_handshake_rules(const Options& options) {
   net::WsHandshakeRules rules;
   rules.same_origin = true;
   rules.tls = options.http_port == 0;
-  // A proxy may have ended TLS. Scripts of other sites cannot set the headers by which it says so.
+  // A proxy may have terminated TLS. Scripts of other sites cannot set the headers that report
+  // this.
   rules.proxied = true;
   return rules;
 }
 
 bool is_from_other_site(const Options& options, const net::HttpHead& head) {
-  // Browsers send this by https and to their own machine. It stays true behind a proxy that changes Host.
+  // Browsers send this header over HTTPS and to localhost. It stays correct behind a proxy that
+  // changes Host.
   if (const auto site = head.field("Sec-Fetch-Site"))
     return *site != "same-origin" && *site != "none" && head.field("Sec-Fetch-Dest") != "document";
   if (!head.field("Host")) return head.field("Origin").has_value();

@@ -1,5 +1,5 @@
-// PageText: an answer of monitoring that is not in memory as a whole. Its long lists are kept as the figures that they are
-// made of, and are written in pieces as each reader takes them.
+// PageText is a monitoring response that is rendered incrementally. It keeps the raw data of long
+// lists, and formats them in pieces as each reader consumes the response.
 //
 // One thread at a time: one writes it, then reactor 0 reads it.
 #pragma once
@@ -19,9 +19,9 @@ class PageText {
   PageText() = default;
   PageText(const PageText&) = delete;
 
-  // What is appended here is kept as it is.
+  // Text that is appended here is stored verbatim.
   std::string& text() { return text_; }
-  // From now on lists are kept as text, too. That takes more memory, and reading takes no time.
+  // Stores later lists as text, too. This uses more memory, but readers need no formatting.
   void keep_all_text() { written_once_ = SIZE_MAX; }
   // Adds a list. `write` appends one item to text(). It is called now, to learn the size, and again for each reader, so it
   // has to write the same each time.
@@ -29,14 +29,15 @@ class PageText {
   // The same for values of JSON. `json` writes to text().
   void add_items(proto::JsonWriter& json, size_t count,
                  std::function<void(proto::JsonWriter& json, size_t item)> write);
-  // After the last list that refers to `figures`, which take `bytes` of memory.
+  // Keeps `figures` alive, and counts their `bytes`. Call it after the last list that refers to
+  // them.
   void keep(std::shared_ptr<const void> figures, size_t bytes);
 
   size_t size() const { return text_.size() + listed_; }
   // Bytes of memory, roughly.
   size_t memory() const { return text_.capacity() + lists_.size() * kListBytes + kept_bytes_; }
 
-  // How far a reader has come.
+  // A reader's position.
   struct Place {
     size_t offset = 0, list = 0, item = 0;
   };
@@ -46,7 +47,7 @@ class PageText {
   void append_to(std::string& out);
 
  private:
-  static constexpr size_t kListBytes = 256;  // with what its function captures
+  static constexpr size_t kListBytes = 256;  // including the function's captures
   struct List {
     size_t offset;  // in text_
     size_t first, count;

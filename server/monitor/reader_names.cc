@@ -20,7 +20,7 @@ namespace {
 
 constexpr size_t kReadersShown = 8;
 
-// Where a reader lives, and for which of the consumers it reads.
+// A client's slot, and the consumer that it reads.
 struct ReaderPlace {
   uint32_t slot;
   size_t consumer;
@@ -93,7 +93,7 @@ void name_readers(Broker& broker, StoreSample store, std::function<void(StoreSam
         }
         search->names[i].push_back(std::move(name));
       }
-      // acq_rel: whoever is last must see what all others stored.
+      // acq_rel: the last reactor must see the writes of all others.
       if (search->missing.fetch_sub(1, std::memory_order_acq_rel) == 1)
         broker.reactors[0]->mailbox().post([search] { finish_search(*search); });
     });

@@ -1,4 +1,4 @@
-// RecentEvents: the latest things that happened, as the page words them. One thread.
+// RecentEvents keeps the latest events, formatted for the monitoring page. Use it on one thread.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -19,7 +19,7 @@ class RecentEvents {
     std::string text;
   };
   static constexpr size_t kEvents = 50, kTextBytes = 400;  // longer texts are shortened
-  // The most memory that they take. An allocation has up to 32 bytes besides its text.
+  // The maximum memory of the events. Each allocation has up to 32 bytes of overhead.
   static constexpr size_t kKeptBytes = kEvents * (sizeof(Event) + kTextBytes + 32);
 
   void add(int64_t at_ns, Level level, std::string_view text) {

@@ -23,7 +23,7 @@ class RecentSamples {
  public:
   static constexpr size_t kPoints = 360;
 
-  // Points have numbers, by their time. Those that were left out are not known.
+  // `number` is the point's time divided by the sampling interval. Skipped points are unknown.
   void add(uint64_t number, const FiguresPoint& point) {
     if (count_ == 0 || number > last_ + kPoints) count_ = 0, last_ = number - 1;
     while (last_ < number) {
@@ -32,7 +32,7 @@ class RecentSamples {
     }
     points_[number % kPoints] = point;
   }
-  // The clock was set, by this many points.
+  // Renumbers the points after the system clock has stepped by `points` intervals.
   void shift(int64_t points) {
     const auto last =
         static_cast<uint64_t>(std::max<int64_t>(static_cast<int64_t>(last_) + points, 0));
@@ -42,7 +42,7 @@ class RecentSamples {
     last_ = last;
     count_ = static_cast<size_t>(std::min<uint64_t>(count_, last + 1));
   }
-  // The numbers from first() to last() are there; none if count() is 0.
+  // The points from first() to last() are available, unless count() is 0.
   size_t count() const { return count_; }
   uint64_t first() const { return last_ + 1 - count_; }
   uint64_t last() const { return last_; }

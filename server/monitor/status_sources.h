@@ -29,7 +29,7 @@ struct StatusSources {
   std::function<std::vector<LeafnodeInfo>()> unconnected_remotes =
       nullptr;  // the same, with details
   std::function<std::vector<OutboxInfo>()> outboxes = nullptr;
-  std::function<size_t()> other_servers = nullptr;        // that the system account hears from
+  std::function<size_t()> other_servers = nullptr;        // counts the servers that send statistics
   int monitor_port = 0;                                   // 0: there is none
   std::map<std::string, uint64_t> monitor_requests = {};  // the number of requests for each path
   CpuMeter cpu{broker.started.ns(), used_cpu_ns()};

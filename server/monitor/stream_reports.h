@@ -1,5 +1,5 @@
-// StreamReports: what monitoring may ask of JetStream. It is Broker::streams, which is null unless JetStream is enabled. Pages have
-// nats-server's field names and order.
+// StreamReports is monitoring's interface to JetStream. Broker::streams points to it, and is null
+// unless JetStream is enabled. Responses use nats-server's field names and order.
 //
 // Call it on reactor 0, except where a function says otherwise. A `then` is never called if the server stops first.
 #pragma once
@@ -42,15 +42,16 @@ class StreamReports {
   // Whether the account has JetStream, and the stream and the consumer where these are not empty.
   virtual bool has(std::string_view account, std::string_view stream,
                    std::string_view consumer) const = 0;
-  // The answer to a request of the API, by its subject behind "$JS.API.", in an account that has no JetStream. Empty: nobody
-  // answers that.
+  // Returns the reply to an API request in an account without JetStream, or an empty string if
+  // there is no reply. `endpoint` is the subject after "$JS.API.".
   virtual std::string refusal(std::string_view endpoint, bool in_system_account) const = 0;
 
-  // Collects what /jsz and /metrics say of consumers, and how many subjects streams have, if `query` wants to know. `then` is
-  // called by another thread, or at once with nothing.
+  // Collects consumer states and subject counts for /jsz and /metrics, and calls `then` on another
+  // thread. If `query` needs neither, calls `then` immediately with null.
   virtual void ask_consumers(const MonitorQuery& query,
                              std::function<void(ConsumerDetailsRef)> then) const = 0;
-  // Calls `write` on a thread that may take long, and may call the next two functions. Then calls `then` on reactor 0.
+  // Calls `write` on a worker thread, where it may block and may call the next two functions. Then
+  // calls `then` on reactor 0.
   virtual void write_aside(std::function<void()> write, std::function<void()> then) const = 0;
   virtual void write_jsz(PageText& page, const MonitorInput& in,
                          const MonitorQuery& query) const = 0;
@@ -68,19 +69,19 @@ class StreamReports {
                               int64_t now_ns, const std::shared_ptr<PageText>& page,
                               std::function<void()> then) const = 0;
 
-  // A watch remembers what earlier looks have found.
+  // A StreamWatch keeps state between scans.
   virtual std::shared_ptr<StreamWatch> make_watch() const = 0;
-  // Calls `then` on reactor 0 when a thread that may wait has looked at the streams.
+  // Scans the streams on a worker thread, and then calls `then` on reactor 0.
   virtual void look(const std::shared_ptr<StreamWatch>& watch, StreamsWanted wanted,
                     std::function<void(StoreSample)> then) const = 0;
 
   // [any thread] Takes no lock.
   virtual std::vector<RunningDiskCall> disk_calls() const = 0;
-  // [any reactor] Why messages cannot be stored now; nothing: they can.
+  // [any reactor] The error that currently prevents storing messages, if any.
   virtual std::optional<Error> store_fault() const = 0;
-  // [any reactor] The streams that the start could not open.
+  // [any reactor] The streams that could not be opened at startup.
   virtual std::vector<StreamOfAccount> unopened_streams() const = 0;
-  // Appends the reasons that concern what an import has left of nats-server's mirrors and sources.
+  // Appends warnings about leftovers of mirrors and sources imported from nats-server.
   virtual void add_import_reasons(std::vector<HealthReason>& reasons) const = 0;
   // Appends the reasons that concern damage on the disk, and mirrors and sources that fail. `now_ns`: Unix time.
   virtual void add_fault_reasons(int64_t now_ns, std::vector<HealthReason>& reasons) const = 0;

@@ -1,4 +1,4 @@
-// Figures of streams and consumers, as the page at / of monitoring and the judgement of health need them. Plain values.
+// Statistics of streams and consumers for the monitoring page and the health checks. Plain values.
 // Times are Unix time in nanoseconds, 0: never.
 #pragma once
 #include <array>
@@ -20,51 +20,52 @@ inline constexpr std::array<const char*, 5> kRefusals = {"disk", "storage_limit"
 // The part of the server that a stream or consumer belongs to. People must not be advised to delete or purge these.
 enum class StreamOwner : uint8_t { none, outbox, mqtt };
 
-// Of a consumer with a key of job queues; see js::JobFigures.
+// Statistics of a consumer that uses job queue settings; see js::JobFigures.
 struct JobQueueFigures {
   std::string receiver, refusal;
   uint64_t dying = 0, replaying = 0, held = 0, active_keys = 0;
   uint64_t max_deliver_letters = 0, terminated_letters = 0;
   uint64_t first_dying = 0;
   bool lacks_receiver = false;
-  bool has_new_letters = false;  // of the last ten minutes
-  // A job that has held others of its key for five minutes. `stuck_seq` 0: there is none.
+  bool has_new_letters = false;  // within the last ten minutes
+  // A job that has blocked others with its key for five minutes. `stuck_seq` is 0 if there is none.
   std::string stuck_key;
   uint64_t stuck_seq = 0, stuck_held = 0;
   int64_t stuck_ns = 0;
 };
 
 struct ConsumerSample {
-  // What is wrong. Each but the last has lasted for five minutes.
+  // Each condition except `will_miss` must have lasted five minutes.
   enum class Trouble : uint8_t {
     none,
-    stopped,    // as many messages as may be are unacknowledged, and no acknowledgement comes
+    stopped,    // max_ack_pending is reached, and no acknowledgements arrive
     unread,     // messages wait, and no client asks for them
-    slower,     // clients read, and ever more messages wait
-    will_miss,  // within an hour the stream removes messages that it has not delivered
+    slower,     // clients are reading, but the backlog grows
+    will_miss,  // the stream will remove undelivered messages within an hour
   };
 
   std::string account, stream, name;
   Trouble trouble = Trouble::none;
-  int64_t misses_in_ns = 0;  // of will_miss; 0: it misses messages already
-  uint64_t waiting = 0;      // messages that it has still to deliver
-  int64_t oldest_ns = 0;     // time of the first of them
+  int64_t misses_in_ns = 0;  // for will_miss; 0: already missing messages
+  uint64_t waiting = 0;      // undelivered messages
+  int64_t oldest_ns = 0;     // timestamp of the oldest undelivered message
   uint64_t delivered = 0;    // deliveries so far
   uint64_t ack_pending = 0, redelivered = 0;
   int64_t max_ack_pending = 0;
   int64_t delivered_ns = 0, acked_ns = 0;  // the latest delivery and acknowledgement
   uint64_t given_up = 0;                   // messages in the stream that reached max_deliver
   std::vector<uint64_t> given_up_seqs{};   // the first of them
-  // Such messages lie in a work queue or an interest stream, or one was given up in the last ten minutes.
+  // True if such messages remain in a work queue or interest stream, or if a message reached
+  // max_deliver in the last ten minutes.
   bool gave_up = false;
   std::optional<JobQueueFigures> jobs{};
   bool is_read = false, paused = false, push = false;
-  std::vector<std::string> reader_subjects{};  // where its clients receive
+  std::vector<std::string> reader_subjects{};  // the subjects to which it delivers
   bool has_listener = false;                   // a subscription matches one of these subjects
   std::vector<std::string> readers{};          // names of its clients
   StreamOwner owner = StreamOwner::none;
   std::string mqtt_client{};  // the id of the client whose session it belongs to; empty: not known
-  bool is_absent = false;     // that client
+  bool is_absent = false;     // that MQTT client is offline
 
   bool has_job_trouble() const {
     return gave_up ||
@@ -75,27 +76,28 @@ struct ConsumerSample {
 
 struct StreamSample {
   std::string account, name;
-  std::vector<std::string> subjects{};  // the first of them
+  std::vector<std::string> subjects{};  // only the first few
   uint64_t more_subjects = 0;
   uint64_t messages = 0, bytes = 0, first_seq = 0, last_seq = 0;
   int64_t first_ns = 0, last_ns = 0;
   int64_t max_bytes = 0, max_msgs = 0, max_age_ns = 0;
   bool discard_new = false, memory = false;
   uint64_t consumers = 0;
-  uint64_t waiting = 0;           // messages, over all consumers
-  uint64_t unread_consumers = 0;  // for which messages wait that no client asks for
-  uint64_t without_reader = 0;    // the same, however short the time that the messages have waited
-  std::string furthest;           // the consumer that is furthest behind; empty: none is
-  int64_t furthest_ns = 0;        // the time of its first message
-  uint64_t lost = 0;              // messages that the disk has damaged
+  uint64_t waiting = 0;               // messages, over all consumers
+  uint64_t unread_consumers = 0;      // consumers with an old backlog and no reader
+  uint64_t without_reader = 0;        // consumers with any backlog and no reader
+  std::string furthest;               // the consumer that is furthest behind; empty: none is
+  int64_t furthest_ns = 0;            // the time of its oldest undelivered message
+  uint64_t lost = 0;                  // messages that the disk has damaged
   std::array<uint64_t, 5> refused{};  // publishes, by js::RefusedPublishes::Why
-  int64_t refused_full_ns = 0;        // the latest one, because the stream was full
+  int64_t refused_full_ns = 0;        // when a publish last failed because the stream was full
   StreamOwner owner = StreamOwner::none;
-  // A queue whose dead letters this stream can never take, and why. Empty if a consumer's figures say so already.
+  // A queue whose dead letters this stream can never accept, and the cause. Empty if a
+  // ConsumerSample already reports that.
   std::string refused_queue{}, letters_refusal{};
 };
 
-// A publish that was refused because the server or the account stores as much as it may.
+// A publish that was refused because of the server's or the account's storage limit.
 struct StorageRefusal {
   int64_t at_ns = 0;
   std::string account, stream;
@@ -105,32 +107,32 @@ struct StorageRefusal {
 
 struct StoreSample;
 
-// What a look at the streams is to return.
+// Selects what a scan of the streams returns.
 struct StreamsWanted {
-  size_t streams = 4, consumers = 6;  // at most so many in StoreSample::largest and ::behind
+  size_t streams = 4, consumers = 6;  // maximum sizes of StoreSample::largest and ::behind
   std::string text = {};  // only streams with this in their name, account or subjects; empty: all
   std::string account = {}, stream = {};  // only this one; empty: all
-  // If set, it is called with the result on the thread that has looked: for work that would hold up a reactor.
+  // Optional. Receives the result on the scanning thread, for work that would stall a reactor.
   std::function<void(StoreSample&)> finish = {};
 };
 
 struct StoreSample {
   bool enabled = false;  // false: there is no JetStream, and nothing else is set
-  int64_t at_ns = 0;     // of the look
-  int64_t took_ns = 0;   // CPU time of the look
+  int64_t at_ns = 0;     // time of the scan
+  int64_t took_ns = 0;   // CPU time of the scan
   std::string folder;
   uint64_t folder_size = 0;  // bytes of all files of the store
   uint64_t disk_size = 0, disk_free = 0;
   uint64_t storage = 0, memory = 0;  // bytes of all streams
-  int64_t max_storage = 0;           // most that `storage` may become; 0 or less: no limit
+  int64_t max_storage = 0;           // the limit for `storage`; 0 or less: no limit
   int64_t max_memory = 0;            // the same for `memory`
   uint64_t streams = 0, consumers = 0, messages = 0;
   uint64_t waiting = 0;                  // messages, over all consumers
   std::array<uint64_t, 5> refused{};     // as StreamSample::refused
   StorageRefusal storage_refusal{};      // the latest one
-  std::vector<ConsumerSample> behind{};  // the furthest first; those in trouble are among them
+  std::vector<ConsumerSample> behind{};  // most lag first; includes consumers with warnings
   std::vector<StreamSample> largest{};   // the largest first
-  std::vector<StreamSample> troubled{};  // they refuse messages or letters, or are damaged
+  std::vector<StreamSample> troubled{};  // damaged, or refusing messages or dead letters
   std::vector<StreamSample> outboxes{};  // the streams of outboxes
   std::string list_json = {};            // see write_list_of_streams()
 

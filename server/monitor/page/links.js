@@ -21,7 +21,7 @@ function outboxes(id, part, ...more) {
     part.outboxes, { column: 1, way: -1 }));
 }
 
-// A lag is known only while the front hears its hub, and is heard here.
+// A lag is known only while the front-end server reaches its hub, and its reports arrive here.
 function fronts(id) {
   if (!data.fronts.length) return "";
   const states = { up: "connected", down: "the link is down", stalled: "the hub does not answer", silent: "silent" };

@@ -54,7 +54,7 @@ const login = () => !safe()
 function decode(payload, cut = false) {
   try { return new TextDecoder("utf-8", { fatal: true }).decode(payload, { stream: cut }); } catch { return null; }
 }
-// By its text: JSON.parse() rounds large numbers, and changes the order of keys.
+// Formats the text itself, because JSON.parse() rounds large numbers, and changes the order of keys.
 function indented(json) {
   let depth = 0;
   const line = () => "\n" + "  ".repeat(Math.min(depth, 40));
@@ -183,7 +183,7 @@ views.live = () => {
     `<button class="main" type="submit">Publish</button><button type="button" id="request">Request a reply</button><button type="button" id="who">Who would get it?</button></form></section>${showResult()}${facts(strayFacts())}</div></div>`;
 };
 
-// ---- messages of a stream, by number: that takes them from nobody
+// ---- messages of a stream, read by sequence, which does not consume them
 const kNoMessage = 10037;
 async function askJetStream(what, body) {
   const { 0: answer, refused } = await nats.ask(`$JS.API.${what}`, JSON.stringify(body));
@@ -206,7 +206,7 @@ async function getMessages(stream, from, subject) {
       seq = m.seq + 1;
     }
   } else {
-    // Numbers without a message are left out, as far as it is worth it.
+    // Skips deleted messages, but tries at most 64 sequences.
     for (let seq = from, tries = 0; seq > 0 && tries < 8 && found.length < 8; seq -= 8, ++tries) {
       const some = await Promise.all(Array.from({ length: Math.min(8, seq) }, (_, i) => get({ seq: seq - i })));
       found.push(...some.filter(m => !m.error));

@@ -1,9 +1,9 @@
 "use strict";
-// Asks the broker, draws, and listens to the person in front.
+// Polls the broker, renders the page, and handles user input.
 const base = () => location.pathname.replace(/\/*$/, "/");
 const kListEvery = { streams: 10000, stream: 2000, clients: 5000, client: 2000, links: 2000 };
 
-// ---- draw: nodes stay where they are, so that focus, selection and scrolling do
+// ---- draw: existing nodes are reused, which preserves focus, selection and scroll position
 function morph(into, from) {
   const old = [...into.childNodes], fresh = [...from.childNodes];
   fresh.forEach((n, i) => {
@@ -55,7 +55,7 @@ async function ask() {
   if (asking || document.hidden) return;
   asking = true;
   const query = new URLSearchParams({ since: hour.last }), view = at.view, args = at.args.join("/");
-  // The second answer comes soon: rates are known from then on.
+  // Rates need two samples, so the second request follows quickly.
   const every = kListEvery[view] && (lists < 2 ? 2000 : kListEvery[view]);
   const wanted = every && (!listAt || !data || performance.now() - listAt > every - 500);
   if (wanted) {
@@ -81,14 +81,14 @@ async function ask() {
   clearTimeout(timer);
   timer = setTimeout(ask, view === at.view && args === at.args.join("/") ? 2000 : 0);
 }
-// A broker with many streams looks at them less often than it is asked, so rates go by the time of that look.
+// A broker with many streams scans them less often than the page polls, so rates use the time of the scan.
 function stamp(part) {
   for (const key of ["streams", "consumers", "clients", "accounts", "links"])
     if (Array.isArray(part[key])) for (const row of part[key]) row.seen = part.store_at ?? data.at;
 }
 function take(answer, withList) {
   if (data && data.server.id !== answer.server.id) { Object.assign(hour, { last: 0, rows: {} }); counters.clear(); }
-  // What a view other than the overview leaves out stays as it was.
+  // Responses for other views omit some fields, which keep their previous values.
   data = { ...data, ...answer };
   keepHour(answer.history);
   if (withList && !answer.list_skipped) {
@@ -101,7 +101,7 @@ function take(answer, withList) {
   forgetOldCounters();
 }
 
-// ---- where the person is
+// ---- navigation
 function go() {
   const [, view, ...args] = location.hash.split("/").map(part => { try { return decodeURIComponent(part); } catch { return part; } });
   at = { view: Object.hasOwn(views, view) ? view : "overview", args };
@@ -142,7 +142,7 @@ document.addEventListener("click", event => {
     draw();
   } else if (Object.hasOwn(clicks, event.target.id)) clicks[event.target.id]();
 });
-// A message that is open stays where it is.
+// Pause the list while a message is expanded, so that the message does not move.
 document.addEventListener("toggle", event => { if (event.target.open && at.view === "live" && !live.paused) clicks.pause(); }, true);
 document.addEventListener("submit", event => {
   event.preventDefault();
@@ -173,5 +173,5 @@ document.addEventListener("pointermove", event => {
   if (next !== cursor) { cursor = Math.min(kPoints - 1, Math.max(first, next)); draw(); }
 });
 
-try { document.documentElement.className = localStorage.getItem("pipit theme") ?? ""; } catch { /* as the system has it */ }
+try { document.documentElement.className = localStorage.getItem("pipit theme") ?? ""; } catch { /* use the system's theme */ }
 go();

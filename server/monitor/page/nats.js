@@ -4,12 +4,12 @@ class Nats {
   #socket; #rest = new Uint8Array(0); #lastSid = 0; #subscriptions = new Map(); #pongs = [];
   #inbox = "_INBOX." + crypto.getRandomValues(new Uint32Array(4)).join("");
   #requests = new Map(); #lastRequest = 0; #encoder = new TextEncoder(); #decoder = new TextDecoder();
-  #error = "";                              // the broker's first since the last PONG
+  #error = "";                              // the first error since the last PONG
   #inboxError = "";                         // why this user gets no answers
   // `onerror` gets the errors that no flush() waits for.
   info = {}; onend = () => {}; onerror = () => {};
 
-  // Resolves once the broker has let the user in.
+  // Resolves when the login has succeeded.
   static async open(url, credentials) {
     const client = new Nats();
     await client.#connect(url, credentials);
@@ -35,10 +35,11 @@ class Nats {
   }
 
   close() { this.onend = () => {}; this.#socket.close(); }
-  // Resolves with the broker's error to what was sent since the flush before; "": it has taken everything.
+  // Resolves with the broker's error for the commands since the previous flush, or with "".
   flush(commands = "") { return new Promise(resolve => { this.#pongs.push(resolve); this.#send(commands, "PING\r\n"); }); }
 
-  // `take` gets {subject, reply, headers, data}. `most`: no more than so many; 0: all.
+  // `take` receives {subject, reply, headers, data}. `most` limits the number of messages; 0 means
+  // no limit.
   subscribe(subject, take, most = 0) {
     const sid = ++this.#lastSid;
     this.#subscriptions.set(sid, take);

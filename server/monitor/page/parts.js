@@ -1,11 +1,11 @@
 "use strict";
-// What the page knows, and the parts that several views have.
+// The page's state, and components that several views share.
 const kPoints = 360;
 let data;                                   // the latest answer of /overviewz
-let list = {};                              // what it had for the view that is open
-let listAt = 0, lists = 0;                  // when that was, by its clock, and how many there were
+let list = {};                              // the list for the current view
+let listAt = 0, lists = 0;                  // when the list arrived, and how many lists have arrived
 let silentSince = 0;                        // the broker has not answered since then; 0: it does
-let at = { view: "overview", args: [] };    // what is open
+let at = { view: "overview", args: [] };    // the current view
 let cursor = kPoints - 1, filter = "";
 const hour = { last: 0, rows: {} };         // the points of the last hour, by row
 
@@ -21,7 +21,7 @@ function firstPoint() {
 }
 const ago = ms => Math.max(0, data.at - ms);
 
-// ---- the pace of what only counts up: from two answers
+// ---- rates, computed from two samples of a counter
 const counters = new Map();
 function pace(key, count, when) {
   const was = counters.get(key);
@@ -49,7 +49,7 @@ function keepHour(history) {
   hour.last = last;
 }
 
-// ---- why a consumer is where it is
+// ---- the status of a consumer
 function why(c) {
   const read = reading(c), lag = c.oldest ? ago(c.oldest) : 0;
   if (c.paused) return ["", "paused"];
@@ -72,7 +72,7 @@ function why(c) {
   return [lag > 300000 ? "warn" : "", "slower than messages arrive"];
 }
 const reading = c => pace(`read ${c.account} ${c.stream} ${c.name}`, c.delivered, c.seen);
-// What comes for a consumer: what it reads, and by how much more waits.
+// A consumer's arrival rate is its delivery rate plus the growth of its backlog.
 function arriving(c) {
   const key = `${c.account} ${c.stream} ${c.name}`;
   return pace(`arrive ${key}`, c.delivered + c.waiting, c.seen);
@@ -117,7 +117,7 @@ function state() {
     ok: data.clients ? `Nothing to do. Up for ${span(data.at - data.server.start)}.` : "Ready. No client is connected.",
   }[worst] ?? `${n} ${n === 1 ? "thing" : "things"} to do${n === 1 ? "" : ", the most urgent first"}.`;
   const word = `<strong role="status">${kWords[worst]}</strong>`;
-  // In other views one line says it, and leads here.
+  // Other views show a one-line summary that links to the overview.
   if (at.view !== "overview")
     return `<div id="state" class="${worst} small">${sign(worst)}${word}<span>${worst === "gone" || !n ? text
       : `${esc(reasons[0].what)}${n > 1 ? `, and ${n - 1} more` : ""}. <a href="${href()}">What to do</a>`}</span></div>`;

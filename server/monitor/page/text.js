@@ -2,8 +2,8 @@
 // Figures and names as text. A figure keeps its unit and its digits, so that it does not jump about.
 const GB = 2 ** 30, MB = 2 ** 20;
 const esc = text => String(text ?? "").replace(/[&<>"']/g, c => `&#${c.charCodeAt()};`);
-// Of users: it stays what it is, also where it is written from right to left. Marks that begin or end an isolate would
-// let its direction reach the text behind it. Only long words are broken, or a narrow table would break all.
+// Escapes and isolates user-supplied text, which may be right-to-left. Unicode isolate marks are replaced, because they would
+// change the direction of the following text. Only long words may wrap, or a narrow table would split every word.
 const own = text => `<bdi${/\S{13}/.test(text) ? ' class="long"' : ""}>${esc(text).replace(/[\u2066-\u2069\u2029]/g, "\ufffd")}</bdi>`;
 const num = n => n === undefined || n === null ? "–" : Math.round(n).toLocaleString("en");
 const figure = n => n < 1e7 ? num(n) : (n / 1e6).toFixed(1) + " M";  // 7 characters at most

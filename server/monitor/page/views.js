@@ -42,7 +42,7 @@ const consumerColumns = (...more) => [
   column("Read /s", reading, c => num(reading(c)), "n wideonly"),
   column("New /s", arriving, c => num(arriving(c)), "n wideonly"), ...more,
   column("Status", c => why(c)[1], c => { const [css, text] = why(c); return `<span class="${css}">${text}</span>`; })];
-// Of consumers with a key of job queues.
+// The table of consumers that use job queue settings.
 function jobs(consumers) {
   const count = (title, of, css = "n") => column(title, of, c => num(of(c)), css), rows = consumers.filter(c => c.dead_letters);
   const receiver = c => !c.receiver ? "–" : `<a href="${href("stream", c.account, c.receiver)}">${own(c.receiver)}</a>${

@@ -12,7 +12,8 @@ namespace pipit {
 
 class JetStreamReports final : public StreamReports {
  public:
-  // Both outlive the reactors. JetStream's threads may still use `broker` when this is gone.
+  // Both arguments outlive the reactors. JetStream's threads may use `broker` after this object is
+  // destroyed.
   JetStreamReports(Broker& broker, js::JetStream& jetstream)
       : broker_(broker), jetstream_(jetstream) {}
 

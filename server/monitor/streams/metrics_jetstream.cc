@@ -22,7 +22,7 @@
 namespace pipit {
 namespace {
 
-// Labels take more memory than figures, so those of streams and consumers are made for each sample.
+// Labels need more memory than values, so stream and consumer labels are formatted for each sample.
 struct AccountMetrics {
   std::string labels, server_name;
   js::Usage usage;
@@ -42,7 +42,7 @@ struct FollowerMetrics {
   js::FollowReport progress;
 };
 
-// Of a stream that is being deleted nothing is known.
+// The store returns errors for a stream that is being deleted.
 template <class T>
 T known(const Result<T>& result) {
   return result ? result.value() : T{};
@@ -52,7 +52,8 @@ struct AllOfJetStream {
   std::deque<AccountMetrics> accounts;
   std::deque<StreamMetrics> streams;
   std::deque<ConsumerMetrics> consumers;
-  // Those of them that have given up messages or have a key of job queues, and the latter alone.
+  // `job_queues` has the consumers with job queue settings. `failing` also has those with messages
+  // that reached max_deliver.
   std::deque<ConsumerMetrics> failing, job_queues;
   std::deque<FollowerMetrics> sources, mirrors;
 
@@ -268,7 +269,7 @@ void write_job_queues(MetricWriter& out, const AllOfJetStream& all) {
   });
 }
 
-// What only Pipit tells: of the store, its disk, and the messages that streams have refused.
+// Pipit's own metrics for the store, its disk and refused messages.
 void write_store(MetricWriter& out, const MonitorInput& in, const std::string& labels) {
   const auto write = [&](const char* name, const char* help, auto value,
                          MetricType type = MetricType::gauge) {
@@ -296,7 +297,7 @@ void write_store(MetricWriter& out, const MonitorInput& in, const std::string& l
         "Number of times that a publisher was paused until the disk had caught up", waits);
   if (in.status.overview == nullptr) return;
   const Overview::Picture& seen = in.status.overview->latest();
-  if (seen.store.disk_size == 0) return;  // nothing was looked at yet
+  if (seen.store.disk_size == 0) return;  // there is no sample yet
   write("disk_size_bytes", "Size of the store's disk", seen.store.disk_size);
   write("disk_free_bytes", "Free space on the store's disk", seen.store.disk_free);
   if (seen.disk_full_in_ns >= 0)

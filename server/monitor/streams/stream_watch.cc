@@ -32,19 +32,20 @@ int64_t refused_ns(const js::StreamSetup& stream, Why why) {
   return at ? net::unix_clock_ns() - (Instant(net::monotonic_clock_ns()) - at) : 0;
 }
 
-// The consumers of which the first waiting message is read, and that are judged: those furthest behind.
+// The number of consumers with the most lag that are checked. Each check reads the oldest pending
+// message.
 constexpr size_t kJudged = 64;
-constexpr size_t kSuspects = 16;  // of each kind, that are judged in addition
-// With more consumers that nobody reads, a stream keeps messages for people who are away.
+constexpr size_t kSuspects = 16;  // additional checks for each kind of suspect
+// A stream with more idle consumers than this is assumed to keep messages for offline users.
 constexpr uint64_t kUnreadMost = 20;
 constexpr size_t kSubjectsShown = 4;
 constexpr size_t kTroubledMost = 16;
-constexpr size_t kCandidatesMost = 2048;  // that are held at a time
+constexpr size_t kCandidatesMost = 2048;  // kept in memory at a time
 constexpr size_t kStreamsAtOnce = 32;     // between two calls of let_reactors_run()
 
-// With no free core, a look runs on the core of a reactor, which then waits. So it sleeps between its steps, each of which
-// takes at most half a millisecond with 1,000 streams. After a mere yield the kernel may run the look again, and a low
-// priority would not do: a look takes locks that reactors need.
+// Without a free core, a scan displaces a reactor. It therefore sleeps between steps, which take at
+// most half a millisecond with 1,000 streams. After a mere yield, the kernel may resume the scan. A
+// low priority would be harmful, because the scan takes locks that reactors need.
 void let_reactors_run() { std::this_thread::sleep_for(std::chrono::microseconds(50)); }
 
 bool has_text(const js::StreamSetup& stream, const std::string& account, const std::string& text) {
@@ -168,7 +169,7 @@ void keep_first(std::vector<T>& all, size_t most, Order order) {
 
 }  // namespace
 
-// A consumer for which messages wait, or that gave some up.
+// A consumer that has a backlog, or messages that reached max_deliver.
 struct StreamWatch::Candidate {
   js::SetupRef stream;
   js::ConsumerStats stats;
@@ -225,7 +226,7 @@ void StreamWatch::keep_for_judging(std::vector<Candidate>& all, size_t most) {
   all.erase(kept, all.end());
 }
 
-// The message may lie far behind next_seq where others are filtered out, so it is read only once.
+// With a filter, the message may be far beyond next_seq, so its time is cached.
 int64_t StreamWatch::oldest_of(const Candidate& candidate, Note& note) const {
   const uint64_t from = std::max(first_waiting(candidate.stats), candidate.of->first_seq);
   if (note.oldest_ns != 0 && note.next_seq == from) return note.oldest_ns;
@@ -387,7 +388,7 @@ void StreamWatch::look_at(js::StreamStats& seen, StreamSample& stream,
     if (candidates.size() - first > kCandidatesMost)
       keep_for_judging(candidates, first + kCandidatesMost / 2);
   }
-  // They belong to people who are away, and must not hide the others.
+  // These consumers belong to offline users, and must not displace the others.
   if (stream.unread_consumers > kUnreadMost && !now.one_stream)
     std::erase_if(candidates, [&stream](const Candidate& each) {
       return each.is_unread && each.of == &stream;

@@ -1,5 +1,5 @@
-// StreamWatch: looks at all streams and consumers, again and again, and tells which ones need attention. It remembers a
-// little about the consumers that are furthest behind, because some faults show only over time.
+// StreamWatch scans all streams and consumers periodically, and reports those that need attention.
+// It keeps state for the consumers with the most lag, because some problems show only over time.
 //
 // look() is called by one thread at a time, which may wait for reactors and the disk.
 #pragma once
@@ -24,7 +24,7 @@ class StreamWatch {
                    int64_t now_ns);
 
  private:
-  // Of a consumer that is behind.
+  // One measurement of a lagging consumer.
   struct Sample {
     int64_t at_ns = 0;
     uint64_t waiting = 0, next_seq = 0, first_seq = 0;
@@ -33,8 +33,8 @@ class StreamWatch {
   struct Note {
     uint64_t next_seq = 0;  // oldest_ns is the time of the first message from there on
     int64_t oldest_ns = 0;
-    int64_t full_since_ns = 0;  // 0: it may have more unacknowledged messages
-    int64_t full_acked_ns = 0;  // when the latest acknowledgement had come by then
+    int64_t full_since_ns = 0;  // when max_ack_pending was reached; 0: it is not reached
+    int64_t full_acked_ns = 0;  // the time of the latest acknowledgement at that point
     Sample before, latest;      // `before` is at least a minute old; 0: there is none yet
     Backlog backlog;            // is kept until the stream has removed it
     uint64_t misses = 0;        // backlogs in a row that were removed with unread messages

@@ -24,7 +24,7 @@ void AccountService::stop_listening() {
 
 void AccountService::publish_in(Account& account, std::string_view subject,
                                 std::string_view payload) {
-  // The name of an account may have a blank, which no subject has.
+  // An account name may contain whitespace, which is invalid in a subject.
   if (subscriber_ != nullptr && subject.find_first_of(" \t\r\n") == subject.npos)
     reactor_.delivery().publish_in(account, subject, payload);
 }

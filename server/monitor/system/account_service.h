@@ -1,5 +1,5 @@
-// AccountService: where the server itself takes part in the traffic of one account: it hears requests and
-// answers them, and publishes events. On reactor 0. There may be 10,000, most of which nobody ever knocks at.
+// AccountService handles the server's own messaging in one account: it receives requests, replies,
+// and publishes events. It runs on reactor 0. There may be 10,000 instances, most of them idle.
 #pragma once
 #include <atomic>
 #include <cstdint>
@@ -14,25 +14,27 @@ namespace pipit {
 class Reactor;
 class ServerSubscriber;
 
-// A request, as it came; the texts are its own.
+// A request that owns copies of its strings.
 struct SystemRequest {
   std::string reply, body;
-  uint64_t from = 0;  // the cid of who asks
+  uint64_t from = 0;  // the requester's cid
 };
 
 class AccountService {
  public:
-  // On the reactor, or before that runs. `subscriber` becomes null when that closes.
+  // Call it on the reactor, or before the reactor runs. `subscriber` becomes null when the reactor
+  // closes.
   AccountService(Reactor& reactor, ServerSubscriber* const& subscriber, Account& account)
       : reactor_(reactor), subscriber_(subscriber), account_(account) {}
   AccountService(const AccountService&) = delete;
 
   const Account& account() const { return account_; }
-  // The subscriber hears what is published to `subject`, a static text, from now on. Once is enough.
+  // Subscribes the server to `subject`, which must be a static string. One call per subject is
+  // enough.
   void listen(std::string_view subject);
   // Undoes all calls of listen().
   void stop_listening();
-  // Nothing, once the reactor closes. Not inside a delivery.
+  // Does nothing once the reactor is closing. Do not call it during a delivery.
   void publish(std::string_view subject, std::string_view payload) {
     publish_in(account_, subject, payload);
   }
@@ -46,7 +48,7 @@ class AccountService {
   ServerSubscriber* const& subscriber_;
   Account& account_;
   std::vector<std::string_view> heard_;
-  std::atomic<size_t> subscriptions_{0};  // as many as heard_
+  std::atomic<size_t> subscriptions_{0};  // the size of heard_
 };
 
 }  // namespace pipit

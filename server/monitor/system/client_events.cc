@@ -77,7 +77,7 @@ bool ClientEvents::wanted() const {
 }
 
 void ClientEvents::client_changed(Kind kind, ConnectionSnapshot client, const UserJwtFacts* jwt) {
-  if (kind == Kind::connected) return;  // who it is will be known later
+  if (kind == Kind::connected) return;  // the client has not logged in yet
   broker_.reactors[0]->mailbox().post(
       [this, kind, client = std::move(client), facts = jwt == nullptr ? UserJwtFacts() : *jwt] {
         tell_client(kind, client, facts);

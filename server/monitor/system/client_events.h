@@ -1,5 +1,5 @@
-// ClientEvents: tells the system account of clients that come and go, how many each account has, and how
-// the server does. Nothing is gathered while nobody listens there.
+// ClientEvents publishes connect and disconnect events, connection counts and server statistics in
+// the system account. It collects nothing while that account has no listeners.
 #pragma once
 #include <atomic>
 #include <cstdint>
@@ -22,7 +22,7 @@ class ClientEvents final : public SystemEvents {
   ClientEvents(StatusSources& status, ServerStamp& stamp);
   ~ClientEvents() override;
 
-  // [reactor 0, or before it runs] Where to tell of it.
+  // [reactor 0, or before it runs] Sets the service that publishes the events.
   void use(AccountService& responder);
   // [reactor 0] Publishes the event "LAMEDUCK" or "SHUTDOWN". No event follows "SHUTDOWN".
   void tell_end(std::string_view what);
@@ -53,10 +53,10 @@ class ClientEvents final : public SystemEvents {
   Broker& broker_;
   ServerStamp& stamp_;
   std::atomic<AccountService*> system_{nullptr};
-  std::set<const Account*> changed_;  // whose connections are to be told
+  std::set<const Account*> changed_;  // accounts with unpublished connection counts
   bool is_collecting_ = false;        // tell_accounts() waits for a snapshot
   MemberTimer<ClientEvents> timer_;
-  int64_t interval_ns_ = 0;  // of statistics; 0: nobody is there to listen
+  int64_t interval_ns_ = 0;  // between statistics events; 0: there are no listeners
   int64_t told_accounts_ns_ = 0;
   bool are_stats_due_ = false;  // tell_stats_soon() has armed the timer
   int64_t links_ = 0;           // of the system account, at its last change

@@ -1,5 +1,5 @@
-// RequestOptions: what a request in the system account says in its body: which servers are meant, and
-// the parameters of a monitoring page. Names and faults are those of nats-server.
+// RequestOptions is the parsed body of a system account request: a server filter, and the
+// parameters of a monitoring page. Field names and errors match nats-server's.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -13,9 +13,9 @@ namespace pipit {
 struct Settings;
 
 struct RequestOptions {
-  // Which servers answer: all that it is said of.
+  // Only servers that match all of the given fields reply.
   std::string server_name, cluster, host, domain;
-  bool exact_match = false;  // else a part of a name is enough
+  bool exact_match = false;  // false: a substring matches
   std::vector<std::string> tags;
 
   MonitorQuery query;
@@ -25,7 +25,7 @@ struct RequestOptions {
   bool means(const Settings& settings) const;
 };
 
-// Empty, or why `body` cannot be read. An empty one says nothing.
+// Returns a parse error, or an empty string. An empty body sets no options.
 std::string read_request_options(MonitorPage page, std::string_view body, RequestOptions& out);
 
 }  // namespace pipit

@@ -10,7 +10,7 @@
 namespace pipit {
 namespace {
 
-// Clients are counted from 1 on.
+// Client ids start at 1, and never reach this value.
 constexpr uint64_t kOwnNumber = uint64_t{1} << 63;
 
 }  // namespace

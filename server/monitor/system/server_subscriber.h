@@ -1,9 +1,9 @@
-// ServerSubscriber: the one endpoint by which the server hears what is published to it, in however many accounts. It has
-// no subscriptions of its own: its SubRefs name the account that a message came from.
+// ServerSubscriber is the single endpoint that receives messages for the server in all accounts. It
+// has no subscription records: each SubRef identifies the account of the message.
 //
 // On reactor 0, which owns it.
 //
-// Rejected: an endpoint for each account, which costs 2 KB each and a check in every turn.
+// One endpoint per account would cost 2 KB each, and a check in every event loop iteration.
 #pragma once
 #include <functional>
 #include <string_view>
@@ -15,11 +15,12 @@ namespace pipit {
 
 class ServerSubscriber final : public InternalEndpoint {
  public:
-  // Asked for each message: is it for the server? Inside the delivery: it may keep a copy, and do nothing
-  // else. `account` is an Account::index.
+  // Returns whether the server accepts the message. It runs during the delivery, so it may only
+  // copy the message. `account` is an Account::index.
   using Take = std::function<bool(uint32_t account, const js::HostMessage& message)>;
 
-  // Before the reactor runs. `closed` is the last call, when that closes.
+  // Call it before the reactor runs. `closed` is the last callback, and runs when the reactor
+  // closes.
   static ServerSubscriber& open(Reactor& reactor, Take take, std::function<void()> closed);
   ServerSubscriber(Reactor& reactor, uint32_t slot, Take take, std::function<void()> closed);
 

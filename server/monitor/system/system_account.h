@@ -1,5 +1,5 @@
-// SystemAccount: what the server has to do with accounts by messages: it answers requests in each, and
-// tells the system account what happens. One for a server, on reactor 0.
+// SystemAccount answers the requests for the server in every account, and publishes events in the
+// system account. Each server has one, on reactor 0.
 #pragma once
 #include <string_view>
 #include <vector>
@@ -16,7 +16,7 @@ class SystemAccount {
   ~SystemAccount();
   SystemAccount(const SystemAccount&) = delete;
 
-  // At first before the reactors run, then after each reload.
+  // Call it before the reactors run, and after each reload.
   void take_settings();
   void drop_accounts(const std::vector<Account*>& removed) { services_.close_doors(removed); }
   // Publishes the event "LAMEDUCK" or "SHUTDOWN".

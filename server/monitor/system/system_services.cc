@@ -32,7 +32,7 @@ constexpr size_t kMemoryOfBodyByte = 8;  // in a list of short names
 
 }  // namespace
 
-// A request that is being answered. Copied into what waits for the answer.
+// A request in progress. Callbacks capture copies of it.
 struct SystemServices::Question {
   AccountService* responder;
   const Service* service;
@@ -51,7 +51,8 @@ struct SystemServices::Service {
 struct SystemServices::Table {
   using S = SystemServices;
   using P = MonitorPage;
-  // Behind $SYS.REQ.SERVER.PING. and $SYS.REQ.SERVER.<id>. The first one also answers $SYS.REQ.SERVER.PING itself.
+  // Suffixes of $SYS.REQ.SERVER.PING and $SYS.REQ.SERVER.<id>. The first service also answers
+  // $SYS.REQ.SERVER.PING itself.
   static constexpr Service kOfServer[] = {
       {"STATSZ", &S::page, P::statsz},     {"IDZ", &S::identity},
       {"VARZ", &S::page, P::varz},         {"SUBSZ", &S::page, P::subsz},
@@ -65,7 +66,7 @@ struct SystemServices::Table {
   // Commands to one server only.
   static constexpr Service kOrders[] = {
       {"KICK", &S::kick}, {"LDM", &S::lame_duck}, {"RELOAD", &S::reload}};
-  // Behind $SYS.REQ.ACCOUNT.<account>.
+  // Suffixes of $SYS.REQ.ACCOUNT.<account>.
   static constexpr Service kOfAccount[] = {
       {"CONNZ", &S::page, P::connz},         {"STATZ", &S::page, P::accstatz},
       {"SUBSZ", &S::page, P::subsz},         {"LEAFZ", &S::page, P::leafz},
@@ -155,15 +156,16 @@ SystemServices::Route SystemServices::find(const AccountService& responder, bool
   return {Table::find(Table::kOfAccount, rest), is_system ? std::string() : own};
 }
 
-// Inside the delivery.
+// Runs during the delivery.
 bool SystemServices::take(AccountService& responder, const js::HostMessage& message) {
   Reactor& home = *broker_.reactors[0];
   if (message.subject.starts_with(kJetStreamApi)) {
     if (broker_.streams == nullptr) return false;
-    if (account_has_jetstream(broker_, responder.account().name)) return false;  // since a reload
+    if (account_has_jetstream(broker_, responder.account().name))
+      return false;  // enabled by a reload
     if (shares_api_with_hub(broker_.options, responder.account().name)) return false;
-    // Another account's JetStream answers, to what it exports. Nobody answers the rest: clients take
-    // that for missing rights, and go on.
+    // Another account's JetStream answers the subjects that it exports. The remaining requests get
+    // no reply, which clients treat as a missing permission.
     if (responder.account().imports_service(message.subject) ||
         responder.account().imports_service("$JS.API.INFO"))
       return false;
@@ -195,7 +197,7 @@ void SystemServices::answer(AccountService& responder, const Route& route,
       {},
       request.from,
       sizeof(Question) + request.reply.size() + kMemoryOfBodyByte * request.body.size()};
-  // Statistics without a reply go to all who listen to them.
+  // Without a reply subject, the statistics are published as an event.
   if (request.reply.empty()) {
     if (route.service != Table::kOfServer) return;
     question.reply = "$SYS.SERVER." + broker_.server_id + ".STATSZ";
@@ -313,7 +315,7 @@ void SystemServices::health(const Question& question) {
 
 void SystemServices::no_groups(const Question& question) { reply(question, "{}"); }
 
-// Silence would be taken for missing rights.
+// Without a reply, the client would assume a missing permission.
 void SystemServices::not_built(const Question& question) {
   refuse(question, 501, "pipit does not have " + std::string(question.service->name));
 }
@@ -361,7 +363,7 @@ void SystemServices::lame_duck(const Question& question) {
       });
 }
 
-// Files are read, and reactors waited for: on a thread of its own.
+// A reload reads files and waits for reactors, so it runs on its own thread.
 void SystemServices::reload(const Question& question) {
   const auto& reload = broker_.options.on_reload;
   if (!reload)

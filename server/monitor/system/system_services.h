@@ -1,8 +1,8 @@
-// SystemServices: what the server answers to messages. Who is in the system account may ask for every
-// monitoring page, close clients and reload the configuration; all others may ask who they are, and who
-// else is in their account. Subjects and answers are those of nats-server.
+// SystemServices answers $SYS requests. Users of the system account may request every monitoring
+// page, disconnect clients and reload the configuration. Other users may query their own identity
+// and their account's connections. Subjects and replies match nats-server's.
 //
-// On reactor 0. Requests are answered behind the turn that brought them.
+// It runs on reactor 0, and answers a request after the event loop iteration that delivered it.
 #pragma once
 #include <array>
 #include <atomic>
@@ -34,15 +34,16 @@ struct HostMessage;
 class SystemServices {
  public:
   SystemServices(StatusSources& status, ServerStamp& stamp, ClientEvents& events);
-  // Waits for a reload under way.
+  // Waits for a reload in progress.
   ~SystemServices();
   SystemServices(const SystemServices&) = delete;
 
-  // At first, before the reactors run; then whenever a reload may have brought accounts.
+  // Subscribes in each account. Call it before the reactors run, and whenever a reload may have
+  // added accounts.
   void open_doors();
   // Ends the subscriptions in these accounts, until open_doors() finds them defined again.
   void close_doors(const std::vector<Account*>& removed);
-  // That of the system account.
+  // The service of the system account.
   AccountService& system() { return *system_; }
 
  private:
@@ -51,10 +52,10 @@ class SystemServices {
   struct Table;  // of all services
   struct Route {
     const Service* service = nullptr;
-    std::string account;  // that it is about; empty: the server
+    std::string account;  // the target account; empty: the server
   };
 
-  // Under `memory_limit`, the questions of one queue have their pages gathered one by one.
+  // With `memory_limit`, each queue builds one response at a time.
   struct PageQueue {
     std::list<Question> waiting;
     MemoryCharge charge;                 // of `waiting`; it gets its owner with the first question
@@ -80,7 +81,7 @@ class SystemServices {
   void gather(Question question, PageQueue* queue);
   void reply_with_page(const Question& question, PageText& text);
 
-  // An answer up to its stamp, without the closing brace.
+  // Returns the start of a reply, up to the server stamp and without the closing brace.
   std::string begin_answer();
   // `data`: JSON; empty: there is none.
   void reply(const Question& question, std::string_view data);
@@ -93,7 +94,8 @@ class SystemServices {
   ServerSubscriber* subscriber_;                             // null: the reactor closes
   std::vector<std::unique_ptr<AccountService>> by_account_;  // by Account::index
   AccountService* system_ = nullptr;
-  // For the system account's figures, for its lists, and for other accounts. So none of them keeps the others waiting.
+  // Separate queues for the system account's statistics, its lists, and other accounts, so that
+  // they do not delay each other.
   std::array<PageQueue, 3> page_queues_;
   std::atomic<bool> reloads_{false};
   std::thread reload_thread_;
