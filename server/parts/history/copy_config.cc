@@ -13,7 +13,7 @@
 namespace pipit::fronts {
 namespace {
 
-constexpr const char* kSubjectsKey = "pipit.origin.subjects";  // each is followed by a blank
+constexpr const char* kSubjectsKey = "pipit.origin.subjects";  // each is followed by a space
 constexpr const char* kOtherSubjectsKey = "pipit.origin.other_subjects";
 constexpr const char* kCompleteKey = "pipit.copy.complete";
 constexpr const char* kMaxBytesKey = "pipit.origin.max_bytes";
@@ -46,7 +46,8 @@ js::StreamConfig copy_config(const js::StreamConfig& origin, int64_t created_ns,
   copy.storage = origin.storage;
   copy.compression = origin.compression;
   // After a deletion a full origin has room for new messages, which may arrive here before the deletion is known. Without
-  // spare room the copy would remove its oldest ones for them. That of max_bytes is small, because the store reserves it.
+  // headroom, the copy would evict its oldest messages. The headroom for max_bytes is small,
+  // because the store reserves it.
   copy.max_msgs = raised_limit(origin.max_msgs, origin.max_msgs);
   copy.max_bytes = raised_limit(origin.max_bytes, origin.max_bytes / 4);
   if (origin.max_bytes > 0) copy.metadata[kMaxBytesKey] = std::to_string(origin.max_bytes);
@@ -54,7 +55,7 @@ js::StreamConfig copy_config(const js::StreamConfig& origin, int64_t created_ns,
   copy.max_msgs_per_subject = origin.max_msgs_per_subject;
   copy.allow_msg_ttl = origin.allow_msg_ttl;
   copy.allow_rollup = origin.allow_rollup;
-  // A client that deleted a message here would be told of success, and all other fronts would keep it.
+  // A deletion from the copy would succeed, but all other front-end servers would keep the message.
   copy.deny_delete = true;
   copy.deny_purge = !origin.allow_rollup;  // rollups need purges
   copy.metadata[js::kOriginCreatedKey] = std::to_string(created_ns);

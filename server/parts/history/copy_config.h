@@ -1,5 +1,6 @@
-// The configuration of a copy: the mirror that a front keeps of a stream in `history`. Its metadata say what pages need to know
-// of the origin, so that the front can serve it after a restart without its hub. Pure.
+// Pure functions for the configuration of a copy, which is a front-end server's mirror of a stream
+// in `history`. Its metadata describes the origin stream, so that the server can serve the copy
+// after a restart without its hub.
 #pragma once
 #include <cstdint>
 #include <string_view>
@@ -12,11 +13,12 @@ namespace pipit::fronts {
 js::StreamConfig copy_config(const js::StreamConfig& origin, int64_t created_ns,
                              std::string_view hub_api, bool is_complete);
 
-// The Unix time at which the origin was created; 0: the stream is no copy. The other functions are for copies only.
+// The origin's creation time in Unix nanoseconds, or 0 if the stream is not a copy. The other
+// functions apply only to copies.
 int64_t origin_created_ns(const js::StreamConfig& config);
 // Lowers max_bytes to that of the origin. False: nothing has changed.
 bool drop_spare_bytes(js::StreamConfig& config);
-// True once it has had all that the origin had when the copy began.
+// True once the copy has received every message that the origin had when copying started.
 bool is_complete_copy(const js::StreamConfig& config);
 // Whether the origin listens to a subject that `pattern` matches.
 bool origin_listens_to(const js::StreamConfig& config, std::string_view pattern);

@@ -41,7 +41,7 @@ struct HistorySubscription : HistoryReader {
   const SubscriptionRecord* record = nullptr;
   uint64_t stream_id = 0;  // of the stream that `position` belongs to; 0: not known
   std::vector<std::shared_ptr<HistorySource>> awaited;  // while it has no stream
-  bool has_start = true;  // false: it begins at the end of the stream, once that is here
+  bool has_start = true;  // false: start at the end of the stream, once it is available
   js::SetupRef ahead_of;  // the copy that has not reached `position` yet; null: none
   int64_t ahead_since_ns = 0;
   int64_t placed_ns = 0;  // monotonic: when `position` was given, or last accepted for a stream
@@ -111,7 +111,8 @@ class History final : public HistoryService {
     for (const auto& [key, why] : refused) end_with(key, why);
   }
 
-  // A reload changes the rights first, and on_settings() follows. A new JWT changes only the rights.
+  // A reload changes the permissions, and then calls on_settings(). A new JWT changes only the
+  // permissions.
   void on_rights(Endpoint& client, const SubscriptionRecord& sub) override {
     if (!review(*readers_.at({client.slot(), sub.slot}), true).empty()) review_all_soon();
   }
@@ -159,7 +160,7 @@ class History final : public HistoryService {
                                    proto::quoted(asked.inner) + " waits for it");
   }
 
-  // Moves the reader to the stream that it should read now. Returns why it may read none.
+  // Moves the reader to the stream that it should read now. Returns an error if there is none.
   std::string review(HistorySubscription& reader, bool has_other_rights) {
     const ServedSubject asked = ServedSubject::of_subscription(reader.record->subject());
     StreamChoice choice = choose_stream(reactor_.broker(), *reader.client, asked);
@@ -208,7 +209,8 @@ class History final : public HistoryService {
       is_beyond_end = reach == CopyReach::nowhere;
     }
     if (is_other || is_beyond_end) {
-      // All messages of another stream are new to the reader. Beyond the end, a page needs a message to learn of it.
+      // All messages of a replaced stream are new to the reader. A reader beyond the end gets the
+      // last message, whose header reports the reset.
       const bool from_start = is_other || (has_waited && !of_copy);
       reader.position = from_start ? 0 : state.last_seq;
       reader.count = from_start || is_event_stream(asked) ? 0 : 1;

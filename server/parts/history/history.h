@@ -1,5 +1,5 @@
-// History: stored messages by subscribing, for the subjects of server/broker/served_subject.h. It needs no consumer, and
-// stores nothing.
+// History delivers stored messages to subscriptions on the subjects of
+// server/broker/served_subject.h. It needs no consumer, and stores nothing.
 //
 //   history.cc         the subscriptions of one reactor, and the stream that each of them reads (stream_choice.h)
 //   history_source.h   sends the messages of one stream: first from the store, then as they are committed (stream_tail.h)
@@ -39,7 +39,7 @@ class HistoryService : public SubscriptionService {
   virtual EventsRefusal refusal_of_events(Endpoint& client, const std::string& stream) const = 0;
 };
 
-// Before the reactor runs.
+// Installs the history service. Call it before the reactor runs.
 void serve_history(Reactor& reactor);
 // [that reactor] Logs a warning for each stream in `history` that neither exists nor is about to be created or copied.
 void warn_of_missing_streams(Reactor& reactor);

@@ -20,11 +20,11 @@ class HistoryMeter {
 
   // The nanoseconds until the client may get its messages from the sequence `first` to `last`; 0: now.
   int64_t wait_ns(uint64_t first, uint64_t last) const;
-  // It was sent those of this range, which were so many messages and bytes.
+  // Records that the client was sent this range, with the given message and byte counts.
   void count(uint64_t first, uint64_t last, size_t messages, size_t bytes) const;
 
  private:
-  Admission* const admission_;  // null: the client is in the process, and has no rate
+  Admission* const admission_;  // null for an in-process client, which has no rate limit
   const uint64_t subject_;      // as in HistoryRange
 };
 

@@ -31,9 +31,11 @@ struct HistoryReader;
 using WaitingReaders = std::multimap<std::tuple<uintptr_t, uint32_t, uint64_t, int64_t>,
                                      HistoryReader*, std::greater<>>;
 
-// One subscription. Owned by a shared_ptr; the owner calls HistorySource::remove() before it lets go.
+// One subscription. A shared_ptr owns it, and the owner must call HistorySource::remove() before
+// releasing it.
 struct HistoryReader : std::enable_shared_from_this<HistoryReader>, net::Timer {
-  // blocked: its client has no room. paced: its timer waits for the client's HistoryAllowance, or for a disk that has failed.
+  // blocked: the client's send buffer is full. paced: the timer waits for the client's
+  // HistoryAllowance, or to retry a failed read.
   enum class Step : uint8_t { detached, waiting, reading, blocked, paced, live };
 
   ~HistoryReader() override;
@@ -49,9 +51,9 @@ struct HistoryReader : std::enable_shared_from_this<HistoryReader>, net::Timer {
   bool wants_start = false;  // an event stream that has to learn its position
   bool wants_mark = false;   // it has asked for the caught-up marker, which is not sent yet
 
-  // Of the HistorySource.
+  // HistorySource manages the following members.
   Step step = Step::detached;
-  bool was_live = false;  // so what it reads from the store is new, and no history
+  bool was_live = false;  // later reads do not count against the history allowance
   uint32_t count = 0;     // as in js::HistoryQuery
   uint32_t place = 0;     // live: its index in the feed; reading: the number of the read
   CatchUp catch_up;
@@ -71,9 +73,9 @@ class HistorySource final : public StreamTail {
   void add(HistoryReader& reader, std::string_view subject, bool for_events,
            std::shared_ptr<const PermissionSet> rights);
   static void remove(HistoryReader& reader);
-  // Its client may have room again.
+  // Call it when the client's send buffer may have space again.
   static void resume(HistoryReader& reader);
-  // Null: it is detached.
+  // Returns null if the reader is detached.
   static HistorySource* of(const HistoryReader& reader);
 
  private:

@@ -120,7 +120,7 @@ void OlderMessages::request(Endpoint& client, const ServedSubject& asked, std::s
   query.position = std::max<uint64_t>(asked.sequence, 1) - 1;
   query.count = to_size(asked.count);
   query.backwards = true;
-  // As JSON, a byte may take six.
+  // JSON escaping can turn one byte into six.
   query.max_bytes = std::min(kMaxBytes, to_size(reactor_.settings().options.max_pending / 8 + 1));
   requests_.push_back({++last_number_, client.origin(), &client.account(), client.rights().shared(),
                        std::string(reply), std::move(choice.stream), std::move(query)});

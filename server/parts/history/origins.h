@@ -1,5 +1,5 @@
-// Origins: what the hub last said of the streams that this server copies. The front writes it, and history reads it on all
-// reactors. Any thread.
+// Origins caches the hub's latest state of each stream that this server copies. The fronts part
+// writes it, and history reads it on all reactors. Any thread.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -15,7 +15,7 @@ struct Account;
 namespace pipit::fronts {
 
 struct OriginState {
-  int64_t asked_ns = 0;    // monotonic: it was so at this time or later; 0: nothing is known
+  int64_t asked_ns = 0;    // monotonic time of the request to the hub; 0: the state is unknown
   int64_t created_ns = 0;  // Unix time; 0: the hub has no such stream
   uint64_t last_seq = 0;
   uint64_t newest_seq = 0;  // the hub has deleted the messages after this one
@@ -25,8 +25,8 @@ struct OriginState {
 
 // How far pages can rely on a copy.
 struct CopyCondition {
-  std::string fault;        // why it does not follow the hub; empty: it does, or the line is down
-  bool is_blocked = false;  // that fault keeps new messages from it, and will not pass by itself
+  std::string fault;        // why copying fails; empty if it works, or if the link is down
+  bool is_blocked = false;  // the error blocks new messages, and is not transient
   bool has_gap = false;     // it lacks messages before its last one
   // Monotonic. A position from before this time may belong to messages that the hub has lost.
   int64_t rewound_ns = 0;
@@ -34,12 +34,13 @@ struct CopyCondition {
 
 class Origins {
  public:
-  // `ask` is called with a lock, on any thread, and has the hub asked soon. It is not called again before the next set().
+  // `ask` must schedule a request to the hub. It runs on any thread with the lock held, and at most
+  // once until the next set().
   void add(const Account& account, const std::string& stream, std::function<void()> ask);
   void remove(const Account& account, const std::string& stream);
   void set(const Account& account, const std::string& stream, const OriginState& state);
 
-  // Also has the hub asked, unless the state is of `since_ns` or later.
+  // Also schedules a request to the hub if the state is older than `since_ns`.
   OriginState get(const Account& account, const std::string& stream, int64_t since_ns = 0);
 
   void set_condition(const Account& account, const std::string& stream, CopyCondition condition);

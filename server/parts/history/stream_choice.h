@@ -39,26 +39,28 @@ StreamChoice choose_stream(const Broker& broker, Endpoint& client, const ServedS
 bool awaits_copy(const Broker& broker, const Account& account, const StreamChoice& choice);
 // True for the copy that a front keeps of a stream of its hub.
 bool is_copy(const Account& account, const js::StreamSetup& stream);
-// All is in order for a stream that this server does not copy.
+// Returns a healthy condition for a stream that this server does not copy.
 fronts::CopyCondition condition_of_copy(const Broker& broker, const Account& account,
                                         const std::string& stream);
 
-// Whether a copy has all that a page has seen, which may come from another front.
+// Whether a copy has reached a page's position, which the page may have from another front-end
+// server.
 enum class CopyReach : uint8_t {
   reached,
   behind,  // or the hub has not answered yet
   nowhere  // the hub itself does not have that position
 };
-// `stream_id`: of the stream that `position` belongs to; 0: not known. Only what the hub says after the monotonic time
-// `since_ns` counts, and it is asked if need be. Nobody calls back, so callers poll.
+// `stream_id` identifies the stream of `position`, or is 0 if unknown. Only hub state from after
+// the monotonic time `since_ns` counts, and the function requests it if necessary. There is no
+// callback, so callers poll.
 CopyReach reach_of_copy(const Broker& broker, const Account& account, const js::StreamSetup& copy,
                         uint64_t stream_id, uint64_t position, int64_t since_ns);
 
 inline bool is_event_stream(const ServedSubject& asked) { return !asked.stream.empty(); }
-// It stays the same over updates and restarts. A restored stream has a new one, because it uses sequences again.
-// Fronts and their hub agree on the time at which the hub's stream was created.
+// The identity is stable across updates and restarts. A restored stream gets a new one, because it
+// reuses sequences. Front-end servers and their hub use the creation time of the hub's stream.
 uint64_t identity_of_stream(const Account& account, const js::StreamSetup& stream);
-// Null: the client may see all messages of `subject`.
+// The permissions that filter the messages of `subject`, or null if the client may see all of them.
 std::shared_ptr<const PermissionSet> limiting_rights(const Endpoint& client,
                                                      std::string_view subject);
 // `rights`: those of limiting_rights().

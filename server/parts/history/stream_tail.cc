@@ -102,7 +102,7 @@ void StreamTail::read_new() {
   wait();
 }
 
-// Also for a message that is gone, because many may follow.
+// Also used for a deleted message, because a long gap may follow.
 void StreamTail::read_from_disk(uint64_t committed) {
   read_on_worker(
       reactor_, account_, stream_,

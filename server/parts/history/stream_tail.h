@@ -28,7 +28,7 @@ void read_on_worker(Reactor& reactor, const Account& account, js::SetupRef strea
 
 class StreamTail : public std::enable_shared_from_this<StreamTail> {
  public:
-  // `stream` is null if there is none of this name. Then it only waits until there is.
+  // If `stream` is null, the tail only waits until a stream of this name is created.
   StreamTail(Reactor& reactor, const Account& account, std::string name, js::SetupRef stream);
   virtual ~StreamTail() = default;
   StreamTail(const StreamTail&) = delete;

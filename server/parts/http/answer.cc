@@ -20,7 +20,7 @@ bool fits_http(std::string_view name, std::string_view value) {
          std::ranges::all_of(value, net::is_value_char);
 }
 
-// The status by which a stream has refused a message in this acknowledgement; 200: it has not, or this is another reply.
+// Returns the error code of a publish acknowledgement, or 200 for a success or any other reply.
 int status_of_acknowledgement(std::string_view body) {
   constexpr std::string_view kError = R"({"error":{"code":)";
   if (!body.starts_with(kError) || !body.ends_with(R"(,"seq":0})") ||
@@ -147,7 +147,7 @@ std::string reply_answer(const proto::Message& reply, std::string_view extra, bo
 }
 
 std::string events_head(std::string_view extra, bool chunked) {
-  // nginx passes on events at once where the last line says so.
+  // X-Accel-Buffering makes nginx forward events immediately.
   return net::status_line(200).append(extra) + net::date_header() +
          (chunked ? "Transfer-Encoding: chunked\r\n" : "") +
          "Connection: close\r\nContent-Type: text/event-stream; charset=utf-8\r\n"

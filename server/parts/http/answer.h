@@ -18,13 +18,13 @@ namespace pipit::http_api {
 int status_of(proto::CloseReason reason, bool has_error);
 Refusal refusal_of(const SubscribeError& error);
 
-// Headers that let a page of another origin read the answer; empty: no such page has asked.
+// The CORS response headers. Empty unless the request comes from a page of another origin.
 std::string cors_headers(const net::HttpHead& head);
-// To a browser that asks whether a page may send its request.
+// The response to a CORS preflight request.
 std::string preflight_answer(const net::HttpHead& head, bool close);
 
-// The refusal of the request in `bytes`, whose connection ends before it is read, as at a limit of connections. Sets `body` to
-// that of the request.
+// The error response for the request in `bytes` when its connection closes before the request is
+// handled, for example at a connection limit. Sets `body` to the request's body.
 std::string answer_unread(std::string_view bytes, const net::WsHandshakeRules& rules, int status,
                           std::string_view text, RequestBody& body);
 
@@ -35,7 +35,7 @@ std::string token_answer(std::string_view token, int64_t life_s, std::string_vie
 // The reply to a request, with its headers. A stream's refusal to store the message has the status of that error.
 std::string reply_answer(const proto::Message& reply, std::string_view extra, bool close);
 
-// What an event stream begins with.
+// The response head of an event stream.
 std::string events_head(std::string_view extra, bool chunked);
 
 }  // namespace pipit::http_api

@@ -23,7 +23,8 @@ bool read_id_number(std::string_view text, uint64_t& number) {
 // The headers of a message of history.
 struct HistoryHeaders {
   explicit HistoryHeaders(std::string_view block) {
-    // The last one of the server's. Its line takes the place of the first line of a block.
+    // This is the server's last header. Its line stands in for the version line of the publisher's
+    // header block.
     own = block.substr(block.find(history::kStreamHeader));
     const size_t size = block.size() - own.size() + own.find('\r');
     proto::for_each_header(block.substr(0, size),

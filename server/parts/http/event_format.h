@@ -22,7 +22,7 @@ struct EventFormat {
   bool stored = false;
   bool chunked = false;  // each event is a chunk of HTTP
   bool operator==(const EventFormat&) const = default;
-  // Each format has another one.
+  // A unique number for each format.
   uint8_t number() const {
     return static_cast<uint8_t>(static_cast<int>(data) * 4 + (stored ? 2 : 0) + (chunked ? 1 : 0));
   }
@@ -35,7 +35,7 @@ struct EventId {
   std::optional<int64_t> time_ns = {};
 };
 
-// Also takes a sequence alone. Nothing: it is none of them.
+// Also accepts a bare sequence. Returns nullopt for an invalid id.
 std::optional<EventId> read_event_id(std::string_view text);
 
 void append_event(std::string& out, const proto::Message& message, EventFormat format);
@@ -45,7 +45,7 @@ void append_fetched_event(std::string& out, const proto::StoredHeaders& headers,
 void append_start_event(std::string& out, uint64_t seq, std::string_view time, EventFormat format);
 // `text` has no line end.
 void append_comment(std::string& out, std::string_view text, EventFormat format);
-// Nothing may follow it.
+// Ends the response; nothing may be appended afterwards.
 void append_end(std::string& out, EventFormat format);
 
 }  // namespace pipit::http_api

@@ -25,7 +25,7 @@ std::string history_subject(const Request& request) {
 std::vector<SlowConsumerRule> EventStream::rules_for(const Request& request) {
   const SlowConsumer action = request.slow_consumer.value_or(SlowConsumer::disconnect);
   std::vector<SlowConsumerRule> rules{{.action = action}};
-  // The first rule is for ">", which leaves these out.
+  // The first rule is for ">", which does not cover subjects that start with '$'.
   for (const std::string& subject : request.subjects)
     if (subject.starts_with('$')) rules.push_back({subject, action});
   return rules;
@@ -41,7 +41,7 @@ Refusal EventStream::subscribe(const Request& request, const Subscribe& add, net
   }
   if (const auto* const history =
           static_cast<const history::HistoryService*>(client_.reactor().history().get())) {
-    // The client has never seen the subject of history, so no text names it.
+    // The history subject is internal, so errors must not mention it.
     const SubscribeError error = add(history_subject(request), "0");
     if (error.kind == SubscribeError::Kind::no_right)
       return {403, proto::err::subscribe_violation(request.subjects[0], {})};
@@ -57,8 +57,8 @@ Refusal EventStream::subscribe(const Request& request, const Subscribe& add, net
 
 Refusal EventStream::subscribe_to_remote(std::string_view subject, const Subscribe& add) {
   if (const SubscribeError error = add(subject, "news")) return refusal_of(error);
-  // A subscription such as ">" would take each request and each answer for a new message, and ask again without
-  // end. It has shown that the user may read the subject, and polls find the messages.
+  // A subscription such as ">" would mistake each request and reply for a new message, and loop
+  // forever. It has already proved the user's permission, and polling finds the messages.
   if (remote_->hears_itself(subject)) client_.drop_subscriptions();
   return refusal_of(add(remote_->inbox(), "stream"));
 }

@@ -3,8 +3,9 @@
 // With `stream=`, the subscription is one of history (server/parts/history/history.h). If the account has no such stream, a
 // RemoteStream asks for the messages, and a plain subscription only announces them.
 //
-// Proxies close a connection without traffic after 30 s or a minute, so a quiet stream gets an empty comment before. A client
-// whose machine is gone acknowledges none of these, and is closed. Used on the reactor of the client.
+// Proxies close idle connections after 30 to 60 s, so an idle stream gets empty comments as
+// keepalives. A client whose TCP stack acknowledges none of them is disconnected. Use it on the
+// client's reactor.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -38,24 +39,27 @@ class EventStream {
   // Makes the subscriptions of `request`. Some may remain after a refusal. `work` and `polls`: see RemoteStream.
   Refusal subscribe(const Request& request, const Subscribe& add, net::Timer& work,
                     StreamPolls& polls);
-  // Null: each message is an event.
+  // Null unless the stream is remote. Without a RemoteStream, each delivered message becomes an
+  // event.
   RemoteStream* remote() const { return remote_.get(); }
   EventFormat format() const { return format_; }
   void count_event(size_t bytes) {
     is_quiet_ = false;
     last_event_bytes_ = bytes;
   }
-  // True if write_deadline applies to `pending` bytes. One large event may take longer on a slow line.
+  // True if write_deadline applies to `pending` bytes. One large event may take longer on a slow
+  // link.
   bool is_backlog(size_t pending) const;
 
   // The time between two calls of check_client().
   int64_t check_interval_ns() const;
-  // `is_stuck`: bytes wait in the kernel, and the client has acknowledged none since the last call. False: it is gone.
+  // Returns false if the client is unreachable. `is_stuck` is true if the kernel has pending bytes,
+  // and the client has acknowledged none since the last call.
   bool check_client(bool is_stuck);
   // Returns an empty comment if no event was sent since the last call.
   std::string keep_awake();
-  // The last bytes, with a comment that gives the reason unless `why` is empty. The browser connects again, and gets the
-  // reason as an answer if it lasts.
+  // The final bytes, with `why` as a comment unless it is empty. The browser then reconnects, and
+  // gets an error response if the cause persists.
   std::string end(std::string_view why) const;
 
  private:

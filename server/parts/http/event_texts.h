@@ -36,7 +36,7 @@ class EventTexts {
 
   Reactor* reactor_ = nullptr;
   HeldMessage last_;
-  std::string subject_;        // of last_: the name that an import gives it lies in no slab
+  std::string subject_;        // a copy, because an imported subject is not in a slab
   std::vector<Event> events_;  // of last_
   std::string scratch_;
   MemberTimer<EventTexts> timer_{*this, &EventTexts::forget};

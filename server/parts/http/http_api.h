@@ -26,7 +26,8 @@ struct Shared {
 RemoteEndpoint& accept(Reactor& reactor, Accepted accepted, Ingress& ingress, const Shared& shared);
 // [the reactor] Closes the sockets of refused clients that are still sending, as the reactor ends. `shared` may be empty.
 void close_rest(const Shared& shared);
-// For one more reactor; `other`: of another one of the server, if there is one.
+// Creates the state for a reactor. `other` is the state of another reactor of this server, or
+// empty.
 Shared make_shared_state(const Shared& other);
 
 }  // namespace pipit::http_api

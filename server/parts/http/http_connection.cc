@@ -24,8 +24,9 @@ namespace {
 using proto::CloseReason;
 
 constexpr int64_t kHeadNs = RequestBody::kPatienceNs;
-constexpr int64_t kIdleNs = 75 * kNsPerSecond;  // as nginx keeps connections
-// Beyond it, the input of a request that waits stays in the kernel. Below it, reading shows when the client goes.
+constexpr int64_t kIdleNs = 75 * kNsPerSecond;  // nginx's keepalive timeout
+// The read-ahead limit while a request waits. Reading ahead detects a disconnect; further input
+// stays in the kernel.
 constexpr size_t kMaxAhead = net::kMaxHttpHead;
 
 }  // namespace
@@ -126,7 +127,7 @@ void HttpConnection::on_deadline() {
       carry_out();
       return work_now();
     case Step::body:
-      // Time in which the server does not read is not the client's.
+      // Time during which the server has paused reading does not count against the client.
       if (pauses().any()) body_.start_clock(reactor_.now_ns());
       if (reactor_.keeps_waiting(deadline_, body_.wait())) return;
       keeps_alive_ = false;
@@ -309,7 +310,8 @@ SubscribeError HttpConnection::subscribe_to(std::string_view subject, std::strin
   return subscribe_and_log(subject, request_.queue, sid);
 }
 
-// The WebSocket reads its request again. It has an endpoint of its own, so nothing of an earlier login counts for it.
+// The WebSocket handshake parses the request again. It gets a new endpoint, so earlier logins do
+// not apply.
 void HttpConnection::upgrade() {
   if (input_ended_) return close(CloseReason::client_closed);
   stream_->keep_unsent_below(0);
@@ -356,7 +358,7 @@ void HttpConnection::check_events() {
   const bool is_stuck =
       !answer_progress_.check(*stream_, reactor_.now_ns()) && stream_->unsent_bytes() > 0;
   if (!events_->check_client(is_stuck)) return close(CloseReason::read_error);
-  // A WebSocket that is as far behind misses its PINGs.
+  // Applies the lag at which a WebSocket client would miss its PINGs.
   const int64_t now_ns = reactor_.now_ns();
   const int64_t ping_max = reactor_.settings().options.ping_max;
   if (const std::optional<int64_t> since_ns = lag_.behind_since_ns(outbound_.pending(), now_ns);
@@ -383,7 +385,8 @@ Delivered HttpConnection::deliver(const router::SubRef& ref, const proto::Messag
   if (sub == nullptr || step_ == Step::over) return Delivered::no;
   const size_t size = message.header_size + message.body().size();
   const bool is_event = step_ == Step::events && remote() == nullptr;
-  // Not the size of the event, so that max_pending holds any message, however much JSON has to escape.
+  // Use the message's size instead of the event's, so that JSON escaping cannot push a message over
+  // max_pending.
   const size_t room = message.subject.size() + size;
   Delivered result = Delivered::yes;
   if (is_event && !check_room(ref, *sub, message, room, result)) return result;
@@ -430,7 +433,7 @@ Refusal HttpConnection::serve_public(const net::HttpHead& head, bool asks_health
   if (head.method != "GET" && !head_only_)
     return {405, "this path accepts only GET and HEAD", "GET, HEAD"};
   if (asks_health) {
-    // Everybody may ask here, so the reasons are on the monitoring port only.
+    // This route needs no login, so only the monitoring port shows the causes.
     answer(health_answer(shared_.is_healthy(broker_), cors_, !keeps_alive_));
     return {};
   }
@@ -537,7 +540,7 @@ void HttpConnection::refuse(const Refusal& refusal) {
 
 void HttpConnection::on_end(int sys_errno, uint16_t code, std::string_view why) {
   input_ended_ = true;
-  // The client may have ended only its own side, and wait for the answer.
+  // The client may have half-closed the connection, and still wait for the response.
   const bool is_complete = step_ == Step::file || (awaits_answer() && step_ != Step::body);
   if (sys_errno == 0 && !closing_ && is_complete && request_.kind != Kind::subscribe)
     keeps_alive_ = false;
@@ -593,7 +596,8 @@ size_t HttpConnection::queued_bytes() const {
   return SocketClient::queued_bytes() + body_.memory();
 }
 
-// Other protocols keep little while they are paused. Here it may be all that the handshake has read, or minutes of waiting.
+// Counts buffered input, too. Unlike other protocols, HTTP may hold everything that the handshake
+// has read, for minutes.
 ClientBacklog HttpConnection::backlog() const {
   ClientBacklog own = SocketClient::backlog();
   const bool waits = pauses().has(Pause::http_request);

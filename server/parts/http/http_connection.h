@@ -8,8 +8,8 @@
 //   head -> file                               a file or /healthz, which need no login
 //   head -> upgrade                            a new endpoint gets the stream for a WebSocket
 //
-// parse() takes each step, so a paused client takes none. A timer or a delivery only changes the step, and plans the next
-// call of parse().
+// parse() performs every step, so a paused client makes no progress. A timer or delivery only
+// changes the step, and schedules the next call of parse().
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -59,16 +59,16 @@ class HttpConnection final : public SocketClient, private static_files::FileDown
 
   // From `login` to `reply`, a request waits for its answer.
   enum class Step : uint8_t {
-    head,       // of the next request
+    head,       // reading the next request head
     login,      // until the authenticators have decided
     ready,      // logged in
     paced,      // until its rate allows the request
-    body,       // until it is complete
-    published,  // until the pause ends that the message may have caused
-    reply,      // to the message, or the first one to a RemoteStream
-    events,     // until the client goes
+    body,       // reading the request body
+    published,  // waiting for any backpressure that the message caused
+    reply,      // waiting for the reply, or for a RemoteStream's first response
+    events,     // sending events until the client disconnects
     file,       // until its last piece is sent
-    skip_body,  // of a request that is answered
+    skip_body,  // discarding the body of an answered request
     upgrade,    // to a WebSocket, when all is sent
     over,       // the connection ends when all is sent
   };
@@ -105,9 +105,10 @@ class HttpConnection final : public SocketClient, private static_files::FileDown
   void publish_message(const HeldMessage& held);
   // False: the connection was closed, because the message is too large for its account or user.
   bool check_size(uint64_t body_size);
-  // False: the connection was closed, because the line of a NATS client with these words would be too long.
+  // Closes the connection and returns false if a NATS control line with these words would be too
+  // long.
   bool check_line(std::initializer_list<std::string_view> words);
-  // `name` ends the id of the subscription. May close the connection.
+  // `name` is the suffix of the subscription id. May close the connection.
   SubscribeError subscribe_to(std::string_view subject, std::string_view name);
   void upgrade();
 
@@ -125,7 +126,7 @@ class HttpConnection final : public SocketClient, private static_files::FileDown
 
   // ---- Answers.
   void on_reply(const proto::Message& reply);
-  // Unlike send(), for any size.
+  // Unlike send(), this accepts text of any size.
   void write(std::string_view text);
   void answer(std::string_view text);
   void refuse(const Refusal& refusal);
@@ -140,14 +141,14 @@ class HttpConnection final : public SocketClient, private static_files::FileDown
   MemoryCharge own_memory_;
   MemberTimer<HttpConnection> work_timer_{*this, &HttpConnection::work_now};
   MemberTimer<HttpConnection> deadline_{*this, &HttpConnection::on_deadline};
-  std::string_view first_bytes_;  // that the handshake has read; only until start() returns
+  std::string_view first_bytes_;  // read by the handshake; valid until start() returns
   RequestLogin login_;
   Request request_;
   RequestBody body_;
   std::string cors_;  // headers for each answer to this request
   std::unique_ptr<static_files::FileDownload> download_;
   std::optional<EventStream> events_;
-  uint64_t requests_ = 0;  // the ids of subscriptions begin with it
+  uint64_t requests_ = 0;  // the prefix of subscription ids
   WriteProgress
       answer_progress_;  // between two checks of a long answer, even if the socket has room
   EventLag lag_;
@@ -155,7 +156,7 @@ class HttpConnection final : public SocketClient, private static_files::FileDown
   Step step_ = Step::head;
   bool keeps_alive_ = false;
   bool head_only_ = false;    // the method is HEAD
-  bool input_ended_ = false;  // the client has ended its side
+  bool input_ended_ = false;  // the client has half-closed the connection
 };
 
 }  // namespace pipit::http_api

@@ -7,7 +7,7 @@
 
 namespace pipit::web {
 
-// Decodes the percent signs of a path, in which '+' stands for itself. Nothing: it is malformed.
+// Percent-decodes a path, and leaves '+' unchanged. Returns nullopt if the path is malformed.
 std::optional<std::string> decode_path(std::string_view path);
 
 // The head for a body of `size` bytes. `extra`: more headers, each with its line end. `close`: no request may follow on this

@@ -10,7 +10,7 @@ namespace pipit::http_api {
 namespace {
 
 constexpr int64_t kLongestNs = 30 * kNsPerSecond;
-constexpr int64_t kQuietNs = 5 * kNsPerSecond;  // without any byte of the client
+constexpr int64_t kQuietNs = 5 * kNsPerSecond;  // the idle timeout
 constexpr size_t kTrash = 16 * 1024;
 
 }  // namespace

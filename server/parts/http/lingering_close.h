@@ -1,4 +1,5 @@
-// LingeringClose: clients whose request is answered, and whose connection is over, while they still send its body.
+// LingeringClose drains connections that are closing while the client is still sending a request
+// body.
 //
 // The kernel resets a connection that is closed before its input was read, and the client then loses the answer. So the
 // stream stays open until the body is complete or the client closes it, 30 s at most, and its input is dropped.
@@ -27,16 +28,17 @@ class LingeringClose {
   ~LingeringClose();
   bool is_full() const { return senders_.size() >= kMax; }
   // Requires: !is_full().
-  // `unsent`: what the client has yet to be sent. `rest`: of the body. May be called in a callback of `stream`.
+  // `unsent` is the pending output, and `rest` decodes the remaining body. May be called in a
+  // callback of `stream`.
   void keep(Reactor& reactor, std::unique_ptr<net::ByteStream> stream, std::string unsent,
             const net::BodyDecoder& rest);
-  // The reactor ends.
+  // Call it when the reactor stops.
   void close_all();
 
  private:
   class Sender;
   std::vector<std::unique_ptr<Sender>> senders_;
-  std::vector<std::byte> trash_;  // what they read
+  std::vector<std::byte> trash_;  // the buffer for discarded input
 };
 
 }  // namespace pipit::http_api

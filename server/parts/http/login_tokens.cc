@@ -59,7 +59,7 @@ void LoginTokens::release(const std::string& token, int64_t now_ns) {
   found->second.expires_ns = now_ns + kLifeNs;
 }
 
-// Looks at all of them once a second at most.
+// Scans all tokens, at most once a second.
 void LoginTokens::drop_expired(int64_t now_ns) {
   if (now_ns - looked_ns_ < kLifeNs / 60) return;
   looked_ns_ = now_ns;

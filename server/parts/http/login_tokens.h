@@ -1,9 +1,9 @@
-// LoginTokens: short names for credentials, which pages put into the address of an event stream, because EventSource
-// sends no header of their choice.
+// LoginTokens issues short-lived tokens that stand for credentials. Pages put them into the URL of
+// an event stream, because EventSource cannot send custom headers.
 //
-// A token is valid for kLifeNs after it was issued, and after each stream that it has opened has ended: so the browser
-// can connect again by itself. The server checks the credentials for each connection. Tokens are lost when it ends. Any
-// thread.
+// A token is valid for kLifeNs after it was issued, and again after each of its event streams ends,
+// so that the browser can reconnect. The server checks the credentials for each connection. Tokens
+// do not survive a restart. Any thread.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -21,12 +21,11 @@
 
 namespace pipit::http_api {
 
-// What a client has shown.
+// The credentials that a client has presented.
 struct PresentedCredentials {
   Credentials credentials;
   std::vector<std::pair<std::string, std::string>> headers;  // as WsUpgrade::headers
-  int64_t issued_ns =
-      0;  // Unix time of the token that stands for them, which a logout ends; 0: there is none
+  int64_t issued_ns = 0;  // when their token was issued, in Unix time, for logouts; 0: no token
 
   size_t size() const;  // as an entry of LoginTokens
 };
@@ -40,7 +39,7 @@ class LoginTokens {
   // which may be null.
   std::string issue(PresentedCredentials shown, int64_t now_ns,
                     std::shared_ptr<MemoryOwner> owner = nullptr);
-  // Nothing: the token is not valid. Otherwise release() follows.
+  // Returns nullopt for an invalid token. Otherwise the caller must call release().
   std::optional<PresentedCredentials> use(const std::string& token, int64_t now_ns);
   void release(const std::string& token, int64_t now_ns);
 
@@ -54,12 +53,13 @@ class LoginTokens {
   void drop_expired(int64_t now_ns);
   void sweep_later();
 
-  std::mutex mutex_;  // of what follows
+  std::mutex mutex_;  // protects the members below
   std::map<std::string, Entry> entries_;
   size_t bytes_ = 0;
   int64_t looked_ns_ = 0;  // when expired ones were dropped last
   bool sweeps_ = false;
-  // Without it, expired tokens would keep the room that the login before the next issue() needs.
+  // Frees expired tokens. Otherwise they could hold the memory that a client needs to log in and
+  // reach issue().
   net::WorkerPool sweeper_;
 };
 

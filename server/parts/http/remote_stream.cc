@@ -54,7 +54,7 @@ void RemoteStream::announce(std::string_view payload) {
 
 bool RemoteStream::check() {
   if (feed_.is_unanswered()) return false;
-  wake();  // a poll does not find a message whose time is not after that of the one before
+  wake();  // a poll misses a message whose timestamp is not later than the previous one
   return true;
 }
 

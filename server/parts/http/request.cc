@@ -171,8 +171,8 @@ size_t Request::size() const {
 
 bool is_api_path(std::string_view path) { return route_of(path) != nullptr; }
 
-// Without a rule of the configuration, pages of other sites are refused: their request would carry the cookies and the
-// network of the visitor. A proxy may have ended TLS.
+// By default, cross-origin requests are refused, because they would use the visitor's cookies and
+// network access. A proxy may have terminated TLS.
 std::optional<std::string> fault_of_page(const net::HttpHead& head,
                                          const net::WsHandshakeRules& rules) {
   if (rules.same_origin || !rules.allowed_origins.empty()) return net::origin_fault(head, rules);

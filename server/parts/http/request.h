@@ -23,11 +23,11 @@
 
 namespace pipit::http_api {
 
-// Why a request is not carried out. `status`: for example 404.
+// The HTTP error for a rejected request.
 struct Refusal {
-  int status = 0;  // 0: it is carried out
+  int status = 0;  // 0: the request is accepted
   std::string text;
-  std::string allow = {};  // of 405: the method that is right
+  std::string allow = {};  // for 405: the allowed method
 };
 
 struct Request {
@@ -38,11 +38,11 @@ struct Request {
   std::string queue;
   std::optional<SlowConsumer> slow_consumer;  // what happens if it reads too slowly
   std::string token;               // of LoginTokens, in place of credentials; empty: none
-  std::string inbox = "_INBOX.";   // what the subjects for replies begin with
+  std::string inbox = "_INBOX.";   // the prefix of reply subjects
   std::string stream;              // to read from; empty: messages are sent as they are published
   std::optional<EventId> last_id;  // of the last event that a reader of the stream has seen
   EventFormat format;
-  std::string headers;     // as a block of NATS; empty: none
+  std::string headers;     // a NATS header block, or empty
   int64_t timeout_ns = 0;  // of a request
   bool gzip = false;       // the body has to be inflated
 
@@ -51,16 +51,16 @@ struct Request {
 };
 
 bool is_api_path(std::string_view path);
-// Why the page that has sent the request may not use the API; nothing: it may, or no page has.
+// Returns an error if the request comes from an origin that may not use the API.
 std::optional<std::string> fault_of_page(const net::HttpHead& head,
                                          const net::WsHandshakeRules& rules);
-// `fault`: of fault_of_page(). Also tells the log.
+// Logs `fault`, a result of fault_of_page(), and returns the HTTP error.
 Refusal refuse_origin(const Endpoint& client, const std::string& fault);
 
 // Fills in `request`.
 Refusal read_request(const net::HttpHead& head, Request& request);
 
-// Of the Authorization header.
+// Parses the Authorization header.
 Credentials credentials_of(const net::HttpHead& head);
 
 }  // namespace pipit::http_api

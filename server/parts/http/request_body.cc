@@ -77,7 +77,8 @@ HeldMessage RequestBody::pop_message(Outgoing texts, std::string_view& bytes,
   texts.bytes = is_collected() ? std::string_view(collected_) : bytes.substr(0, to_size(size_));
   bytes.remove_prefix(std::exchange(in_place_, 0));
   HeldMessage held;
-  // A large body begins a slab of its own. It is not copied if the texts fit behind all that was read into that slab.
+  // A large body starts its own slab. It is not copied if `texts` fit into the slab's remaining
+  // space.
   char* const slab =
       inbound.slab_bytes() == 0 ? nullptr : reinterpret_cast<char*>(inbound.slab().bytes());
   const bool begins_slab = slab != nullptr && slab == texts.bytes.data();

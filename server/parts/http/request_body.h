@@ -1,8 +1,8 @@
 // RequestBody: the body of one HTTP request while it arrives.
 //
-// A body of known size stays in the connection's Inbound like the payload of any other protocol, so a large one is received
-// where it stays, and takes its turn in the UploadQueue. A body in chunks or in gzip is collected here, because its size is
-// known only at its end. One thread.
+// A body of known size stays in the connection's Inbound, like a payload of any other protocol. A
+// large one is therefore received in place, and waits in the UploadQueue. A chunked or gzip body is
+// collected here, because its size is known only at its end. Use it on one thread.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -37,16 +37,17 @@ class RequestBody {
 
   // Call it whenever `bytes`, the unparsed input, have grown. Removes what is collected or dropped from their front.
   void read(std::string_view& bytes);
-  // What has not arrived yet, and why the body is malformed.
+  // The decoder, which knows the remaining size and any syntax error.
   const net::BodyDecoder& rest() const { return decoder_; }
   bool is_collected() const { return mode_ == Mode::collect; }
   uint64_t size() const { return size_; }  // by Content-Length
-  // What was collected so far; of other bodies size().
+  // The bytes collected so far, or size() if the body is not collected.
   uint64_t kept_size() const { return is_collected() ? collected_.size() : size_; }
   size_t memory() const;
   // True if the client waits for the status 100 before it sends the body.
   bool awaits_continue() const { return expects_continue_ && arrived_ == 0 && !rest().complete(); }
-  // False: a refusal has to close the connection. The body is too long to wait for, or nobody knows whether it comes.
+  // If false, a rejection must close the connection: the body is too long to skip, or may never be
+  // sent.
   bool is_skippable() const { return is_skippable_; }
 
   // Starts the time in which the body has to arrive, or starts it again.
@@ -67,7 +68,7 @@ class RequestBody {
   net::BodyDecoder decoder_;
   std::string collected_;
   uint64_t size_ = 0;
-  uint64_t arrived_ = 0;  // as they were sent
+  uint64_t arrived_ = 0;  // bytes on the wire
   size_t in_place_ = 0;   // bytes at the front of the input that the decoder has seen
   int64_t begun_ns_ = 0;
   Mode mode_ = Mode::drop;

@@ -1,5 +1,5 @@
-// StreamFeed: the messages of a stream as events, from where a reader has stopped, and then as they come. It is for streams
-// that history cannot read, because they are behind a leaf link or an import.
+// StreamFeed turns a stream's messages into events, from a reader's last position on. It serves
+// streams that history cannot read, because they are behind a leaf link or an import.
 //
 // It reads as the user does, by requests to $JS.API.DIRECT.GET.STREAM, so the user needs the right to publish there. A
 // request asks for up to kBatch messages, and the next one follows when the client has taken them. A plain subscription
@@ -29,7 +29,7 @@ class StreamFeed {
              EventFormat format);
 
   const std::string& api() const { return api_; }
-  // The body of the next request; empty: one is on its way, or there is nothing to ask for.
+  // The body of the next request. Empty if a request is in flight, or none is needed.
   std::string next_request();
   // A part of an answer: appends events to `out`. Returns a text if the stream cannot be read. A stream that could be
   // read before may fail for some seconds.
@@ -44,7 +44,8 @@ class StreamFeed {
   bool poll();
   // The time of the message that a poll has found; 0: none. Nothing: no poll was answered since the last call.
   std::optional<int64_t> take_found() { return std::exchange(found_ns_, std::nullopt); }
-  // True if a request was on its way at the call before, too, and nothing has come since.
+  // True if a request was already in flight at the previous call, and no response has arrived
+  // since.
   bool is_unanswered() { return asked_ != Asked::nothing && std::exchange(silent_, true); }
 
  private:
@@ -69,7 +70,7 @@ class StreamFeed {
 
   const std::string api_, subject_;
   const EventFormat format_;
-  uint64_t first_seq_ = 0;     // to read, while read_ is not known; 0: only new messages
+  uint64_t first_seq_ = 0;     // the start while read_ is unknown; 0: only new messages
   std::optional<Place> read_;  // of the message that was read last
   size_t read_size_ = 0;       // of that message
   Place sent_;  // of the last event; after read_ where several messages have one time
@@ -79,7 +80,7 @@ class StreamFeed {
   Asked asked_ = Asked::nothing;
   bool wants_ = true, polls_ = false;
   bool checks_ = false;  // the next message of the answer has to be the one at read_
-  bool lost_ = false;    // it was not
+  bool lost_ = false;    // that check has failed
   bool has_read_ = false, silent_ = false;
 };
 

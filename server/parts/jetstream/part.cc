@@ -23,8 +23,8 @@ class JetStreamPart final : public ServerPart {
   explicit JetStreamPart(PartContext& context) : context_(context), broker_(context.broker) {}
 
   Result<void> start(StartStep step) override {
-    // A nats-server that still runs on the same ports has ended this start by now. The import needs the monitoring port, which
-    // is bound later.
+    // If nats-server still runs on the same ports, binding has already failed. The import needs the
+    // monitoring port, which is bound later.
     if (step == StartStep::before_reactors && broker_.options.jetstream.enabled)
       return take_over_nats_store(broker_, context_.parts);
     if (step == StartStep::storage) return open();
@@ -74,7 +74,7 @@ class JetStreamPart final : public ServerPart {
     const std::lock_guard lock(mutex_);
     if (jetstream_ != nullptr) end_jetstream_accounts(broker_, *jetstream_, removed);
   }
-  // An account that was just beginning at the change needs a second round to end.
+  // An account that was still starting during the change needs a second round to stop.
   void await_accounts(const Done& done) override {
     await_jetstream_accounts(broker_, [this, done] { await_jetstream_accounts(broker_, done); });
   }

@@ -46,7 +46,8 @@ std::string some_of(const std::vector<std::string>& texts, std::string_view sepa
   return list;
 }
 
-// For a path that people paste into a shell: that reads jetstream/$G as jetstream/, which has both stores.
+// Quotes a path for a shell, which would expand jetstream/$G to jetstream/, the folder of both
+// stores.
 std::string quoted_path(const std::string& path) { return '\'' + path + '\''; }
 
 // The accounts, limits and monitoring port of `given`, and nothing that serves a client or creates a stream.
@@ -135,7 +136,8 @@ Result<void> Takeover::run() {
   if (streams_.empty()) return {};
   if (const bool used = is_used_store(store_);
       used || !broker_.options.jetstream.import_nats_store) {
-    // What a killed import has left. Beside an unused store, another server may be importing.
+    // Remove the leftovers of a killed import. If the store is unused, another server may still be
+    // importing.
     if (used) (void)remove_staging();
     report_unused_streams();
     return {};
@@ -156,7 +158,7 @@ Result<void> Takeover::import_all() {
         "another store_dir");
   if (const std::string user = find_user_of(source_, streams_); !user.empty())
     return import_error("it is in use by " + user + "; stop that process first");
-  // Keeps other servers from the store and from the staging folder.
+  // Locks other servers out of the store and the staging folder.
   auto lock = js::store::DiskVfs::open_directory(store_);
   if (!lock) return lock.take_error();
   if (is_used_store(store_)) return {};  // one of them has just imported it
@@ -198,7 +200,7 @@ Result<bool> Takeover::fill_staging() {
                             join_host_port(options.http_host, server.monitor_port()));
   Result<void> copied = copy_streams(server, options);
   if (copied) copied = write_import_record(staged_store(), streams_);
-  // Before the error counts, because a file that was deleted meanwhile causes one.
+  // Check for changes before reporting an error, because a concurrently deleted file causes one.
   if (find_nats_streams(source_) != streams_) {
     log(LogLevel::warning, "The files of nats-server have changed; the import begins again");
     std::this_thread::sleep_for(kImportPause);  // it may be shutting down

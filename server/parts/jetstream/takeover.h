@@ -1,7 +1,8 @@
 // Takes over the store that a nats-server has left in the `store_dir`, before the server opens its own.
 //
 // A second server, which has only JetStream and the monitoring port, copies the streams into the folder `pipit.import`. Its
-// store then takes the place of `pipit` by a rename, so the process may end at any time. nats-server's files are only read.
+// store is then renamed to `pipit`, so a crash at any time is safe. nats-server's files are only
+// read.
 #pragma once
 #include "pipit/parts.h"
 #include "pipit/result.h"

@@ -105,7 +105,8 @@ void Batch::add(std::string_view room, const Roster::Texts& texts) {
   }
 }
 
-// Also to the caller, whose mailbox may still have an earlier batch from another reactor.
+// Posts to the caller's reactor too, because its mailbox may hold an earlier batch from another
+// reactor.
 void Batch::post() {
   for (Reactor* const reactor : caller_.broker().reactors)
     if (((reactors_ >> reactor->index()) & 1) != 0)

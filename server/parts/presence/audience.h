@@ -38,8 +38,9 @@ class Audience {
   const Watchers& watchers() const { return watchers_; }
   bool empty() const { return watchers_.empty(); }
 
-  // People may be missing from now on. New watchers wait until set_complete(), or until the list becomes partial at
-  // `partial_ns`. An earlier time from an earlier call stays. Without watchers it is always complete.
+  // Marks the list as possibly incomplete. New watchers wait until set_complete(), or get a partial
+  // list at `partial_ns`. The earliest deadline of several calls applies. An audience without
+  // watchers is always complete.
   void set_incomplete(int64_t partial_ns);
   void set_complete() { partial_ns_ = kNever; }
   // Returns true if is_partial() has changed.
@@ -48,9 +49,9 @@ class Audience {
 
   // When the watchers without a list are to get it.
   int64_t next_list_ns() const;
-  // They have got it. Later ones wait until `next_ns`.
+  // Records that all watchers have the list. New watchers wait until `next_ns`.
   void on_list_sent(int64_t next_ns);
-  // When a list is due, or update_partial().
+  // When the next list or the next call of update_partial() is due.
   int64_t next_due_ns() const;
 
  private:

@@ -16,7 +16,7 @@ class PresencePart final : public ServerPart {
     return {};
   }
 
-  // When their clients have left on all reactors.
+  // Drops the rooms after the accounts' clients have closed on all reactors.
   void on_accounts_removed(const std::vector<Account*>& removed) override {
     Reactor& first = context_.loops[0]->reactor();
     const auto drop_rooms = [&first, removed] {

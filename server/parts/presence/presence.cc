@@ -47,7 +47,7 @@ std::string_view room_of(const Endpoint& client, const SubscriptionRecord& sub) 
   return may_receive_in(client, sub, subject) ? subject : std::string_view();
 }
 
-// The generation is no key: it wraps around, and a subscription may last longer than that takes.
+// The generation cannot be the key, because it may wrap around during a subscription's lifetime.
 uint64_t key_of(const Endpoint& client, const SubscriptionRecord& sub) {
   return uint64_t{client.slot()} << 32 | sub.slot;
 }
@@ -76,7 +76,7 @@ class PresenceService final : public SubscriptionService {
     table_->unwatch(watchers_.extract(key_of(client, sub)).mapped());
   }
 
-  // It may have gained or lost rooms.
+  // The client may have gained or lost permissions for rooms.
   void on_rights(Endpoint& client, const SubscriptionRecord& sub) override {
     const RoomTable::Seat& seat = watchers_.find(key_of(client, sub))->second;
     if (!proto::has_wildcard(seat.subject())) return;
@@ -94,7 +94,7 @@ class PresenceService final : public SubscriptionService {
       leave(client, sub, former->second);
       users_.erase(former);
     } else {
-      // It joins first, so that nothing changes if its identity is the same.
+      // Join before leaving, so that watchers see no change if the identity is the same.
       leave(client, sub, std::exchange(former->second, join(client, room)));
     }
     set_timer();

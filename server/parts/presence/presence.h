@@ -9,8 +9,9 @@
 // If SUBJECT has wildcards, the subject of each message names its room. A message with the subscription's own subject comes
 // first, and replaces all earlier ones. It comes again when "partial" or the client's rights change.
 //
-// "id" is the client's identity. A client without one is a user of its own: "#" and the number of its connection, with the
-// name that it gave itself. Such a client has no grace, because it cannot return under that id.
+// "id" is the client's identity. A client without an identity counts as a separate user, whose id
+// is "#" and its connection id, and whose name is the client name. It has no grace period, because
+// it cannot reconnect under that id.
 #pragma once
 #include <memory>
 
@@ -25,7 +26,7 @@ class RoomTable;
 // Gives the reactor its service. Call it for each reactor of a broker, in their order, before they run.
 void serve(Reactor& reactor);
 
-// For those who change the table themselves. Both are called on the thread of `reactor`, after serve().
+// For parts that modify the table directly. Call both on the thread of `reactor`, after serve().
 std::shared_ptr<RoomTable> table_of(Reactor& reactor);
 // Call it after changes, so that the watchers get them.
 void schedule_reports(Reactor& reactor);

@@ -13,7 +13,7 @@
 namespace pipit::presence {
 namespace {
 
-// Estimates with what the allocator adds. A seat is kept by its reactor, and may be a watcher.
+// Estimates that include allocator overhead. A seat is stored by its reactor, and may be a watcher.
 constexpr size_t kRoomNodeBytes = 96, kSeatBytes = 80;
 
 Roster::Texts count_of(const Roster& roster) {
@@ -159,7 +159,8 @@ void RoomTable::report(Reactor& caller) {
   due_.run(caller.now_ns());
 }
 
-// A list shows all who were subscribed before it was asked for, so the changes precede it even if they are not due yet.
+// A list must include every earlier subscriber, so pending changes are sent first, even before they
+// are due.
 void RoomTable::report(Room& room, int64_t now_ns) {
   const bool has_partial_changed = room.audience.update_partial(now_ns);
   if (!room.has_wildcard)

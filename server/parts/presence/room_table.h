@@ -33,9 +33,9 @@ class RoomTable {
 
  public:
   static constexpr int64_t kGatherNs = 500 * kNsPerMs;
-  // While so many users are in their grace, others leave without one.
+  // The maximum number of users in their grace period. Further users leave immediately.
   static constexpr size_t kMaxInGrace = 65536;
-  // So long watchers wait for the people of other fronts, before their list is partial.
+  // How long watchers wait for the users of other front-end servers before they get a partial list.
   static constexpr int64_t kPatienceNs = kNsPerSecond;
 
   // One subscription in a room, or a user of one other front. It is valid until leave() or unwatch().
@@ -54,7 +54,7 @@ class RoomTable {
   RoomTable(const RoomTable&) = delete;
 
   Seat join(const Account& account, std::string_view subject, const Person& person, Place place);
-  // `leaves_ns`: the end of the user's grace, if it has no other seat in the room.
+  // `leaves_ns` is the end of the user's grace period, if the user has no other seat in the room.
   void leave(const Seat& seat, Place place, int64_t leaves_ns);
   Seat watch(const Account& account, std::string_view subject, const router::SubRef& ref, Form form,
              int64_t now_ns);
@@ -71,7 +71,8 @@ class RoomTable {
   void report(Reactor& caller);
 
   // ---- For an account whose rooms are on several fronts.
-  // Each state of a room's local users has a number. It is 0 while there are none, and otherwise higher than all before.
+  // Each state of a room's local users has a version number: 0 without users, and otherwise higher
+  // than all earlier ones.
   struct LocalChange {
     std::string room;
     uint64_t after = 0, number = 0;  // the states before and after it
@@ -87,8 +88,8 @@ class RoomTable {
     std::set<std::string> subjects;  // that have got their first watcher, or lost their last
   };
 
-  // From now on the table collects News, and calls `wake` when the first has come: on any thread, with the table locked.
-  // Subjects with watchers are in it, and are incomplete.
+  // Starts collecting News. `wake` is called for the first item, on any thread and with the table
+  // locked. Subjects that already have watchers are added to the News, and marked incomplete.
   void share(const Account& account, std::function<void()> wake, int64_t now_ns);
   void unshare(const Account& account);
   // These require share(). The limit is for the texts of local users: see Roster::report().
@@ -114,13 +115,13 @@ class RoomTable {
     bool has_wildcard = false;
     Roster roster;
     Audience audience;
-    int64_t next_changes_ns = 0;  // they are not sent earlier
+    int64_t next_changes_ns = 0;  // the earliest time to send further changes
     uint64_t number = 0;          // see LocalChange
     size_t seats = 0;
     size_t counted_users = 0, counted_bytes = 0;  // in users_ and charge_
   };
   using Rooms = std::map<std::string, Room, std::less<>>;
-  // The part of one account.
+  // The rooms of one account.
   struct Scope {
     const Account* account = nullptr;
     Rooms rooms, patterns;
@@ -144,7 +145,7 @@ class RoomTable {
   void number_changes(Room& room, Roster::Texts texts);
   size_t max_bytes_of(const Scope& scope) const;
 
-  mutable std::mutex mutex_;          // of what follows
+  mutable std::mutex mutex_;          // protects the members below
   std::map<uint32_t, Scope> scopes_;  // by Account::index
   net::TimerHeap due_;
   MemoryCharge charge_;

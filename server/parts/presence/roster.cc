@@ -21,7 +21,7 @@ std::string_view cut_name(std::string_view name) {
   return name.substr(0, size);
 }
 
-// What stands before and after the entries of one text.
+// The prefix and suffix around the entries of one message.
 struct Brackets {
   std::string_view open, close;
 };
@@ -32,7 +32,7 @@ constexpr Brackets kLeft{R"({"joined":[],"left":[)", "]}"};
 constexpr std::string_view kIdKey = R"({"id":)", kNameKey = R"(,"name":)", kDataKey = R"(,"data":)";
 constexpr size_t kMemberNodeBytes = 64;  // the links of the map, and what the allocator adds
 
-// What becomes of an entry that exceeds the limit by itself. Emptied, it is {}.
+// How to handle a single entry that exceeds the limit. An emptied entry is {}.
 enum class Oversized : uint8_t { kept, emptied };
 
 // Writes entries into texts of a limited size.

@@ -1,8 +1,9 @@
 // Roster: the users who are subscribed to one subject, here or at other fronts, and the JSON texts that report them.
 //
-// A user is listed from the first report() after its first subscription, until the first report() after its last
-// subscription and its grace have ended. By the same rule for the local subscriptions alone, it is a local user: other fronts
-// learn only of these. It knows no threads and no clock.
+// A user is listed from the first report() after its first subscription, until the first report()
+// after its last subscription and its grace period have ended. The same rule, applied to local
+// subscriptions only, defines the local users, which are reported to other front-end servers. The
+// class has no lock and reads no clock.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -52,7 +53,7 @@ class Roster {
 
   // Counts a subscription, or a front that has the user. A user keeps its first name and data while it is in the roster.
   User add(const Person& person, Place place);
-  // If this was the user's last one in that place, it counts there until `leaves_ns`.
+  // Reverses add(). After its last removal from `place`, the user stays present until `leaves_ns`.
   void remove(User user, Place place, int64_t leaves_ns);
 
   // When report() has something to do, at the earliest. It may be in the past.
@@ -67,9 +68,9 @@ class Roster {
 
   size_t listed_count() const { return listed_count_; }
   size_t local_count() const { return local_count_; }
-  // Its users, including those in their grace.
+  // The number of users, including those in their grace period.
   size_t size() const { return members_.size(); }
-  // An estimate of the memory of its users. Whoever adds a remote one counts that, with bytes_of().
+  // The estimated memory of the users. The caller accounts for remote users, with bytes_of().
   size_t bytes() const { return bytes_; }
   static size_t bytes_of(const Person& person);
 

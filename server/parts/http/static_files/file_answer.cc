@@ -168,7 +168,7 @@ std::string FileAnswer::begin() {
   if (file.kind() == Found::unreadable) return refusal(500, "the server cannot read this file");
   if (file.kind() != Found::file) return refusal(404, "there is no such file");
   if (accepts_gzip_) {
-    // An older one was left behind when the file was changed.
+    // A .gz file that is older than the original is stale.
     const net::PublicFile packed(folder_, name_ + ".gz", hidden);
     if (packed.kind() == Found::file && !is_older(packed.status(), file.status()))
       return head_for(packed.status(), true);
