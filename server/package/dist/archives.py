@@ -50,14 +50,14 @@ def write_licenses(folder: Path, root: Path, versions: dict[str, str], readme: s
 
 
 def write_checksums(folder: Path, *patterns: str) -> None:
-    """In the format of `sha256sum --check`."""
+    """Writes the checksums in the format of `sha256sum --check`."""
     paths = sorted(path for pattern in patterns for path in folder.glob(pattern))
     (folder / "SHA256SUMS").write_text("".join(
         f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}\n" for path in paths))
 
 
 def new_folder(tools: Toolchain, system: str, program: str) -> Path:
-    """With the broker that `tools` has built, its checksum and its licence. The symbol file lies beside it."""
+    """Creates a folder with the built broker, its checksum and its licence. The symbol file goes next to the folder."""
     version = json.loads((tools.build / "meson-info/intro-projectinfo.json").read_text())["version"]
     folder = FOLDER / f"pipit-{version}-{system}"
     shutil.rmtree(folder, ignore_errors=True)

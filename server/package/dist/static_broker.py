@@ -47,7 +47,7 @@ def unpacked_versions(tools: Toolchain) -> dict[str, str]:
 
 
 def toolchain(name: str) -> Toolchain:
-    """With the headers and libraries of today's packages. If one of them has an update, everything is built anew."""
+    """Returns a toolchain with the current packages. An update to any package causes a full rebuild."""
     cpu, folder = CPUS[name], ROOT / "build/static" / name
     cache = ["ccache"] if shutil.which("ccache") else []
     flags = [f"--target={cpu.triple}", f"--sysroot={folder}/root", *cpu.flags, *HARDENING]

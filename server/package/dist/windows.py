@@ -12,7 +12,7 @@ OPTIONS = ("-Dtls=mbedtls", "-Dnkeys=enabled")
 
 
 def toolchain() -> Toolchain:
-    """With the libraries that Pipit needs. What it links needs no DLL but those of Windows."""
+    """Returns a toolchain with Pipit's dependencies. Its programs need only system DLLs."""
     gcc = Path(output_of(f"{TRIPLE}-gcc-posix", "-print-libgcc-file-name").strip()).parent
     cache = ["ccache"] if shutil.which("ccache") else []
     # clang does not find Debian's folders for this system, and would take /usr/include. libstdc++ has emulated TLS.

@@ -71,7 +71,7 @@ def build(cpu: str, broker: Path, packages: Path, versions: dict[str, str], imag
 
 
 def build_from_mirror(cpu: str, broker: Path) -> Path:
-    """With today's packages. Returns the file of the image."""
+    """Builds an image from the current packages, and returns its file."""
     architecture = static_broker.CPUS[cpu].architecture
     packages, image = FOLDER / "packages" / cpu, FOLDER / f"pipit-{cpu}.tar"
     shutil.rmtree(packages, ignore_errors=True)
@@ -82,7 +82,7 @@ def build_from_mirror(cpu: str, broker: Path) -> Path:
 
 
 def cpu_of_static_program(path: Path) -> str | None:
-    """None: it is no program for Linux on one of the CPUs, or it names a loader of shared libraries."""
+    """Returns None unless the file is a statically linked Linux program for a supported CPU."""
     with path.open("rb") as file:
         head = file.read(4096)
     if not head.startswith(b"\x7fELF") or b"/ld-" in head:

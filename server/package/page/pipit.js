@@ -1,5 +1,5 @@
-// The module for web pages. types.d.ts says what it promises. `Pipit` joins the classes of core/, which have a file each.
-// latest/ and yjs/ are entries of their own.
+// The browser SDK. types.d.ts documents its API. `Pipit` combines the classes in core/.
+// latest/ and yjs/ are separate entry points.
 /** @import { Msg, NatsConnection } from "@nats-io/nats-core" */
 /** @import { Internals } from "./core/internals.js" */
 /** @import { Call, Reader, Session } from "./core/session.js" */
@@ -60,7 +60,7 @@ export class Pipit {
     };
     Object.defineProperty(this, kInternals, { value: internals });
     const listening = { signal: this.#closing.signal };
-    // The timers of a hidden tab or a sleeping device are late, so these events ask at once whether the line is alive.
+    // The timers of a hidden tab or a sleeping device are late, so these events check the connection immediately.
     for (const type of ["offline", "visibilitychange"]) globalThis.addEventListener?.(type, () => this.#connection?.probe(), listening);
     onNetworkChange(() => this.#connection?.networkChanged(), listening);
     if (options.login === undefined) {
@@ -268,7 +268,7 @@ export class Pipit {
       this.#connection = new Connection({ ...credentials, ...this.#options.nats, servers: [...this.#servers] }, {
         changed: () => this.#update(), serverTime: () => this.#serverTime(), call: this.#call, report: this.#report,
         subjects: () => [...this.#readers, ...this.waiting.filter(({ error }) => error)].flatMap(({ subject }) => subject ?? []),
-        // A token that has been replaced ends in all tabs at once, and a session may be good for only one renewal.
+        // Ignore the expiry of a token that was already replaced: all tabs see it, and a session may allow only one renewal.
         tokenRefused: (text) => { if (this.#sentToken === account?.login?.token) account.refused(text); },
       });
     }

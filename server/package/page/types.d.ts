@@ -1,23 +1,23 @@
-// The module for web pages: a login, rooms, sending and presence, on top of the official client. See docs/BROWSERS.md.
+// The browser SDK: a login, rooms, sending and presence, on top of the official client. See docs/BROWSERS.md.
 // The entries "pipit-page/latest" and "pipit-page/yjs" have their types in latest/ and yjs/.
 //
 // Feeds and subscriptions may be made at any time. They last through reconnects and changes of the login, until stop().
-// A handler may call any method. What it throws, or rejects with, goes to `onError` and ends nothing.
+// A handler may call any method. Its exceptions and rejections go to `onError`, and the feed or subscription continues.
 import type { ConnectionOptions, MsgHdrs, NatsConnection } from "@nats-io/nats-core";
 
 export interface Options {
   /**
-   * The login service; leave it out if the server needs no token. A URL is sent the proof as JSON by POST, with the type
+   * The login service; leave it out if the server needs no token. The SDK POSTs the proof as JSON to a URL, with the type
    * `text/plain`. It answers with a `Login`, or refuses with 401 or 403. A function returns null to refuse. The proof is what
    * `signIn` was given, or `{ session }` to renew the token.
    * A refused renewal signs out; one that fails in another way is repeated, and its cause goes to `onError` once.
    */
   login?: string | ((proof: any) => Promise<Login | null>);
   /**
-   * WebSocket URLs, such as those of several fronts. They are tried in random order. Default: the page's origin.
+   * WebSocket URLs, such as those of several front-end servers. They are tried in random order. Default: the page's origin.
    * A URL that starts with "/", "./" or "../" is relative to the page. Without a page, as in server-side rendering, the default and
    * relative URLs open no connection, and `connected`, `send` and `request` reject.
-   * The page leaves a front that has lost its hub for one that has it. To notice the loss, it must follow or send to a subject
+   * The page leaves a server that has lost its hub for one that is connected. To notice the loss, it must follow or send to a subject
    * whose history it may read.
    */
   servers?: string | string[];
@@ -25,7 +25,7 @@ export interface Options {
    * Keeps the login and the waiting messages over a reload. With the default, `sessionStorage`, each tab has a login of its
    * own. With `localStorage` all tabs share one, and it outlasts them. Null keeps nothing.
    * One tab renews a shared login for all, and so do duplicated tabs.
-   * That needs Web Locks, which only https:// and localhost have; elsewhere two may ask.
+   * That needs Web Locks, which only https:// and localhost have; elsewhere two tabs may renew at once.
    */
   storage?: Pick<Storage, "getItem" | "setItem" | "removeItem" | "key" | "length"> | null;
   /**
@@ -34,8 +34,8 @@ export interface Options {
    */
   loginStorage?: Options["storage"];
   /**
-   * Begins the keys in the storage. Two applications of one origin need different ones. Default: "pipit".
-   * Without `login` and `nats.user` the module cannot tell users apart. It then stores nothing unless this is given, and it
+   * The prefix of the storage keys. Two applications of one origin need different ones. Default: "pipit".
+   * Without `login` and `nats.user` the SDK cannot tell users apart. It then stores nothing unless this is given, and it
    * must name the user.
    */
   storageKey?: string;
@@ -55,7 +55,7 @@ export interface Login {
   /**
    * A JWT with `iss`, `sub` and `exp`. It is renewed before four fifths of its remaining life are over, and when the server refuses it.
    * The service may return a cached token.
-   * If a new token has other claims, the module reconnects, so that their permissions apply. Otherwise it keeps the connection.
+   * If a new token has other claims, the SDK reconnects, so that their permissions apply. Otherwise it keeps the connection.
    */
   token: string;
   /** Any JSON value. Without one, the previous one is kept. */
@@ -65,16 +65,16 @@ export interface Login {
 export interface User {
   /** The identity, `ISSUER#SUB`. */
   id: string;
-  /** Those of the newest token. */
+  /** The claims of the newest token. */
   claims: Record<string, any>;
 }
 
 export interface State {
   /**
-   * "connecting" follows a login or a change of token or front. "offline" follows a lost connection or a failed attempt, and a silent
-   * cut after 25 s, or later if the browser slows the timers of a hidden tab. A large upload gets a second for each 2 KB.
+   * "connecting" follows a login or a change of token or server. "offline" follows a lost connection or a failed attempt, and a silent
+   * outage after 25 s, or later if the browser slows the timers of a hidden tab. A large upload gets a second for each 2 KB.
    * When the browser reports a network change, a dead connection is replaced after about 5 s.
-   * In these states and in "banned" the module keeps trying to connect.
+   * In these states and in "banned" the SDK keeps trying to connect.
    */
   name: "connecting" | "online" | "offline" | "banned" | "signed out";
   user?: User;
@@ -87,7 +87,7 @@ export interface State {
   error?: string;
 }
 
-/** All of it but `sender` is up to the sender. Show it as text, never as HTML. */
+/** The sender controls every field except `sender`. Show them as text, never as HTML. */
 export interface Message {
   subject: string;
   /** The identity that the server wrote into `Pipit-User`. Empty without `sender_header`. */
@@ -107,7 +107,7 @@ export interface StoredMessage extends Message {
 }
 
 export interface FollowOptions {
-  /** How many stored messages to begin with, from 1 to 1,000. Large messages may make them fewer. Default: 50. */
+  /** How many stored messages to begin with, from 1 to 1,000. The feed may get fewer if they are large. Default: 50. */
   last?: number;
   /** Begins after this sequence, and not with the `last` messages. 0 is the start. After `onReset` it begins at the start. */
   after?: number;
@@ -157,7 +157,7 @@ export interface SendOptions {
 
 export interface RequestOptions {
   /**
-   * How long the service may take. Time on a slow line does not count. A page that is not online waits as long again for its
+   * How long the service may take. Transfer time on a slow link does not count. A page that is not online waits as long again for its
    * connection. Default: 10,000.
    */
   timeoutMs?: number;
@@ -173,7 +173,7 @@ export interface Feed extends Subscription {
   /** Whether there are messages before the oldest one that the page was given. */
   readonly more: boolean;
   /**
-   * Up to `count` of those (1 to 1,000, default 50), oldest first. Overlapping calls never return a message twice.
+   * Up to `count` older messages (1 to 1,000, default 50), oldest first. Overlapping calls never return a message twice.
    * Rejects while offline, and if the server cannot give them now.
    */
   older(count?: number): Promise<StoredMessage[]>;
@@ -199,15 +199,15 @@ export interface Waiting {
   deadline?: Date;
   /** When `send` was called. */
   time: Date;
-  /** Why the last attempt failed. There will be another. */
+  /** Why the last attempt failed. The SDK will retry. */
   error?: string;
 }
 
-/** A message will not be sent, or not again. */
+/** The SDK has rejected a message, or has stopped retrying it. */
 export class SendError extends Error {
   constructor(message: string, unsent: Waiting, isDiscarded?: boolean);
   unsent: Waiting;
-  /** The page itself has given it up. */
+  /** The page has called `discard`. */
   isDiscarded: boolean;
   /** Its `deadline` has passed. */
   isExpired: boolean;
@@ -252,12 +252,12 @@ export class Pipit {
 
   /**
    * Keeps the message until a stream has it, and resolves with its sequence. Messages to one subject are stored in the order
-   * of the calls, unless `ordered` is false, and once. After half of the duplicate window, the history is searched before each
+   * of the calls, unless `ordered` is false. Each is stored once. After half of the duplicate window, the history is searched before each
    * repetition; without a history that the user may read, the message may then be stored twice.
-   * It is repeated until a stream answers, so a service needs `request`.
+   * The SDK retries until a stream acknowledges, so use `request` to call a service.
    *
    * Rejects with a `SendError` if nobody is signed in, if 1,000 messages or a million characters and bytes are waiting, or if the
-   * server refuses this message for good. After a reload that error goes to `onError`. While no stream answers, the message waits.
+   * server refuses this message permanently. After a reload that error goes to `onError`. While no stream answers, the message waits.
    */
   send(subject: string, data: string | Uint8Array, options?: SendOptions): Promise<number>;
   /**
@@ -276,7 +276,7 @@ export class Pipit {
 
   /**
    * Calls the handler with all who are present, at first and after each change. `partial`: the list may be wrong, as when the
-   * page is offline or its front is cut off from others. The subject has no wildcards.
+   * page is offline or its server is disconnected from other front-end servers. The subject has no wildcards.
    */
   presence(subject: string, handler: (people: Person[], partial: boolean) => unknown): Subscription;
   /** Like `presence`, but only their number is sent. */

@@ -1,4 +1,4 @@
-// A client in the process answers the request of a client on a socket.
+// An in-process client answers a request from a client on a socket.
 #include <pipit/connect.h>
 #include <pipit/server.h>
 

@@ -17,7 +17,7 @@ import { backoffMs, kMaxRetryMs } from "./timing.js";
 export const kMaxKeptBytes = 1_000_000;  // in the storage, for all documents of a user
 /** compact() may remove the parts of an unfinished update at this age. The queue relies on them for half as long. */
 export const kUnfinishedLifeMs = 24 * 3_600_000;
-const kForbiddenRetryMs = 60_000;  // new rights usually come with a new connection, which ends the pause
+const kForbiddenRetryMs = 60_000;  // new permissions usually come with a new connection, which ends the pause
 
 /**
  * @typedef {object} Update
@@ -157,7 +157,7 @@ export class EditQueue {
     this.#page.changed();
   }
 
-  /** Extends the beginning of each document's queue in the storage. It asks the storage, because the page may have cleared it. */
+  /** Persists the longest possible prefix of each document's queue. It checks the storage, because the page may have cleared it. */
   #keep(author = this.#owner) {
     if (!this.#store.exists) return;
     const own = this.#updatesOf(author), missing = own.filter((update) => !this.#store.has(nameOf(update))), broken = new Set();
@@ -177,7 +177,7 @@ export class EditQueue {
     subjects.add(subject);
     for (let failures = 0, update; session.isOpen && (update = this.#own.find((each) => each.subject === subject));) {
       try {
-        // After a refusal one part asks for all, because a full stream would refuse a whole photo again and again.
+        // After a refusal, probe with one part, because a full stream would refuse a whole photo again and again.
         await this.#advance(session, update, failures > 0 ? 1 : Infinity);
         failures = 0;
       } catch (error) {

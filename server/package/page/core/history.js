@@ -24,7 +24,7 @@ export class History {
   /** @type {Session | undefined} */ #session;
   /** @type {{ stream: string, oldest: number, newest: number, time: number } | undefined} */ #position;  // 0 in an empty room
   /** @type {(() => void) | undefined} */ #unsubscribe;
-  #turn = 0;  // changes when answers that are under way no longer count
+  #turn = 0;  // incremented to invalidate pending replies
   #after;  // the sequence after which it begins; undefined: it begins at #since, or with the last messages
   #since;  // Unix milliseconds; the first message or marker turns it into a position
   #end = 0;  // the last stored sequence when the load began; Infinity: the server has not told it yet
@@ -157,7 +157,7 @@ export class History {
   async #watchLoad(session, isLoading) {
     for (let quietMs = kMinQuietMs; isLoading();) {
       const newest = this.#position?.newest, needsEnd = () => isLoading() && (this.#end === Infinity || this.#position?.newest === newest);
-      // The first PONG proves that the server has the subscription, and the second that no message is on a slow line.
+      // The first PONG proves that the server has the subscription, and the second that no message is still in transit.
       for (let pings = 0; pings < 2 && needsEnd(); ++pings) if (await session.sleep(quietMs) && needsEnd()) await session.ping();
       if (!needsEnd()) continue;
       quietMs = Math.min(2 * quietMs, kMaxQuietMs);

@@ -1,5 +1,5 @@
-// HubCheck: looks for a better front during one session. A front gives the history before a sequence that its copy lacks only
-// after it has asked its hub, and answers 503 without one.
+// HubCheck: finds another front-end server when the current one loses its hub. A request for history beyond a server's copy
+// makes that server ask its hub, so a 503 reveals the loss.
 /** @import { NatsConnection, WsConnectionOptions } from "@nats-io/nats-core" */
 /** @import { Session } from "./session.js" */
 import { wsconnect } from "@nats-io/nats-core";

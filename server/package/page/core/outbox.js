@@ -64,7 +64,7 @@ function isFinal(error, { headers = {} }) {
   return codeOf(error) === 400;
 }
 
-/** @typedef {{ session: Session, ids: Set<string>, searches: Map<string, Promise<void>> }} Sending What is under way; searches by subject. */
+/** @typedef {{ session: Session, ids: Set<string>, searches: Map<string, Promise<void>> }} Sending The sends and searches in progress. */
 
 /** Each entry has a key of its own in the storage, so tabs do not overwrite each other. Two may send the same entry. */
 export class Outbox {
@@ -227,7 +227,7 @@ export class Outbox {
     queueMicrotask(() => this.#send(subject));
   }
 
-  /** Whether the stream would still know the id of an earlier attempt, even after an upload on the slowest line. @param {Entry} entry */
+  /** Whether the stream would still know the id of an earlier attempt, even after an upload on the slowest supported link. @param {Entry} entry */
   #arrivesInWindow(entry) {
     const ageMs = Math.abs(Date.now() - entry.checked), bytes = entry.mayBeStored ? this.own.reduce((sum, each) => sum + sizeOf(each), 0) : 0;
     return ageMs <= this.#windowMs / 2 && ageMs + bytes / kSlowestBytesPerMs <= this.#windowMs;
@@ -270,7 +270,7 @@ export class Outbox {
         await sleep(backoffMs(failures++));
       }
     }
-    // On a slow line a search takes longer than the window. Its result must still allow an attempt, or it would repeat for ever.
+    // On a slow link a search takes longer than the window. Its result must still allow an attempt, or it would repeat for ever.
     const checked = Math.max(began, Date.now() - this.#windowMs / 4);
     for (const entry of entries) Object.assign(entry, { checked, since: Math.max(entry.since, newestTime), mayBeStored: false });
   }

@@ -1,4 +1,4 @@
-// Session: the time from a connect to the next disconnect. Nothing of it is repeated or answered on a later connection.
+// Session: the time from a connect to the next disconnect. Its requests and subscriptions never carry over to a later connection.
 /** @import { Msg, NatsConnection, QueuedIterator, Subscription as NatsSubscription } from "@nats-io/nats-core" */
 /** @import { StoredMessage } from "../types.js" */
 import { headers, TimeoutError } from "@nats-io/nats-core";
@@ -92,7 +92,7 @@ export class Session {
   }
 
   /**
-   * Resolves with the reply. Rejects at once when the session ends. Time on the line does not count: the first PONG proves that
+   * Resolves with the reply. Rejects at once when the session ends. Transfer time does not count: the first PONG proves that
    * the server has read the request, and the second that no reply is on its way.
    * @param {string} subject @param {string | Uint8Array} data @param {Record<string, string> | undefined} fields @param {number} timeoutMs
    */

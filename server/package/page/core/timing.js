@@ -1,4 +1,4 @@
-// The times that several parts of the module share.
+// Timeouts and retry delays that the SDK's classes share.
 
 export const kRequestMs = 10_000, kSendMs = 5000, kMaxRetryMs = 5000, kPingAfterMs = 10_000;
 export const kSlowestBytesPerMs = 2;  // of an upload

@@ -44,7 +44,7 @@ export class Cursors {
     removeAwarenessStates(this.#awareness, [...states.keys()].filter((client) => client !== clientID), this.#owner.origin);
   }
 
-  /** Others take a state only with a new clock, which setting it gives. */
+  /** Peers accept a state only with a newer clock, and setting the state advances the clock. */
   announce() { this.#awareness.setLocalState(this.#awareness.getLocalState()); }
 
   /** Removes this page from the awareness of the others, who would otherwise wait 30 s. */

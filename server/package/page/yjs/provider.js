@@ -162,7 +162,7 @@ export class PipitProvider {
     if (state) this.#drafts.keep(state, this.#author);
   }
 
-  /** The provider stops reading, so the module gets all edits. */
+  /** The provider stops reading, so it passes all edits to the SDK's queue. */
   #sendEdits() {
     if (this.#mayQueue()) this.#changes.release();
     this.#writer.flush();
@@ -176,7 +176,7 @@ export class PipitProvider {
     }
   }
 
-  /** The first user becomes the provider's own, so that no edit of one login is sent under another. */
+  /** Binds the provider to the first user, so that no edit of one login is sent under another. */
   #isUserSignedIn() {
     const { owner } = internalsOf(this.#pipit).edits;
     return owner !== undefined && owner === (this.#author ??= owner);
@@ -191,7 +191,7 @@ export class PipitProvider {
     });
   }
 
-  /** Follows the state of the module, and reports what has changed. */
+  /** Follows the connection state, and reports what has changed. */
   #update() {
     const isSignedIn = this.#isUserSignedIn(), isAlive = !this.#destroying.signal.aborted;
     const name = isSignedIn && isAlive && this.shouldConnect ? this.#pipit.state.name : "offline";
@@ -236,7 +236,7 @@ export class PipitProvider {
     } catch (error) {
       const { code } = /** @type {{ code?: number }} */ (error);
       if (signal.aborted) this.#schedule.repeat();
-      else if (code !== 403 && code !== 503 && code !== 504) this.#report("got no new snapshot", error);  // edits meet these, too
+      else if (code !== 403 && code !== 503 && code !== 504) this.#report("got no new snapshot", error);  // saving edits hits the same errors
     }
     this.#isWritingSnapshot = false;
     this.#updateSoon();  // the next one may be due already

@@ -1,8 +1,8 @@
 // Reader: brings the stored edits into a document.
 //
-// It goes on from a mark: the last edit that it has read, or that of a snapshot. It reads the marked edit again. If that is
-// another one now, the stream was recreated, purged or restored, and the reader loads the document anew. After each such load
-// it passes on what only the document has, so editors bring back what the stream has lost.
+// It resumes from a mark: the last edit that it has read, or that of a snapshot. It reads the marked edit again. If that is
+// now a different edit, the stream was recreated, purged or restored, and the reader reloads the document. After each such load
+// it uploads the content that the stream lacks, so editors restore lost edits.
 // The same holds for the page's newest edit, if the connection ended between its acknowledgement and its reading.
 // A feed does not report a purge, so while edits arrive, an editor also asks whether an earlier mark is still stored.
 // compact() purges, too, but it first stores a state with all that it removes. A reader that meets a gap only has to read on to it.
@@ -138,7 +138,7 @@ export class Reader {
     const { signal } = this.#reading = new AbortController(), head = this.#head;
     this.#apply();
     if (signal.aborted) return;
-    if (this.#load && this.#source && !this.#load.state) this.#mark = undefined;  // a cut has ended the reading of its snapshot
+    if (this.#load && this.#source && !this.#load.state) this.#mark = undefined;  // a disconnect interrupted the snapshot download
     if (this.#mark && !(head && this.#schedule.prefersSnapshot(head.mark.count - this.#mark.count, head.parts.length))) return this.#follow(signal);
     this.#load = { updates: this.#owner.unsaved(), hasMore: encodeStateVector(this.#doc).length > 1 };
     this.#schedule.restart(head?.mark.seq ?? 0, head?.size ?? 0);
@@ -158,7 +158,7 @@ export class Reader {
       load.state = state;
     } catch (error) {
       if (signal.aborted) return;
-      // It is no fault if compact() has removed the snapshot, or the edit that it names.
+      // It is not an error if compact() has removed the snapshot, or the edit that it names.
       const isStored = await Promise.all([this.#isStored("snapshot", head.seq), this.#isStored("edits", head.mark.seq)]);
       if (signal.aborted) return;
       this.#loadAgain();
@@ -234,7 +234,7 @@ export class Reader {
 
   /** @param {Mark} mark Of its last part. @param {number} from The first sequence that it covers. @param {number} size */
   #receiveState(mark, from, size) {
-    mark.count = Math.ceil(size / kPartBytes);  // as the pages count that open the document later
+    mark.count = Math.ceil(size / kPartBytes);  // matches the count of pages that open the document later
     this.#gap = "none";
     this.#schedule.sawState(mark.seq, size);
     if (this.#verified && this.#verified.seq >= from) this.#verified = mark;  // the purge that follows loses nothing

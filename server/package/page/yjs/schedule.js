@@ -5,7 +5,7 @@
 // for snapshots grow with what was typed, and not with what the document has.
 //
 // All editors read the same edits, so they agree on the edit that completes a step, and only its author looks whether a snapshot
-// is due. The others wait for a quarter to a half more, in case that page has left.
+// is due. The other editors check after 25 to 50 % more edits, in case that page has left.
 import { kPartBytes } from "./frames.js";
 
 const kHeaderBytes = 250;  // that a reader gets with each message
@@ -19,7 +19,7 @@ export class Schedule {
   #base = { seq: 0, size: 0 };
   #stateSeq = 0;  // snapshots from before it are useless
   /** @type {{ seq: number, bytes: number }[]} */ #edits = [];  // after the base
-  #weight = 0;  // of these
+  #weight = 0;  // the total weight of #edits
   /** @type {Set<number>} */ #ownSeqs = new Set();
   #stepSeq = 0;  // of the edit that has completed the last step; 0: this page has looked since
   #patience = drawPatience();

@@ -11,25 +11,25 @@ export interface ProviderOptions {
   /** For users who may not edit: it sends only cursors. Default: false. */
   readOnly?: boolean;
   /**
-   * How many stored edits may follow a snapshot. An editor writes the next one within half as many again.
+   * How many stored edits may follow a snapshot. An editor writes the next snapshot by 1.5 times this number.
    * Default: about 500, and more in a document of over 100 KB, in proportion to its size.
    */
   snapshotEvery?: number;
 }
 
 export interface ProviderEvents {
-  /** "disconnected" includes the time in which the module tries to reconnect. */
+  /** "disconnected" includes the time in which the SDK tries to reconnect. */
   status: (event: { status: "connecting" | "connected" | "disconnected" }) => unknown;
   sync: (isSynced: boolean) => unknown;
   /** Another name of `sync`. */
   synced: (isSynced: boolean) => unknown;
   saved: (isSaved: boolean) => unknown;
-  /** The server has refused something, or an edit or snapshot is unreadable. Refused edits are repeated. Default: `reportError`. */
+  /** The server has refused something, or an edit or snapshot is unreadable. Refused edits are retried. Without a listener, errors go to `reportError`. */
   "connection-error": (error: unknown) => unknown;
 }
 
 /**
- * Keeps a document equal to its stored edits, and stores its changes, including those from before and from other providers.
+ * Keeps a document equal to its stored edits, and stores its changes, including existing content and changes from other providers.
  * It belongs to the first user who is signed in. While that user is not signed in, it is disconnected. Its unsent edits
  * enter the storage under that user's name, and are sent at that user's next login.
  * Each subdocument needs a provider of its own.
@@ -39,14 +39,14 @@ export class PipitProvider {
   constructor(pipit: Pipit, subject: string, doc: Doc, options?: ProviderOptions);
 
   readonly doc: Doc;
-  /** The states of other users are up to them. Show them as text. */
+  /** Other users control their own states. Show them as text. */
   readonly awareness: Awareness;
   /** The subject. */
   readonly roomname: string;
   /** Whether it is connected, and the document has all edits that were stored when it connected. */
   readonly synced: boolean;
   /**
-   * Whether the stream has all that the document has, wherever it came from. With content from before or from another provider,
+   * Whether the stream has stored every change in the document. For existing content or that of another provider,
    * that is known only when it is synced. With `readOnly` it stays false once the document has had something that the stream lacked.
    */
   readonly saved: boolean;
@@ -66,7 +66,7 @@ export class PipitProvider {
 }
 
 export interface CompactOptions {
-  /** The JetStream domain of the hub, if the `Pipit` is connected to a front. */
+  /** The JetStream domain of the hub, if the `Pipit` is connected to a front-end server. */
   domain?: string;
   /** Default: "SNAPSHOTS". */
   snapshotStream?: string;
@@ -77,7 +77,7 @@ export interface CompactOptions {
 export interface CompactResult {
   /** How many messages it has removed from the stream of edits. */
   removed: number;
-  /** False: an unfinished edit has kept it from removing some, or another run was faster. */
+  /** False: an unfinished edit prevented the removal of some messages, or another run was faster. */
   isComplete: boolean;
 }
 
@@ -87,6 +87,6 @@ export interface CompactResult {
  * Editors and other runs may work meanwhile, and it may be killed at any point.
  *
  * A large edit that lacks a part stays for a day, and so does all that follows it. It rejects if an edit is unreadable, if the stream
- * has no room for the state, or if a front's copy may have a gap; it has then removed nothing. After any error it may be repeated.
+ * has no room for the state, or if a front-end server's copy may have a gap; it has then removed nothing. After any error it may be repeated.
  */
 export function compact(pipit: Pipit, subject: string, options?: CompactOptions): Promise<CompactResult>;

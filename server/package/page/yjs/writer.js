@@ -1,4 +1,4 @@
-// Writer: passes the edits of one document to the module's queue. One update is under way at a time, and later edits are merged
+// Writer: passes the edits of one document to the SDK's queue. One update is in flight at a time, and later edits are merged
 // while they wait. So the last edit waits for one acknowledgement at most, and a long time offline makes few messages.
 /** @import { Pipit } from "../types.js" */
 import { mergeUpdates } from "yjs";
@@ -10,7 +10,7 @@ export class Writer {
   #subject;
   #owner;
   /** @type {{ update: Uint8Array, edits: number }[]} */ #merging = [];
-  /** @type {{ update: Uint8Array, stored: Promise<void> }[]} */ #queued = [];  // the module has them; they come first
+  /** @type {{ update: Uint8Array, stored: Promise<void> }[]} */ #queued = [];  // already in the SDK's queue, ahead of #merging
   #isStuck = false;  // an edit is too large, and later ones must not pass it
 
   /**
