@@ -189,7 +189,7 @@ class Nats {
   // A blank would end the subject and begin something else.
   static #check(subject) {
     if (!/^[^\s.]+(\.[^\s.]+)*$/.test(subject))
-      throw new Error(`"${subject}" is no subject: it is words without blanks, joined by dots`);
+      throw new Error(`"${subject}" is not a valid subject: use words without spaces, joined by dots`);
   }
 
   #connect() {

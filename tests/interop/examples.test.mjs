@@ -88,7 +88,7 @@ test("hello.html hears a TCP client and is heard by it", async () => {
 test("hello.html says what was refused, and goes on after a restart of the broker", async () => {
   for (const wrong of ["hello..world", "hello world"]) {
     await submit("subscribe", { subject: wrong });
-    await chromium.shown("status", `not subscribed: "${wrong}" is no subject`);
+    await chromium.shown("status", `not subscribed: "${wrong}" is not a valid subject`);
   }
   await submit("publish", { subject: "hello.*" });
   await chromium.shown("status", "not published: hello.*: only subscriptions have wildcards");

@@ -105,7 +105,7 @@ def main() -> int:
         elif arguments.broker.is_file() and (cpu := cpu_of_static_program(arguments.broker)):
             images = [build_from_mirror(cpu, arguments.broker)]
         else:
-            parser.error(f"{arguments.broker} is no static broker for Linux; `./dev dist` builds one")
+            parser.error(f"{arguments.broker} is not a static broker for Linux; `./dev dist` builds one")
     except subprocess.CalledProcessError as failure:
         return failure.returncode  # the command has said why
     print(*(image.relative_to(ROOT) for image in images), sep="\n")

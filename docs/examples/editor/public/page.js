@@ -47,7 +47,7 @@ function showState() {
   const isOffline = !shouldConnect || (!wsconnected && !wsconnecting && pipit.state.name !== "connecting");
   $("state").textContent = isOffline ? "Offline" : !synced ? "Opening …" : editor.readOnly ? "Read only" : saved ? "Saved" : "Saving …";
   $("state").classList.toggle("settled", synced && saved);
-  $("banner").textContent = isOffline ? `You are offline.${editor.readOnly ? "" : " Go on writing: your edits are merged when you are back."}` : fault;
+  $("banner").textContent = isOffline ? `You are offline.${editor.readOnly ? "" : " Keep writing: your edits are merged when you are back."}` : fault;
   $("line").textContent = shouldConnect ? "Go offline" : "Go online";
 }
 

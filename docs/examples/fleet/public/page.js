@@ -65,7 +65,7 @@ class Van {
   show() {
     this.card.className = this.isCut ? "cut" : "";
     this.marker.classList.toggle("away", this.isCut);
-    this.button.textContent = this.isCut ? "Mend the line" : "Cut the line";
+    this.button.textContent = this.isCut ? "Reconnect" : "Disconnect";
     const state = this.isCut ? "No line. The van goes on measuring." : `Load at ${this.celsius ?? "–"} °C.`;
     this.told.textContent =
       `${state} ${this.arrived} measurements arrived, ${this.late} of them later, ${this.missing} missing.`;
