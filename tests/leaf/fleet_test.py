@@ -17,7 +17,17 @@ import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.leaf.fleet import FROM_HUB, Fleet, add_copy, add_stream, await_count, await_payloads, fetch, store, store_random
+from tests.leaf.fleet import (
+    FROM_HUB,
+    Fleet,
+    add_copy,
+    add_stream,
+    await_count,
+    await_payloads,
+    fetch,
+    store,
+    store_random,
+)
 from tests.leaf.joined import PIPIT, cases, is_older
 from tests.support.jetstream_client import api, await_stream
 from tests.support.nats_client import NatsClient, header_block
