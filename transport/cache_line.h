@@ -1,4 +1,4 @@
-// What two threads write lies this far apart, so that neither slows the other down.
+// The distance between data that different threads write, which avoids false sharing.
 #pragma once
 #include <cstddef>
 

@@ -196,7 +196,7 @@ size_t bits_of(const uint32_t* uses, const Code* codes, size_t count) {
   return bits;
 }
 
-// The sizes of a block's codes as the block's head says them (RFC 1951, 3.2.7).
+// The code lengths as the block header encodes them (RFC 1951, 3.2.7).
 struct CodeSizes {
   static constexpr std::array<uint8_t, 19> kOrder = {16, 17, 18, 0, 8,  7, 9,  6, 10, 5,
                                                      11, 4,  12, 3, 13, 2, 14, 1, 15};
@@ -262,7 +262,7 @@ struct FastDeflate::Sequence {
 
 struct FastDeflate::Tables {
   enum class Form : uint8_t { stored, fixed_codes, own_codes };
-  // Room behind the literals, so that they can be copied and coded some at a time.
+  // Padding after the literals, so that several can be copied and encoded at once.
   static constexpr size_t kSlack = 16;
 
   std::array<uint32_t, size_t{1} << kHashBits> latest{};  // position + base_ of four bytes
@@ -305,7 +305,7 @@ class FastDeflate::Bits {
     std::memcpy(at_, bytes, size);
     at_ += size;
   }
-  // Moves what is complete behind `out`. `begin`: where this began to write, and does so again.
+  // Appends the complete bytes to `out`, and continues writing at `begin`, where they started.
   void move_to(std::string& out, char* begin) {
     out.append(begin, static_cast<size_t>(at_ - begin));
     at_ = begin;
@@ -348,8 +348,9 @@ void FastDeflate::run(std::string_view text, int window_bits, std::string& out) 
   bits.move_to(out, written);
 }
 
-// True if the sequences and codes of the last text, which was as long, say this one, too, in about as many bits. Then
-// its literals are in place. So it is with the pages of an application that differ in the ids of their subscriptions.
+// True if the sequences and codes of the previous text, which had the same length, also encode this
+// one in about as many bits. The literals are then in place. This is common for messages that
+// differ only in their subscription ids.
 bool FastDeflate::is_like_last(const uint8_t* text) {
   Tables& tables = *tables_;
   const uint8_t* at = text;
@@ -396,7 +397,7 @@ bool FastDeflate::is_like_last(const uint8_t* text) {
   return known && bits <= tables.literal_bits_max;
 }
 
-// Cuts a block into sequences and the literals after them, and counts the symbols that say them.
+// Splits a block into sequences and trailing literals, and counts their symbols.
 void FastDeflate::find_sequences(const uint8_t* text, const uint8_t* begin, const uint8_t* end,
                                  uint32_t window) {
   Tables& tables = *tables_;
@@ -404,13 +405,13 @@ void FastDeflate::find_sequences(const uint8_t* text, const uint8_t* begin, cons
   tables.distances.fill(0);
   Sequence* out = tables.sequences.data();
   uint8_t* said = tables.literals.data();
-  const uint8_t* literals = begin;  // not said yet
+  const uint8_t* literals = begin;  // not encoded yet
   const uint8_t* at = begin;
   // So that 16 bytes can be read from everywhere.
   const uint8_t* const last = end - std::min<std::ptrdiff_t>(end - begin, 16);
   // In a long text a match that is passed over at its first byte is found at its second.
   const size_t step = end - begin > kLongText ? 2 : 1;
-  // Copies: what is written as bytes could be anything to the compiler.
+  // Local copies stay in registers, because byte writes could alias the members.
   const uint32_t base = base_;
   uint32_t* const latest = tables.latest.data();
   const auto place = [text, base](const uint8_t* where) {
@@ -419,12 +420,12 @@ void FastDeflate::find_sequences(const uint8_t* text, const uint8_t* begin, cons
   while (at < last) {
     const uint64_t eight = load64(at);
     const uint32_t here = place(at);
-    // Of an earlier text it reaches back too far.
+    // An entry from an earlier text gives a distance that is out of range.
     const uint32_t distance = here - std::exchange(latest[hash_of(eight)], here);
     uint64_t other = 0;
     if (distance > std::min(here - base, window) ||
         first_bytes(other = eight ^ load64(at - distance)) != 0) {
-      // Where nothing is found, fewer and fewer places are looked at.
+      // The step grows while no match is found.
       at += step + std::min<size_t>(static_cast<size_t>(at - literals) >> 5, 15);
       continue;
     }

@@ -6,7 +6,8 @@
 namespace pipit::net {
 
 inline void free_text(std::string& text) { std::string().swap(text); }
-// What `text` has on the heap; 0 if that is next to nothing. malloc may give a large block whole pages of its own.
+// The heap memory of `text`; 0 if it is negligible. malloc may round a large block up to whole
+// pages.
 inline size_t text_memory(const std::string& text) {
   constexpr size_t kPage = 4096, kLargeBlock = 8 * kPage;
   const size_t size = text.capacity();

@@ -14,8 +14,8 @@ class HandoverStream final : public ByteStream, private StreamHandler {
  public:
   explicit HandoverStream(std::unique_ptr<ByteStream> below) : below_(std::move(below)) {}
 
-  // The handler gives up the stream: it is called no more, and `read` is for the next one. Reading pauses until
-  // start(). Not inside a callback of the stream.
+  // Detaches the handler, and keeps `read` for the next one. Reading pauses until start(). Do not
+  // call it from a callback of the stream.
   void give_back(std::string read);
 
   size_t write(std::span<const iovec> parts) override { return below_->write(parts); }

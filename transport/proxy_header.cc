@@ -59,7 +59,7 @@ ProxyParse parse_text(std::string_view line, ProxyHeader& header) {
   return ProxyParse::done;
 }
 
-// Reads byte by byte towards the line's end, as what follows is not the proxy's.
+// Reads one byte at a time, because the bytes after the line belong to the client.
 ProxyParse parse_text_line(std::string_view bytes, ProxyHeader& header) {
   if (bytes.size() < kShortestText.size()) return more(header, kShortestText.size() - bytes.size());
   if (bytes.ends_with("\r\n")) {

@@ -1,5 +1,5 @@
-// The PROXY protocol, versions 1 and 2: what a proxy says in front of a client's first byte, about
-// whom it speaks for.
+// The PROXY protocol, versions 1 and 2: a header with the client's address, which a proxy sends
+// before the client's first byte.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -13,15 +13,15 @@ namespace pipit::net {
 enum class ProxyParse : uint8_t { need_more, none, done, bad };
 
 struct ProxyHeader {
-  // need_more: read so many more bytes, at most; never past the header.
+  // For need_more: the most bytes to read next, so that the read ends within the header.
   size_t missing = 0;
-  // done: nothing, if the proxy speaks for itself (a health check).
+  // For done: nullopt for the proxy's own connection, such as a health check.
   std::optional<PeerAddress> client;
-  size_t skip = 0;              // done: of what follows, these bytes belong to the header, too
+  size_t skip = 0;              // for done: further header bytes to discard
   std::string_view fault = {};  // bad: why; static text
 };
 
-// Looks at all that was read of a connection. `none`: it begins with something else.
+// Parses all bytes read so far. Returns `none` if they do not begin with a PROXY header.
 ProxyParse parse_proxy_header(std::string_view bytes, ProxyHeader& header);
 
 }  // namespace pipit::net

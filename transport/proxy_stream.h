@@ -1,6 +1,5 @@
-// ProxyStream: reads what a proxy says in front of a client's first byte (proxy_header.h), and then
-// steps aside: the handler is called by the stream below, at no cost. A client without such a header
-// is served all the same.
+// ProxyStream: reads the PROXY header (proxy_header.h), and then connects the handler directly to
+// the underlying stream. Clients without the header are served too.
 #pragma once
 #include <functional>
 #include <memory>
@@ -13,8 +12,8 @@ namespace pipit::net {
 
 class ProxyStream final : public ByteStream, private StreamHandler {
  public:
-  // Called once, before the handler gets bytes: peer() is who it really is. `fault`: why the header
-  // makes no sense, or nothing; then the callee closes the stream.
+  // Called once, before the handler gets bytes; peer() is then the client's real address. `fault`
+  // is not empty if the header is invalid, and the callee then closes the stream.
   using OnKnown = std::function<void(std::string_view fault)>;
 
   // Takes over a fresh transport on which nothing was read yet.

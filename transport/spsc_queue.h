@@ -1,8 +1,8 @@
 // SpscQueue: a queue without a bound between exactly one producer thread and one consumer thread.
 //
-// A list of chunks. The consumer returns the chunks that it has emptied to the producer, so a queue in
-// use allocates nothing. After a burst it keeps at most 2 * kKept empty chunks and frees the rest. Who
-// wants a bound asks how long it is.
+// It is a list of chunks. The consumer returns emptied chunks to the producer, so a queue in steady
+// use allocates nothing. After a burst it keeps at most 2 * kKept empty chunks. Callers enforce a
+// bound by checking its length.
 //
 // I1  tail_ is written by the producer only, taken_ by the consumer only.
 // I2  A slot is filled, and the chunk behind it linked, before the tail_ that covers it is published
@@ -32,7 +32,7 @@ class SpscQueue {
  public:
   SpscQueue() = default;
   SpscQueue(const SpscQueue&) = delete;
-  // By then no thread uses it.
+  // No other thread may use the queue during destruction.
   ~SpscQueue() {
     free_all(read_);
     free_all(spare_);
@@ -54,18 +54,18 @@ class SpscQueue {
     if (++staged_ % kChunk == 0) write_ = write_->next = take_chunk();
     return slot;
   }
-  // [producer] Shows what was pushed.
+  // [producer] Makes the pushed items visible to the consumer.
   void publish() { tail_.store(staged_, std::memory_order_release); }  // I2
   // [producer] Items that publish() would show.
   uint64_t staged() const { return staged_ - tail_.load(std::memory_order_relaxed); }
-  // [producer] Do more than `count` items wait to be taken, the staged ones included? The consumer
-  // tells of what it takes by give_room().
+  // [producer] True if more than `count` items are queued, including staged ones. Popped items
+  // count until the consumer calls give_room().
   bool longer_than(uint64_t count) {
     if (staged_ - taken_seen_ <= count) return false;
     taken_seen_ = taken_.load(std::memory_order_seq_cst);  // I4
     return staged_ - taken_seen_ > count;
   }
-  // [producer] The same. If so, the next give_room() says true.
+  // [producer] Like longer_than(). If it returns true, so does the next give_room().
   bool await_room(uint64_t count) {
     awaited_.store(true, std::memory_order_seq_cst);  // I4
     return longer_than(count);
@@ -83,7 +83,7 @@ class SpscQueue {
     return is_empty;
   }
 
-  // [consumer] Is there nothing to take?
+  // [consumer] True if no published item is waiting.
   bool empty() const { return popped_ == tail_.load(std::memory_order_acquire); }  // I2
   // [consumer] The number of items that can be taken.
   uint64_t available() {
@@ -112,7 +112,7 @@ class SpscQueue {
   }
   // [consumer] Items taken since the last give_room().
   uint64_t untold() const { return popped_ - taken_.load(std::memory_order_relaxed); }
-  // [consumer] After some pop()s. True: the producer waits for the room, tell it.
+  // [consumer] Reports the popped items. Returns true if the caller must wake the waiting producer.
   bool give_room() {
     taken_.store(popped_, std::memory_order_seq_cst);  // I4
     return awaited_.load(std::memory_order_seq_cst) &&

@@ -16,7 +16,7 @@ struct Alarms {
   std::vector<const ThreadAlarm*> all;
 };
 
-// Servers of several threads may end last in a program, so it is never destroyed.
+// Never destroyed, because servers may still be running while the program exits.
 Alarms& alarms() {
   static Alarms& alarms = *new Alarms;
   return alarms;

@@ -1,5 +1,5 @@
-// Names that nats-server's configuration uses and each TLS library spells in its own way: names of
-// suites and pins. Here is what the backends of TlsContext have in common.
+// Code that the TlsContext backends share: the names of cipher suites and curves as nats-server's
+// configuration spells them, and certificate pins.
 #pragma once
 #include <array>
 #include <cstdint>
@@ -11,7 +11,7 @@
 
 namespace pipit::net {
 
-// Of Go, for key exchange only.
+// Go's hybrid groups, which are used only for key exchange.
 inline constexpr std::array<std::string_view, 3> kHybridCurves = {
     "X25519MLKEM768", "SecP256r1MLKEM768", "SecP384r1MLKEM1024"};
 
@@ -23,7 +23,7 @@ inline constexpr std::array<std::string_view, 4> kDeviceSuites = {
 // The shortest RSA key of a client's certificate, as in Go.
 inline constexpr int kMinClientRsaBits = 1024;
 
-// A client comes back with its ticket within this time; the key of tickets changes as often.
+// The lifetime of a session ticket, and the rotation interval of the ticket key.
 inline constexpr uint32_t kTicketLifetimeS = 24 * 3600;
 
 // Why a client refuses a server's certificate, whichever library says so.
@@ -35,15 +35,15 @@ inline constexpr const char* kCertificateEarly = "certificate: it is not valid y
 // The file of the authorities that this system trusts, as Go finds it; empty: there is none.
 std::string system_authorities();
 
-// The fault of a server's key on this curve, as the libraries name them; empty: clients can use it, or the key
-// has none.
+// Returns an error text if clients cannot use a server key on this curve, given by the library's
+// name. Empty for a usable curve, or a key without one.
 std::string key_curve_fault(std::string_view curve);
 
 bool is_tls13_suite(std::string_view name);
-// The fault of a suite before TLS 1.3 that the library knows; empty: it may be used.
+// Returns an error text if this pre-1.3 cipher suite is insecure; otherwise an empty string.
 std::string insecure_suite_fault(std::string_view name);
 
-// The 32 bytes of each; an error names the one that is wrong.
+// Decodes each pin to 32 bytes. An error names the invalid pin.
 Result<std::vector<std::string>> pins_of(const std::vector<std::string>& texts);
 std::string pin_text(std::string_view bytes);  // lower-case digits
 

@@ -22,14 +22,14 @@ std::string find_functions() {
 #else
 #define PIPIT_TEXT(value) #value
 #define PIPIT_TEXT_OF(value) PIPIT_TEXT(value)
-// The one whose headers this was compiled with.
+// The library version whose headers this file was compiled with.
 #ifdef __APPLE__
 constexpr const char* kLibrary = "libssl." PIPIT_TEXT_OF(OPENSSL_SHLIB_VERSION) ".dylib";
 #else
 constexpr const char* kLibrary = "libssl.so." PIPIT_TEXT_OF(OPENSSL_SHLIB_VERSION);
 #endif
 
-// It stays for good: other parts of the program may use it as well.
+// The library is never unloaded, because other parts of the program may use it.
 std::string find_functions() {
   static uv_lib_t library;
   int status = -1;

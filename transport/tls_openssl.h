@@ -183,10 +183,10 @@ struct Functions {
 };
 extern Functions lib;
 
-// From any thread, again and again. Empty: `lib` may be used; else why it may not.
+// Any thread; idempotent. Returns an error text, or an empty string if `lib` is ready.
 const std::string& load_library();
 
-// The first fault in this thread's queue, which is empty after it.
+// Returns the first error in this thread's OpenSSL error queue, and clears the queue.
 std::string take_fault();
 
 struct Free {
@@ -232,7 +232,7 @@ struct Verification {
   bool add_to_ticket(SSL_SESSION* session) const;
 };
 
-// A certificate, what stands between it and its authority, and its key.
+// A certificate with its intermediate certificates and its key.
 struct Pair {
   std::vector<Ptr<X509>> certificates;
   Ptr<STACK_OF(X509)> between;  // all but the first of them

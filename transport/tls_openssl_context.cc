@@ -57,8 +57,8 @@ constexpr std::array<Names, 4> kCurves = {{
     {"X25519", "X25519"},
     {"CurveP256", "P-256"},
     {"CurveP384", "P-384"},
-    // Costs several times as much, and clients rank it high. So it is used where it is listed, or last
-    // where clients show certificates: of TLS 1.2 these must be of a curve that is listed.
+    // P-521 is several times slower, and clients prefer it. So it is enabled only if configured, or
+    // last if clients present certificates: TLS 1.2 requires their curve to be listed.
     {"CurveP521", "P-521"},
 }};
 
@@ -229,7 +229,7 @@ int choose_certificates(SSL* ssl, void*) {
   return 1;
 }
 
-// Of this client's certificates the first that the server can verify, by the authorities that it names.
+// Selects the first client certificate that was issued by a CA which the server names.
 int choose_own_certificate(SSL* ssl, void*) {
   const TlsContext::Impl& impl = impl_of(ssl);
   constexpr int kGood = CERT_PKEY_VALID | CERT_PKEY_ISSUER_NAME;
@@ -255,8 +255,8 @@ bool has_subject_of_authority(const SSL* ssl, const X509* certificate) {
   return false;
 }
 
-// Each certificate of a client's chain passes here, its own last. Go looks at the extended usage of that
-// one only, and authorities issue such that name no signatures.
+// Called for each certificate of a client's chain, the leaf last. Go checks only the leaf's
+// extended key usage, and some CAs issue certificates whose key usage omits signatures.
 int judge_certificate(int good, X509_STORE_CTX* judged) {
   if (lib.X509_STORE_CTX_get_error_depth(judged) != 0) return good;
   X509* const certificate = lib.X509_STORE_CTX_get_current_cert(judged);
@@ -331,7 +331,7 @@ Result<void> set_suites(const TlsOptions& options, SSL_CTX* context, bool for_de
     for (const Names& names : kSuites) add(before13, names.theirs);
   if (options.cipher_suites.empty() && for_devices)
     for (const std::string_view name : kDeviceSuites) add(before13, suite_of(name));
-  // These are no matter of choice, as in Go.
+  // As in Go, the TLS 1.3 suites are not configurable.
   for (const std::string_view name : kSuites13) add(since13, name);
   bool set = lib.SSL_CTX_set_ciphersuites(context, since13.c_str()) == 1;
   if (before13.empty())
@@ -376,7 +376,7 @@ Result<void> set_authorities(const TlsOptions& options, const TlsContext::PlaceO
       return wrong("no memory for TLS");
   X509_VERIFY_PARAM* const judging = lib.SSL_CTX_get0_param(context);
   lib.X509_VERIFY_PARAM_set_auth_level(judging, 1);  // no SHA-1, no RSA below 1024 bits
-  // Whoever is listed is trusted, also one between others.
+  // Every listed certificate is a trust anchor, even an intermediate one.
   if (!options.verify_to_root) lib.X509_VERIFY_PARAM_set_flags(judging, X509_V_FLAG_PARTIAL_CHAIN);
   lib.SSL_CTX_set_verify(context,
                          SSL_VERIFY_PEER | (options.verify ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),

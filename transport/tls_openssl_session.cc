@@ -12,7 +12,7 @@ using ossl::lib;
 
 namespace {
 
-// Null: the library's own words do.
+// Returns null if the library's own error text is clear enough.
 const char* fault_of_server(long judged) {
   switch (judged) {
     case X509_V_ERR_HOSTNAME_MISMATCH:
@@ -73,7 +73,7 @@ struct TlsSession::Impl {
     return made;
   }
 
-  // `result` is what a call of the library gave that is no success.
+  // `result` is the return value of an unsuccessful OpenSSL call.
   Status status(int result);
   bool pinned() const;
 };
@@ -96,7 +96,7 @@ TlsSession::Status TlsSession::Impl::status(int result) {
   return Status::failed;
 }
 
-// Those that clients have shown have been compared already.
+// Client certificates were already compared with the pins.
 bool TlsSession::Impl::pinned() const {
   const std::vector<std::string>& pins = context->impl().pins;
   if (pins.empty()) return true;
@@ -186,7 +186,7 @@ void TlsSession::close(std::string& out) {
   lib.ERR_clear_error();
 }
 
-// Less by agreement with the client: the library makes several records of it then.
+// If the client has negotiated smaller records, the library splits the data.
 size_t TlsSession::max_plain() const { return kMaxRecord; }
 
 TlsPeer TlsSession::peer() const {

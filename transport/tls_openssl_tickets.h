@@ -1,5 +1,5 @@
-// TicketKeys: what a listener's session tickets are sealed with. OpenSSL itself would use one key for as
-// long as the process lives, and who learned it could read all that was said meanwhile.
+// TicketKeys: the keys that encrypt a listener's session tickets. OpenSSL would use one key for the
+// life of the process, so a leak would expose all sessions of that time.
 //
 // There is a new key a day; tickets of the day before still open, and are replaced. Any thread.
 #pragma once
@@ -13,9 +13,9 @@ namespace pipit::net::ossl {
 
 class TicketKeys {
  public:
-  // What SSL_CTX_set_tlsext_ticket_key_evp_cb() calls, by way of its context: prepares `cipher` and
-  // `mac` to make a ticket, or to open one that bears `name`. 1: so be it; 2: and a newer ticket is due;
-  // 0: nobody knows that key; -1: it failed.
+  // The callback of SSL_CTX_set_tlsext_ticket_key_evp_cb(). Prepares `cipher` and `mac` to create a
+  // ticket, or to decrypt one with the key `name`. Returns 1 for success, 2 if the ticket should
+  // also be renewed, 0 for an unknown key, and -1 for an error.
   int prepare(unsigned char* name, unsigned char* iv, EVP_CIPHER_CTX* cipher, EVP_MAC_CTX* mac,
               bool make);
 

@@ -1,4 +1,4 @@
-// PEM (RFC 7468): what is in files of certificates and keys.
+// Parses PEM (RFC 7468), the format of certificate and key files.
 #pragma once
 #include <string>
 #include <string_view>
@@ -10,12 +10,12 @@ namespace pipit::net {
 
 struct PemBlock {
   std::string_view name;  // "CERTIFICATE"; lies in the text
-  std::string der;        // empty: what stands there is no base64, or it is encrypted
+  std::string der;        // empty if the content is encrypted or not base64
   bool encrypted = false;
 };
 
-// All blocks, in order, wherever in a line they begin: behind a byte-order mark, between other text,
-// with any line ends. A block without its end is none.
+// Returns all blocks in order. A block may begin anywhere in a line, for example after a byte-order
+// mark, and use any line endings. Unterminated blocks are ignored.
 std::vector<PemBlock> pem_blocks(std::string_view text);
 
 // A source is the value of an option such as `key_file`: the path of a file, or PEM text.

@@ -1,6 +1,6 @@
-// Signatures of tokens (RFC 7518), checked by the TLS library. Numbers are big-endian, as a key of a
-// JWKS has them once its base64url is undone. Any thread, no state; a check takes 50 us to a few
-// milliseconds, so it is nothing for a reactor.
+// Verifies token signatures (RFC 7518) with the TLS library. Numbers are big-endian, as in a
+// decoded JWKS key. Any thread, no state. A check takes 50 us to a few milliseconds, so do not run
+// it on a reactor.
 #pragma once
 #include <optional>
 #include <string>
@@ -8,7 +8,7 @@
 
 namespace pipit::net {
 
-// False: this was built without a TLS library, and no signature is right.
+// False in a build without a TLS library, which rejects all signatures.
 bool signatures_built();
 
 struct RsaNumbers {
@@ -17,7 +17,7 @@ struct RsaNumbers {
 // Reads a SubjectPublicKeyInfo or an RSAPublicKey of PKCS #1, in DER. Nothing: it is no RSA key of 2048 to 8192 bits.
 std::optional<RsaNumbers> parse_rsa_public_key(std::string_view encoded);
 
-// RS256: RSASSA-PKCS1-v1_5 with SHA-256. Keys of 2048 to 8192 bits; with others none is right.
+// RS256: RSASSA-PKCS1-v1_5 with SHA-256. Fails unless the key has 2048 to 8192 bits.
 bool verify_rs256(std::string_view modulus, std::string_view exponent, std::string_view data,
                   std::string_view signature);
 

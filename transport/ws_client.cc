@@ -10,13 +10,13 @@
 namespace pipit::net {
 namespace {
 
-// Opcodes. Below kBinary: a frame that goes on, and text.
+// Opcodes. Continuation and text frames have values below kBinary.
 constexpr uint8_t kBinary = 2, kClose = 8, kPingFrame = 9, kPongFrame = 10;
 constexpr size_t kMaxControl = 125;
 // Payload of one frame, and what one write() takes at most.
 constexpr size_t kFramePayload = 64 * 1024;
 
-// Nobody can foresee the masks, so no payload looks like a request to a cache on the way.
+// Masks are unpredictable, so that a caching proxy cannot mistake a payload for a request.
 uint32_t next_mask() {
   uint32_t mask = 0;
   fill_random(&mask, sizeof mask);
@@ -57,7 +57,7 @@ void WsClientFrames::read(std::string& bytes) {
   if (deflate_ != nullptr) bytes = std::exchange(inflated_, {});
 }
 
-// Of a data frame; empty: at the end of an empty one.
+// `piece` is part of a data frame's payload; it is empty for an empty frame.
 void WsClientFrames::inflate(std::string_view piece) {
   if (!is_packed_) {
     inflated_ += piece;
@@ -147,7 +147,7 @@ bool WsClientStream::wrap_below_frames(const Wrap& wrap) {
   return true;
 }
 
-// What was read before, or decompressed.
+// Passes buffered or decompressed bytes to the handler.
 void WsClientStream::pass_on() {
   const std::string payload = std::exchange(payload_, {});
   for (size_t at = 0; at < payload.size() && !closed_;) {

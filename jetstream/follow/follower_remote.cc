@@ -7,7 +7,7 @@
 
 namespace pipit::js {
 
-// Nothing is under way: what was read before is safe, or lies in left_.
+// No write is pending: each message read is either committed or in left_.
 bool Follower::step_remote() {
   if (!begun_) {
     if (!can_begin()) return false;

@@ -131,7 +131,7 @@ void RemoteOrigin::begin(Start start) {
   acks_.clear();
 }
 
-// After this the next attempt begins behind what was read.
+// Closes the consumer. The next one begins after the last message read.
 void RemoteOrigin::reopen(const char* why) {
   if (last_ > 0) {
     start_.seq = last_ + 1;
@@ -185,7 +185,8 @@ void RemoteOrigin::list_leftovers() {
   if (!continues_) possible_leftovers_.push_back(inherited);
 }
 
-// It is only reported: nothing here proves that its messages were copied, or that it is not another server's.
+// A leftover consumer is reported, but not deleted: its messages may not have been copied, or
+// another server may own it.
 void RemoteOrigin::look_for_leftover(int64_t now_ns) {
   if (const auto answer = wire_->take_answer()) {
     Reply reply;
@@ -433,7 +434,7 @@ void RemoteOrigin::hear(const std::function<void(const Opened&)>& opened,
     last.consumer_ns = consumer_ns_;
   // The origin can send messages before this server subscribes. Its position then includes messages that were never copied.
   const uint64_t passed = reply.delivered.consumer_seq == 0 ? reply.delivered.stream_seq : 0;
-  // What was read before is delivered again by a consumer that lasts.
+  // A durable consumer redelivers messages that were read before.
   if (reply.config->durable.empty()) last_ = std::max(last_, passed);
   opened({std::max(last_, passed), identity, is_new_stream_});
   is_new_stream_ = false;

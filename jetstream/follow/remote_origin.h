@@ -1,6 +1,6 @@
-// RemoteOrigin: the origin of a mirror or a source that another server or another account has, or that is read by a
-// consumer with a name. It is read through a push consumer, which is opened again after anything went wrong: a line that
-// was cut, a message that is missing, silence. It then begins behind the last message that was read.
+// RemoteOrigin: reads the origin of a mirror or source through a push consumer. It is used for
+// origins on another server or in another account, and for named consumers. After a link outage, a
+// gap or silence, it reopens the consumer after the last message read.
 //
 // An acknowledgement may delete a message there, so the rules of interest.h apply. If the consumer delivers a sequence that
 // was passed, and nothing proves that this message was copied, a source copies it. A mirror cannot, and stops with an error.
@@ -42,11 +42,11 @@ class RemoteOrigin {
     bool has_copied = false;  // else `seq` is only where the configuration says to begin
     LastRead last_read = {};
   };
-  // What the answer to a request for a consumer says.
+  // Describes a consumer that has just been opened.
   struct Opened {
     uint64_t passed = 0;  // the origin has nothing for this consumer up to this sequence
     std::string identity = {};
-    bool is_new_stream = false;  // the origin was made anew since `Start::identity`
+    bool is_new_stream = false;  // the origin was recreated since `Start::identity`
   };
   static constexpr int64_t kPauseNs = 1'000'000'000;  // between two attempts
   static constexpr int64_t kAnswerNs = 10'000'000'000;
@@ -57,20 +57,22 @@ class RemoteOrigin {
 
   // Reads from the store which consumer to use. It has to succeed before begin().
   Result<void> load();
-  // Forgets where it was: opening begins with `start`.
+  // Discards the position; the next consumer begins at `start`.
   void begin(Start start);
-  // One step towards an open consumer. True: it is open, and read() may be called. `opened` is called when it has just
-  // been opened. `anew` gives the place to begin with an origin that was made anew.
+  // Advances the opening of the consumer. Returns true if it is open, so that read() may be called.
+  // Calls `opened` when it has just opened. `anew` returns the start position for a recreated
+  // origin.
   bool tend(const std::function<void(const Opened&)>& opened, const std::function<Start()>& anew);
   // Appends the next messages to `out`, at most `messages` of them and at most `bytes` in all.
   void read(std::vector<store::StoredMessage>& out, size_t messages, size_t bytes);
-  // All that was read is safe here: the origin may send more, and delete what it keeps only until it is consumed.
+  // Call it when all messages read are committed. The origin may then send more, and delete the
+  // acknowledged ones.
   void stored();
-  // [any thread] The stream does not follow it any more.
+  // [any thread] Stops copying, and deletes the durable consumer that this copy has created.
   void close();
 
   const std::optional<ApiError>& error() const;
-  uint64_t pending() const { return pending_; }  // messages behind the last one that was read
+  uint64_t pending() const { return pending_; }  // messages after the last one read
   uint64_t next() const { return last_ + 1; }    // the first sequence that was not read yet
   LastRead last_read() const { return start_.last_read; }
   const std::string& leftover() const { return leftover_; }                // as in FollowReport
@@ -128,12 +130,12 @@ class RemoteOrigin {
   State state_ = State::closed;
   Start start_;
   bool is_new_stream_ = false;
-  bool simple_ = false;         // the origin's server knows no consumers that are made for copying
+  bool simple_ = false;         // the origin's server does not support `sourcing` consumers
   bool lacks_level_5_ = false;  // it has such consumers, but no stream identities
   bool was_name_taken_ =
       false;  // that error has set simple_, and the stream's info has to confirm it
   Kept kept_ = Kept::unknown;
-  bool looks_ = false;         // what is asked is kept_
+  bool looks_ = false;         // the open request is for kept_
   bool has_doubted_ = false;   // keep_at_origin() was called, so kept_ matters
   bool acknowledges_ = false;  // the open consumer takes acknowledgements
   int64_t consumer_ns_ = 0;    // of the open consumer, as in LastRead
@@ -143,7 +145,7 @@ class RemoteOrigin {
   // The last delivery of the open consumer, by its own count and by the origin's.
   uint64_t consumed_ = 0, consumed_seq_ = 0;
   uint64_t pending_ = 0;
-  std::vector<std::string> asks_;  // who asks how much is stored
+  std::vector<std::string> asks_;  // reply subjects of flow control requests
   std::vector<std::string> acks_;  // of a work queue: these subjects acknowledge what was read
   std::optional<ApiError> error_;
   std::string said_;
@@ -155,8 +157,8 @@ class RemoteOrigin {
   bool awaits_max_payload_ = false;
   std::optional<ApiError> gap_error_;
 
-  std::mutex mutex_;     // of what follows
-  std::string durable_;  // to be deleted with the stream; empty: it goes by itself
+  std::mutex mutex_;     // protects the members below
+  std::string durable_;  // deleted with the stream; empty: there is none to delete
 };
 
 }  // namespace pipit::js

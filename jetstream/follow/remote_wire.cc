@@ -159,7 +159,7 @@ bool RemoteWire::Deliveries::receive(const HostMessage& message) {
     arrival.consumer_seq = number_in(message.headers, "Nats-Last-Consumer");
   } else {
     const auto place = parse_ack_subject(message.reply);
-    if (!place) return true;  // of no consumer
+    if (!place) return true;  // not a consumer's delivery
     arrival.message = {place->stream_seq, place->ts_ns, std::string(message.subject),
                        std::string(message.headers), std::string(message.payload)};
     if (wire_.acks_) arrival.reply = message.reply;

@@ -1,9 +1,9 @@
-// RemoteWire: how a mirror or a source speaks with the API that has its origin: requests, their answers, and what the
-// origin's consumer delivers. All of it passes through the reactor of the copying stream.
+// RemoteWire: carries the API requests, replies and deliveries between a mirror or source and its
+// origin, through the reactor of the copying stream.
 //
-// Messages wait here until the follower takes them. Flow control bounds how many that are: the origin stops until the
-// follower has said that it stored them. An origin that goes on all the same loses what exceeds kMostBytes, and has to
-// deliver it again.
+// Messages are queued here until the follower takes them. Flow control bounds the queue: the origin
+// pauses until the follower confirms that it has stored them. Messages beyond the byte limit are
+// dropped, and must be delivered again.
 //
 // Threads. Followers' threads call it, one at a time; messages arrive on the reactor.
 #pragma once
@@ -30,8 +30,8 @@ class RemoteWire final : public std::enable_shared_from_this<RemoteWire> {
     Kind kind = Kind::message;
     store::StoredMessage message;  // with the origin's sequence and time
     uint64_t consumer_seq = 0;     // of a heartbeat: the last that was delivered; 0: not said
-    uint64_t pending = 0;          // messages that the origin has behind this one
-    std::string reply;             // where to say how much is stored, or that this message is
+    uint64_t pending = 0;          // the origin's messages after this one
+    std::string reply;             // for flow control, or for this message's acknowledgement
   };
   struct Answer {
     std::string headers, body;
@@ -44,23 +44,23 @@ class RemoteWire final : public std::enable_shared_from_this<RemoteWire> {
   RemoteWire(Homes& homes, size_t home, std::function<void()> wake, size_t max_bytes)
       : homes_(homes), home_(home), max_bytes_(max_bytes), wake_(std::move(wake)) {}
 
-  // Sends a request, whose answer comes by take_answer(). What was asked before is forgotten. False: nobody listens to
-  // that API now.
+  // Sends a request, and abandons the previous one. take_answer() returns the reply. Returns false
+  // if `subject` has no subscriber.
   bool ask(const std::string& subject, const std::string& reply, const std::string& headers,
            const std::string& body);
   std::optional<Answer> take_answer();
-  // Does anybody listen to `subject`?
+  // True if `subject` has a subscriber.
   bool is_heard(const std::string& subject);
   // These two apply to the leaf links that a request on `subject` crosses.
   LinkProbe send_probe(const std::string& subject);
   void watch_links(const std::string& subject, const std::shared_ptr<LinkWatch>& watch);
-  // From now on what is delivered to `subject` arrives here, and nothing else does. With `acks` each message comes with
-  // the subject that acknowledges it.
+  // Subscribes to `subject`, ends earlier subscriptions, and discards queued arrivals. With `acks`,
+  // each message keeps its acknowledgement subject.
   void listen(const std::string& subject, bool acks = false);
   // The oldest arrival; nothing: there is none.
   std::optional<Arrival> take();
   bool has_arrivals() const;
-  // When something was last delivered, by the number of deliveries so far.
+  // The number of deliveries so far, including heartbeats.
   uint64_t deliveries() const;
   void send(const std::string& subject, const std::string& headers);
   // [any thread] Nothing arrives any more. Sends a last request, unless `subject` is empty.
@@ -84,13 +84,13 @@ class RemoteWire final : public std::enable_shared_from_this<RemoteWire> {
   Homes& homes_;
   const size_t home_, max_bytes_;
   const std::function<void()> wake_;
-  // Of the reactor:
+  // Used only on the reactor:
   Answers answers_{*this};
   Deliveries deliveries_{*this};
   Host::Subscription answers_to_ = 0, deliveries_to_ = 0;
   bool acks_ = false;
 
-  mutable std::mutex mutex_;  // of what follows
+  mutable std::mutex mutex_;  // protects the members below
   std::optional<Answer> answer_;
   std::deque<Arrival> arrived_;
   size_t bytes_ = 0;  // of arrived_

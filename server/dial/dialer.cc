@@ -34,13 +34,14 @@ TimedSocket::Clock::time_point within(int64_t ns) {
   return TimedSocket::Clock::now() + std::chrono::nanoseconds(ns);
 }
 
-// The texts of faults name the other side by its role.
+// Error messages name the peer by its role.
 const char* by_role(const Dialed& dialed, const char* of_hub, const char* of_server) {
   return dialed.as_leaf ? of_hub : of_server;
 }
 std::string other_side(const Dialed& dialed) { return by_role(dialed, "the hub", "the server"); }
 
-// Appends what the other side has said to `out`, without the frames of a WebSocket. Returns a fault, or nothing.
+// Appends the received bytes to `out`, without WebSocket framing. Returns an error text, or an
+// empty string.
 std::string receive(SecureSocket& socket, Dialed& dialed, std::string& out) {
   std::string bytes;
   if (std::string fault = socket.receive(bytes); !fault.empty()) return fault;
@@ -141,7 +142,7 @@ std::string upgrade(SecureSocket& socket, bool compresses, Dialed& dialed) {
   return {};
 }
 
-// Returns nothing if `line` is no INFO of the right kind of port.
+// Returns nullopt unless `line` is an INFO from the right kind of port.
 std::optional<proto::LeafInfo> as_info(std::string_view line, bool as_leaf) {
   if (proto::lowered(line.substr(0, 5)) != "info ") return std::nullopt;
   std::optional<proto::LeafInfo> info = proto::read_leaf_info(proto::trimmed(line.substr(5)));
@@ -162,7 +163,8 @@ std::string begin_tls(SecureSocket& socket, Dialed& dialed, const LeafTls& tls) 
   return "TLS handshake error: " + (socket.timed_out() ? "timed out" : fault);
 }
 
-// From the TCP connection, which was started at `begin`, up to the login. Returns a fault, or nothing.
+// Runs the handshake between the TCP connect, which started at `begin`, and the login. Returns an
+// error text, or an empty string.
 std::string greet(SecureSocket& socket, const DialSettings& settings, Dialed& dialed,
                   std::string_view early, bool by_proxy, TimedSocket::Clock::time_point begin) {
   const LeafUrl& url = dialed.url;
@@ -192,7 +194,7 @@ std::string greet(SecureSocket& socket, const DialSettings& settings, Dialed& di
   if (secure && !first && !dialed.as_leaf && !dialed.info.tls_required &&
       !dialed.info.tls_available)
     return "the server does not offer TLS";
-  // Nothing is due before this side has answered. In the clear it could be anybody's word.
+  // The peer must wait for our reply. An attacker could have injected these plaintext bytes.
   if (secure && !dialed.read_already.empty())
     return other_side(dialed) + " sent unexpected data during the handshake";
   return secure && !first ? begin_tls(socket, dialed, settings.tls) : std::string();
@@ -234,7 +236,7 @@ Dialed::~Dialed() {
 }
 
 std::unique_ptr<net::ByteStream> Dialed::into_stream(net::Loop& loop, net::TlsScratch& scratch) {
-  // With TLS or WebSocket what was read already is no more what the socket gave.
+  // With TLS or WebSocket, the buffered bytes are already decoded.
   const bool as_read = session == nullptr && !websocket;
   std::unique_ptr<net::ByteStream> stream =
       std::make_unique<net::TcpStream>(loop, std::exchange(fd, -1), std::move(peer),

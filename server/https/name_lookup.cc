@@ -18,14 +18,14 @@ using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds kSlice{100};
 
-// The waiting end and the thread that looks up share it; who leaves last frees it.
+// Shared by the caller and the resolver thread, either of which may finish first.
 struct Lookup {
   std::mutex mutex;
   std::condition_variable ended;
   std::optional<Result<Addresses>> found;
 };
 
-// The system's call cannot be stopped: its thread goes on alone when nobody waits any more.
+// The system's resolver cannot be interrupted, so its thread may outlive the caller's wait.
 std::shared_ptr<Lookup> start_lookup(const std::string& host, uint16_t port) {
   auto lookup = std::make_shared<Lookup>();
   auto thread = net::start_thread("pipit-dns", [lookup, host, port] {

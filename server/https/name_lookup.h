@@ -1,4 +1,4 @@
-// Looks up the addresses of a host, with an end to the waiting, which the system's own call has not.
+// Resolves a host name with a deadline, which the system's resolver does not support.
 #pragma once
 #include <chrono>
 #include <functional>

@@ -27,7 +27,7 @@ std::string TimedSocket::find_host(const std::string& host, int port) {
 }
 
 std::string TimedSocket::connect_to_host() {
-  // They share the time: a machine may have a route for IPv6 on which nothing answers.
+  // The addresses share the timeout, because a machine may have an IPv6 route that drops packets.
   auto left = static_cast<int>(addresses_.size() - tried_);
   int last = ECONNREFUSED;
   while (has_next_address()) {
@@ -54,7 +54,7 @@ std::string TimedSocket::send_all(std::string_view bytes) {
 std::string TimedSocket::receive(std::string& out) {
   char part[16384];
   while (true) {
-    // Somebody may send without an end.
+    // The deadline also applies to a peer that never stops sending.
     if (left_ms(deadline_) == 0) return text_of(ETIMEDOUT);
     const ptrdiff_t got = net::receive_bytes(fd_, std::as_writable_bytes(std::span(part)));
     if (got >= 0) {

@@ -1,5 +1,4 @@
-// TimedSocket: a connection to another machine for a thread that may wait: until a deadline, or until somebody
-// cancels it. One thread.
+// TimedSocket: a blocking TCP connection with a deadline and cancellation. One thread.
 #pragma once
 #include <chrono>
 #include <cstddef>
@@ -16,26 +15,27 @@ namespace pipit::web {
 class TimedSocket {
  public:
   using Clock = std::chrono::steady_clock;
-  // Once `cancelled`, a descriptor of the caller's, can be read, everything ends with ECANCELED. `failed` outlives this.
+  // All calls fail with ECANCELED once the caller's descriptor `cancelled` is readable. `failed`
+  // outlives this.
   TimedSocket(Clock::time_point deadline, int cancelled, FailedAddresses& failed)
       : deadline_(deadline), cancelled_(cancelled), failed_(failed) {}
   ~TimedSocket();
   TimedSocket(const TimedSocket&) = delete;
 
-  // All return nothing, or why they failed; timed_out() tells more.
+  // These functions return an error text, or an empty string. See also timed_out().
   std::string find_host(const std::string& host, int port);
   // Connects to the first address of find_host() that accepts, and adds those before it to `failed`. A further call
   // closes that connection, and continues with the next address.
   std::string connect_to_host();
   std::string send_all(std::string_view bytes);
-  // Appends what has come to `out`; nothing, if the other side has ended the connection.
+  // Appends received bytes to `out`; appends none if the peer has closed the connection.
   std::string receive(std::string& out);
 
   // After connect_to_host(): the address that it tried last, and whether any is left.
   const net::SocketAddress& address() const { return addresses_[tried_ - 1]; }
   bool has_next_address() const { return tried_ < addresses_.size(); }
   bool timed_out() const { return timed_out_; }
-  // What follows has until `deadline`.
+  // Sets the deadline for later calls.
   void extend(Clock::time_point deadline) { deadline_ = deadline; }
   // The connected descriptor, which is non-blocking and the caller's from now on.
   int release() { return std::exchange(fd_, -1); }

@@ -63,7 +63,7 @@ void BodyDecoder::take(std::string_view& bytes, std::string* data) {
   }
 }
 
-// A byte that is no data.
+// Consumes one byte of the chunk framing.
 void BodyDecoder::take_mark(char c) {
   switch (next_) {
     case Next::size:

@@ -18,10 +18,10 @@ class BodyDecoder {
   // For a request, whose head was parsed with HttpBody::allowed.
   explicit BodyDecoder(const HttpHead& head);
 
-  // Why the headers do not say where the body ends; empty: they do.
+  // An error text if the headers do not determine the body's length; otherwise empty.
   std::string_view fault() const { return fault_; }
   bool chunked() const { return chunked_; }
-  // No more of it follows. Stays false after a fault: nobody knows what follows then.
+  // True at the end of the body. Stays false after an error, because the end is then unknown.
   bool complete() const { return next_ == Next::end; }
   // Bytes that are announced and not read yet: of the body, or of the present chunk.
   uint64_t left() const { return left_; }

@@ -58,7 +58,7 @@ bool is_readable(const std::string& path);
 Result<void> check_folder_access(const std::string& path);
 bool is_terminal(int descriptor);
 
-// A file of a folder, opened for reading on behalf of a stranger.
+// A file within a folder, opened for reading on behalf of an untrusted client.
 class PublicFile {
  public:
   enum class Kind : uint8_t { missing, folder, file, unreadable };

@@ -12,7 +12,8 @@ struct TakenSocket {
   int status_flags = 0, descriptor_flags = 0;  // as the host had them
 };
 
-// Makes `fd` non-blocking and close-on-exec. An error of Server::adopt(): it is no connected stream socket.
+// Makes `fd` non-blocking and close-on-exec. Returns an error for Server::adopt() if it is not a
+// connected stream socket.
 Result<TakenSocket> take_socket(pipit_socket fd);
 // Undoes take_socket(). Windows does not tell whether a socket was blocking, so there it stays non-blocking.
 void give_socket_back(const TakenSocket& taken);

@@ -1,4 +1,4 @@
-// The calls that Linux has a faster or more exact form of. portable.cc defines the same names.
+// Faster or more exact Linux versions of the functions that portable.cc also defines.
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>

@@ -1,4 +1,4 @@
-// The names of linux.cc by calls that every POSIX system has: for macOS, FreeBSD and -Dplatform=posix.
+// Implements the functions of linux.cc with POSIX calls, for macOS, FreeBSD and -Dplatform=posix.
 #include <fcntl.h>
 #include <pthread.h>
 #include <sys/socket.h>

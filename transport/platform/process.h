@@ -1,4 +1,5 @@
-// What this process uses, and what the machine gives it. Any thread. A figure that the system does not tell is 0.
+// Resource usage and limits of this process. Any thread. A value that the system does not report is
+// 0.
 #pragma once
 #include <cstddef>
 #include <cstdint>

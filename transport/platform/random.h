@@ -4,7 +4,7 @@
 
 namespace pipit::net {
 
-// Good for secrets. Any thread. Aborts on a system that has no source of them.
+// Cryptographically secure. Any thread. Aborts if the system has no random source.
 void fill_random(void* out, size_t size);
 
 }  // namespace pipit::net

@@ -9,7 +9,8 @@
 namespace pipit::net {
 namespace {
 
-// Windows copies all that one call gives it, if its buffer has any room. What it holds counts against no limit of ours.
+// Windows buffers a whole send if its buffer has any space, and Pipit's limits do not count those
+// bytes.
 constexpr size_t kMaxSendBytes = size_t{256} * 1024;
 
 void set_option(int socket, int level, int name, int value) {

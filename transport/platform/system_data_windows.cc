@@ -12,7 +12,7 @@
 namespace pipit::net {
 namespace {
 
-// Null if `der` is no certificate. The caller frees it.
+// Returns null if `der` is not a certificate. The caller frees the result.
 const CERT_CONTEXT* add_certificate(HCERTSTORE store, std::string_view der) {
   const CERT_CONTEXT* added = nullptr;
   CertAddEncodedCertificateToStore(store, X509_ASN_ENCODING,

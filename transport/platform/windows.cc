@@ -1,4 +1,4 @@
-// The names of linux.cc that Windows needs, and those of windows_system.h.
+// Implements the functions of linux.cc that Windows needs, and those of windows_system.h.
 #include <uv.h>
 
 #include <bit>

@@ -99,7 +99,7 @@ void Front::on_timer() {
   report();
 }
 
-// ---- The line.
+// ---- The link to the hub.
 
 void Front::link_up(HubLink link) {
   link_down(link_.cid);

@@ -32,15 +32,17 @@ class Part {
   virtual ~Part() = default;
   // Front::line() has changed. A part begins with Line::down; on a hub this call follows at once.
   virtual void on_line() {}
-  // Another front was heard for the first time, or again; or it has fallen silent, or was replaced. See OtherFront::is_alive.
+  // Called when another front appears, returns, falls silent or is replaced. See
+  // OtherFront::is_alive.
   virtual void on_front([[maybe_unused]] const OtherFront& front) {}
   // After each heartbeat of another front, which may have a new revision.
   virtual void on_heartbeat([[maybe_unused]] const OtherFront& front) {}
-  // After a reload. The options of the account may be others.
+  // Called after a reload, which may have changed the account's options.
   virtual void on_settings() {}
   // Five times in each Front::heartbeat_ns(), so once a second.
   virtual void on_tick() {}
-  // Adds its figures and troubles, for health, metrics and the page. Called after each tick, and by Front::report().
+  // Adds the part's statistics and problems for monitoring. Called after each tick, and by
+  // Front::report().
   virtual void report([[maybe_unused]] FrontStatus& status) const {}
 };
 
@@ -67,8 +69,9 @@ class Front final : public InternalEndpoint {
   const std::string& hub_api() const { return hub_api_; }
   // The bytes of the largest message that passes the link in both directions.
   size_t max_payload() const;
-  // The first of these rights that the hub denies, such as "publish to x.*"; empty: none, or the line is down. A subject
-  // that begins with a letter follows hub_api(). The only wildcard is `*`.
+  // Returns the first of these permissions that the hub denies, such as "publish to x.*"; empty if
+  // there is none, or the link is down. A subject that begins with a letter is relative to
+  // hub_api(). The only wildcard is `*`.
   std::string denied_right(std::initializer_list<std::string_view> publish,
                            std::initializer_list<std::string_view> subscribe) const;
   // For requests to the hub's JetStream and to this server's. It may write to the bucket of bans.
@@ -80,7 +83,7 @@ class Front final : public InternalEndpoint {
   // A front is silent after three of these. It is 5 s, a twelfth of Broker::health_minute_ns.
   int64_t heartbeat_ns() const;
   int64_t tick_ns() const;  // between two calls of Part::on_tick()
-  // False if the hub's permissions keep the messages between fronts from this one.
+  // False if the hub's permissions block this server's messages to or from other fronts.
   bool reaches_others() const { return reaches_others_; }
   const FrontList& others() const { return others_; }
   // The revision of the bucket of bans that is in force here. A new one is sent at once. `bucket`: see Heartbeat.
@@ -127,7 +130,7 @@ class Front final : public InternalEndpoint {
   uint64_t link_progress_ = 0;                         // at the last heartbeat
   std::vector<std::shared_ptr<bool>> request_probes_;  // unanswered; empty unless the line is up
   std::string hub_api_;
-  std::string denied_;  // a right that bans or presence need
+  std::string denied_;  // a missing permission for bans or presence
   bool reaches_others_ = true, awaits_round_trip_ = false;
   FrontList others_;
   uint64_t revision_ = 0, lag_ = 0;

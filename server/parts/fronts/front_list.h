@@ -20,7 +20,7 @@ struct Heartbeat {
   bool asks = false;
   int64_t bucket = 0;  // the Unix time at which the bucket of `revision` was created
 
-  // Nothing: `json` is no heartbeat.
+  // Returns nullopt if `json` is not a heartbeat.
   static std::optional<Heartbeat> read(std::string_view json);
   std::string write() const;
 };
@@ -29,7 +29,7 @@ class FrontList {
  public:
   static constexpr size_t kMaxFronts = 4096;
 
-  // Also the silent ones, until expire() forgets them.
+  // Includes silent fronts until expire() removes them.
   const std::vector<OtherFront>& all() const { return all_; }
   // Null: that run is not known.
   const OtherFront* find(std::string_view run) const;

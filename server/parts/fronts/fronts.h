@@ -34,7 +34,7 @@ class Fronts final : public FrontService {
   // Applies the current settings, by tasks on the reactors. Call it before the remotes of these settings start. Calls must
   // not overlap.
   void take_settings();
-  // Opens no more. Those that are open close with their reactors.
+  // Prevents new fronts from opening. Open fronts close with their reactors.
   void stop() { has_stopped_ = true; }
 
   // [home_of()] Null: the account has none.
@@ -66,7 +66,7 @@ class Fronts final : public FrontService {
   FrontAccounts wanted_;
   Origins origins_;
   std::atomic<bool> has_stopped_{false};
-  mutable std::mutex mutex_;              // of what follows
+  mutable std::mutex mutex_;              // protects the members below
   std::map<std::string, Entry> entries_;  // by account
 };
 

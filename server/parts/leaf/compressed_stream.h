@@ -23,7 +23,7 @@ class CompressedStream final : public net::ByteStream, private net::StreamHandle
   // A chunk of the peer may hold `untrusted_max` bytes until trust(), and then the 4 MiB that the format allows.
   CompressedStream(std::unique_ptr<net::ByteStream> below, size_t untrusted_max);
 
-  // False, as at first: the chunks that are written hold their bytes as they are.
+  // If false, which is the default, chunks are written uncompressed.
   void set_compressing(bool on) { compressing_ = on; }
   // Whether any bytes have arrived since the last call, even if they complete no chunk.
   bool has_received() { return std::exchange(has_received_, false); }
@@ -60,7 +60,7 @@ class CompressedStream final : public net::ByteStream, private net::StreamHandle
   size_t max_chunk_;
   std::span<std::byte> room_;  // of the handler, between on_alloc() and on_read()
   std::string received_, decoded_;
-  size_t received_at_ = 0, decoded_at_ = 0;  // what lies before is done
+  size_t received_at_ = 0, decoded_at_ = 0;  // earlier bytes are consumed
   std::string unsent_;                       // chunks that `below_` has not taken
   size_t partial_bytes_ = 0;
   bool compressing_ = false;

@@ -150,8 +150,9 @@ void InboundLeafLink::on_connect(std::string_view json) {
   admission_.log_in(std::move(shown));
 }
 
-// With fewer rights, messages that are on their way would be violations. A nats-server takes new rules, but does not announce
-// the subscriptions that the former ones have held back. Earlier releases of Pipit take none.
+// With fewer permissions, messages in flight would be violations. nats-server accepts new rules,
+// but does not announce subscriptions that the old rules suppressed. Earlier Pipit releases accept
+// no new rules.
 bool InboundLeafLink::can_change_to(const Permissions& now) const {
   const bool is_obeyed = connect_.takes_new_rules ||
                          (!connect_.knows_senders && now.subscribe == permissions_.subscribe);
@@ -245,8 +246,8 @@ void InboundLeafLink::on_logged_in(bool) {
        rules(), options.leafnodes.isolate || connect_.isolate);
 }
 
-// The connection before may still stand when a leaf node comes back, also as a new process with another id. So the newer
-// one wins.
+// The previous connection may still be open when a leaf node reconnects, even as a new process with
+// another id. The newer connection replaces it.
 void InboundLeafLink::settle_twin(const LeafDirectory::Leaf& joining) {
   const std::optional<LeafDirectory::Leaf> twin = directory_.twin_of(joining);
   if (!twin) return;
@@ -263,7 +264,7 @@ void InboundLeafLink::settle_twin(const LeafDirectory::Leaf& joining) {
   });
 }
 
-// ---- Its life.
+// ---- Errors and closing.
 
 void InboundLeafLink::on_error(std::string_view text) {
   say(LogLevel::error, "Leafnode Error " + proto::quoted(text.substr(0, 400)));

@@ -55,7 +55,7 @@ void InterestTable::change_link(std::string_view subject, std::string_view queue
   tell(entry, subject, queue, link, members != 0);
 }
 
-// Stops to count at `enough`.
+// Stops counting at `enough`.
 uint64_t InterestTable::seen_by(const Seat& seat, const Entry& entry, uint64_t enough) {
   uint64_t count = entry.own;
   if (seat.alone) return count;

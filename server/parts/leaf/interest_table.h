@@ -1,7 +1,8 @@
-// InterestTable: who listens in one account: the clients and streams of this server, on all reactors together, and each
-// leaf link. Leaf links announce what they read here. One thread: that of a reactor on which links of the account live.
+// InterestTable: the subscriptions of one account, from this server's clients and streams on all
+// reactors, and from each leaf link. Links announce its entries to their peers. Used on one reactor
+// that has links of the account.
 //
-// Each link sees another number, as links are not told of their own interest; see passes_on().
+// Each link sees different counts, because its own interest is excluded; see passes_on().
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -40,14 +41,15 @@ class InterestTable {
   void complete_one();
   bool complete() const { return missing_ == 0; }
 
-  // `reader` is the link `link`. With `alone` it does not see the interest of other links. It learns of nothing before
-  // tell_more(), and then of changes to what it was told. It must not add or remove readers in its functions.
+  // Registers `reader` for the link `link`. With `alone`, it does not see the interest of other
+  // links. It receives changes only for entries that tell_more() has reported. Its callbacks must
+  // not add or remove readers.
   void add_reader(Reader& reader, uint64_t link, bool alone);
   void remove_reader(Reader& reader);
-  // Tells `reader` of the next entries, at most `count`. False: that was all.
+  // Reports up to `count` further entries to `reader`. Returns false if none remain.
   bool tell_more(Reader& reader, size_t count);
-  // Repeats what `reader` was told, for at most `count` entries after the key `after`, which is empty at first and is moved
-  // on. False: that was all.
+  // Reports up to `count` entries again, starting after the key `after`. That key is empty at
+  // first, and the call advances it. Returns false if none remain.
   bool tell_again(Reader& reader, std::string& after, size_t count);
   // Whether `reader` sees a plain subscription to exactly this subject.
   bool has_plain(const Reader& reader, std::string_view subject) const;

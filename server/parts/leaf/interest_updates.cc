@@ -72,7 +72,7 @@ void InterestUpdates::changed(const Account& account, const InterestChange& chan
   if (account.index >= readers_.size()) return;
   for (uint64_t left = readers_[account.index]; left != 0; left &= left - 1) {
     const auto reader = static_cast<uint16_t>(std::countr_zero(left));
-    // What a scan has not reached yet, it will find as it is by then.
+    // A scan reports the current state of each subscription that it has not reached yet.
     const bool later = std::ranges::any_of(scans_, [&](const Scan& scan) {
       return scan.account == &account && scan.reader == reader &&
              std::pair(change.endpoint, change.sub) >= std::pair(scan.endpoint, scan.sub);

@@ -3,8 +3,9 @@
 // The reports travel in the mailbox, between the messages. So another server is informed of an inbox before it receives
 // the request that names it, whatever reactors the client and the link live on.
 //
-// The first link of an account on a reactor makes all reactors report the subscriptions that are there already, some
-// thousand in each turn. Meanwhile changes are reported of what was reported.
+// An account's first link on a reactor makes all reactors report their existing subscriptions, a
+// few thousand per turn. Meanwhile they report changes only for subscriptions that the scan has
+// passed.
 //
 // One for each reactor, on its thread.
 #pragma once
@@ -25,7 +26,8 @@ class Reactor;
 
 class InterestUpdates final : public InterestObserver {
  public:
-  // The one of `reactor`. The first call makes it, so a server without leaf links has none.
+  // Returns the reactor's instance. The first call creates it, so a server without leaf links has
+  // none.
   static InterestUpdates& of(Reactor& reactor);
   explicit InterestUpdates(Reactor& reactor) : reactor_(reactor) {}
 

@@ -1,4 +1,4 @@
-// The addresses of this server's port for leaf nodes, as it tells them.
+// The addresses that this server advertises to leaf nodes.
 #pragma once
 #include <string>
 #include <vector>

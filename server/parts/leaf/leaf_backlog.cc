@@ -23,7 +23,7 @@ namespace {
 constexpr size_t kLeafReserve = size_t{128} << 20;
 // A link that is not read for long is closed by its other side, and holds up all its other clients meanwhile.
 constexpr int64_t kLongestLinkPauseNs = kNsPerSecond;
-// With so much memory left, UploadQueue still admits messages of the default max_payload.
+// With this much memory left, UploadQueue still admits messages of the default max_payload.
 constexpr uint64_t kLeastLeftForOthers = uint64_t{4} << 20;
 constexpr size_t kAroundMessage = 16;  // about the bytes of the protocol
 
@@ -64,7 +64,7 @@ Delivered LeafLink::check_backlog(const proto::Message& message, size_t size, ui
       .publisher = delivery.publisher(),
       .bytes = size + message.subject.size() + message.reply.size() + kAroundMessage,
       .is_from_consumer = is_from_consumer(message, origin_cid),
-      // Neither do the consumers of other servers close a link.
+      // Deliveries from other servers' consumers never close a link either.
       .is_at_hub = !leads_to_hub() && !message.reply.starts_with(js::kAckPrefix)};
   const bool is_behind = pending > 0 && pending + size > throttle_.publisher_limit();
   if (is_behind && reactor_.settings().options.no_fast_producer_stall && !checked.is_from_consumer)
@@ -101,7 +101,8 @@ Delivered LeafLink::check_backlog(const proto::Message& message, size_t size, ui
   return verdict == Verdict::stall ? Delivered::behind : Delivered::yes;
 }
 
-// A message is dropped only if the server would else exceed its limit. Who ignores its pause leaves a reserve for all others.
+// Drops a message only if the server would otherwise exceed its limit. Senders that cannot pause
+// must leave a reserve for the others.
 bool LeafLink::overflows(size_t size, bool ignores_pause) {
   const size_t pending = outbound_.pending();
   const uint64_t in_transit = sizes::kLinkInTransit.of(broker_.memory.limit());

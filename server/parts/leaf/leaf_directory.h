@@ -34,7 +34,7 @@ class LeafDirectory {
   void leave(const Origin& link);
   // Removes `leaf` if its account has more than `max`, and returns true then.
   bool leave_if_surplus(const Leaf& leaf, int64_t max);
-  // Another connection of the same account of a server with this name to the same account of this server.
+  // Finds another link with the same server name, remote account and local account.
   std::optional<Leaf> twin_of(const Leaf& leaf);
   size_t count(const Account& account) const;
 

@@ -42,13 +42,15 @@ namespace {
 // nats-server's limit for lines between servers.
 constexpr size_t kMaxLeafLine = 64 * 1024;
 constexpr int64_t kFirstPingNs = kNsPerSecond;
-// Bytes that the kernel may hold unsent. On a slow line a PONG would else wait behind megabytes there.
+// Limits the unsent bytes in the kernel. On a slow link, a PONG would otherwise wait behind
+// megabytes there.
 constexpr size_t kLeafUnsent = 64 * 1024;
 constexpr std::string_view kAckReplies = "$JS.ACK.";
 constexpr uint64_t kHandshakePings = 2;  // these only wait for the interest
 constexpr size_t kAnnouncedPerTurn = 4096;
-// Messages of a consumer travel under the subject to which it delivers. Their own one follows an '@' in the reply.
-// Gives `message` its own subject and reply back, and keeps the other one for the next link.
+// A consumer's message crosses a link under its deliver subject, and its stored subject follows an
+// '@' in the reply. Restores the subject and reply of `message`, and keeps the deliver subject for
+// the next link.
 void restore_delivered(proto::Message& message) {
   if (!message.reply.starts_with(kAckReplies)) return;
   constexpr int kDotsBefore = 8;
@@ -63,7 +65,7 @@ void restore_delivered(proto::Message& message) {
   }
 }
 
-// Nothing: `message` is not one that a consumer delivers by a permit.
+// Returns nullopt unless `message` is a consumer's delivery with a permit.
 std::optional<proto::Permit> permit_of_delivery(const proto::Message& message) {
   if (message.header_size == 0 || !message.reply.starts_with(kAckReplies)) return std::nullopt;
   return proto::Permit::of(message.headers());
@@ -145,7 +147,7 @@ void LeafLink::report_connected() {
   note(ConnectionEvent::Kind::authenticated);
 }
 
-// Not at once: this may be inside a read.
+// Deferred, because this may be called during a read.
 void LeafLink::interest_complete() { reactor_.timers().arm(announce_timer_, reactor_.now_ns()); }
 
 void LeafLink::announce_more() {
@@ -262,7 +264,7 @@ void LeafLink::adapt_compression(int64_t rtt_ns) {
   compressed_->set_compressing(peer_info().compression != kUncompressedLevel);
 }
 
-// ---- What comes.
+// ---- Receiving.
 
 // Returns the size of the operation at the front of what is left, if its payload is not complete.
 size_t LeafLink::parse(std::string_view& bytes) {
@@ -401,7 +403,7 @@ void LeafLink::on_message() {
   HeldMessage permitted;
   if (const std::optional<proto::Permit> permit = permit_of_delivery(message)) [[unlikely]] {
     if (permit->server != broker_.server_id) {
-      // It is of a further server, or of this one before a restart.
+      // The permit was issued by another server, or by this one before a restart.
       if (broker_.permits.withholds(message)) return;
     } else {
       if (!broker_.permits.holds(*permit)) return;
@@ -433,7 +435,7 @@ void LeafLink::on_message() {
         use(plain = reactor_.delivery().with_headers(message, *slab, *headers));
   }
   Composed bound;
-  // A link speaks for its own account only.
+  // A link may name only its own account as the requester's.
   if (message.header_size > 0 && !message.reply.empty() &&
       account_->name != reactor_.settings().system_account())
     if (const auto headers = bind_request_info(message.headers(), account_->name)) {
@@ -525,7 +527,7 @@ void LeafLink::on_interest(bool begins) {
   if (sub != nullptr && !args.queue.empty()) subscriptions_.set_members(*sub, args.weight);
 }
 
-// ---- Its life.
+// ---- Errors and closing.
 
 void LeafLink::before_close() {
   reactor_.remember_closed(*this);

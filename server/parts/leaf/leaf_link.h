@@ -44,7 +44,7 @@
 
 namespace pipit {
 
-// To the older one of two connections of the same server.
+// Sent to the older of two connections from the same server.
 inline constexpr std::string_view kDuplicateLeaf = "Duplicate Remote LeafNode Connection";
 
 class CompressedStream;
@@ -100,7 +100,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
   void join(Peer peer, LeafRules rules, bool alone = false);
   // After join(): `rules` allow all that the former ones did. Announces the interest again, which they may have held back.
   void widen_rules(LeafRules rules);
-  // What forward() may send: the rules of the other side. Without this call, nothing.
+  // Sets the peer's permissions for forward(). Without this call, forward() may send nothing.
   void allow_forwarding(SubjectPermissions sent);
   // A larger message of the other side closes the link, unless it is for an outbox or a watch; negative: no limit.
   int64_t max_taken() const;
@@ -125,7 +125,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
   virtual void on_announced() {}
   // The link counts as connected: at join(), or, if it leads to a hub, when the hub's interest has arrived.
   virtual void on_connected() {}
-  // The time of expect_within() is over.
+  // Called when the timeout of expect_within() expires.
   virtual void on_late() {}
   virtual void on_error(std::string_view text) = 0;
   virtual void on_loop() = 0;                      // this server is part of a loop of leaf nodes
@@ -134,7 +134,7 @@ class LeafLink : public SocketEndpoint<LeafLink, LeafOutbound>,
   void send_line(std::string_view text);
   // Calls on_late() after this time, unless join() was called before.
   void expect_within(int64_t timeout_ns);
-  // Closes it before it has joined. `why` is for on_gone().
+  // Closes the link without sending an error. `why` is passed to on_gone().
   void drop(std::string_view why, proto::CloseReason reason);
 
   // RemoteEndpoint

@@ -1,5 +1,6 @@
-// LeafOutbound: what a leaf link still has to send, in batches that end between two messages. On a slow line megabytes
-// may wait here. A PONG is then put behind the first batch, so the other server does not take the link for dead.
+// LeafOutbound: a leaf link's send queue, in batches that end at message boundaries. On a slow link
+// it may hold megabytes. A PONG can be inserted after the first batch, so that the peer does not
+// consider the link dead.
 //
 // One thread.
 #pragma once
@@ -51,7 +52,7 @@ class LeafOutbound {
     }
     return batches_.back().out;
   }
-  // Counts the message of so many `bytes` that was just written to next().
+  // Counts the message that was just written to next(), whose size is `bytes`.
   void count(MessageCount message, size_t bytes) {
     Batch& last = batches_.back();
     last.messages += message;
@@ -67,7 +68,7 @@ class LeafOutbound {
   // As in Outbound.
   void mark() { marked_ = pending(); }
   bool marked() const { return marked_ > 0; }
-  // Shows the stream what is pending. True if it took everything.
+  // Writes pending bytes to the stream. Returns true if it accepted all of them.
   bool flush(net::ByteStream& stream, ChunkPool& pool) {
     const size_t before = pending();
     while (batches_.front().out.flush(stream, pool)) {

@@ -38,7 +38,8 @@ void LeafLink::on_ping_timer() {
   if (!joined_) return on_late();
   const LeafnodeOptions& options = reactor_.settings().options.leafnodes;
   const int64_t now = reactor_.now_ns();
-  // A PING waits behind what else is sent, so it is a sign of life that the other side takes that.
+  // A PING is queued behind other data, so progress in sending that data shows that the peer is
+  // alive.
   check_progress();
   // A chunk of a megabyte is read only when it is complete.
   if (compressed_ != nullptr && compressed_->has_received()) silent_pings_ = 0;
@@ -52,8 +53,9 @@ void LeafLink::on_ping_timer() {
   // Any byte of the other side shows that the link is alive.
   const bool is_silent = stats_.rtt_ns == 0 || now - last_read_ns_ >= options.ping_interval_ns / 2;
   if (is_silent) ++silent_pings_;
-  // A side that only receives gives such a sign, too: the other's PING may wait in a proxy behind megabytes.
-  // The first of these PINGs measures the round trip: an earlier one has waited behind the interest.
+  // A side that only receives also sends PINGs, because the peer's PING may wait in a proxy behind
+  // megabytes. The first of these measures the round trip; earlier PINGs were queued behind the
+  // interest.
   const bool is_first = !std::exchange(has_measured_, true);
   if (!std::exchange(has_written_, false) || is_silent || is_first) ping();
   if (silent_pings_ >= std::max(options.ping_max, 1U))

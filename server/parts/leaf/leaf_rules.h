@@ -43,7 +43,8 @@ class LeafRules {
   }
   // Whether the rules allow this literal subject for any interest of the other side.
   bool may_send(std::string_view subject) const { return sent_->may_publish(subject); }
-  // Whether interest of the other side in `pattern` is ignored. Of wildcards only the messages are checked.
+  // Whether the peer's interest in `pattern` is ignored. For wildcard patterns, each message is
+  // checked instead.
   bool ignores(std::string_view pattern, std::string_view queue) const;
   // Whether a message with this literal subject is accepted from the other side.
   bool takes(std::string_view subject) const {
@@ -67,7 +68,7 @@ class LeafRules {
   // An empty `queue` stands for subscribers without a group.
   bool may_send_to_queue(std::string_view subject, std::string_view pattern,
                          std::string_view queue) const;
-  // Answers to requests that have crossed the border of an account.
+  // Replies to requests that have crossed an account boundary.
   static bool is_answer(std::string_view subject) { return subject.starts_with("_R_."); }
 
   std::unique_ptr<const PermissionSet> sent_, taken_;

@@ -312,7 +312,8 @@ void LeafLink::flush_written() {
   throttle_.on_sent(before - std::min(before, left), left);
 }
 
-// The other side has to take some bytes in time, not a whole message: that may need minutes on a slow line.
+// The peer must accept some bytes before the deadline. A whole message may take minutes on a slow
+// link.
 WriteRule LeafLink::write_rule() const {
   using Needs = WriteRule::Needs;
   const Options& options = reactor_.settings().options;

@@ -9,7 +9,7 @@ namespace {
 constexpr size_t kSmallPublisherParts = 64;
 // A link may be behind for hours, while clients come and go.
 constexpr size_t kMostPublishers = 16'384;
-// A grace period comes back in so many times its length.
+// A used grace period is replenished in this multiple of its length.
 constexpr int64_t kGraceRefill = 4;
 
 }  // namespace

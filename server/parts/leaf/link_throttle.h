@@ -1,4 +1,5 @@
-// LinkThrottle: decides who waits when a leaf link falls behind, and when a hub gives up on an edge.
+// LinkThrottle: decides which senders pause when a leaf link falls behind, and when a hub closes
+// the link.
 //
 // The room of a link is the number of bytes that may wait for it. Consumers wait from half of the room on, and publishers
 // from three quarters on. The last quarter is for two kinds of messages whose publishers go on:
@@ -7,8 +8,9 @@
 //   - at a hub, those of publishers that also send to others. If they use up the quarter, they wait for a
 //     short grace period. A link that has not caught up by then is closed.
 //
-// The line's speed counts for these two first. So the messages of publishers that wait never close a link.
+// Sent bytes are credited to these two kinds first, so paused publishers never cause a link to
 // One thread. All sizes are bytes.
+// close.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -28,7 +30,7 @@ class LinkThrottle {
     bool is_at_hub = false;       // the link leads to an edge, which may be closed for this message
     bool reaches_others = false;  // it has a subscriber besides this link
   };
-  // The link takes the message in each case.
+  // The link accepts the message with every verdict.
   enum class Verdict : uint8_t {
     pass,
     stall,  // the publisher pauses for a moment, which is enough for an edge that is nearly as fast
@@ -56,7 +58,7 @@ class LinkThrottle {
   static constexpr int64_t kLongestGraceNs = 500'000'000;
 
   struct Publisher {
-    // It counts as one that also sends to others until it has sent so much to this link alone.
+    // The publisher counts as shared until it has sent this many bytes to this link alone.
     size_t shared_for = 0;
     size_t added = 0;  // to the last quarter, in `period`
     uint32_t period = 0;

@@ -1,4 +1,4 @@
-// The header `Nats-Request-Info`, by which a server tells a service who asks.
+// The header `Nats-Request-Info`, which identifies the requester to a service.
 #pragma once
 #include <optional>
 #include <string>

@@ -21,7 +21,8 @@ constexpr size_t kAskedAtOnce = 256, kAnswerBytesAtOnce = 2u << 20;
 constexpr size_t kScannedAtOnce = 32;
 // The limits of one lookup for all subjects that other publishers share.
 constexpr size_t kMostScanRequests = 20'000, kMostScanBytes = 16u << 20;
-// For so long a hub may fail to answer, as while it elects leaders. Then it is not asked for a while.
+// A hub may fail to answer for kFailingNs, for example during an election. After that, it is not
+// queried for kMuteNs.
 constexpr int64_t kFailingNs = 60 * kNsPerSecond, kMuteNs = 600 * kNsPerSecond;
 
 using JsonMembers = std::map<std::string, proto::JsonText, std::less<>>;
@@ -129,7 +130,8 @@ void HubLookup::ask(Requests& requests, const js::api::Request& request, Then th
     link_->forward({.subject = subject, .reply = reply, .bytes = request.body});
     return;
   }
-  // A hub without a domain keeps its API to itself. That of another one may be about to start.
+  // A hub without a domain may not expose its API. A hub with a domain may still be starting
+  // JetStream.
   const bool is_final = is_mute || reach == LeafLink::Reach::denied || domain.empty();
   const Error error{is_final ? Errc::denied : Errc::timeout, 0, kLookup,
                     "its JetStream is unavailable"};

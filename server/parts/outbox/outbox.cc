@@ -94,7 +94,7 @@ void Outbox::stop() {
   });
 }
 
-// Once, until all is well again. False: it was said before.
+// Logs each text once until the fault clears. Returns false if it was not logged.
 bool Outbox::say(bool is_bad, const std::string& text, const std::string& once) {
   constexpr size_t kSaid = 100;  // subjects may be many
   if (said_.size() >= kSaid || !said_.insert(once.empty() ? text : once).second) return false;
@@ -189,7 +189,7 @@ void Outbox::ask(const js::api::Request& request, const Then& then) {
   if (!asked.ok()) then(asked.error());
 }
 
-// All that was read and not acknowledged comes again after make_stream().
+// The consumer redelivers all unacknowledged messages after make_stream().
 void Outbox::stop_reading() {
   if (pulled_) client_->close_subscription(std::exchange(pulled_, nullptr));
   lookup_->cancel();
@@ -241,7 +241,7 @@ void Outbox::make_stream() {
   });
 }
 
-// Gives it the settings of this outbox, or makes it.
+// Creates the stream, or updates it to this outbox's settings.
 void Outbox::change_stream(const OnStream& then) {
   if (exceeds_file_store(broker_, status_.account, options_))
     return change_stream_unlimited("it exceeds max_file_store", then);
@@ -335,7 +335,7 @@ void Outbox::make_consumer() {
     // On a read-only disk both requests take effect in memory, and then fail.
     if (!consumer.ok() && !is_store_read_only(broker_))
       return open_later("its consumer cannot be created: " + consumer.error().text);
-    // What was delivered before and not acknowledged comes again at once.
+    // The reset redelivers all unacknowledged messages at once.
     js::api::Request again = js::api::reset_consumer(options_.stream, kConsumer);
     // Acknowledged messages that are still stored would stay for good, if the consumer began after them.
     if (is_store_read_only(broker_)) again.body = R"({"seq":1})";
@@ -370,7 +370,7 @@ void Outbox::begin_counting() {
 }
 
 void Outbox::begin_reading() {
-  // A new one, so that nothing arrives that was asked for before the consumer was reset.
+  // A new inbox excludes deliveries that were requested before the consumer's reset.
   pull_inbox_ = client_->make_inbox() + ".";
   pulled_ = listen(pull_inbox_ + '*', &Outbox::on_pulled);
   if (!pulled_) return open_later("cannot subscribe");
@@ -468,7 +468,7 @@ void Outbox::on_pulled(const MessageView& message) {
            scopes_ids_ || !sender.empty())
     taken.id = proto::scoped_id(sender, taken.id);
   using Verdict = OutboxMarks::Verdict;
-  // One that comes again was refused.
+  // A redelivered message was refused by the hub.
   const bool may_be_sent =
       place.value().attempt <= 1 && (taken.seq <= sent_before_ || marks_.is_suspect(taken));
   if (!may_be_sent && bound_.select_for_check(taken.seq)) {
@@ -484,7 +484,7 @@ void Outbox::on_pulled(const MessageView& message) {
       verdict == Verdict::unknown;
 }
 
-// After what else arrives in this turn: messages are read, and answered, several at once.
+// Defers pump() to the end of the turn, so that it handles several messages and replies together.
 void Outbox::pump_soon() {
   if (std::exchange(pumps_soon_, true)) return;
   home_.mailbox().post([self = shared_from_this()] {
@@ -546,7 +546,7 @@ void Outbox::look_at_stream() {
     marks_.forget_before(
         std::min(stream.value().first_seq, read.empty() ? UINT64_MAX : read.front()->message.seq));
     if (stream.value().first_seq > sent_before_ && !lookup_->is_running()) marks_.forget_answers();
-    // Subjects whose messages are deleted. Ever new ones would else fill the memory.
+    // Forgets subjects whose messages were deleted, which would otherwise accumulate in memory.
     const size_t ended = std::erase_if(
         aside_, [&](const auto& each) { return each.second.last_seq < stream.value().first_seq; });
     if ((ended > 0 || stream.value().messages == 0) && holds_nothing_back() && !is_deaf_)

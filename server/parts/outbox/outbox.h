@@ -1,9 +1,10 @@
-// Outbox: stores the messages of some subjects on this server's disk and passes them to a stream of the hub, in their order
-// and once, when the line allows. It belongs to a remote (pipit/leafnodes.h).
+// Outbox: stores the messages of some subjects on this server's disk, and forwards them to a stream
+// of the hub, once and in order, while the link is up. It belongs to a remote (pipit/leafnodes.h).
 //
-// The messages lie in an ordinary stream, which is a work queue, and the outbox is its consumer, by a client in the process.
-// A message is removed when the hub's stream has acknowledged it (reply_filter.h). On the link it travels as any publish
-// with a reply; its subjects do not pass the link in another way.
+// The messages are stored in a work queue, which the outbox consumes with an in-process client. A
+// message is removed when the hub's stream has acknowledged it (reply_filter.h). It crosses the
+// link as an ordinary publish with a reply subject. The outbox's subjects cross the link in no
+// other way.
 //
 // Rare situations (docs/GUARANTEES.md has those that lose or repeat messages):
 // - If the subjects go to several streams of the hub, the messages of each stream keep their order.
@@ -27,9 +28,9 @@
 //
 // Lives on the reactor of the link. LinkOutbox says which calls are for any thread.
 //
-// A slow link causes no repeats, because a LinkDeadline decides when an answer of the hub is late.
-// Messages of a subject that the hub does not take stay in the stream and take no memory; when
-// the subject can pass, the consumer begins again.
+// A slow link causes no duplicates, because a LinkDeadline decides when a reply is late. If the hub
+// does not accept a subject, its messages stay in the stream and use no memory. The consumer is
+// reset once the hub accepts that subject.
 #pragma once
 #include <array>
 #include <chrono>
@@ -202,11 +203,11 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   std::string unchanged_;  // the same: why the stream still has earlier settings; empty: it has not
   std::array<std::string, 4> warnings_;  // by Warning; changed under mutex_
 
-  // Of the reactor:
+  // Used only on the reactor:
   bool stopped_ = false;
   std::shared_ptr<ClientLink> client_;
   MemberTimer<Outbox> open_timer_{*this, &Outbox::open};  // armed only without an open client
-  std::shared_ptr<SubscriptionState> answers_;  // what the hub says; timers belong to it, too
+  std::shared_ptr<SubscriptionState> answers_;            // the hub's replies; also owns timers
   std::set<std::string> said_;
   HubStreams streams_;
   OutboxWindow window_{streams_};
@@ -217,7 +218,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
   // Reading:
   std::shared_ptr<SubscriptionState> pulled_;  // null: the consumer is not ready
   std::string pull_inbox_;
-  uint64_t pulls_ = 0;  // ends the reply subject of the last one
+  uint64_t pulls_ = 0;  // ends the reply subject of the last pull request
   js::Puller puller_;
   int64_t asked_ns_ = 0;
   uint64_t sent_before_ =
@@ -231,7 +232,7 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
 
   // Sending:
   OutboundLeafLink* link_ = nullptr;  // null: messages cannot pass
-  bool is_deaf_ = false;              // the hub of this link may not answer
+  bool is_deaf_ = false;              // the hub's permissions block its replies
   bool pumps_soon_ = false;
   bool answers_come_ = false;                // the hub has stored the last message
   std::vector<OutboxMessage> stored_;        // by the last answer
@@ -258,14 +259,14 @@ class Outbox final : public LinkOutbox, public std::enable_shared_from_this<Outb
     uint64_t last_seq = 0;      // of its messages that were read
   };
   std::map<std::string, Aside> aside_;
-  std::string probed_;    // the one of them that was looked at last
-  bool rewinds_ = false;  // one of them can pass: reading begins again when nothing is on its way
+  std::string probed_;    // the subject in `aside_` that was checked last
+  bool rewinds_ = false;  // reading restarts once no message is in flight
   int64_t stuck_ns_ = 0;  // since when the next message has no subscriber at the hub; 0: it has
-  int64_t unanswered_pause_ns_ = 0;  // the last one of a subject without answers
+  int64_t unanswered_pause_ns_ = 0;  // the latest backoff for a subject without replies
   // Streams of the hub that have no room, and when each is tried again. Their subjects are set aside until rewind().
   std::map<std::string, int64_t> full_;
   std::map<std::string, int64_t> refusing_;  // since when each full stream has stored nothing
-  uint64_t unread_ = 0;                      // messages behind the one that was read last
+  uint64_t unread_ = 0;                      // messages after the last one read
   // Messages that the outbox reads before it tries a full stream again, so that it reaches those after a long backlog.
   uint64_t to_read_ = 0;
 

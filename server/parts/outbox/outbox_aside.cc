@@ -118,7 +118,7 @@ bool Outbox::may_return(const std::string& subject, int64_t not_before_ns) {
          obstacle_of(subject) == Obstacle::none;
 }
 
-// Looks at up to `most` subjects, and goes on behind them the next time.
+// Checks up to `most` subjects. The next call continues after them.
 void Outbox::look_at_aside(size_t most) {
   const int64_t now = home_.now_ns();
   if (to_read_ == 0 &&

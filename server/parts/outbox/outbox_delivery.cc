@@ -21,7 +21,7 @@ namespace pipit {
 namespace {
 
 constexpr const char* kDelivery = "outbox";
-// The hub answers at once what it has read, unless its stream has no leader or its disk is slow.
+// The hub replies immediately, unless its stream has no leader or its disk is slow.
 constexpr int64_t kLongestAnswerNs = 5 * kNsPerSecond, kQuickAnswerNs = kNsPerSecond;
 constexpr int64_t kPauseNs = kNsPerSecond;
 // A chain needs a list of the hub's streams that is not older than this.
@@ -33,12 +33,13 @@ constexpr uint16_t kRollupFailed = 10111;
 // Errors of a stream that has no room at present, and of one that has no leader.
 constexpr uint16_t kNoRoom[] = {10002, 10023, 10028, 10047, 10077}, kNoLeader[] = {10008, 10118};
 
-// False: it is the reply of some subscriber.
+// Returns false for the reply of a plain subscriber.
 bool is_of_stream(const js::PubAckText& ack) {
   return !ack.stream.empty() && (ack.error || ack.is_duplicate || ack.seq != 0);
 }
 
-// The publisher's, without those that were about `stream`, which is the outbox's own, or about an earlier outbox.
+// Returns the publisher's headers, except those that refer to the outbox's own `stream` or to an
+// earlier outbox.
 std::string own_headers(const OutboxMessage& message, std::string_view stream,
                         const OutboxMarks& marks) {
   std::string headers = message.headers;
@@ -88,7 +89,7 @@ void Outbox::link_down() {
   pump_soon();
 }
 
-// Nothing is sent for this span, and then one message at first.
+// Sends nothing for `span_ns`, and then resumes with a single message.
 void Outbox::pause(int64_t span_ns) {
   paused_until_ns_ = home_.now_ns() + span_ns;
   answers_come_ = false;
@@ -109,11 +110,11 @@ void Outbox::pump() {
   constexpr size_t kProbed = 8;
   look_at_aside(kProbed);
   if (rewinds_) return;
-  // A little passes even a link that others keep full.
+  // The outbox keeps a minimum window even if other senders fill the link.
   allowed_on_way_ = std::min(
       max_in_flight_, std::max(kMinInFlight, window_.on_way_bytes() + link_->room_to_forward()));
   std::string behind;
-  // One at first: there may be no stream, and others who listen.
+  // Starts with one message, because the hub may have plain subscribers but no stream.
   while (link_ != nullptr && window_.on_way_bytes() < allowed_on_way_ &&
          (answers_come_ || window_.on_way() == 0)) {
     Entry* const entry = window_.next(behind, now);
@@ -127,7 +128,7 @@ void Outbox::pump() {
   pull();
 }
 
-// Bytes of headers and payload that the hub takes.
+// The largest size of headers and payload that the hub accepts.
 size_t Outbox::room_for(const std::string& subject) const {
   const HubStreams::Stream* const stream = streams_.listed(subject);
   const size_t room = link_->max_message();
@@ -169,7 +170,7 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
   if (const std::string mark = marks_.header_of(message); !mark.empty())
     proto::append_header(headers, OutboxMarks::kHeader, mark);
   if (!behind.empty()) proto::append_header(headers, "Nats-Expected-Last-Msg-Id", behind);
-  // Without the headers of the outbox only its being alone keeps a message in its place.
+  // A message without the outbox's headers keeps its order only if it is the only one in flight.
   const bool is_bare = headers.size() + message.payload.size() > room_for(message.subject);
   // A rollup that arrived after later messages would delete them.
   const bool is_alone =
@@ -342,7 +343,8 @@ void Outbox::finish_stored(int64_t sent_ns) {
     set_fault({});
     say(false, "the hub stores messages again");
   }
-  // More may be on its way while answers come soon; other messages must not wait behind megabytes on a slow line.
+  // The window grows while replies are fast. On a slow link, other traffic must not wait behind
+  // megabytes.
   if (sent_ns > 0) latency_ns_ += (now - sent_ns - latency_ns_) / 16;
   const int64_t oldest_ns = window_.oldest_ns();
   if (oldest_ns == 0 ? now - sent_ns < kNsPerSecond : now - oldest_ns < kNsPerSecond / 2) {
@@ -387,7 +389,7 @@ void Outbox::on_refusal(const OutboxWindow::Answer& answer, const Error& error) 
             is_one_of(kNoRoom) ? "HUB_FULL" : "");
 }
 
-// The message stays in the outbox, and is tried again later, behind others.
+// The message stays in the outbox, and is retried after later messages.
 void Outbox::give_up(uint64_t seq, const std::string& why) {
   OutboxMessage message;
   if (!window_.take(seq, false, message)) return;

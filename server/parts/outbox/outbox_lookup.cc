@@ -1,5 +1,5 @@
-// This part of Outbox settles messages in doubt by what a HubLookup finds. The hub's window for duplicates may be over before
-// they are sent again.
+// This part of Outbox uses a HubLookup to resolve messages whose delivery is in doubt. Resending
+// them is not safe, because the hub's duplicate window may have passed.
 #include <algorithm>
 #include <utility>
 
@@ -80,7 +80,8 @@ void Outbox::settle(const std::string& subject, OutboxMarks::Findings findings) 
     window_.send_again(*entry);
   }
   if (covers_only_sought) marks_.forget_answer(subject);
-  // Somebody at the hub subscribes to it, and that is no stream. Without a list, a stream may have lost one message.
+  // The hub has a subscriber for the subject, but no stream. Without a list, one missing reply may
+  // just be a lost message.
   if (streams_.listed(subject) == nullptr && unanswered >= (lookup_->hub_lists() ? 1 : 2))
     set_aside(subject, Obstacle::no_answer, sought_[subject].back());
 }

@@ -1,4 +1,5 @@
-// OutboxMarks: which messages of an outbox the hub has stored, by its newest one of each subject there.
+// OutboxMarks: determines which messages of an outbox the hub has stored, from the hub's newest
+// message on each subject.
 //
 // The hub stores the messages of a subject in the order of their sequences. So each message carries a mark, which says "the
 // hub has this subject up to here", and one question for each subject settles any number of messages. Usually the mark is
@@ -54,10 +55,10 @@ class OutboxMarks {
   const std::string& name() const { return name_; }
 
   std::string id_of(const OutboxMessage& message) const;
-  // The value of kHeader; empty: the id says all.
+  // The value of kHeader; empty if the message id is sufficient.
   std::string header_of(const OutboxMessage& message) const;
-  // It was refused, so newer ones of its subject may have passed it. Its mark is only true if no other message is on
-  // its way.
+  // True if the message was refused, so that newer ones on its subject may have overtaken it. Its
+  // mark is valid only while no other message is in flight.
   bool is_overtaken(const OutboxMessage& message) const;
   // Call it after header_of(). The hub stores the message after `hub_seq`, or not at all. `is_ordered`: it stores no later
   // message of the subject without this one.
@@ -105,7 +106,7 @@ class OutboxMarks {
   struct Answer {
     Mark mark;
     std::unordered_set<std::string> ids;
-    bool is_complete = false;  // the hub has nothing behind the mark
+    bool is_complete = false;  // the hub has no message after the mark
     bool has_all_ids = false;
   };
   // Messages of a subject that later ones may have passed.

@@ -231,9 +231,9 @@ void OutboxWindow::sent(Entry& entry, int64_t now_ns, bool is_silent) {
   last_seq_ = entry.message.seq;
 }
 
-// ---- What the hub says.
+// ---- The hub's replies.
 
-// Silent messages get no answer through those behind them any more.
+// Later acknowledgements no longer cover the silent messages in flight.
 void OutboxWindow::break_chain() {
   hub_seqs_.clear();
   if (pace_ == Pace::by_subject) return;
@@ -300,7 +300,7 @@ void OutboxWindow::refused_behind(const Answer& answer, std::string_view last_id
   change(*entry, State::waiting);
   break_chain();
   if (!is_first) return;
-  // What was sent before it and is not answered was lost, or its answer was.
+  // Each earlier unanswered message was lost, or its reply was.
   for (auto each = entries_.begin(); &*each != entry; ++each)
     if (each->state == State::sent) change(*each, State::doubtful);
   // Publishers at the edge may give ids, too.
@@ -311,7 +311,8 @@ void OutboxWindow::refused_behind(const Answer& answer, std::string_view last_id
   collided(!last_id.empty(), now_ns);
 }
 
-// A stream that has no last id may have been started again, so it takes a second time to believe in other publishers.
+// A stream without a last id may have restarted, so only a second collision proves that there are
+// other publishers.
 void OutboxWindow::collided(bool is_certain, int64_t now_ns) {
   const int64_t before_ns = std::exchange(collided_ns_, now_ns);
   if (!is_certain && !has_others_ && (before_ns == 0 || now_ns - before_ns > kOthersNs)) return;
@@ -321,7 +322,7 @@ void OutboxWindow::collided(bool is_certain, int64_t now_ns) {
   if (usual_run_ <= subjects()) short_runs_until_ns_ = now_ns + kWaitBesideOthersNs;
 }
 
-// Of the next messages.
+// Counts the distinct subjects of the next messages.
 size_t OutboxWindow::subjects() const {
   std::unordered_set<std::string_view> all;
   for (size_t i = from_; i < std::min(entries_.size(), from_ + kLookedAt); ++i)

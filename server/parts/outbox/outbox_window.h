@@ -1,7 +1,8 @@
-// OutboxWindow: the messages of an outbox that are on their way to the hub, and the order in which they may be sent.
+// OutboxWindow: the messages that an outbox has read and the hub has not acknowledged, and the
+// order in which they may be sent.
 //
-// If several are on their way, a hub may lose one of them and store those behind it, for example when its stream gets a
-// new leader. There are four paces that keep the order all the same:
+// With several messages in flight, a hub may lose one and store later ones, for example during a
+// leader change. Four sending modes, called paces, preserve the order:
 //
 //   single      One message is on its way.
 //   by_subject  One message of each subject is, which keeps the order of each subject. It takes the place of `single` where
@@ -12,12 +13,13 @@
 //               behind it are refused, and are sent again from there on. That id is one stream's, so a chain has the
 //               messages of one stream, and streams take turns.
 //
-// A chain also breaks where somebody else publishes in between, and subscribers at the hub get what is sent again twice.
-// So the window only makes chains when messages have waited for a while. Beside other publishers it keeps no more on their
-// way than about twice as many as usually pass between two of theirs.
+// Another publisher's message also breaks a chain, and the hub's subscribers then receive the
+// resent messages twice. So the window uses chains only for a backlog. With other publishers, it
+// limits the messages in flight to about twice the usual length of an unbroken run.
 //
-// In a chain the answer to one message is an answer to those before it. So most are sent silently, without asking for an
-// answer, as long as nobody else publishes. If something then goes wrong, it is looked up which of them the hub has.
+// In a chain, an acknowledgement also covers all earlier messages. So without other publishers,
+// most messages are silent: they have no reply subject. After a failure, a lookup determines which
+// of them the hub has.
 //
 // A condition stays with a message that the hub passes on to a second stream, which then refuses it. So a window that is not
 // ordered has a fifth pace: many messages are on their way, each without a condition and with an answer of its own.
@@ -64,7 +66,7 @@ class OutboxWindow {
     bool is_silent = false;
     bool may_repeat = false;  // the hub may have it, and cannot tell
   };
-  // What a stream of the hub says about a message.
+  // A hub stream's reply to a message.
   struct Answer {
     uint64_t seq = 0;
     uint32_t attempt = 0;
@@ -75,18 +77,19 @@ class OutboxWindow {
   // `streams` outlives this.
   explicit OutboxWindow(HubStreams& streams) : streams_(streams) {}
 
-  // Takes effect when nothing is on its way.
+  // Takes effect once no message is in flight.
   void set_ordered(bool is_ordered) { is_ordered_ = is_ordered; }
   bool is_ordered() const { return is_ordered_; }
 
-  // `doubtful`: it may have been sent before. One that comes again takes its old place. Entries are valid until the next
-  // call that adds or removes one.
+  // `doubtful`: the message may have been sent before. A redelivered message returns to its old
+  // position. Entries are valid until the next call that adds or removes one.
   Entry& add(OutboxMessage message, bool doubtful, int64_t now_ns);
-  // Null: it is not here.
+  // Returns null if the window does not contain the message.
   Entry* find(uint64_t seq);
   // The next message to send; null: none may be sent now. `behind`: the id that the hub must have stored last; empty: any.
   Entry* next(std::string& behind, int64_t now_ns);
-  // The message that is sent right behind the one of next(), so that this one may be silent; null: it needs an answer.
+  // The message that directly follows that of next(), which may then be silent. Null if that of
+  // next() needs a reply.
   const Entry* follower() const;
   // True if the message of next() has to be part of a batch, or the only one in flight.
   bool is_batching() const { return pace_ == Pace::batch; }
@@ -94,25 +97,27 @@ class OutboxWindow {
   bool turn_continues(bool has_unread) const;
   // True if the outbox sends more slowly than it would if the oldest message's stream accepted batches.
   bool lacks_batches(int64_t now_ns) const;
-  // The hub does not tell what it has, so from now on it has to answer all messages.
+  // Requests a reply to every message from now on, because the hub cannot be queried.
   void ask_always() { asks_always_ = true; }
   void sent(Entry& entry, int64_t now_ns, bool is_silent = false);
-  // Nothing more is sent until all that is on its way was answered.
+  // Sends nothing more until all messages in flight are answered.
   void hold() { holds_ = true; }
 
-  // The hub has stored it: moves it to `out`, and what is known to be stored by that.
+  // Moves the acknowledged message to `out`, with the silent messages that its acknowledgement
+  // covers.
   void stored(const Answer& answer, int64_t now_ns, std::vector<OutboxMessage>& out);
-  // Removes it from here: it is given up, or was found at the hub. False: it is not here any more.
+  // Removes a message that was given up or found at the hub. Returns false if it is no longer in
+  // the window.
   bool take(uint64_t seq, bool is_stored, OutboxMessage& out);
   // The hub has refused it because the last message it had stored was `last_id`. `is_own`: this outbox has made that id.
   void refused_behind(const Answer& answer, std::string_view last_id, bool is_own, int64_t now_ns);
-  // The hub could not take it now.
+  // The hub has refused the message temporarily.
   void refused_now(const Answer& answer);
-  // The connection is lost: all that is on its way is doubtful.
+  // Marks all messages in flight as doubtful, for example after the link has closed.
   void doubt();
-  // The hub has read what was sent before `before_ns`, and does not answer: that is doubtful.
+  // Marks the messages sent before `before_ns` as doubtful: the hub has read them without replying.
   void doubt_unanswered(int64_t before_ns);
-  // The hub does not have it, or that cannot be known: it is sent again.
+  // Queues a message again that the hub lacks, or cannot confirm.
   void send_again(Entry& entry) { change(entry, Entry::State::waiting); }
   // Messages can pass again. The time until now does not count as waiting.
   void resume(int64_t now_ns);
@@ -122,9 +127,9 @@ class OutboxWindow {
   bool has_doubts() const { return doubtful_ > 0; }
   size_t on_way() const { return on_way_; }
   size_t on_way_bytes() const { return on_way_bytes_; }
-  // When the oldest was sent that waits for an answer; 0: none does.
+  // The send time of the oldest message that awaits a reply; 0 if there is none.
   int64_t oldest_ns();
-  // With those that only keep their places.
+  // Includes entries in the state `gone`.
   size_t count() const { return entries_.size(); }
   size_t bytes() const { return bytes_; }
   // The same with the entries, their ids and the subjects of their acknowledgements.
@@ -140,7 +145,8 @@ class OutboxWindow {
   static constexpr size_t kLookedAt = 512;  // waiting messages
   static constexpr size_t kLeastRun = 8;    // messages that the hub stores one behind the other
   static constexpr size_t kSilentMost = 31, kSilentBytes = 32u << 10;  // until an answer is due
-  // Chains and batches begin when so many messages are here, or when one has waited for so long: alone, and beside others.
+  // Chains and batches begin at kBacklog messages, or when a message has waited for kWaitNs. With
+  // other publishers, chains wait for kWaitBesideOthersNs.
   static constexpr size_t kBacklog = 1024;
   static constexpr int64_t kWaitNs = 250'000'000, kWaitBesideOthersNs = 5'000'000'000;
   static constexpr int64_t kOthersNs = 60'000'000'000;  // after their last sign

@@ -111,7 +111,8 @@ void BanBucket::count_replicas(std::vector<std::string> streams, int64_t most,
     });
   }
   if (most > 0) return create_with(most, std::move(answered));
-  // Logins cannot wait until such a stream exists. A hub that is no cluster of three refuses the first attempt.
+  // Logins cannot wait until such a stream exists. A hub with fewer than three servers rejects the
+  // first attempt.
   constexpr int64_t kUsualReplicas = 3;
   create_with(kUsualReplicas, [this, answered](const Result<std::string>& created) {
     if (created.ok() || created.error().api_code == 0) return answered(created);

@@ -39,7 +39,8 @@ class BanBucket {
 
   explicit BanBucket(Front& front) : front_(front) {}
 
-  // Nothing: the subject has no key of ours. A value that cannot be read gives an empty Ban.
+  // Returns nullopt if the subject is not a ban or logout key. A malformed value gives an empty
+  // Ban.
   static std::optional<BanEntry> read_entry(std::string_view subject, std::string_view value);
 
   void ask(const js::api::Request& request, Answered answered) const;

@@ -63,7 +63,7 @@ std::string BanReader::fault() const { return failures_ > 1 ? fault_ : std::stri
 
 // ---- The bucket.
 
-// stop() begins another reading, so it voids the answers that are on their way.
+// stop() starts a new reading, which invalidates the replies in flight.
 void BanReader::inspect() {
   const js::api::Request request = js::api::stream_info(BanBucket::kStream);
   bucket_.ask(request, [this, reading = reading_](const Result<std::string>& answer) {
@@ -113,7 +113,7 @@ void BanReader::on_info(const Result<StreamInfo>& info) {
 }
 
 void BanReader::read_again() {
-  // Without a line the hub removes the consumer by itself.
+  // While the link is down, the hub removes the consumer itself.
   if (reader_ != nullptr && !front_.hub_api().empty()) reader_->close();
   reader_ = nullptr;
   entries_.clear();

@@ -1,7 +1,7 @@
 // BanReader: follows the hub's bucket of bans, creates it if it is missing, and puts its entries in force by Bans::merge().
 //
-// It asks STREAM.INFO, reads for two seconds by an OrderedReader, and begins again. It reads from the first entry
-// after a start or a cut, and when the bucket is another one.
+// It alternates between a STREAM.INFO request and two seconds of reading with an OrderedReader. It
+// reads from the first entry after a start, after a link outage, and when the bucket was replaced.
 //
 // Use it on the front's reactor, outside of deliveries.
 #pragma once
@@ -40,10 +40,10 @@ class BanReader {
 
   // Begins to read, unless it is reading or the hub cannot be reached. After a failure only this call continues.
   void start();
-  // The line is down.
+  // Called when the link is down.
   void stop();
 
-  // True if it has caught up since the line came up, and since the bucket was last replaced.
+  // True if the reader has caught up since the link came up and the bucket was last replaced.
   bool is_current() const { return is_current_; }
   // Grows whenever is_current() becomes false.
   uint64_t readings() const { return reading_; }

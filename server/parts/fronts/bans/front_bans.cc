@@ -58,7 +58,7 @@ void FrontBans::on_line() {
 }
 
 void FrontBans::on_progress() {
-  // Later runs follow the reader's questions to the hub, so that a series of changes costs one.
+  // Later runs follow the reader's requests to the hub, so that a series of changes costs one run.
   if (reader_.is_current() &&
       reader_.readings() != std::exchange(kept_reading_, reader_.readings()))
     upkeep_.run();

@@ -50,7 +50,7 @@ class FrontBans final : public Part {
     Step step = Step::waiting;
     std::optional<BanBucket::Stored> looked_up = {};
     BanEntry entry = {};
-    std::optional<BanReader::Revision> revision = {};  // from which on the bucket has the entry
+    std::optional<BanReader::Revision> revision = {};  // the first revision with the entry
   };
 
   void accept(BanRequest request);
@@ -75,7 +75,7 @@ class FrontBans final : public Part {
 
   std::map<uint64_t, Change> changes_;  // by number, in their order
   uint64_t last_change_ = 0;
-  std::optional<size_t> ban_count_;  // with those on their way; counted once in each advance()
+  std::optional<size_t> ban_count_;  // includes bans in flight; counted once per advance()
   bool advances_soon_ = false;
   MemberTimer<FrontBans> timer_{*this, &FrontBans::advance};
 };

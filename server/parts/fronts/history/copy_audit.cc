@@ -10,7 +10,7 @@ namespace {
 using AuditSearch = CopyAudit::Search;
 using js::store::SequenceRange;
 
-// Estimates of bytes on the link: what a scan costs, and what may be spent on doubts.
+// Estimated link traffic in bytes: the cost of a scan, and the budget for speculative checks.
 constexpr uint64_t kBytesOfScan = 2048, kBytesOfHeader = 200;
 constexpr uint64_t kBytesForTick = 512, kBytesForChange = 256;
 
@@ -131,7 +131,7 @@ AuditSearch CopyAudit::next(const Facts& facts) {
   return next_for_doubts(facts, figures);
 }
 
-// The copy has reached the origin's end, and has not more messages.
+// Called when the copy has reached the origin's end and has no surplus messages.
 AuditSearch CopyAudit::next_for_doubts(const Facts& facts, const Figures& figures) {
   const OriginInfo& origin = facts.origin;
   const OriginInfo::Counts& counts = origin.counts;

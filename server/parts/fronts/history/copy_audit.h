@@ -36,8 +36,9 @@ class CopyAudit {
   void begin_round(const OriginInfo& origin);
   // The copy had other limits than the origin, so equal counts prove nothing.
   void on_new_settings();
-  // Call one of these two again after each search. The first is for the sequences of js::Resumptions, and returns no list.
-  // Once it has returned none, the origin has the past of the copy, unless a piece had another message.
+  // Call one of these two again after each search. The first checks the sequences of
+  // js::Resumptions, and never returns a list. Once it returns `none`, the copy and the origin
+  // share their history, unless a piece contained a different message.
   Search next_for_resumption(const Facts& facts, js::store::SequenceRange place);
   Search next(const Facts& facts);
   // For each piece of a search.
@@ -52,7 +53,7 @@ class CopyAudit {
  private:
   static constexpr uint64_t kPatientTicks = 600;
 
-  // Scans that go back from a place. Each is longer than the one before.
+  // A series of backward scans, each longer than the previous one.
   struct Sweep {
     uint64_t from = 0;  // the first sequence that was scanned; 0: none
     uint64_t span = 16;

@@ -27,7 +27,7 @@ bool is_configured_as(const js::StreamConfig& stream, const js::StreamConfig& wa
   const auto settings = [](const js::StreamConfig& config) {
     js::StreamConfig plain = copy_config(config, 0, ".", false);
     plain.max_msgs_per_subject = std::max<int64_t>(plain.max_msgs_per_subject, 0);
-    // The metadata have that of the origin, and the copy may lack its spare room.
+    // The metadata records the origin's max_bytes, and the copy may lack its spare capacity.
     plain.max_bytes = std::min<int64_t>(plain.max_bytes, 0);
     plain.metadata = config.metadata;
     return plain;

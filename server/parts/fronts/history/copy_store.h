@@ -44,7 +44,7 @@ Result<CopyState> settle_copy(js::Manager& manager, const OriginInfo& origin,
 // origin.
 Result<PieceFindings> apply_piece(js::Manager& manager, const OriginInfo& origin, OriginPiece piece,
                                   const PieceRules& rules);
-// Does nothing if the stream is no copy.
+// Does nothing if the stream is not a copy.
 Result<void> delete_copy(js::Manager& manager, const std::string& name);
 
 }  // namespace pipit::fronts

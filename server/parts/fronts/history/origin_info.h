@@ -20,7 +20,7 @@ struct OriginInfo {
     uint64_t messages = 0, first_seq = 0, last_seq = 0, bytes = 0;
     int64_t first_ts_ns = 0, last_ts_ns = 0;
     bool operator==(const Counts&) const = default;
-    // Of the messages after the first one.
+    // The number of deleted messages after the first stored one.
     uint64_t deleted() const { return messages == 0 ? 0 : last_seq - first_seq + 1 - messages; }
   };
 

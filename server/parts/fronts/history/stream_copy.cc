@@ -23,7 +23,7 @@ constexpr uint64_t kTicksOfRound = 2;
 // A busy copy is always a moment behind, so a round waits for it.
 constexpr int kMaxWaits = 20;
 constexpr int64_t kWaitNs = 25 * kNsPerMs;
-// Pages beyond the end of the copy have the hub asked, at most so often.
+// The minimum interval between hub queries for browsers that read beyond the copy's end.
 constexpr int64_t kAskPauseNs = 100 * kNsPerMs;
 // The worker drops its tasks when the account loses JetStream.
 constexpr int64_t kLostRoundNs = 90 * kNsPerSecond;

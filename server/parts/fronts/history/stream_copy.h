@@ -32,13 +32,13 @@ class StreamCopy {
 
   // Begins a round now, or after the one that runs.
   void compare();
-  // As those of Part.
+  // See the methods of Part with these names.
   void on_line();
   void on_tick();
   void report(FrontStatus& status) const;
 
  private:
-  // What it waits for ends with it.
+  // Destroying a round cancels its pending callbacks.
   struct Round {
     OriginInfo origin;
     js::store::CommittedState before;  // of the copy, when the hub was asked
@@ -82,14 +82,14 @@ class StreamCopy {
   js::store::SequenceRange deleted_end_;  // a deleted range with which the origin has ended
   CopyAudit audit_;
   uint64_t lag_ = 0, ticks_ = 0;
-  uint64_t ticked_seq_ = 0;    // the last sequence of the copy at the last tick
-  int64_t stalled_ns_ = 0;     // for how long it has got none of the messages that the hub reports
-  int64_t next_fill_ns_ = 0;   // monotonic: no gap is filled before it
-  int fills_ = 0;              // since the copy last equalled the origin
-  int64_t rewound_ns_ = 0;     // as in CopyCondition
-  bool is_rewinding_ = false;  // until the new copy is complete
+  uint64_t ticked_seq_ = 0;                // the last sequence of the copy at the last tick
+  int64_t stalled_ns_ = 0;                 // time without copying any message that the hub reports
+  int64_t next_fill_ns_ = 0;               // monotonic: no gap is filled before it
+  int fills_ = 0;                          // since the copy last equalled the origin
+  int64_t rewound_ns_ = 0;                 // as in CopyCondition
+  bool is_rewinding_ = false;              // until the new copy is complete
   std::string denied_, denied_for_scans_;  // see Front::denied_right()
-  int doubts_ = 0;  // answers in a row by which the copy has more than the origin ever had
+  int doubts_ = 0;  // consecutive replies in which the origin ends before the copy
   int failures_ = 0;
   std::string fault_;
   bool is_due_ = false;

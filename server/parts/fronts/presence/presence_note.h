@@ -28,7 +28,7 @@ struct PresenceNote {
   enum class Kind : uint8_t { change, ask, list, last, done, back, omits };
   // Longer subjects are not shared, because a hub closes a link whose lines or messages are too long.
   static constexpr size_t kMaxSubjectBytes = 256;
-  // Of all that precedes the text.
+  // The maximum size of the fields before TEXT.
   static constexpr size_t kMaxHeadBytes = kMaxSubjectBytes + 128;
 
   Kind kind = Kind::change;
@@ -36,7 +36,7 @@ struct PresenceNote {
   uint64_t ask = 0, part = 0, after = 0, number = 0;
   std::string_view text = {};
 
-  // Nothing: `payload` is no note.
+  // Returns nullopt if `payload` is not a valid note.
   static std::optional<PresenceNote> read(std::string_view payload);
   std::string write() const;
 

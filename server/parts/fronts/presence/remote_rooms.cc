@@ -9,7 +9,7 @@
 namespace pipit::presence {
 namespace {
 
-// Estimates with what the allocator adds, without the texts.
+// Estimates that include allocator overhead, but not the strings.
 constexpr size_t kRemoteRoomBytes = 160, kRemoteUserBytes = 128;
 
 struct Entries {

@@ -20,14 +20,14 @@ namespace pipit::presence {
 
 class RemoteRooms {
  public:
-  // Of all that share a charge, also without a memory_limit.
+  // The limit for all instances that share a charge. It also applies without a memory_limit.
   static constexpr size_t kMaxBytes = size_t{1} << 30;
   using Choice = std::function<bool(std::string_view room, int64_t heard_ns)>;
 
   // All three outlive it. `charge` has an owner.
   RemoteRooms(RoomTable& table, const Account& account, MemoryCharge& charge)
       : table_(table), account_(account), charge_(charge) {}
-  // Its users leave without a grace.
+  // Removes the users without a grace period.
   ~RemoteRooms() { drop_all(0); }
   RemoteRooms(const RemoteRooms&) = delete;
 
@@ -58,7 +58,7 @@ class RemoteRooms {
   using Rooms = std::map<std::string, Room, std::less<>>;
 
   bool apply_text(const PresenceNote& note, Room& room);
-  // Null: it is new, and does not fit.
+  // Returns null if the room is new and there is no memory for it.
   Room* open(std::string_view subject);
   bool reserve(size_t bytes);
   Users::iterator remove(Room& room, Users::iterator user, int64_t leaves_ns);

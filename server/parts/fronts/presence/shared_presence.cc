@@ -17,7 +17,7 @@ namespace {
 constexpr int64_t kRepetitionBeats = 6, kUnconfirmedBeats = 8;
 constexpr size_t kMaxUnwatched = 1024;
 constexpr size_t kMaxGapsOfPeer = 1024;
-// Also where the hub takes more, because a hub may have a lower limit on another link.
+// Applies even if this link allows more, because another link of the hub may have a lower limit.
 constexpr size_t kMaxNoteBytes = size_t{32} << 10;
 // An estimate, with its subscription. A request of each front comes on top.
 constexpr size_t kInterestBytes = 512, kAskBytes = 256;
@@ -92,7 +92,7 @@ void SharedPresence::on_front(const fronts::OtherFront& other) {
   if (other.is_alive) {
     add_peer(other.run);
   } else if (const auto peer = peers_.find(other.run); peer != peers_.end()) {
-    // The pages of a front that has only just ended are on their way to another one.
+    // The browsers of a front that has just stopped are reconnecting to another one.
     const bool was_silent = reactor_.now_ns() - other.heard_ns > 2 * front_.heartbeat_ns();
     peer->second.rooms.drop_all(was_silent ? 0 : end_of_grace_ns());
     peers_.erase(peer);
@@ -249,7 +249,7 @@ void SharedPresence::receive(std::string_view payload) {
   const std::optional<PresenceNote> note = PresenceNote::read(payload);
   if (!note) return;
   if (note->kind == Kind::ask) return announcer_.answer(*note);
-  // A front that is not known yet will be asked when it is.
+  // An unknown front is queried after its first heartbeat.
   const auto peer = peers_.find(note->front);
   if (peer == peers_.end()) return;
   if (note->kind == Kind::back) {

@@ -21,8 +21,8 @@
 namespace pipit {
 namespace {
 
-// The hub keeps back what `deny_imports` names: also the subjects of the outbox, and never its answers. The link applies
-// all rules itself, too.
+// The hub does not send the subjects in `deny_imports`. The announced list includes the outbox's
+// subjects, but never its replies. The link also enforces all rules itself.
 LeafRemote as_announced(LeafRemote remote, const LinkOutbox* outbox) {
   if (outbox == nullptr) return remote;
   std::vector<std::string>& denied = remote.deny_imports;
@@ -33,7 +33,7 @@ LeafRemote as_announced(LeafRemote remote, const LinkOutbox* outbox) {
   return remote;
 }
 
-// A hub whose INFO takes longer is far away.
+// A hub whose INFO takes longer than this counts as distant.
 constexpr int64_t kSlowNs = 300 * kNsPerMs;
 constexpr std::chrono::seconds kLongOutage{60};
 
@@ -89,7 +89,7 @@ std::string HubRemote::shown() const {
 
 void HubRemote::start() {
   if (outbox_) outbox_->start();
-  // Messages for the outbox are kept also while it is disabled.
+  // The outbox stores messages even while the remote is disabled.
   if (!remote_.disabled) dial_after(0);
 }
 
@@ -114,7 +114,7 @@ void HubRemote::dial_after(int64_t delay_ns) {
                   [this] { dial(); });
 }
 
-// The next one each time, so that a server that is down costs one attempt.
+// Rotates through the URLs, so that a server that is down costs one attempt.
 LeafUrl HubRemote::next_url() {
   const std::lock_guard lock(mutex_);
   const size_t place = turn_++ % (discovered_.size() + urls_.size());
@@ -161,7 +161,7 @@ void HubRemote::dial() {
   std::unique_lock lock(mutex_);
   const bool same = std::exchange(last_fault_, dialed->fault) == dialed->fault;
   lock.unlock();
-  // A hub that stays away would fill the log.
+  // Logging every attempt of a long outage would fill the log.
   if (const uint32_t count = attempts_.load(); (count & (count - 1)) != 0 && same)
     return dial_after(pause_ns());
   say(true, "Error trying to connect as leafnode to remote server " + proto::quoted(url.shown()) +
@@ -181,8 +181,8 @@ void HubRemote::advise_timeout() {
                 "`timeout` in `authorization` and in `tls` of its `leafnodes`, such as 10");
 }
 
-// Far away a hub may give up before the answer to its INFO arrives. Passwords are sent in the clear only where the hub
-// has wanted that before.
+// A distant hub may time out before the reply to its INFO arrives. An early CONNECT sends the
+// password in plaintext, so it is used only if this hub did not require TLS before.
 bool HubRemote::early_hello(const Settings& settings, const LeafUrl& url, std::string& connect) {
   if (compression_ == Compression::used) return false;  // it cannot begin after the CONNECT
   if (!slow_plain_.contains(url.shown()) || !may_say_early(url)) return false;
@@ -191,8 +191,8 @@ bool HubRemote::early_hello(const Settings& settings, const LeafUrl& url, std::s
   return say_hello(broker_, settings, account_, announced_, hub, connect).empty();
 }
 
-// Short outages end soon after the line is back. After a long one a hub that comes back does not meet all leaf nodes at
-// once.
+// Reconnects quickly after a short outage. After a long one, spreads the attempts so that the leaf
+// nodes do not all reach the hub at once.
 int64_t HubRemote::pause_ns() {
   std::unique_lock lock(mutex_);
   const bool long_outage = std::chrono::steady_clock::now() - changed_ > kLongOutage;
@@ -210,7 +210,7 @@ std::string HubRemote::fault() {
   return last_fault_;
 }
 
-// Two servers of one name would else replace each other every second.
+// Without a longer pause, two servers with one name would replace each other every second.
 int64_t HubRemote::pause_after(std::string_view why) {
   const std::lock_guard lock(mutex_);
   const auto now = std::chrono::steady_clock::now();

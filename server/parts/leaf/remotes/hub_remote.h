@@ -81,7 +81,7 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   Account& account_;
   Reactor& home_;
   const std::shared_ptr<LinkOutbox> outbox_;
-  const LeafRemote announced_;  // `remote_` as the hub is told of it
+  const LeafRemote announced_;  // `remote_` as announced to the hub
   Dialer dialer_;
   std::atomic<bool> stopped_{false}, connected_{false};
   std::atomic<int64_t> lost_ns_{0};
@@ -91,24 +91,24 @@ class HubRemote : public std::enable_shared_from_this<HubRemote> {
   // `skipped`: the last compressed link was too slow for the hub's time limit.
   enum class Compression : uint8_t { unused, used, skipped };
   std::atomic<Compression> compression_{Compression::unused};
-  // Of the reactor:
+  // Used only on the reactor:
   int64_t max_payload_ = 0;   // see OutboundLeafLink::Events
   bool was_lowered_ = false;  // by the present link
   bool joined_ = false;       // the hub has accepted the present link
-  // Of the thread that dials:
+  // Used only on the dialing thread:
   size_t turn_ = 0;  // of the next url
   Random random_;
   bool warned_of_common_name_ = false;
   std::set<std::string> slow_plain_;  // hubs that are far away and do not ask for TLS
 
-  std::mutex mutex_;                 // of what follows
+  std::mutex mutex_;                 // protects the members below
   std::vector<LeafUrl> urls_;        // as configured, in the order of attempts
   std::vector<LeafUrl> discovered_;  // other addresses that the hub has sent
   Origin link_;                      // cid 0: none
   std::string last_fault_;
   std::chrono::steady_clock::time_point changed_;  // when the last link began or ended
   uint32_t replaced_ = 0;   // times in a row that another server of this name has taken the place
-  net::WorkerPool thread_;  // the first to end
+  net::WorkerPool thread_;  // declared last, so that it stops first
 };
 
 }  // namespace pipit

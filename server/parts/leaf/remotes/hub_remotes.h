@@ -34,7 +34,7 @@ class HubRemotes {
   LeafDirectory& directory_;
   const HubRemote::MakeStream make_stream_;
   const LinkOutbox::Make make_outbox_;
-  std::mutex mutex_;  // of what follows
+  std::mutex mutex_;  // protects the members below
   std::vector<std::shared_ptr<HubRemote>> remotes_;
   bool stopped_ = false;
 };

@@ -17,7 +17,7 @@ namespace {
 constexpr int64_t kJoinTimeoutNs = 10 * kNsPerSecond;
 // A link that ends sooner has not met a time limit of the hub.
 constexpr int64_t kLongLoginNs = 100 * kNsPerMs;
-// After these a new attempt at once would end the same way.
+// After these errors, an immediate retry would fail in the same way.
 constexpr int64_t kLoopPauseNs = 30 * kNsPerSecond;
 constexpr int64_t kVersionPauseNs = 5 * kNsPerSecond;
 

@@ -29,7 +29,7 @@ class OutboundLeafLink final : public LeafLink {
     std::string inbox = {};
     // The hub has refused a message, and closes the link. It takes fewer bytes than `size`.
     std::function<void(size_t size)> on_too_large;
-    // What earlier links have found out that way: the hub takes no more bytes than these. 0: nothing.
+    // The hub's size limit as earlier links have learned it from such refusals; 0: unknown.
     int64_t max_payload = 0;
     // Compression costs a round trip before the login. False: the hub has no time for that.
     bool may_compress = true;
@@ -55,7 +55,7 @@ class OutboundLeafLink final : public LeafLink {
   const std::string& domain() const { return first_info_.domain; }
   bool has_jetstream() const { return first_info_.jetstream; }
   bool accepts_outbox_batches() const { return first_info_.accepts_outbox_batches; }
-  // Bytes of headers and payload that the hub takes.
+  // The largest size of headers and payload that the hub accepts.
   size_t max_message() const {
     const int64_t max = other_side().max_payload;
     return max > 0 ? to_size(max) : SIZE_MAX;
