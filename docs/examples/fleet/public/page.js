@@ -76,7 +76,7 @@ async function open() {
   const { server, vans: known } = await (await fetch("fleet")).json();
   const vans = Object.fromEntries(known.map((van, i) => [van.name, new Van(van, kColours[i])]));
   const pipit = new Pipit({ servers: server, onState: ({ name }) => {
-    element("status").textContent = name === "online" ? "Cut a line, wait, and mend it. Orange: measured without a line." : `The hub: ${name}.`;
+    element("status").textContent = name === "online" ? "Disconnect a van, wait, and reconnect it. Orange: measured while offline." : `The hub: ${name}.`;
   } });
   pipit.follow("telemetry.*", {
     last: kTrail * known.length,
