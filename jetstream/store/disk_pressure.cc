@@ -6,14 +6,21 @@
 
 namespace pipit::js::store {
 
-// The first copy also drops batch headers and deletion records. A message's record is about as large as its counted size.
+// The first copy also drops batch headers and deletion records, and lets small segments share their files.
 uint64_t copy_gain(const Segment& segment) {
   const uint64_t kept = segment.kept_bytes();
-  return segment.end - (segment.sorted ? kept : std::min(kept, segment.live_bytes));
+  if (segment.sorted) return segment.end - kept;
+  // A message's record is about 8 bytes smaller than its counted size.
+  const uint64_t records = segment.live_bytes - uint64_t{8} * segment.live;
+  return segment.end - std::min(kept, records) + kFileOverhead;
 }
 
-// A segment has only one first copy, so a lower threshold for that copy cannot multiply the writes.
-uint64_t least_gain(const Segment& segment) { return segment.end / (segment.sorted ? 16 : 64); }
+// A segment has only one first copy, so a lower threshold for it cannot multiply the writes. Large segments keep the usual one:
+// otherwise a large disk would be copied completely before it counts as full.
+uint64_t least_gain(const Segment& segment) {
+  constexpr uint64_t kSmallSegment = 8U << 20;
+  return segment.end / (segment.sorted || segment.end > kSmallSegment ? 16 : 128);
+}
 
 void DiskPressure::weigh(const State& state, int64_t now_ns) {
   constexpr uint64_t kHeadroom = 2U << 20;  // holds a message of the default max_payload
@@ -33,7 +40,7 @@ void DiskPressure::weigh(const State& state, int64_t now_ns) {
       waste += gain;
   }
   const uint64_t headroom = std::min(kHeadroom, stored / 4);
-  is_short_ = waste > kLeastCopyGain && free_ + dead_ < std::max(waste / 2, headroom);
+  is_short_ = waste > 2 * kFileOverhead && free_ + dead_ < std::max(waste / 2, headroom);
   is_critical_ = free_ < std::max(2 * largest, headroom);
 }
 

@@ -14,10 +14,11 @@
 
 namespace pipit::js::store {
 
-// An eager copy has to free more than this, and at least the least_gain() of all its sources.
-inline constexpr uint64_t kLeastCopyGain = 64U << 10;
+// About what the two files of a segment take beyond their contents, because of headers and partly filled pages.
+inline constexpr uint64_t kFileOverhead = uint64_t{2} * kPage;
 // Estimates the space that a copy of the segment frees.
 uint64_t copy_gain(const Segment& segment);
+// An eager copy has to free at least the sum of this over its sources.
 uint64_t least_gain(const Segment& segment);
 
 class DiskPressure {

@@ -43,12 +43,14 @@ template <class IsUsable, class IdBytes>
 std::vector<std::shared_ptr<Segment>> choose_for_space(const SpaceSearch& search,
                                                        const IsUsable& is_usable,
                                                        const IdBytes& id_bytes) {
+  constexpr uint64_t kLeastCopyGain = 64U << 10;
   const FileStoreOptions& options = search.options;
   std::vector<std::shared_ptr<Segment>> best;
   uint64_t best_score = 0;
   for (size_t first = 0; first < search.sealed.size(); ++first) {
     std::vector<std::shared_ptr<Segment>> run;
     uint64_t size = 0, copied = 0, records = 0, indexed = 0, ids = 0, gain = 0, least = 0;
+    bool is_first_copy = true;
     for (const auto& next : search.sealed.subspan(first)) {
       const Segment& segment = *next;
       if (!run.empty() && segment.is_dead(search.now_ns) && search.skips_dead) continue;
@@ -68,8 +70,14 @@ std::vector<std::shared_ptr<Segment>> choose_for_space(const SpaceSearch& search
       indexed += segment.index_bytes;
       gain += copy_gain(segment);
       least += least_gain(segment);
-      const uint64_t score = search.is_full ? gain : gain * 1024 / size;
-      if (score <= best_score || gain <= kLeastCopyGain || gain < least) continue;
+      is_first_copy = is_first_copy && !segment.sorted;
+      const uint64_t net_gain = gain - std::min(gain, kFileOverhead);  // the copy has files, too
+      // On a disk of a few megabytes, many small gains add up to a tenth of its capacity.
+      const bool packs = is_first_copy && !search.is_full && size >= kWorthReleasingBytes;
+      const uint64_t score = search.is_full ? net_gain : net_gain * 1024 / size;
+      if (score <= best_score || gain < least ||
+          gain <= (packs ? 2 * kFileOverhead : kLeastCopyGain))
+        continue;
       best_score = score;
       best = run;
     }

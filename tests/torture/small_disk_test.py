@@ -8,6 +8,7 @@ import contextlib
 import json
 import random
 import re
+import shutil
 import signal
 
 from tests.leaf.joined import cases
@@ -15,7 +16,7 @@ from tests.support.jetstream_client import api, ask_api, await_consumer, await_s
 from tests.support.nats_client import NatsClient
 from tests.support.server_process import check, equal, tap, wait_until
 from tests.torture.filled_disk_test import enter_mount_namespace, fill_disk, mounted
-from tests.torture.store_tools_test import fill_queue, launch, pull, start, take_segment
+from tests.torture.store_tools_test import files, fill_queue, launch, pull, start, take_segment
 
 STORE = "js/jetstream/pipit"
 
@@ -99,6 +100,17 @@ def test_a_fast_writer_is_not_rejected_and_its_writes_are_counted():
                 equal(json.loads(client.next().data).get("error"), None)
         copied = metric(server, "compaction_bytes")
         check(0 < copied < metric(server, "written_bytes") - rounds * window * len(payload), copied)
+
+
+def test_a_disk_that_fills_up_packs_its_small_segments():
+    with on_small_disk() as (server, disk), NatsClient(server.port()) as client:
+        api(client, "STREAM.CREATE.S", name="S")
+        (disk / "log").write_bytes(bytes(shutil.disk_usage(disk).free - (1 << 20)))
+        while b"error" not in client.request("S", bytes(600)).data:
+            pass
+        stored = api(client, "STREAM.INFO.S")["state"]["bytes"]
+        taken = sum(len(data) for path, data in files(server).items() if path.suffix in (".seg", ".idx"))
+        check(taken < stored * 1.08, taken, stored)
 
 
 def test_an_expiry_causes_no_fsync_but_a_delete_marker_does():
