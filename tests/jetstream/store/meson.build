@@ -19,6 +19,8 @@ test('store', store_test, args: only_threads ? ['--test-case-exclude=*at most*']
   suite: ['fast', 'unit', 'threads'], timeout: 120,
   env: {'PIPIT_FORMAT_DOCUMENT': meson.project_source_root() / 'docs/STORE_FORMAT.md'})
 if not only_threads
+  test('store, the writes of each workload on small disks', store_test, args: ['--source-file=*flash_test.cc'],
+    env: {'ALL_DISKS': 'yes'}, suite: ['sim', 'deep'], timeout: 900)
   test('store, many live copies and each failure of a repair', store_test, args: ['--source-file=*salvage_test.cc'],
     env: {'COPY_SEEDS': '1000'}, suite: ['sim', 'deep'], timeout: 900)
 endif
