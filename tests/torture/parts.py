@@ -54,11 +54,11 @@ def parts(seed: int) -> dict[str, list[Run]]:
                  simulation("store_sim", 1, 10_000, "no_sync"),
                  simulation("store_sim", 1, 30_000, "late_sync"),
                  simulation("consumer_sim", seed, scaled(1_000_000))],
-        **{f"kills_{part + 1}": [script("torture/kill_test.py", "--cycles", scaled(2500), "--seed", seeds[part]),
+        **{f"kills-{part + 1}": [script("torture/kill_test.py", "--cycles", scaled(2500), "--seed", seeds[part]),
                                  simulation("bit_flips", max(round(1 / SCALE), 1), part)] for part in range(4)},
-        **{f"power_{part + 1}": [simulation("store_sim", first, scaled(250_000)) for first in seeds[2 * part:][:2]]
+        **{f"power-{part + 1}": [simulation("store_sim", first, scaled(250_000)) for first in seeds[2 * part:][:2]]
            for part in range(2)},
-        **{f"retention_{part + 1}": [script("jetstream/api/retention_model_test.py", "--seed", seeds[part],
+        **{f"retention-{part + 1}": [script("jetstream/api/retention_model_test.py", "--seed", seeds[part],
                                             "--seeds", scaled(334))] for part in range(3)},
         "memory": [script(path, "--full") for path in sorted(TESTS.glob("memory/*_test.py"))],
         "takeover": [script("jetstream/api/large_takeover_test.py", PATIENCE_S="900")],
@@ -69,7 +69,7 @@ def parts(seed: int) -> dict[str, list[Run]]:
         "outbox": [script("leaf/outbox_power_test.py", needs=SIMULATED_DISK, POWER_CUTS=str(scaled(1000)))],
         "pages": [script("rooms/front_bans_test.py", "cluster"),
                   script("monitor/health_test.py", "--page", broker="tests/monitor/pipit_short_minutes"), pages],
-        **{f"cluster_{part + 1}": [script("torture/bad_cluster_test.py", scaled(1200), seeds[part])] for part in range(3)},
+        **{f"cluster-{part + 1}": [script("torture/bad_cluster_test.py", scaled(1200), seeds[part])] for part in range(3)},
     }
 
 
