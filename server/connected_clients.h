@@ -1,4 +1,4 @@
-// What Server::connections() and Server::disconnect() do.
+// Implements Server::connections() and Server::disconnect().
 #pragma once
 #include <cstdint>
 #include <functional>

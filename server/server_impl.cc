@@ -136,7 +136,7 @@ Server::Impl::~Impl() {
 void Server::Impl::end_reactors() {
   begin_stop(nullptr);
   drive_->wait();
-  // Nobody turns what has not ended by now.
+  // No thread will run the reactors that have not ended by now.
   std::vector<std::function<void()>> done;
   {
     const std::lock_guard lock(mutex_);
@@ -204,7 +204,7 @@ Result<void> Server::Impl::start() {
   return start_parts(StartStep::ready);
 }
 
-// [any thread] Among equals they take turns.
+// [any thread] Equally loaded reactors take turns.
 ReactorLoop& Server::Impl::least_loaded() {
   const size_t first = next_.load(std::memory_order_relaxed) % loops_.size();
   size_t best = first;
@@ -248,7 +248,8 @@ void Server::Impl::connect(const ClientOptions& options,
                           });
 }
 
-// What a reactor's own thread asks for lives there, so that its calls act at once.
+// A client created on a reactor's thread is placed on that reactor, so that its calls take effect
+// immediately.
 Result<std::shared_ptr<ClientLink>> Server::Impl::admit(const ClientOptions& options,
                                                         std::shared_ptr<const LoginGrant> grant) {
   constexpr const char* kWhere = "Server::connect";
@@ -280,7 +281,8 @@ Result<std::shared_ptr<ClientLink>> Server::Impl::admit(const ClientOptions& opt
     link = std::move(made).value();
     if (!home->here()) link->open();
   }
-  // Without the lock: what is logged of it the program hears in here, and it may stop us.
+  // The lock must not be held: opening the client can run the log callback, which may stop the
+  // server.
   if (home->here()) home->open(link);
   if (link->closed()) return Error{Errc::closed, 0, kWhere, "the server has stopped"};
   return link;
@@ -348,7 +350,7 @@ Result<void> Server::Impl::reload(Options options, std::function<void()> done) {
   for (const auto& loop : loops_)
     loop->reactor().mailbox().post([&reactor = loop->reactor()] { reactor.take_settings(); });
   if (!removed.empty()) on_accounts_removed(removed);
-  // All copies of the callback share one reference, so that it can give that away.
+  // All copies of the callback share one reference, so that the callback can transfer it.
   const auto former = std::make_shared<std::shared_ptr<const Settings>>(std::move(before));
   broker_.reactors[0]->visit_all(
       [](Reactor&) {},
@@ -391,7 +393,8 @@ void Server::Impl::lame_duck(std::function<void()> done) {
       const Options& options = reactor.settings().options;
       reactor.lame_duck(options.lame_duck_grace_period_ns, options.lame_duck_duration_ns, closed);
     };
-    // The program's clients may serve the others, and cannot move to another server.
+    // In-process clients close last: they may serve other clients, and cannot move to another
+    // server.
     loops_[0]->reactor().visit_all(close_others, [this] {
       for (Reactor* const reactor : broker_.reactors)
         reactor->mailbox().post(
@@ -415,8 +418,9 @@ void Server::Impl::begin_stop(std::function<void()> done) {
   if (done) done();
 }
 
-// On reactor 0. Listeners first, so that nobody new comes. Then the program's queued calls run, and the chunks of
-// unfinished puts are removed. Both need JetStream or the links to hubs.
+// Runs on reactor 0. Closes the listeners first, so that no new client arrives. Then runs the
+// application's queued calls, and removes the chunks of unfinished puts. Both need JetStream or the
+// hub links.
 void Server::Impl::stop_serving() {
   close_listeners();
   stop_parts(StopStep::ports);
@@ -433,7 +437,8 @@ void Server::Impl::stop_serving() {
   loops_[0]->reactor().visit_all(finish_calls, [this] { stop_services(true); });
 }
 
-// On reactor 0. First slow checks, whose answers go to reactors; then clients.
+// Runs on reactor 0. Stops the slow checks first, because they post their results to reactors, and
+// then closes the clients.
 void Server::Impl::stop_services(bool all_run) {
   broker_.background.stop();
   stop_parts(StopStep::services);
@@ -448,7 +453,7 @@ void Server::Impl::stop_services(bool all_run) {
               [this] { stop_reactors(); });
 }
 
-// On reactor 0. Each ends when its last connection is flushed and gone.
+// Runs on reactor 0. Each reactor ends when its last connection is flushed and closed.
 void Server::Impl::stop_reactors() {
   storage_stops_ = true;
   stop_parts(StopStep::storage);
@@ -457,9 +462,9 @@ void Server::Impl::stop_reactors() {
   }
 }
 
-// On the reactor, or by its host's loop behind the last close callback. `this` may be gone once the
-// last of `done` was called. The program may open the store again as soon as it knows that this server has
-// stopped: in `done`, or when stop() returns.
+// Called on the reactor, or by the host's loop after the last close callback. The last `done`
+// callback may destroy `this`. The application may reopen the store as soon as it learns of the
+// stop: in `done`, or when stop() returns.
 void Server::Impl::reactor_gone() {
   if (--reactors_left_ > 0) return;
   stop_parts(StopStep::ended);

@@ -66,12 +66,12 @@ class Server::Impl final : private BrokerOwner {
   LinkReports* links() const { return context_.links; }  // may be null
   const Broker& broker() const { return broker_; }
   Broker& broker() { return broker_; }
-  // A reactor lives on the calling thread.
+  // True if a reactor runs on the calling thread.
   bool here() const {
     return std::any_of(loops_.begin(), loops_.end(), [](const auto& loop) { return loop->here(); });
   }
   int monitor_port() const { return context_.monitor_port; }
-  // True in a child of fork(), where all that the server would stop and close is the parent's.
+  // True in a child of fork(), where the server's threads and descriptors belong to the parent.
   bool is_inherited() const { return pid_ != net::process_id(); }
 
  private:
@@ -86,7 +86,7 @@ class Server::Impl final : private BrokerOwner {
   std::string guard_consumer(const std::string& account, std::string_view stream,
                              std::string_view consumer) override;
 
-  // `misfit`: a memory_misfit(), which only an inherited limit lets pass.
+  // `misfit` is a result of memory_misfit(), which is tolerated only for an inherited limit.
   void warn_of(const std::string& misfit);
   Result<void> start_parts(StartStep step);
   void stop_parts(StopStep step);
@@ -105,7 +105,7 @@ class Server::Impl final : private BrokerOwner {
   void reactor_gone();
   void last_gone();
   void end_reactors();
-  // If the server is destroyed while nobody runs its reactor.
+  // Used when the server is destroyed while no thread runs its reactor.
   void run_last_calls();
 
   const int pid_ = net::process_id();
@@ -120,13 +120,13 @@ class Server::Impl final : private BrokerOwner {
   ReactorLoops loops_;
   PartContext context_{broker_, listeners_, bans_, loops_, gate_, types_};
   std::unique_ptr<Drive> drive_;
-  std::atomic<size_t> next_{0};  // where equal loads go
+  std::atomic<size_t> next_{0};  // rotates among equally loaded reactors
   std::atomic<size_t> reactors_left_{0};
   bool storage_stops_ = false;  // reactor 0's
-  std::mutex reload_mutex_;     // one at a time
-  std::mutex mutex_;            // of what follows
+  std::mutex reload_mutex_;     // serializes reloads
+  std::mutex mutex_;            // guards the members below
   State state_ = State::bound;
-  bool all_run_ = false;  // every reactor is turned, or will be
+  bool all_run_ = false;  // every reactor is running, or will run
   std::vector<std::function<void()>> stop_done_;
   std::function<void()> lame_duck_done_;
 };

@@ -49,8 +49,8 @@ struct PartContext {
   StartGate& gate;
   const PartList& parts;
 
-  // What parts offer in turn, here or in the Broker. Each is null or 0 without its part. They are set at the latest in
-  // StartStep::services.
+  // Interfaces that parts provide, here or in the Broker. Each is null or 0 without its part, and
+  // is set no later than StartStep::services.
   const mqtt::SessionReports* sessions = nullptr;  // also null if MQTT is off
   LinkReports* links = nullptr;
   std::shared_ptr<LinkOutbox> (*make_outbox)(Broker&, Reactor&, const LeafRemote&) = nullptr;
@@ -91,8 +91,8 @@ class ServerPart {
   virtual void stop(StopStep) {}
   // [reactor 0] Between StopStep::links and ::storage, if all reactors run. Call `done` on reactor 0.
   virtual void close_clients(const Done& done) { done(); }
-  // [the thread that destroys the server] In place of that, if nobody runs the server's one reactor any more: passes to the
-  // store what the reactor has taken.
+  // [the thread that destroys the server] Replaces close_clients() if no thread runs the server's
+  // only reactor: passes the messages that the reactor has accepted to the store.
   virtual void write_last() {}
 
   // These three come on the thread that reloads, one reload at a time. An error refuses the options.
@@ -109,8 +109,8 @@ class ServerPart {
   // Drops all that the part holds for these accounts, except on the disk. Their names may be defined again as soon as this
   // returns, so work that it posts has to concern the former accounts only.
   virtual void on_accounts_removed(const std::vector<Account*>&) {}
-  // [reactor 0] The reactors have done what was posted for changes of accounts. Call `done` on reactor 0 when the part's own
-  // threads have, too.
+  // [reactor 0] The reactors have applied the account changes. Call `done` on reactor 0 when the
+  // part's own threads have applied them, too.
   virtual void await_accounts(const Done& done) { done(); }
   virtual void on_streams_opened([[maybe_unused]] const std::string& account) {}
   virtual std::string guard_consumer([[maybe_unused]] const std::string& account,
@@ -125,7 +125,7 @@ struct PartType {
   PartId id;
   // Null: the build lacks this part.
   std::unique_ptr<ServerPart> (*make)(PartContext&) = nullptr;
-  // The parts that come with it.
+  // The parts that it depends on.
   std::array<const PartType* (*)() noexcept, 3> brings = {};
   // The checks of its options that validate_core() leaves out. May be null.
   void (*validate)(const Options&, ConfigFaults&) = nullptr;
@@ -136,12 +136,14 @@ std::unique_ptr<ServerPart> make_part(PartContext& context) {
   return std::make_unique<Part>(context);
 }
 
-// Adds what `parts` bring, and puts all into the order of PartId, once each. Errc::not_built: the build lacks one of them.
+// Adds the dependencies of `parts`, removes duplicates, and sorts by PartId. Fails with
+// Errc::not_built if the build lacks one of them.
 Result<PartList> complete_parts(PartList parts);
 PartSet ids_of(const PartList& parts);
-// All checks of the options of a server with these complete `parts`.
+// Validates the options for a server with these `parts`, which come from complete_parts().
 void validate(const Options& options, const PartList& parts, ConfigFaults& faults);
-// The same as a result. Errc::not_built: the options need something that this server lacks. Else Errc::invalid_config.
+// Like validate(), but returns Errc::not_built if the options need a missing feature, and
+// Errc::invalid_config for other errors.
 Result<void> check_options(const Options& options, const PartList& parts, const char* where);
 
 }  // namespace pipit

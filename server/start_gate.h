@@ -1,5 +1,5 @@
-// StartGate: keeps clients and links waiting while a starting server loads what has to see their first message, which are the
-// stored MQTT sessions. Any thread.
+// StartGate: keeps clients and links waiting at startup until the stored MQTT sessions are loaded,
+// because those sessions must not miss their first messages. Thread-safe.
 #pragma once
 #include <cstddef>
 #include <functional>
@@ -11,7 +11,7 @@ namespace pipit {
 
 class StartGate {
  public:
-  // [before the reactors run] The gate stays closed until finish() was called as often as this.
+  // [before the reactors run] The gate stays closed until each expect() has a matching finish().
   void expect() { ++expected_; }
   void finish() {
     std::unique_lock lock(mutex_);
@@ -37,7 +37,7 @@ class StartGate {
   }
 
  private:
-  std::mutex mutex_;  // of what follows
+  std::mutex mutex_;  // guards the members below
   size_t expected_ = 0;
   std::vector<std::function<void()>> waiting_;
 };

@@ -1,5 +1,5 @@
-// A hash that stands for a text where a collision would lose something. It has 64 bits on every CPU, unlike std::hash.
-// Not cryptographic. Pure.
+// A non-cryptographic hash for uses in which a collision would lose data. Unlike std::hash, it has
+// 64 bits on every CPU.
 #pragma once
 #include <cstdint>
 #include <string_view>

@@ -1,4 +1,4 @@
-// HeldMessage: a message and what holds its bytes.
+// HeldMessage: a message, together with a reference to the slab that holds its bytes.
 #pragma once
 #include "protocol/message.h"
 #include "transport/slab.h"

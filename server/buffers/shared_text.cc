@@ -8,7 +8,7 @@
 namespace pipit {
 
 bool SharedText::begin(const proto::Message& message) {
-  // Headers come apart from the payload only where that is large.
+  // Headers are stored separately only for large payloads.
   if (message.payload.size() > kMaxPayload || message.block_apart != nullptr) return false;
   pause_ = &pauses_[std::hash<std::string_view>()(message.subject) % pauses_.size()];
   if (*pause_ > 0) {
@@ -36,7 +36,7 @@ const SharedText::Text* SharedText::find(std::string_view sid, bool with_headers
 SharedText::Sheet* SharedText::sheet_for(Kind kind, std::string_view sid, const char* tail) {
   ++asked_;
   Sheet* alike = nullptr;
-  Sheet* next = nullptr;  // on which this subscriber's text would go on
+  Sheet* next = nullptr;  // the sheet that continues this subscriber's text
   Sheet* free = nullptr;
   for (Sheet& sheet : sheets_) {
     if (sheet.written) {
@@ -104,7 +104,7 @@ const SharedText::Text* SharedText::write(Sheet& sheet, std::string_view sid, bo
   sheet.used += static_cast<uint32_t>(size);
   sheet.written = true;
   sheet.kind = with_headers ? kHmsg : kMsg;
-  // Behind "MSG " or "HMSG ", the subject and a blank.
+  // The sid follows "MSG " or "HMSG ", the subject and a space.
   sheet.sid = {begin + (with_headers ? 5 : 4) + m.subject.size() + 1, sid.size()};
   sheet.text = {{begin, size}, payload.size(), &sheet.slab};
   return &sheet.text;

@@ -1,11 +1,11 @@
-// SharedText: what many subscribers are sent of one message, written once.
+// SharedText: encodes a message once for many subscribers.
 //
-// The text depends on the subscriber's protocol and sid, and on whether it takes headers, which are the same for all
-// pages of one application. The texts of consecutive messages lie one behind the other on a sheet,
-// and whoever has the one before gets the next on the same sheet: all that it is owed of a turn is
-// one piece of memory, however many messages that is.
+// The encoded text depends on the subscriber's protocol, sid and header support, which are the same
+// for all pages of one application. Consecutive messages are appended to one buffer, called a
+// sheet. A subscriber stays on the sheet of its previous message, so all its output of a turn is
+// contiguous.
 //
-// Written text does not change as long as anybody holds its sheet. One thread.
+// Encoded text is immutable while its sheet is referenced. Not thread-safe.
 //
 // Each subscriber counts the text as its own pending bytes. Rejected: groups of subscribers that are flushed together,
 // which would have to be dissolved for each one that blocks, unsubscribes or gets a message of its own.
@@ -22,25 +22,25 @@ namespace pipit {
 
 class SharedText {
  public:
-  // From so many subscribers on it is tried. Fewer are served as fast by copies.
+  // The minimum number of subscribers for sharing. For fewer, copying is just as fast.
   static constexpr size_t kMany = 16;
-  // Larger payloads are slices of what was read.
+  // Larger payloads are sent as slices of the receive buffer.
   static constexpr size_t kMaxPayload = 2048;
 
   struct Text {
     std::string_view bytes;  // the MSG line, the payload and its line end
-    size_t payload_size;     // of it, headers included
+    size_t payload_size;     // including headers
     const net::SlabRef* sheet;
   };
 
   explicit SharedText(net::SlabPool& slabs) : slabs_(slabs) {}
   SharedText(const SharedText&) = delete;
 
-  // A message that many subscribers get. False: they would hardly get the same, or it is too large.
-  // True: end() follows, and the message stays until then.
+  // Starts a message with many subscribers. Returns false if it is too large, or if sharing is
+  // unlikely to help. Otherwise the caller must keep the message valid until it calls end().
   bool begin(const proto::Message& message);
-  // `tail`: where the text ends that this subscriber was given last, if it still has it. Null: too many
-  // others get other texts.
+  // `tail` is the end of the subscriber's previous text, if that is still queued. Returns null if
+  // the message already has too many different encodings.
   const Text* find(std::string_view sid, bool with_headers, const char* tail);
   // The same for event streams. `format` numbers their kinds of text, and `make()` returns the text if it is not there yet.
   template <class Make>
@@ -53,9 +53,9 @@ class SharedText {
   void end();
 
  private:
-  // The most different texts of one message.
+  // The maximum number of encodings of one message.
   static constexpr size_t kSheets = 8;
-  // So many messages of a subject are left out once one was not worth it.
+  // After sharing has not paid off, this many messages of the subject skip it.
   static constexpr uint8_t kPause = 31;
 
   using Kind = uint8_t;
@@ -64,7 +64,7 @@ class SharedText {
   struct Sheet {
     net::SlabRef slab;
     uint32_t used = 0;
-    bool written = false;  // of this message; then the rest says what
+    bool written = false;  // holds the current message; the fields below describe it
     Kind kind = kMsg;
     std::string_view sid;  // within the text
     Text text{};
@@ -82,9 +82,9 @@ class SharedText {
   net::SlabPool& slabs_;
   std::array<Sheet, kSheets> sheets_;
   const proto::Message* message_ = nullptr;
-  uint32_t asked_ = 0, saved_ = 0;  // texts of this message: wanted, and not written again
+  uint32_t asked_ = 0, saved_ = 0;    // for the current message: texts requested, and texts reused
   std::array<uint8_t, 64> pauses_{};  // by a hash of the subject
-  uint8_t* pause_ = nullptr;          // that of this message
+  uint8_t* pause_ = nullptr;          // the entry for the current message
 };
 
 }  // namespace pipit

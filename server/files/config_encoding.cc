@@ -18,7 +18,7 @@ uint32_t first_character(std::string_view text, size_t& size) {
   return size == 0 ? 0 : proto::decode_utf8(text.substr(0, size));
 }
 
-// Those of Unicode that Go takes for blanks, which nats-server goes by.
+// The Unicode characters that Go, and therefore nats-server, treats as whitespace.
 bool is_foreign_blank(uint32_t c) {
   return c == 0x0B || c == 0x0C || c == 0x85 || c == 0xA0 || c == 0x1680 ||
          (c >= 0x2000 && c <= 0x200A) || c == 0x2028 || c == 0x2029 || c == 0x202F || c == 0x205F ||
@@ -65,7 +65,8 @@ std::string decode_config(std::string given, std::string& text) {
   text.clear();
   if (bytes.starts_with("\xFF\xFE\0\0"sv) || bytes.starts_with("\0\0\xFE\xFF"sv))
     return "the file is UTF-32; save it as UTF-8";
-  // No configuration has a NUL, so that one beside the first letter tells UTF-16 without a mark.
+  // Configurations contain no NUL, so one next to the first character indicates UTF-16 without a
+  // byte-order mark.
   const bool unmarked = bytes.size() >= 2 && (bytes[0] == '\0') != (bytes[1] == '\0');
   const bool little = bytes.starts_with("\xFF\xFE") || (unmarked && bytes[1] == '\0');
   if (little || unmarked || bytes.starts_with("\xFE\xFF")) {

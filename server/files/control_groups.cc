@@ -9,7 +9,7 @@
 namespace pipit {
 namespace {
 
-// "/a/b" of "/a/./c/../b/"; nothing is above the root, which is "".
+// Turns "/a/./c/../b/" into "/a/b". The root is "", and ".." cannot leave it.
 std::string normal_path(std::string_view path) {
   std::string out;
   while (!path.empty()) {
@@ -58,7 +58,8 @@ std::vector<ControlGroup> control_groups(const std::string& root, std::string_vi
     if (!version_2 && !names_controller(controllers, controller)) continue;
     const std::string mount = version_2 ? root : root + '/' + std::string(controller);
     std::string group = normal_path(line.substr(second + 1));
-    // What a container sees of its own path may not exist in what it sees mounted: up to the root.
+    // In a container, the reported path may not exist in the mounted hierarchy, so include each
+    // ancestor up to the root.
     while (true) {
       groups.push_back({mount + group, version_2});
       if (group.empty()) break;

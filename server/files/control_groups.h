@@ -20,7 +20,7 @@ std::string own_control_groups();
 // `membership` a result of own_control_groups().
 std::vector<ControlGroup> control_groups(const std::string& root, std::string_view membership,
                                          std::string_view controller);
-// The numbers, with blanks between them, that the file begins with.
+// Reads the space-separated numbers at the start of the file.
 std::vector<int64_t> numbers_in(const std::string& path);
 
 }  // namespace pipit

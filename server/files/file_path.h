@@ -22,7 +22,8 @@ constexpr bool has_root(std::string_view path) {
          (kWindowsPaths && (path.starts_with('\\') || (path.size() > 1 && path[1] == ':')));
 }
 
-// The way from text to std::filesystem, which on Windows does not read text as UTF-8. What is not UTF-8 becomes U+FFFD there.
+// Converts UTF-8 text to a path; on Windows, std::filesystem would assume another encoding. There,
+// invalid UTF-8 becomes U+FFFD.
 inline std::filesystem::path system_path(std::string_view text) {
   if constexpr (!kWindowsPaths) return text;
   std::filesystem::path::string_type utf16;

@@ -34,8 +34,8 @@ std::optional<uint64_t> open_files_by_kernel() {
   return folder->size;
 }
 
-// The limit may be a billion, so the size of the table of descriptors is the better end. It cannot be read if no
-// descriptor is left, or without /proc.
+// The limit may be a billion, so the size of the descriptor table is a better bound. That size is
+// unavailable without /proc or a free descriptor.
 OpenFileCount::OpenFileCount() : end_(std::min<uint64_t>(open_files_limit(), 1 << 20)) {
   constexpr std::string_view kField = "\nFDSize:";
   const auto status = read_file("/proc/self/status", size_t{1} << 16);

@@ -17,7 +17,7 @@ uint64_t memory_limit_bytes(const std::string& root, std::string_view membership
 
 // EMFILE or ENFILE if the process cannot open another file now, else 0. Cheaper than a count.
 int lack_of_descriptors();
-// Only Linux tells, from 6.2 on. Otherwise OpenFileCount counts them.
+// Available only on Linux 6.2 and later. Elsewhere, use OpenFileCount.
 std::optional<uint64_t> open_files_by_kernel();
 
 // Counts open files in steps, each of which takes a fraction of a millisecond.

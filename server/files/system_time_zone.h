@@ -8,9 +8,9 @@
 
 namespace pipit {
 
-// The zone called `name`, as the package tzdata has it. "UTC" needs no file. "Local" is the zone of this
-// process: what the environment variable TZ says, without it /etc/localtime, and UTC where neither names a
-// zone. Reads files each time. Nothing: there is no such zone. Any thread.
+// Loads the tzdata zone `name`, or returns nullopt if it does not exist. "UTC" needs no file.
+// "Local" comes from TZ, or from /etc/localtime if TZ is unset, and falls back to UTC. Each call
+// reads files. Thread-safe.
 std::optional<proto::TimeZone> system_time_zone(std::string_view name);
 
 // The zone "Local" of a process whose variable TZ is `variable` (null: it is not set) on a system that has

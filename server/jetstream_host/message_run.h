@@ -1,5 +1,6 @@
-// MessageRun: messages for the same subscribers, one behind another in one slab: their texts from its
-// beginning, the list of them from its end. So all of them cross to another reactor as one. One thread.
+// MessageRun: consecutive messages for the same subscribers, packed into one slab so that they pass
+// to another reactor as one item. Their bytes grow from the start of the slab, and their
+// descriptors from its end. Not thread-safe.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -15,9 +16,9 @@ class MessageRun {
  public:
   static constexpr uint32_t kCapacity = net::SlabPool::kStandard;
 
-  // Copies it. False: it does not fit behind the others. Requires, for the first one: fits().
+  // Copies the message, or returns false if the slab is full. Requires, for the first one: fits().
   bool add(const Outgoing& message, net::SlabPool& pool);
-  // One that is larger goes alone.
+  // A message that does not fit has to be sent separately.
   static bool fits(const Outgoing& message) { return room_of(message) <= kLargest; }
   bool empty() const { return count_ == 0; }
   // Oldest last.

@@ -9,7 +9,7 @@ namespace pipit {
 
 // In the order of PartId.
 PartList built_parts();
-// All checks of the options of a server with these parts.
+// Validates the options for a server with these parts.
 void validate(const Options& options, ConfigFaults& faults);
 // For valid options: check_configured_streams() with an empty store.
 Result<void> check_declared_streams(const Options& options);

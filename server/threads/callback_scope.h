@@ -1,5 +1,6 @@
-// CallbackScope marks a thread while a reactor of any server calls the program on it. close() and
-// stop() do not wait there for callbacks on other threads: two callbacks could wait for each other.
+// CallbackScope marks a thread while a reactor of any server runs an application callback on it.
+// There, close() and stop() do not wait for callbacks on other threads, because two callbacks could
+// deadlock.
 #pragma once
 
 namespace pipit {
@@ -10,7 +11,7 @@ class CallbackScope {
   ~CallbackScope() { --depth_; }
   CallbackScope(const CallbackScope&) = delete;
 
-  // Is this thread in one?
+  // Whether the calling thread is inside a CallbackScope.
   static bool here() { return depth_ > 0; }
 
  private:

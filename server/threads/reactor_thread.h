@@ -1,7 +1,8 @@
 // ReactorThread: marks the thread that runs a reactor, of any server in the process. On such a thread a call
 // of the program must not wait for another reactor, because two reactors could wait for each other.
 //
-// The marks are not variables of their threads: exit() destroys those before it destroys a global server.
+// The marks are not thread-local, because exit() destroys thread-local variables before a global
+// server.
 #pragma once
 #include <atomic>
 #include <thread>
@@ -13,7 +14,8 @@ namespace pipit {
 
 class ReactorThread {
  public:
-  // Exists while a reactor does its work. A thread of the program that runs one does other things in between.
+  // Exists while a reactor is working. An application thread that runs a reactor also does other
+  // work in between.
   class Working {
    public:
     Working() { ++depth_; }

@@ -1,7 +1,8 @@
 // The table of all sizes that follow from `memory_limit`, in the server and in JetStream.
 //
-// Only what clients cannot see belongs here: caches, segments, batches, windows and socket buffers. Reaching one of these
-// sizes costs time, and refuses nothing. What may be refused has a MemoryOwner.
+// This table has only internal sizes: caches, segments, batches, windows and socket buffers.
+// Reaching one of them slows the server down, but rejects no request. Memory whose growth can be
+// rejected has a MemoryOwner instead.
 #pragma once
 #include <algorithm>
 #include <cstddef>
@@ -24,26 +25,27 @@ struct LimitSize {
 namespace sizes {
 
 // ---- The budget.
-inline constexpr LimitSize kInTransit{8};      // that owners leave to messages
-inline constexpr LimitSize kLeastClients{64};  // that clients get although nothing is free
+inline constexpr LimitSize kInTransit{8};      // reserved for messages in transit
+inline constexpr LimitSize kLeastClients{64};  // available to clients even if no memory is free
 
 // ---- The broker and its connections.
 inline constexpr LimitSize kReactors{16 << 20};  // their number
 inline constexpr LimitSize kMatchCaches{32}, kMatchCachesWhenShort{256};
 inline constexpr LimitSize kSpareSlabs{16};
-inline constexpr LimitSize kFreeHeap{256, 128 << 10};  // that malloc keeps
+inline constexpr LimitSize kFreeHeap{256, 128 << 10};  // freed memory that malloc keeps
 inline constexpr LimitSize kClosedConnections{64};
-inline constexpr LimitSize kRememberedRates{128};           // of users without a connection
+inline constexpr LimitSize kRememberedRates{128};           // rate state of disconnected users
 inline constexpr LimitSize kSocketBuffers{2048, 16 << 10};  // of one connection, in the kernel
-inline constexpr LimitSize kReadsOfPaused{64, 4096};  // what paused clients keep of their reads
-inline constexpr LimitSize kMail{32};                 // between reactors
-inline constexpr LimitSize kUnreadPages{16};          // of monitoring; further requests wait
-inline constexpr LimitSize kGuardStep{64};  // of growth, after which memory is weighed again
+inline constexpr LimitSize kReadsOfPaused{64, 4096};        // input buffered for paused clients
+inline constexpr LimitSize kMail{32};                       // between reactors
+inline constexpr LimitSize kUnreadPages{16};  // unread monitoring responses; further requests wait
+inline constexpr LimitSize kGuardStep{64};    // growth after which memory is measured again
 
 // ---- Links and outboxes.
-inline constexpr LimitSize kLinkInTransit{16};  // waits for a link without being charged to it
+// Output queued for a link that is not charged to it.
+inline constexpr LimitSize kLinkInTransit{16};
 inline constexpr LimitSize kOutboxWindows{16, 128 << 10};
-inline constexpr LimitSize kDeliveriesToClient{128};  // that wait before consumers pause
+inline constexpr LimitSize kDeliveriesToClient{128};  // pending bytes at which consumers pause
 
 // ---- The store. Filters, caches and the indexes of two segments take a quarter of the limit together.
 inline constexpr LimitSize kBloomFilters{7};
@@ -52,12 +54,14 @@ inline constexpr LimitSize kMessageCache{256};
 inline constexpr LimitSize kWriteBatch{128};
 // Publishers pause at this size. Buffers that double and the undo steps make records take up to four times as much.
 inline constexpr LimitSize kWritesBehind{64};
-inline constexpr LimitSize kWritesWithoutRoom{16};  // while nothing is free; publishers have paused
+// Pending writes while no memory is free and publishers are paused.
+inline constexpr LimitSize kWritesWithoutRoom{16};
 inline constexpr LimitSize kSegmentIndex{28};
 inline constexpr LimitSize kIndexSort{24};
 inline constexpr LimitSize kParts{16};             // of all file streams; then segments are merged
 inline constexpr LimitSize kSegmentRecords{1024};  // a number, not bytes
-inline constexpr LimitSize kDisklessReuse{16};  // of freed files, that new ones get without a test
+// Memory of freed files that new files may reuse without a check.
+inline constexpr LimitSize kDisklessReuse{16};
 
 // ---- Streams and consumers.
 inline constexpr LimitSize kCounterCache{128};     // of each stream

@@ -9,7 +9,8 @@ namespace {
 
 constexpr uint64_t kOwnerFactor = 3, kAccountFactor = 7;
 constexpr uint64_t kSmallOwnerParts = 64;  // of the limit
-// The bound of an account for its small owners. They may take half of what the account has to leave; the rest is for others.
+// An account's limit for its small owners. They may use half of the memory that the account must
+// otherwise leave free.
 constexpr uint64_t kSmallOwnersFactor = 15;
 
 // The most bytes by which `held` may grow, and stay within `factor` times what is free then.

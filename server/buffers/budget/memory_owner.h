@@ -1,5 +1,6 @@
-// MemoryOwner: a stream, consumer, link, user or other holder whose growth is refused when memory is short.
-// MemoryCharge: the bytes of one holder, in the budget and in those of its owner.
+// MemoryOwner: a stream, consumer, link, user or other entity whose growth is rejected when memory
+// is short. MemoryCharge: counts the bytes of one object, both in the server's budget and in its
+// owner's total.
 //
 // The rule: an owner may grow while it holds less than three times what is free, both counted after the growth. An account
 // may grow while it holds less than seven times what is free; that binds only its new owners, and those that hold more than
@@ -9,7 +10,8 @@
 //   if (!owner->may_grow(size)) return error(owner->refuse(size));
 //   charge.add(size);
 //
-// Charging never fails. So what is stored is loaded under any limit, and what frees memory later may take some first.
+// Charging never fails. Stored data therefore loads under any limit, and an operation that will
+// free memory may allocate some first.
 #pragma once
 #include <atomic>
 #include <cstddef>
@@ -22,26 +24,27 @@
 
 namespace pipit {
 
-// Any thread. The tests only load a few counters, so they are cheap enough for each message. Threads that ask at the same
-// time may each be allowed the same room.
+// Thread-safe. The checks only load a few counters, so they are cheap enough to run for each
+// message. Concurrent callers may each be granted the same free memory.
 class MemoryOwner {
  public:
-  // `name` is for people, as in `stream "ORDERS"`; quote what users have chosen. An empty `account`: it belongs to none.
-  // Construction takes the lock of `use`.
+  // `name` appears in messages, as in `stream "ORDERS"`; quote any user-supplied text in it.
+  // `account` is empty for an owner outside any account. The constructor takes the lock of `use`.
   MemoryOwner(std::shared_ptr<MemoryUse> use, std::string_view account, std::string name);
   ~MemoryOwner();
   MemoryOwner(const MemoryOwner&) = delete;
 
   bool may_grow(uint64_t bytes) const { return use_->limit == 0 || bytes <= room(); }
-  // The same for an owner that is about to come into being. Not for one that is loaded from the disk.
+  // Like may_grow(), for a new owner. Do not use it for an owner that is loaded from disk.
   bool may_start(uint64_t bytes) const;
   // The most bytes that may_grow() allows now; UINT64_MAX without a limit.
   uint64_t room() const;
-  // Call it when `bytes` are refused after one of the tests, not when the caller only waits. It reports to the log and health, and
-  // returns the cause for the client, which begins with "memory_limit" and names the owner, its bytes and the free bytes.
+  // Call this when a failed check makes the caller reject `bytes`, but not when the caller only
+  // waits. It reports to the log and to health. It returns the error text for the client, which
+  // begins with "memory_limit" and names the owner, its bytes and the free bytes.
   std::string refuse(uint64_t bytes) const;
 
-  // Of all its charges, with their rounding.
+  // The sum of its charges, including their rounding.
   uint64_t bytes() const;
   const std::string& name() const { return name_; }
   const std::string& account() const { return account_->first; }
@@ -60,8 +63,9 @@ class MemoryOwner {
   std::atomic<bool> is_large_{false};  // it is among MemoryUse::large_owners_
 };
 
-// The budget has the bytes rounded up, by at most two steps, and is touched only when they have changed by a step. So a
-// message costs no atomic operation. Many small holders should share one MemoryCharge, or have a small step; 0 is exact.
+// The budget records the bytes rounded up by at most two steps, and is updated only when they
+// change by a step. Most messages therefore need no atomic operation. Many small objects should
+// share one MemoryCharge or use a small step; a step of 0 is exact.
 //
 // One thread at a time. The destructor takes the bytes out of the budget.
 class MemoryCharge {
@@ -86,7 +90,7 @@ class MemoryCharge {
 
   // Null: it has none.
   const std::shared_ptr<MemoryOwner>& owner() const { return owner_; }
-  // Moves the bytes to another owner, without a test. `owner` is not null.
+  // Moves the bytes to another owner without checking its limit. `owner` must not be null.
   void set_owner(std::shared_ptr<MemoryOwner> owner);
 
  private:

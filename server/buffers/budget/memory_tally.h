@@ -1,5 +1,6 @@
-// MemoryTally: what one holder adds to a counter that threads share, such as a gauge of MemoryUse. It changes the counter
-// in steps, so that most changes cost no atomic operation, and subtracts its part when it ends. One thread at a time.
+// MemoryTally: one object's contribution to a shared counter, such as a gauge of MemoryUse. It
+// updates the counter in steps, so most changes need no atomic operation. The destructor subtracts
+// the contribution. Not thread-safe.
 #pragma once
 #include <atomic>
 #include <cstdint>

@@ -24,7 +24,7 @@ inline constexpr std::string_view kNoDisk = ":memory:";
 // The name of its MemoryOwner.
 inline constexpr const char* kNoDiskOwner = "the store in memory";
 
-// Unless a kind says otherwise, its bytes are not free.
+// The bytes of each kind reduce the free memory, unless its comment says otherwise.
 enum class MemoryKind : uint8_t {
   buffers,         // messages that wait for connections or are being received; count as free
   connections,     // their state, with that of TLS, logins, and incomplete request heads
@@ -32,9 +32,9 @@ enum class MemoryKind : uint8_t {
   mqtt,            // sessions, their queues, and retained messages
   outbox,          // messages on their way to a hub; in transit
   monitoring,      // answers that are being built or sent; in transit
-  store_caches,    // what can be read from the disk again; counts as free
-  store_indexes,   // what file streams need in memory
-  store_writes,    // what waits for the disk; in transit
+  store_caches,    // data that can be read from disk again; counts as free
+  store_indexes,   // the in-memory indexes of file streams
+  store_writes,    // pending disk writes; in transit
   memory_streams,  // their messages, with all overhead
   consumers,       // their state, mostly unacknowledged messages
   other,  // the server at rest; in the binary, all anonymous memory that no other kind explains
@@ -77,7 +77,8 @@ class MemoryUse {
     const int64_t bytes = gauges_[static_cast<size_t>(kind)].load(std::memory_order_relaxed);
     return bytes > 0 ? static_cast<uint64_t>(bytes) : 0;
   }
-  // The limit, less an eighth for messages in transit, and less all that cannot be given back at once. Requires a limit.
+  // The limit, minus an eighth for messages in transit, minus all memory that cannot be released
+  // immediately. Requires a limit.
   uint64_t free_bytes() const;
   // The largest first. Owners of less than 64 KiB are left out. Both take a lock.
   std::vector<MemoryHolding> largest_owners(size_t count) const;
@@ -89,7 +90,7 @@ class MemoryUse {
   using Accounts = std::map<std::string, std::atomic<int64_t>, std::less<>>;
 
   std::array<std::atomic<int64_t>, static_cast<size_t>(MemoryKind::attributed) + 1> gauges_{};
-  mutable std::mutex mutex_;  // of what follows; nothing is called with it
+  mutable std::mutex mutex_;  // guards the members below; no callback runs under it
   Accounts accounts_;         // the bytes of their owners; an entry is never removed
   std::set<const MemoryOwner*> large_owners_;
 };

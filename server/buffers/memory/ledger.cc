@@ -137,7 +137,7 @@ MemoryPressure MemoryLedger::update_pressure() {
   return now;
 }
 
-// The rest of the limit is for what grows between two looks at it.
+// The rest of the limit is headroom for growth between two checks.
 uint64_t MemoryLedger::ceiling() const { return limit() - kInTransit.of(limit()); }
 
 uint64_t MemoryLedger::buffer_room() const {

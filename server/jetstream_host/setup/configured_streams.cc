@@ -169,7 +169,7 @@ class StreamPlan {
   bool has_store_ = true;
 };
 
-// `running` is null if the store is not open. Then a limit that depends on the machine is none.
+// `running` is null if the store is not open. Limits that depend on the machine are then ignored.
 js::ServerLimits server_limits(const JetStreamOptions& options, const js::StoreLimits* running) {
   js::ServerLimits limits{INT64_MAX, INT64_MAX, options.duplicate_window_max_ns};
   if (running != nullptr) {
@@ -227,7 +227,7 @@ Result<void> write_stream(Broker& broker, js::Manager& manager, const js::Stream
 // A declared stream: its account, and its text in the options.
 using Declaration = std::pair<std::string, std::string>;
 
-// As check_configured_streams(), but what JetStream would say of the `excused` ones is no fault.
+// Like check_configured_streams(), but ignores JetStream's errors for the `excused` streams.
 Result<void> check_streams(const Options& options, const js::JetStream* jetstream,
                            const std::set<Declaration>& excused) {
   ConfigFaults faults;
@@ -315,7 +315,7 @@ void settle_configured_streams(Broker& broker, js::Manager& manager) {
   std::vector<WantedStream> wanted =
       read_wanted(options, account, settings->options_of_account(account));
   if (wanted.empty()) return broker.incidents.set_unapplied_streams(account, {});
-  // The API checks the room of the server.
+  // The API checks the server's storage limits.
   js::ReservedBytes reserved;
   StreamPlan plan(options, account, manager.catalogue().all(), manager.settings().account_limits(),
                   {INT64_MAX, INT64_MAX, options.jetstream.duplicate_window_max_ns}, reserved);
@@ -326,7 +326,8 @@ void settle_configured_streams(Broker& broker, js::Manager& manager) {
     unapplied.push_back({account, stream.config.name, fault});
   };
   for (const WantedStream& stream : plan.order(wanted)) {
-    // The start has logged why it is set aside, and the other streams are served all the same.
+    // Startup has already logged why this stream could not be opened. The other streams are still
+    // served.
     if (!manager.catalogue().why_unopened(stream.config.name).empty()) continue;
     if (const auto written = write_stream(broker, manager, stream.config); !written.ok())
       report(stream, written.error().text);

@@ -23,14 +23,15 @@ std::set<std::string> declared_stream_names(const Settings& settings, const std:
 // [any thread] Errc::invalid_config: JetStream would refuse some of them. The text has a line for each, with its place in
 // the configuration. `jetstream` is null if the store is not open; then it counts as empty. Changes nothing.
 Result<void> check_configured_streams(const Options& options, const js::JetStream* jetstream);
-// The same for the options of a reload. A conflict with what is stored is no fault if health reports that stream already,
-// and `options` declare it as the running ones do.
+// Checks the options of a reload in the same way. A conflict with a stored stream is tolerated if
+// health already reports it and its declaration has not changed.
 Result<void> check_reloaded_streams(const Broker& broker, const Options& options,
                                     const js::JetStream* jetstream);
 
-// Gives the account of `manager` the streams of the current settings, including those of outboxes. A stream that is
-// configured as it is already is not written. One that JetStream refuses stays as it is, and goes to the log and to health.
-// [before the reactors run, so that no publish comes too early, or on the worker of `manager`]
+// Creates or updates the configured streams of the manager's account, including outbox streams.
+// Unchanged streams are not written. If JetStream rejects a change, the stream is left unchanged,
+// and the log and health report it. [before the reactors run, so that no publish comes too early,
+// or on the worker of `manager`]
 void settle_configured_streams(Broker& broker, js::Manager& manager);
 
 }  // namespace pipit

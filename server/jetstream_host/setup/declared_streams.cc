@@ -64,7 +64,7 @@ constexpr JsonField<DeclaredBucket> kBucketFields[] = {
 };
 constexpr JsonShape<DeclaredBucket> kDeclaredBucket{"KeyValueConfig", kBucketFields};
 
-// Adds the usual `fields` to a fault about an unknown one.
+// Appends the usual `fields` to an error about an unknown field.
 std::string with_fields(std::string fault, std::string_view fields) {
   if (fault.starts_with("json: unknown field")) fault.append("; usual fields are ").append(fields);
   return fault;

@@ -7,7 +7,7 @@
 
 namespace pipit {
 
-// Both return what is wrong with `json`, or an empty text. Unknown fields are wrong.
+// Both return an error text, which is empty on success. Unknown fields are errors.
 std::string read_declared_stream(std::string_view json, js::StreamConfig& out);
 std::string read_declared_bucket(std::string_view json, js::StreamConfig& out);
 

@@ -176,7 +176,7 @@ Result<void> open_configured_streams(Broker& broker, js::JetStream& jetstream) {
   return {};
 }
 
-// One change after the other: an account that ends has all that it has begun with.
+// Changes run in sequence, so an account is completely opened before it is closed.
 void change_jetstream_accounts(Broker& broker, js::JetStream& jetstream) {
   jetstream.later([&broker, &jetstream] {
     follow_options(broker, jetstream);

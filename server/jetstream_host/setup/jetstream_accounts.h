@@ -19,12 +19,14 @@ js::AccountLimits jetstream_limits(const AccountJetStream& said);
 
 // Before the reactors run: opens the stored streams of all such accounts.
 Result<void> open_jetstream_accounts(Broker& broker, js::JetStream& jetstream);
-// After that: creates and updates the streams of the options. Fails, and changes none, only for a mistake that
-// shows without the store, too.
+// Then creates and updates the configured streams. It fails, without changing any, only for errors
+// that do not depend on the store's contents.
 Result<void> open_configured_streams(Broker& broker, js::JetStream& jetstream);
-// [any thread] Those that have it now get it soon; others lose it, and their streams stay on the disk.
+// [any thread] Enables or disables JetStream for each account asynchronously, following the current
+// settings. The streams of a disabled account stay on disk.
 void change_jetstream_accounts(Broker& broker, js::JetStream& jetstream);
-// [any thread] These lose it and their streams in memory, even if their names are defined again at once.
+// [any thread] Disables JetStream for these accounts and drops their memory streams, even if
+// accounts with the same names are defined again immediately.
 void end_jetstream_accounts(Broker& broker, js::JetStream& jetstream,
                             const std::vector<Account*>& removed);
 // [reactor 0] Calls `then` there when the accounts that change_jetstream_accounts() is just adding have their stored

@@ -23,10 +23,10 @@ bool is_outbox_stream(const StreamConfig& config);
 // True if creating or updating a stream has failed because the store or the account has no room for its max_bytes.
 bool refuses_max_bytes(const Error& error);
 
-// Gives the account of `manager` the streams of the outboxes in the current settings. The stream of any other outbox takes
-// no more messages, and is deleted if it is empty. Outbox reports a stream that cannot be made.
-// A server without the part outbox changes none of these streams.
-// [before the reactors run, so that no publish comes too early, or on the worker of `manager`]
+// Creates or updates the streams of the account's configured outboxes. The stream of a removed
+// outbox stops accepting messages, and is deleted if it is empty. Outbox reports creation failures.
+// Does nothing in a server without the outbox part. [before the reactors run, so that no publish
+// comes too early, or on the worker of `manager`]
 void settle_outbox_streams(Broker& broker, js::Manager& manager);
 
 // [any thread, while JetStream is open] Sets the numbers of waiting messages to what the stream of the outbox has now.

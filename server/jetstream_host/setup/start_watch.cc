@@ -47,7 +47,7 @@ StartWatch::StartWatch(std::shared_ptr<const js::RecoveryCount> streams, Say say
           lock.lock();
         }
       });
-  // Without a thread the start is as good, and silent.
+  // If the thread cannot start, startup continues without progress messages.
   if (thread) state_->thread = std::move(thread).value();
 }
 

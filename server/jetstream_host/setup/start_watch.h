@@ -1,5 +1,5 @@
-// StartWatch: says in the log how far the start of JetStream is, as long as it lasts. A store that is large,
-// damaged or on a slow disk may take minutes, in which clients are refused.
+// StartWatch: logs the progress of JetStream's startup. Opening a large or damaged store, or one on
+// a slow disk, can take minutes, during which clients are refused.
 #pragma once
 #include <chrono>
 #include <functional>
@@ -18,7 +18,7 @@ class StartWatch {
   // store that is being opened.
   StartWatch(std::shared_ptr<const js::RecoveryCount> streams, Say say,
              std::chrono::milliseconds period = std::chrono::seconds(5));
-  // Returns when no more calls follow.
+  // `say` is never called after the destructor returns.
   ~StartWatch();
   StartWatch(const StartWatch&) = delete;
 

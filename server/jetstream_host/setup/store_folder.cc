@@ -31,7 +31,7 @@ bool may_have_streams(const std::string& folder) {
 
 }  // namespace
 
-// Not by std::filesystem, which on Windows cannot look into a path of more than 260 characters.
+// Avoids std::filesystem, which on Windows cannot list paths longer than 260 characters.
 bool is_store_folder(const std::string& folder) {
   const auto vfs = js::store::DiskVfs::open_unlocked(folder);
   if (!vfs) return false;

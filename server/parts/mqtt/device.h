@@ -1,5 +1,5 @@
-// Device: an MQTT client as the parts of its connection see it. It has what all parts share: the account, the version of
-// MQTT, and the limit for log lines. The virtual functions are all that a part may ask of the connection.
+// Device: the interface through which the components of an MQTT connection use that connection. It
+// also holds their shared state: the account, the MQTT version and the log limit.
 //
 // MqttConnection implements it. Used on the thread of its reactor.
 #pragma once

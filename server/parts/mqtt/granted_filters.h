@@ -15,7 +15,7 @@
 
 namespace pipit::mqtt {
 
-// How a subscription gets messages with QoS 1 and 2.
+// How a subscription receives QoS 1 and 2 messages.
 enum class Way : uint8_t {
   live,   // from their publisher
   joins,  // it is new, and the queue does not have its filter yet
@@ -38,7 +38,7 @@ struct Granted {
   }
 };
 
-// What one subscription wants of a message.
+// The delivery options that one subscription requests for a message.
 struct Wanted {
   uint32_t id = 0;  // as in Granted
   uint8_t qos = 0;
@@ -59,7 +59,7 @@ void merge_by_id(std::vector<Wanted>& copies);
 
 class GrantedFilters {
  public:
-  // Beyond this many subscriptions, none are compared one by one.
+  // With more subscriptions than this, linear scans are not used.
   static constexpr size_t kScanned = 256;
 
   void set(const SubscriptionRecord& sub, const Granted& granted);
@@ -88,8 +88,9 @@ class GrantedFilters {
     if (client.subscriptions().size() <= kScanned) return client.subscriptions().for_each(visit);
     for (SubscriptionRecord* const sub : look_up(client, subject)) visit(*sub);
   }
-  // For a message from the queue of `session`: sets its QoS and RETAIN, and adds the subscription identifiers to `ids`.
-  // False: no subscription wants it. One may have ended since, or have begun later. `copies` may be null.
+  // For a message from the session's queue: sets its QoS and RETAIN flag, and adds the subscription
+  // identifiers to `ids`. Returns false if no subscription applies, for example because it has
+  // ended or is newer than the message. `copies` may be null.
   bool match_queued(Endpoint& client, const Session& session, Sending& sending,
                     std::vector<uint32_t>& ids, std::vector<Wanted>* copies = nullptr) const;
 

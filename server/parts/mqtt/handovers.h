@@ -1,6 +1,7 @@
-// Handovers: the messages with QoS 2 that are on their way from $MQTT_qos2in into the queues. Such a message is in both
-// places for a moment. If the server ends then, the next start knows by its copies that the queues have it. So no queue may
-// forget a copy during that moment, and a device calls wait() before it acknowledges a copy.
+// Handovers: tracks the QoS 2 messages that are moving from $MQTT_qos2in into the queues. Such a
+// message is briefly in both places. After a crash, the next start uses the copies to detect that
+// it was queued. A queue must therefore keep its copy until the move ends, so a device calls wait()
+// before it acknowledges a copy.
 //
 // Any thread.
 //

@@ -32,14 +32,15 @@ constexpr std::string_view kPub = kMqttQosHeader, kContentType = "Content-Type",
                            kResponse = "Nmqtt-Response", kOwnPrefix = "Nmqtt-",
                            kKeptPrefix = "Nmqtt-Kept-", kSender = "Nmqtt-From",
                            kGroup = "Nmqtt-Group";
-// As headers, these would have the server publish to a subject of the device's choice, also to one of its own.
+// As headers, these would let a device make the server publish to any subject, including system
+// subjects.
 constexpr std::string_view kTracePrefix = "Nats-Trace-";
 
 bool is_plain(std::string_view headers) {
   return headers.empty() || std::ranges::find(kPlain, headers) != kPlain.end();
 }
 
-// Of lines that begin with `from`.
+// Replaces the prefix `from` with `to` in each header line.
 void rename_lines(std::string& headers, std::string_view from, std::string_view to) {
   const std::string begin = "\n" + std::string(from);
   std::string renamed;
@@ -125,7 +126,7 @@ class PublishProperties {
   uint64_t seen_ = 0;
 };
 
-// `line`: without its end.
+// `line` excludes its CRLF.
 void append_line(std::string_view line, int64_t now_ms, PublishProperties& out) {
   if (line.starts_with(kKeptPrefix)) line.remove_prefix(kKeptPrefix.size());
   const size_t colon = line.find(':');
@@ -282,7 +283,7 @@ void append_properties(std::string_view headers, std::string_view reply, int64_t
   PublishProperties properties(out);
   if (!reply.empty()) properties.response(reply);
   if (is_plain(headers)) return;
-  size_t at = headers.find("\r\n");  // behind the version
+  size_t at = headers.find("\r\n");  // skips the version line
   while (at != headers.npos && at + 2 < headers.size()) {
     const size_t end = headers.find("\r\n", at + 2);
     const std::string_view line = headers.substr(at + 2, end - at - 2);

@@ -30,7 +30,7 @@ namespace pipit::mqtt {
 // The headers of a message without properties.
 std::string_view plain_headers(uint8_t qos);
 
-// The system's clock, by which messages expire and streams date them.
+// The wall clock, which message expiry and stream timestamps use.
 int64_t unix_time_ms();
 // `now_ms`: Unix time.
 std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, int64_t now_ms);
@@ -38,17 +38,18 @@ std::string headers_of(uint8_t qos, const proto::mqtt::Properties& properties, i
 void mark_retained(std::string& headers);
 // Does nothing if `reply` is empty.
 void mark_response(std::string& headers, std::string_view reply);
-// For a message that begins its life now and has no expiry yet. `at_ms`: Unix time.
+// Sets the expiry of a message that has none yet. `at_ms` is Unix time.
 void mark_expiry(std::string& headers, int64_t at_ms);
-// The same for any message. An earlier expiry stays.
+// Like mark_expiry(), but keeps an existing expiry if that is earlier.
 void limit_expiry(std::string& headers, int64_t at_ms);
-// Unix time in milliseconds. Nothing: it does not expire.
+// Returns Unix time in milliseconds, or nullopt if the message does not expire.
 std::optional<int64_t> expiry_in(std::string_view headers);
 
-// For one of MQTT's own streams, and back: restore_headers() returns the reply subject.
+// Convert headers to and from the form in MQTT's own streams. restore_headers() returns the reply
+// subject.
 std::string stored_headers(std::string_view headers, std::string_view reply);
 std::string restore_headers(std::string& headers);
-// Of a message that may come from such a stream. Empty: it has none.
+// The reply subject of a live or stored message; empty if it has none.
 std::string_view reply_of(std::string_view headers, std::string_view reply);
 void mark_group(std::string& headers, std::string_view group);
 // Empty: it is not marked.
@@ -56,16 +57,17 @@ std::string_view group_in(std::string_view headers);
 void mark_sender(std::string& headers, std::string_view hash);
 // Empty: it is not marked.
 std::string_view sender_in(std::string_view headers);
-// `stored_ns`: 0 for a message that its stream gets just now; missed_at() is 0 then, too.
+// `stored_ns` is 0 for a copy made at publish time; missed_at() then returns 0, too.
 void mark_missed(std::string& headers, int64_t stored_ns, uint8_t qos);
 std::optional<int64_t> missed_at(std::string_view headers);
-// Is the same for a message and its stored copy.
+// A hash that is equal for a message and its stored copy.
 uint64_t content_key(std::string_view subject, std::string_view payload);
 
 bool is_marked_retained(std::string_view headers);
 // The QoS of the publisher. Nothing: the message was not published by an MQTT client.
 std::optional<uint8_t> qos_in(std::string_view headers);
-// Leaves out what a client would have to refuse. `is_queued`: the headers are those of $MQTT_msgs.
+// Omits properties that a client would have to reject. `is_queued`: the headers come from
+// $MQTT_msgs.
 void append_properties(std::string_view headers, std::string_view reply, int64_t now_ms,
                        bool is_queued, proto::mqtt::PropertyWriter& out);
 

@@ -1,4 +1,5 @@
-// MessageOrder: merges the two ways by which a session gets messages, so that those of each sender stay in order.
+// MessageOrder: merges a session's queued and live messages, so that each sender's messages stay in
+// order.
 //
 // A message with QoS 1 or 2 comes from the queue, when it is on the disk. Others come live, and would overtake it. But the
 // connection also sees each queued message live, in the right order, and notes it here as expected. A live message is held
@@ -29,7 +30,7 @@ class MessageOrder {
  public:
   using Released = std::vector<DueMessage>;
 
-  // What the queue has got before this Unix time was not noted.
+  // Declares that messages queued before this Unix time were not passed to expect().
   void begin_backlog(int64_t unix_ns);
   // `key`: as content_key().
   void expect(Sender sender, uint64_t key);
@@ -37,7 +38,7 @@ class MessageOrder {
   bool holds(Sender sender) const;
   void hold(DueMessage message);
 
-  // For a message from the queue: send it between these two.
+  // The held messages to send before and after a message from the queue.
   struct Arrival {
     Released before, after;
   };

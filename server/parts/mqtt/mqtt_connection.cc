@@ -55,7 +55,7 @@ MqttConnection::~MqttConnection() { reactor_.timers().cancel(*this); }
 
 // ---- What comes.
 
-// Returns the size of the packet at the front of what is left, if it is not complete.
+// If the remaining bytes begin with an incomplete packet, returns that packet's size.
 size_t MqttConnection::parse(std::string_view& bytes) {
   while (may_parse() && !bytes.empty()) {
     Frame frame;
@@ -89,7 +89,7 @@ size_t MqttConnection::parse(std::string_view& bytes) {
   return 0;
 }
 
-// From the fixed header alone, before any of the packet is kept.
+// Checks the size from the fixed header alone, before the packet is buffered.
 bool MqttConnection::fits(const Frame& frame) {
   if (state_ == State::expects_connect) {
     if (frame.body_size <= kMaxFirstPacket) return true;
@@ -182,13 +182,14 @@ void MqttConnection::flush() {
   if (!outbound_.empty()) write_pending();
   filters_.forget_message();
   if (window_.has_flights() && tick_ns_ == 0 && version_ != Version::v5) plan_tick();
-  // In the next turn, as others have work, too.
+  // Continue in the next turn, so that other connections get their share.
   if (!blocked_ && !closing_ &&
       (window_.may_pop(releases()) || (queue_ != nullptr && queue_->pop_was_ahead())))
     post([this] { send_waiting(); });
 }
 
-// The write deadline limits the time in which the client takes nothing, so a slow line gets all that it can carry.
+// The write deadline limits only the time without progress, so a client on a slow link is not
+// disconnected.
 WriteRule MqttConnection::write_rule() const {
   using Needs = WriteRule::Needs;
   const Options& options = reactor_.settings().options;
@@ -224,7 +225,7 @@ void MqttConnection::on_timer(int64_t now_ns) {
     return fail(Reason::keep_alive_timeout, "no packet received for 1.5 times the keep-alive",
                 CloseReason::stale_connection);
   if (tick_ns_ == 0 || !time.is_over(tick_wait(), now_ns)) return arm_timer();
-  // The client's answers may wait unread, or the messages unsent.
+  // Resend nothing while acknowledgements may be unread or messages unsent.
   if (is_reading && !blocked_ && !may_be_busy(reactor_, keep_alive_s_)) repeat_unanswered();
   plan_tick();
 }
@@ -314,7 +315,8 @@ void MqttConnection::on_hang_up() {
   end_session();
 }
 
-// The will goes out before the session is given away: who takes it over is told of later.
+// Publishes the will before releasing the session, so that it precedes the next connection's
+// messages.
 void MqttConnection::end_session() {
   // If the connection closes inside route(), a mapping or refusal of the will must not count for that message.
   Publication* const interrupted = std::exchange(publishing_, nullptr);

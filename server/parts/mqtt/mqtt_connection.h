@@ -1,7 +1,8 @@
 // MqttConnection: a client that speaks MQTT, as an Endpoint of its account, from CONNECT to its close.
 //
-// What it publishes takes the same way as messages of NATS clients (publishing.h), under the subject that its topic
-// means (protocol/mqtt/topics.h). Its subscriptions are those of the endpoint; their ids are the topic filters.
+// Its publishes follow the same path as those of NATS clients (publishing.h), with the topic
+// converted to a subject (protocol/mqtt/topics.h). Its subscriptions are ordinary endpoint
+// subscriptions, with the topic filters as their ids.
 //
 // Its parts own the state of messages, and reach the connection through Device:
 //
@@ -56,7 +57,7 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
 
   // [Sessions] Another connection has the same client id.
   void yield_session();
-  // [Sessions] The session that this device waited for is there.
+  // [Sessions] The session that this device was waiting for is now available.
   void collect_session();
   // [MqttAccount] Writes the session again after a deleted stream was recreated.
   void save_anew();
@@ -179,7 +180,8 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   // mqtt_connection_retained.cc
   void begin_search();
   static void search_in_next_turn(Reactor& reactor, std::vector<Origin>& line);
-  // Takes its work from `looks`. True: the search has ended, and `search_` is null.
+  // Subtracts the subjects that it examines from `looks`. Returns true if the search has ended;
+  // `search_` is then null.
   bool continue_search(size_t& looks);
   void send_found(const std::string& filter, std::vector<RetainedRef> found);
   void send_retained(const std::string& filter, const RetainedMessage& retained);
@@ -220,17 +222,17 @@ class MqttConnection final : public SocketEndpoint<MqttConnection>,
   Publication* publishing_ = nullptr;  // during route()
   int64_t tick_ns_ = 0;                // when the window's next tick is due; 0: never
   uint32_t session_expiry_s_ = 0;
-  uint32_t max_packet_ = 0;  // that the client takes; 0: any
+  uint32_t max_packet_ = 0;  // the client's maximum packet size; 0: no limit
   uint16_t keep_alive_s_ = 0;
   State state_ = State::expects_connect;
   bool clean_start_ : 1 = true;
-  bool holds_session_ : 1 = false;  // as Sessions knows it, or waits for it
-  bool is_named_here_ : 1 = false;  // its client id is the server's choice
+  bool holds_session_ : 1 = false;  // it holds or awaits a session in Sessions
+  bool is_named_here_ : 1 = false;  // the server assigned its client id
   bool is_bridge_ : 1 = false;      // see ConnectPacket
   bool is_awaited_ : 1 = false;     // it counts in Broker::awaited_connects
   bool has_spoken_ : 1 = false;     // it has sent a byte
   bool sends_will_ : 1 = false;     // it closes, and the will is due
-  bool awaits_end_ : 1 = false;     // it has left, and closes the connection itself
+  bool awaits_end_ : 1 = false;     // after DISCONNECT, the client closes the connection
 };
 
 }  // namespace pipit::mqtt

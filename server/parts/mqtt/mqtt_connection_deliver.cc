@@ -1,5 +1,4 @@
-// What a device is sent: messages of its subscriptions, retained ones, and those that waited until it had acknowledged
-// others. Also its acknowledgements.
+// Sends live, retained and waiting messages to a device, and handles its acknowledgements.
 #include <algorithm>
 #include <cstring>
 #include <optional>
@@ -53,10 +52,10 @@ Delivered MqttConnection::deliver(const router::SubRef& ref, const proto::Messag
            (granted.qos > 0 || granted.way != Way::live || filters_.may_overlap()) &&
            ref.import == 0 && mqtt_account_->is_in_stream(reactor_, message))
     published = 1;
-  // The queues of an account have only what is published in it.
+  // An account's queues hold only messages that were published in that account.
   const bool is_queued =
       published > 0 && ref.import == 0 && !(by_device && is_imported(message.headers(), published));
-  // The seat of the session is the member of the group for this one.
+  // For a queued message, the session's seat represents this client in the group.
   if (granted.shared && is_queued && granted.way == Way::queue) {
     // The seat needs the stream's result, however many members pass the message on.
     if (!by_device) mqtt_account_->publish_results().add({.message = message.subject.data()});
@@ -178,7 +177,7 @@ void MqttConnection::transmit(const Sending& sending) {
     queue_->session().make_unfinished().due.push_back(copy_to_repeat(sending, packet_id));
 }
 
-// Outside of deliveries.
+// Must not be called inside a delivery.
 void MqttConnection::repeat_unanswered() {
   std::vector<uint16_t> expired;
   window_.tick([&](InflightMessage& flight, const DueMessage* copy) {
@@ -192,7 +191,7 @@ void MqttConnection::repeat_unanswered() {
     if (!closing_) end_flight(packet_id);
 }
 
-// Outside of deliveries.
+// Must not be called inside a delivery.
 void MqttConnection::send_waiting() {
   if (closing_) return;
   for (size_t sent = 0; window_.may_pop(releases()) && !blocked_; ++sent) {
@@ -212,7 +211,7 @@ bool MqttConnection::write_publish(const Sending& sending, uint16_t packet_id) {
   const int64_t now_ms = expiry ? unix_time_ms() : 0;
   // The server's own delay, such as that of the disk, does not count: else a message that expires after 0 s would reach nobody.
   const bool is_expired = expiry && *expiry + (sending.is_fresh ? kOwnDelayMs : 0) <= now_ms;
-  // A client that may have a message with QoS 2 has to hear the end of it.
+  // If the client may already have this QoS 2 message, the exchange has to be completed.
   if (is_expired && !(sending.duplicate && sending.qos == 2)) return false;
   const bool simple = proto::mqtt::is_simple_subject(message.subject);
   const std::string odd = simple ? std::string() : proto::mqtt::topic_of_subject(message.subject);

@@ -25,7 +25,8 @@ namespace {
 
 constexpr uint16_t kTopicAliases = 32;  // that a client may use
 
-// The size up to which no PUBLISH has more than `max_payload`: that of one with a topic of one letter. 0: every packet fits.
+// The largest packet size at which no PUBLISH can exceed `max_payload`, assuming a one-character
+// topic. 0: every packet fits.
 uint32_t largest_safe_packet(int64_t max_payload) {
   constexpr int64_t kShortestHead = 4, kLongestBody = (1 << 28) - 1;
   if (max_payload < 0 || max_payload >= kLongestBody - kShortestHead) return 0;
@@ -57,7 +58,7 @@ bool MqttConnection::stop_awaiting_connect() {
          reactor_.settings().options.max_connections;
 }
 
-// CONNACK with an error, and the end.
+// Sends CONNACK with an error, and closes the connection.
 void MqttConnection::refuse(Reason why, std::string_view what, CloseReason reason) {
   if (closing_) return;
   if (!what.empty()) say(LogLevel::error, what);
@@ -170,13 +171,13 @@ void MqttConnection::on_logged_in(bool) {
                       " bytes: max_payload is " + std::to_string(max_payload_),
                   CloseReason::max_payload);
   if (!admission_.enter()) return;
-  // A will cannot wait for its turn, so a loop of connections could publish wills beyond any rate.
+  // A will cannot be throttled, so repeated connections could otherwise exceed the publish rate.
   if (will_ != nullptr && admission_.is_far_in_debt())
     return refuse(Reason::server_busy, {}, CloseReason::kicked);
   join();
 }
 
-// It gets the session of its client id, from another connection if need be.
+// Claims the session of this client id, taking it over from another connection if necessary.
 void MqttConnection::join() {
   state_ = State::joins;
   realm_ = service_.realm(account());

@@ -88,7 +88,7 @@ bool MqttConnection::resolve_topic(PublishPacket& packet) {
 }
 
 void MqttConnection::publish_packet(const PublishPacket& packet) {
-  // Who answers, a stream for example, would publish there in place of the device.
+  // Check the response topic too, because a responder would publish there on the device's behalf.
   const std::string_view response = packet.properties.response_topic;
   if (const bool own = is_reserved(packet.topic);
       own || (!response.empty() && is_reserved(response))) {

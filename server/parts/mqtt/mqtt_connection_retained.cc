@@ -22,7 +22,7 @@ namespace {
 // Counts of subjects that a search looks at. A short search ends while its packet is handled. The longer ones of a reactor
 // take turns, and share kLooksPerTurn.
 constexpr size_t kLooksAtOnce = 16, kLooksPerTurn = 1024;
-constexpr size_t kLooksOfAStep = 16;      // for its write to the socket
+constexpr size_t kLooksOfAStep = 16;      // the cost of a step's socket write
 constexpr size_t kBytesOfSentAhead = 96;  // an entry without its subject
 
 }  // namespace
@@ -40,7 +40,8 @@ void MqttConnection::begin_search() {
 void MqttConnection::search_in_next_turn(Reactor& reactor, std::vector<Origin>& line) {
   reactor.mailbox().post([&reactor, &line] {
     for (size_t looks = kLooksPerTurn; looks > 0 && !line.empty();) {
-      // It leaves the line last. Otherwise its next SUBSCRIBE could find the line empty, and post a second task.
+      // Remove the connection from the queue only afterwards. Otherwise its next SUBSCRIBE could
+      // find the queue empty, and post a second task.
       const Origin first = line.front();
       if (auto* const client = static_cast<MqttConnection*>(reactor.find(first))) {
         if (client->continue_search(looks))

@@ -30,7 +30,7 @@ bool lacks_shared_parent(Subscriptions& records, std::string_view filter) {
          records.find(parent_id(filter)) == nullptr;
 }
 
-// Dashboards ask for all below $SYS, and get the part that every client may read.
+// Dashboards subscribe to all of $SYS, and receive the part that every client may read.
 constexpr std::string_view kAllOfSystem = "$SYS/#", kAllFigures = "$SYS/broker/#";
 
 }  // namespace
@@ -40,7 +40,7 @@ struct MqttConnection::Subscribing {
   struct One {
     std::string filter;
     Reason reason;
-    bool retained;  // messages are sent
+    bool retained;  // whether to send retained messages
   };
   uint16_t packet_id;
   std::vector<One> filters;
@@ -207,7 +207,7 @@ Device::Reason MqttConnection::add_filter(const RequestedFilter& requested, uint
   if (const Reason why = listen_to(wishes[0].pattern, wishes[0].group, filter, granted);
       is_error(why))
     return why;
-  // Whoever may not receive "a" still gets all below it.
+  // A user who may not receive "a" still receives the topics below it.
   granted.parent = true;
   if (wishes.size() > 1 &&
       listen_to(wishes[1].pattern, wishes[1].group, parent_id(filter), granted) ==
@@ -318,7 +318,7 @@ bool MqttConnection::leave_refused_groups() {
          is_changed;
 }
 
-// The session may have a filter that the user has no right to any more.
+// The session may contain a filter that the user's permissions no longer allow.
 bool MqttConnection::remove_filter(std::string_view filter) {
   const bool was_kept = queue_ != nullptr && queue_->session().subscriptions.contains(filter);
   if (was_kept) {

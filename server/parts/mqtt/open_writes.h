@@ -35,7 +35,8 @@ class OpenWrites {
     lock.unlock();
     end(0);
   }
-  // end() calls `then` when all have ended that are open now. False: none is open, and `then` is never called.
+  // Arranges for end() to call `then` once all currently open writes have ended. If none is open,
+  // returns false and never calls `then`.
   bool wait(std::function<void()> then) {
     const std::lock_guard lock(mutex_);
     if (!open_.empty()) waiting_.emplace_back(last_, std::move(then));
@@ -46,7 +47,8 @@ class OpenWrites {
   std::mutex mutex_;
   uint64_t last_ = 0;
   std::set<uint64_t> open_;
-  std::deque<std::pair<uint64_t, std::function<void()>>> waiting_;  // for all up to this number
+  // Each task waits for all writes up to its number.
+  std::deque<std::pair<uint64_t, std::function<void()>>> waiting_;
 };
 
 }  // namespace pipit::mqtt

@@ -1,4 +1,5 @@
-// A message in memory of its own, for whoever keeps it long: the slab that it came in holds many others.
+// Copies a message into its own slab for long-term storage, because its original slab also holds
+// many other messages.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -23,7 +24,7 @@ inline HeldMessage own_copy(const proto::Message& message) {
   return own_copy(message.subject, message.reply, message.headers(), message.body());
 }
 
-// What a slab takes beside its capacity: its header, and that of the allocator.
+// The overhead of a slab: its own header and the allocator's.
 inline constexpr size_t kSlabOverhead = sizeof(net::Slab) + 32;
 // The memory that such a copy refers to.
 inline size_t weight_of(const HeldMessage& copy) { return copy.slab.capacity() + kSlabOverhead; }

@@ -24,7 +24,7 @@ class PendingCopies {
  public:
   struct Copy {
     HeldMessage held;
-    Share share;  // the one session that gets it; without a hash: all do that want it
+    Share share;  // the target session; without a hash, all matching sessions
     uint8_t qos = 1;
     bool is_in_stream = false;
     bool by_device = false;  // of this server or of another one
@@ -32,7 +32,7 @@ class PendingCopies {
     // Set by PendingCopies:
     std::shared_ptr<const js::PublishResult> result = {};  // null unless `is_in_stream`
     uint64_t write = 0;       // its number in the OpenWrites, which the caller of advance() ends
-    uint64_t last_round = 0;  // that it waits for
+    uint64_t last_round = 0;  // it waits for a result until this round ends
   };
 
   // Each copy is open in `writes`, except while it is postponed.

@@ -1,7 +1,8 @@
 // PendingWrites: the messages of one client that are on their way into the store, and the answers that wait for them.
 //
-// PUBACK packets have the order of the PUBLISH packets, however long each write takes. The JsApiClient that writes for all
-// clients is never paused, so this class pauses its own client while too much of it is not stored.
+// PUBACK packets are sent in the order of their PUBLISH packets, however long each write takes. All
+// clients share one JsApiClient, which is never paused, so this class pauses its own client while
+// too many of its messages are unstored.
 //
 // Used on the thread of the device's reactor, and not inside a delivery, except for count_stored().
 #pragma once
@@ -56,11 +57,12 @@ class PendingWrites {
   // and no PUBACK is due before its own.
   std::shared_ptr<StoredPublish> to_store(const Publication& routed, std::vector<Share> shares);
 
-  // True: `answer` is sent now. False: it waits for PUBACK packets, and reading pauses until it is sent.
-  // `has_to_follow`: false lets it pass them while they wait for room in the store.
+  // Returns true if `answer` was sent. Otherwise it waits for earlier PUBACK packets, and reading
+  // pauses until it is sent. Without `has_to_follow`, it may overtake PUBACK packets that wait for
+  // a full store.
   bool send_after_pubacks(const std::string& answer, bool has_to_follow = false);
 
-  // For a write of the caller's own. Returns the units to pass to count_stored().
+  // Counts a write that the caller makes itself. Returns the units to pass to count_stored().
   uint32_t count_unstored(const proto::Message& message);
   // Logs the error of a failed write.
   void count_stored(uint32_t units, const Result<void>& result);

@@ -61,7 +61,7 @@ Records::Records(const Broker& broker, Retained& retained, Queues& queues,
       origin_(proto::short_hash(broker.options.server_name.empty() ? broker.server_id
                                                                    : broker.options.server_name)) {}
 
-// No queue is shortened for the memory of a neighbour.
+// Queues are not shortened if another owner has used up the memory.
 void Records::note(const Result<void>& result) {
   const auto is_store_largest = [this] {
     const auto largest = retried_->use().largest_owners(1);
@@ -103,7 +103,8 @@ void Records::drop_changes(JsApiClient& api, std::string_view hash, Done done) {
   api.call(js::api::purge_stream(kSessionStream, subjects), std::move(done));
 }
 
-// The API executes them in this order, and only the record keeps the others in use.
+// The API executes these requests in order. The record is deleted first, because the other entries
+// are unused without it.
 void Records::drop_session(JsApiClient& api, const Session& session, Done done) {
   if (!queues_.is_kept() || (session.record_hash == 0 && !session.has_side_records))
     return api.later([done = std::move(done)] { done({}); });
@@ -183,7 +184,7 @@ void Records::drop_received(JsApiClient& api, uint64_t seq, Done done) {
   api.call(js::api::delete_message("$MQTT_qos2in", seq), std::move(done));
 }
 
-// It has no blank, so it never equals an id of copy_of_missed(), which has one.
+// The id contains no space, so it cannot collide with an id from copy_of_missed().
 std::string Records::id_of_copy(uint64_t received_seq, std::string_view group) {
   return ("q2-" + std::to_string(received_seq)).append(group.empty() ? "" : "-").append(group);
 }
@@ -314,7 +315,8 @@ void Records::write_to_outbox(JsApiClient& api, const std::shared_ptr<StoredPubl
           });
 }
 
-// It writes what the topic has now: a newer message may have come since an attempt before.
+// Writes the topic's current value, because a newer message may have arrived since the previous
+// attempt.
 void Records::write_retained(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   const std::vector<RetainedRef> now = retained_.find(publish->subject);
   if (now.empty()) return remove_retained(api, publish);
@@ -336,7 +338,8 @@ void Records::remove_retained(JsApiClient& api, const std::shared_ptr<StoredPubl
             [this, &api, publish, subject](const Result<void>& result, uint64_t seq) {
               if (result.ok()) drop_marker(api, seq);
               if (!is_lack_of_room(result)) return retained_done(api, publish, result);
-              // A full store takes no marker. What comes during the purge is written again after it.
+              // A full store rejects the marker, so purge instead. A value set during the purge is
+              // written again afterwards.
               api.call(js::api::purge_stream("$MQTT_rmsgs", subject),
                        [this, &api, publish](const Result<void>& purged) {
                          if (!retained_.find(publish->subject).empty())
@@ -359,7 +362,7 @@ void Records::drop_marker(JsApiClient& api, uint64_t seq) {
   api.call(js::api::delete_message("$MQTT_rmsgs", seq), nullptr);
 }
 
-// Perhaps inside a delivery.
+// May be called inside a delivery.
 void Records::retained_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish,
                             const Result<void>& result) {
   if (retained_writes_.end(publish->subject))
@@ -367,7 +370,7 @@ void Records::retained_done(JsApiClient& api, const std::shared_ptr<StoredPublis
   part_done(api, publish, publish->to_retained, result);
 }
 
-// Perhaps inside a delivery.
+// May be called inside a delivery.
 void Records::part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish, bool& part,
                         const Result<void>& result) {
   part = !result.ok();
@@ -377,7 +380,7 @@ void Records::part_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& 
   if (--publish->left == 0) parts_done(api, publish);
 }
 
-// Perhaps inside a delivery.
+// May be called inside a delivery.
 void Records::parts_done(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   if (publish->received_seq == 0 || !publish->result.ok()) return end_attempt(api, publish);
   api.later([this, &api, publish] {
@@ -418,7 +421,7 @@ bool Records::may_keep(JsApiClient& api, const std::shared_ptr<StoredPublish>& p
   return true;
 }
 
-// Perhaps inside a delivery.
+// May be called inside a delivery.
 void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>& publish) {
   constexpr int kMostAttempts = 60;  // one a second
   // Also after an error: a full store gets room only if queues may forget messages.
@@ -426,7 +429,7 @@ void Records::end_attempt(JsApiClient& api, const std::shared_ptr<StoredPublish>
   if (publish->result.ok() ||
       !(publish->insists ? may_pass(publish->result) : awaits_stream(api, publish->result)) ||
       ++publish->attempts >= kMostAttempts || !may_keep(api, publish)) {
-    // The message before it may wait for a minute.
+    // Release the buffer, because the preceding message may be retried for a minute.
     if (publish->has_to_wait) api.later([publish] { publish->held = {}; });
     return answer_in_turn(publish);
   }

@@ -1,12 +1,13 @@
-// Records: what MQTT writes of one account to JetStream, in the streams and under the subjects of nats-server:
+// Records: writes an account's MQTT state to JetStream, using nats-server's streams and subjects:
 //
 //   $MQTT_sess   a record for each session, and its changes; the packet ids for which it waits for PUBREL; and the CopyProgress
 //   $MQTT_rmsgs  retained messages
 //   $MQTT_qos2in messages with QoS 2 that wait for their PUBREL
 //   $MQTT_msgs   messages with QoS 1 and 2, as long as a session wants them (queues.h)
 //
-// All of it is read once, before the first client of the account is served (load.h); then Sessions and Retained have it. Without
-// JetStream nothing is written, and each write succeeds.
+// These streams are read once, before the account's first client is served (load.h). After that,
+// Sessions and Retained hold the state. Without JetStream, each write succeeds without storing
+// anything.
 //
 // [the reactor of `api`, not inside a delivery] All functions that take a JsApiClient. Callbacks are as JsApiClient::Done.
 #pragma once
@@ -50,20 +51,20 @@ struct StoredPublish {
   uint64_t received_seq = 0;
   // Not empty: PUBREL has not come yet. The record under this subject is replaced instead of deleted, and `received_seq` changes.
   std::string received_subject;
-  // Where there is no room, it is tried again: the publisher cannot be told.
+  // Retry while the store is full, because the publisher cannot receive an error.
   bool insists = false;
   std::function<bool()> gives_up;  // asked before each new attempt; null: never
   // Null: nobody waits. It may be called inside a delivery, or before store() returns.
   std::function<void(const Result<void>& result)> done;
   bool is_denied = false;  // nothing is written, and `done` gets Errc::denied
-  // The `done` of a publisher's messages is called in their order: `next` waits for this one.
+  // A publisher's `done` callbacks run in publish order: `next` waits for this one.
   std::shared_ptr<StoredPublish> next;
   bool has_to_wait = false, is_over = false;
 
   // Whether `done` has been called.
   bool is_answered() const { return is_over && !has_to_wait; }
 
-  // While it is under way:
+  // The state of the write in progress:
   int left = 0, attempts = 0;
   uint64_t handover = 0;
   Result<void> result;
@@ -74,11 +75,12 @@ class Records {
  public:
   using Done = JsApiClient::Done;
   static constexpr std::string_view kRetained = kMqttRetained, kReceived = "$MQTT.qos2.in.";
-  // What $MQTT_sess has beside the records of sessions, whose subjects end with a hash.
+  // Subject tokens of the other records in $MQTT_sess. The subjects of session records end with a
+  // hash.
   static constexpr std::string_view kReleasedToken = ".released", kProgressToken = "copied_until";
-  // A header of a message in $MQTT_qos2in: which of its copies the queues have got. The value has the names of queue groups,
-  // kCommonCopy for the copy of all other subscriptions, and kOutboxCopy for that of an outbox, with blanks between them.
-  // kAllCopies says that the message is published completely.
+  // A header in $MQTT_qos2in that lists the copies already queued, separated by spaces: queue group
+  // names, kCommonCopy for all non-shared subscriptions, and kOutboxCopy for an outbox. kAllCopies
+  // means that the message is completely published.
   static constexpr std::string_view kQueuedCopies = "Nmqtt-Queued", kCommonCopy = "+",
                                     kOutboxCopy = "#", kAllCopies = "*";
 
@@ -93,9 +95,9 @@ class Records {
                    const std::vector<std::string>& filters, Done done);
   // `hash`: of the client id.
   static void drop_changes(JsApiClient& api, std::string_view hash, Done done);
-  // Its record with the changes, its releases and the messages that it has received.
+  // Deletes the session's record, changes, releases and received QoS 2 messages.
   void drop_session(JsApiClient& api, const Session& session, Done done);
-  // Remembers which messages a client has with QoS 2.
+  // Stores the packet ids of the QoS 2 messages for which the client has sent PUBREC.
   void save_releases(JsApiClient& api, std::string_view client_id,
                      const std::vector<Release>& releases, Done done);
   static std::vector<Release> read_releases(std::string_view text);
@@ -108,17 +110,19 @@ class Records {
   void resume(JsApiClient& api);
   // [that reactor] Its JsApiClient has closed.
   void drop_paused(size_t reactor) { paused_[reactor].reset(); }
-  // [any thread] The headers of a retained message in $MQTT_rmsgs. Without a body, it deletes that of its subject.
+  // [any thread] The headers of a retained message in $MQTT_rmsgs. For an empty body, they mark a
+  // deletion.
   std::string retained_headers(std::string_view subject, const proto::Message& message,
                                uint8_t qos) const;
-  // [any thread] A retained message as $MQTT_rmsgs has it. Refused, too, if it says that there is none.
+  // [any thread] Applies a record of $MQTT_rmsgs to Retained. Also returns `refused` for a deletion
+  // marker.
   Retained::Kept take_retained(std::string_view subject, std::string_view headers,
                                std::string_view payload, const Retained::Limits& limits);
   // [any thread] The same for a message that a NATS client or a link has just published to that stream.
   Retained::Kept set_retained(const proto::Message& message, const MqttOptions& options);
   // Makes $MQTT_rmsgs agree with Retained for this subject.
   void rewrite_retained(JsApiClient& api, std::string subject);
-  // A message of $MQTT_rmsgs that says that there is none.
+  // Removes a deletion marker from $MQTT_rmsgs.
   static void drop_marker(JsApiClient& api, uint64_t seq);
 
   void save_received(JsApiClient& api, std::string_view client_id, uint16_t packet_id,

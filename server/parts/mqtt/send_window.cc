@@ -65,7 +65,8 @@ size_t SendWindow::room() const {
   return used >= size_ ? 0 : size_ - used;
 }
 
-// Only a live message with QoS 0 may pass those that wait. It passes none of its own sender, and no retained one: that may be older.
+// Only a live QoS 0 message may overtake waiting messages. It never overtakes one from its own
+// sender, or a retained message, which may be an older value.
 bool SendWindow::may_overtake(const Sending& sending) const {
   return sending.qos == 0 && !sending.is_from_queue() && !sending.is_state &&
          waiting_->states == 0 && !waiting_->of_senders.contains(sending.sender);
@@ -103,7 +104,8 @@ DueMessage SendWindow::pop() {
 
 uint16_t SendWindow::next_packet_id(uint64_t stream_seq, Releases releases) {
   if (stream_seq != 0) return packet_id_of(stream_seq);
-  // A client that acknowledges faster than the disk writes may leave none free. Then it gets one that it has completed.
+  // A client that acknowledges faster than the disk writes can exhaust the packet ids. In that
+  // case, reuse an id whose exchange it has completed.
   for (uint32_t tries = 0;; ++tries) {
     if (++last_packet_id_ == 0) last_packet_id_ = kLastQueuedId + 1;
     if (!is_in_use(last_packet_id_, tries < kLastQueuedId ? releases : Releases()))

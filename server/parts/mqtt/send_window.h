@@ -4,9 +4,10 @@
 // Messages of the session's queue have packet ids that follow from their sequences. So a message has the same id after a
 // restart of the server, and a client that has received it with QoS 2 recognises it.
 //
-// A client of version 3 gets a message again if it has not answered it for ack_wait, and has meanwhile answered a later one or
-// none. A client on a slow line answers in order, and a repeat would only slow it down. The window has copies for the repeats,
-// and measures time in ticks.
+// An MQTT 3 client receives a message again if it has not acknowledged it within ack_wait, and has
+// meanwhile acknowledged either a later message or none. A client on a slow link acknowledges in
+// order, so resending would only slow it down. The window keeps copies for resending, and measures
+// time in ticks.
 //
 // `releases` is always Session::releases(), whose packet ids are in use, too. No input or output; one thread.
 #pragma once
@@ -37,7 +38,7 @@ struct Sending {
   uint64_t stream_seq = 0;
   uint16_t packet_id = 0;
   bool duplicate = false, is_state = false;
-  bool is_imported = false;  // its subject is not in `slab`, and ends with the delivery
+  bool is_imported = false;  // its subject is not in `slab`, and is valid only during the delivery
   Sender sender = kNoSender;
   bool is_fresh = false;  // the client was connected at its publish, and has not delayed it
   bool is_share = false;  // the queue had it for a shared subscription
@@ -126,7 +127,8 @@ class SendWindow {
   // Calls `repeat` for each flight that is due, the oldest first. Flights without a copy or a PUBREC are left out.
   void tick(const Repeat& repeat);
 
-  // The connection has ended. Leaves to `session` what its next connection has to send, and its queue does not have.
+  // Call this when the connection ends. Moves into `session` the messages that the next connection
+  // must send and that are not in the queue.
   void leave_to(Session& session);
 
  private:

@@ -17,7 +17,7 @@ namespace pipit::mqtt {
 using Sender = uint64_t;
 inline constexpr Sender kNoSender = 0;  // the message is not from an MQTT client
 
-// kNoSender if `text` has not eight letters.
+// Returns kNoSender unless `text` has exactly eight characters.
 Sender sender_of_text(std::string_view text);
 std::string text_of_sender(Sender sender);
 
@@ -37,14 +37,15 @@ class Senders {
   Sender find(uint16_t reactor, std::string_view headers, uint64_t origin_cid);
 
  private:
-  // Spares the lock for a run of messages, and for all subscribers of one message.
+  // Caches the last lookup, which avoids the lock for consecutive messages of one sender and for
+  // all subscribers of one message.
   struct alignas(net::kCacheLine) Latest {
     uint64_t cid = 0;
     Sender sender = kNoSender;
   };
 
   std::vector<Latest> latest_;  // by reactor
-  net::SharedMutex mutex_;      // of what follows
+  net::SharedMutex mutex_;      // guards the members below
   std::unordered_map<uint64_t, Sender> by_cid_;
   std::vector<uint64_t> retired_;
 };

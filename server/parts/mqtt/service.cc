@@ -92,7 +92,8 @@ void MqttAccount::after_queuing(MemoryQueues::Overflowing overflowing) {
                 });
 }
 
-// A session will count for the absent ones later, and cannot be refused then. Their queues limit themselves.
+// A session is later charged to the offline sessions, and cannot be rejected at that point. Offline
+// queues enforce their own limit.
 std::string MqttAccount::refusal_of_session(const MemoryOwner& owner) {
   constexpr uint64_t kBytesOfSession = uint64_t{16} << 10;  // with its first filters
   if (!owner.may_start(kBytesOfSession)) return owner.refuse(kBytesOfSession);

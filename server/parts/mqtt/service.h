@@ -1,4 +1,4 @@
-// Service: MQTT of a server: a MqttAccount for each account that MQTT clients use.
+// Service: the MQTT state of a server, with one MqttAccount for each account that MQTT clients use.
 //
 // Lives as long as the reactors. Any thread.
 #pragma once
@@ -54,9 +54,10 @@ class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
   const Account& account() const { return account_; }
   Senders& senders() { return senders_; }
   js::PublishResults& publish_results() { return *publish_results_; }
-  // Of the absent sessions together, with their queues.
+  // The memory owner of all offline sessions and their queues.
   const std::shared_ptr<MemoryOwner>& absent_owner() const { return absent_owner_; }
-  // Of the queues of connected sessions. Without a limit, these sessions have no owners of their own.
+  // The memory owner of the queues of connected sessions. Without a limit, these sessions have no
+  // individual owners.
   const std::shared_ptr<MemoryOwner>& connected_owner() const { return connected_owner_; }
   // Why `memory_limit` refuses a new session of this owner; empty: it does not.
   std::string refusal_of_session(const MemoryOwner& owner);
@@ -71,13 +72,13 @@ class MqttAccount : public std::enable_shared_from_this<MqttAccount> {
   JsApiClient& open_api(Reactor& reactor, std::function<void()> closed);
   // [that reactor] Whether a stream of the account stores this message of a NATS client.
   bool is_in_stream(Reactor& reactor, const proto::Message& message);
-  // [the reactor of `api`] Takes the will that waits out of the session, if there is one, and publishes it.
+  // [the reactor of `api`] Removes the session's delayed will, if it has one, and publishes it.
   void publish_will(JsApiClient& api, Session& session);
   // As MqttConnection::save_anew(), for all connections whose sessions are outdated.
   void have_devices_save();
 
  private:
-  // What the thread of one reactor alone uses.
+  // Per-reactor state, used only on that reactor's thread.
   struct Local {
     JsApiClient* api = nullptr;
     bool is_retired = false;
@@ -105,15 +106,17 @@ class Service final : public SessionReports {
   // `port`: of the listener, as bound.
   Service(Broker& broker, int port);
 
-  // [not a reactor that runs] Puts the stored sessions of an account into effect. True: `done` is called on the first reactor
-  // when the attempt is over. An account without any waits for its first client, so that its streams can be restored.
+  // [not on a running reactor] Loads the account's stored sessions. If it returns true, `done` is
+  // called on the first reactor when the attempt ends. An account without stored sessions is loaded
+  // only for its first client, so that its streams can still be restored.
   bool load_sessions(const Account& account, std::function<void()> done);
   // Made when it is first asked for. Null: the account was removed.
   std::shared_ptr<MqttAccount> realm(const Account& account);
   std::vector<std::shared_ptr<MqttAccount>> realms() const;  // those that were made so far
   // Accounts were added other than by a reload.
   void take_accounts();
-  // Forgets the sessions and retained messages of these. The streams keep what they have.
+  // Drops the in-memory sessions and retained messages of these accounts. Their streams are
+  // unchanged.
   void drop_accounts(const std::vector<Account*>& removed);
   Senders& senders() { return senders_; }
   // [that reactor] Its connections whose RetainedSearch waits for a step, the next one first.

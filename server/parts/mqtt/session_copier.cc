@@ -67,7 +67,8 @@ SessionCopier::SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, Mqtt
   seats_.begin(account(), {slot_, 0, heard_since_, reactor_.index()});
 }
 
-// A client may publish as soon as it has its SUBACK, so this cannot wait for the reactor. What stays is not interrupted.
+// A client may publish as soon as it has its SUBACK, so this cannot wait for the reactor. Unchanged
+// filters stay active throughout.
 void SessionCopier::change(const Session& session, const QueueFilters& before,
                            const QueueFilters& now, const Origin* device) {
   const std::string hash = proto::short_hash(session.client_id);
@@ -125,7 +126,8 @@ void SessionCopier::on_settings(const Settings& before) {
   for (const auto& [pattern, count] : wanted_by_) announce_later(pattern);
 }
 
-// Returns no for a message that it copies for all sessions: the stream answers requests, not the collector.
+// Returns Delivered::no for a message that it copies for all sessions, because the copier is not a
+// responder.
 Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message& message,
                                  const net::SlabRef& slab, uint64_t origin_cid) {
   if (closing_) return Delivered::no;
@@ -160,8 +162,8 @@ Delivered SessionCopier::deliver(const router::SubRef& ref, const proto::Message
   return is_for_seat ? Delivered::yes : Delivered::no;
 }
 
-// The stream stores every such message, so one that is beyond a limit, or that only deletes another, is removed there. One
-// for which memory is short stays, because the stream has acknowledged it.
+// The stream stores every such message, so remove it there if it exceeds a limit or is a deletion
+// marker. A message that only lacks memory stays, because the stream has acknowledged it.
 void SessionCopier::take_retained(const proto::Message& message) {
   if (realm_.records().set_retained(message, reactor_.settings().options.mqtt) !=
           Retained::Kept::refused ||

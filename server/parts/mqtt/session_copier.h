@@ -1,4 +1,5 @@
-// SessionCopier: listens in place of sessions, and copies into their queues what no publisher puts there:
+// SessionCopier: subscribes on behalf of sessions, and queues the messages that their publishers do
+// not queue themselves:
 //
 // - What a NATS client publishes to a stream. It is as safe as an MQTT message with QoS 1, so it takes the same way to each
 //   session with such a subscription, whether its client is connected or not. The stream alone decides whether the message is new,
@@ -39,8 +40,8 @@ class SessionCopier final : public InternalEndpoint {
   SessionCopier(Reactor& reactor, uint32_t slot, uint64_t cid, MqttAccount& realm,
                 SharedSubscriptions& seats, std::function<void()> closed);
 
-  // [any thread] A session wants `now` in place of `before`. Both may leave out what stays. In effect when this returns.
-  // `device`: null if its client is away.
+  // [any thread] Replaces a session's filters `before` with `now`; both may omit unchanged filters.
+  // The change is effective on return. `device` is null if the client is offline.
   void change(const Session& session, const QueueFilters& before, const QueueFilters& now,
               const Origin* device);
 
@@ -77,9 +78,9 @@ class SessionCopier final : public InternalEndpoint {
   // The generation of its SubRefs, which have no subscriptions here. SubRef::sub is the number of a seat, or 0.
   const uint32_t heard_since_;
   uint32_t retained_since_ = 0;  // the generation of its subscription to $MQTT.rmsgs
-  std::mutex mutex_;             // of what follows
-  std::map<std::string, uint32_t, std::less<>> wanted_by_;  // patterns, and how many have them
-  // Of the reactor:
+  std::mutex mutex_;             // guards wanted_by_
+  std::map<std::string, uint32_t, std::less<>> wanted_by_;  // reference counts of the patterns
+  // Used only on the reactor:
   std::vector<PendingCopies::Copy> collected_;  // since the last flush()
   OpenWrites copies_;
   PendingCopies pending_{copies_};

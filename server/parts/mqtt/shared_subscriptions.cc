@@ -27,7 +27,8 @@ SharedSubscriptions::Choosing::~Choosing() { reactor_.delivery().choose_by(nullp
 std::optional<uint32_t> SharedSubscriptions::Choosing::choose(const router::QueueGroup& group,
                                                               uint32_t drawn,
                                                               const Delivery::Parcel& parcel) {
-  // Drawing again gives all members the same chance. Going on to the next one ends in any case.
+  // Random retries give all members the same chance. The sequential scan after them guarantees
+  // termination.
   constexpr uint32_t kDraws = 8;
   if (parcel.by_import || parcel.origin.cid != publisher_) return drawn;
   const std::span known(shares_.data(), known_);

@@ -48,7 +48,8 @@ class SharedSubscriptions {
     const size_t known_;
   };
 
-  // Once, before all else. In the account's trie a seat is `owner`, with the number of the seat as SubRef::sub.
+  // Call this once, before any other function. In the account's trie, a seat appears as `owner`
+  // with the seat's number in SubRef::sub.
   void begin(Account& account, const router::SubRef& owner);
   // `hash`: of the client id. `device`: null if the client is away.
   void add(const QueueFilter& wish, const std::string& hash, const Origin* device,
@@ -74,7 +75,7 @@ class SharedSubscriptions {
   // The reactor and the slot of a device.
   using Place = std::pair<uint16_t, uint32_t>;
 
-  // All with the mutex.
+  // The caller of these functions must hold the mutex.
   void place(const Seat& seat, const Origin* device);
   std::string taker_for(uint32_t number, std::string_view subject);
   bool accepts(const Seat& seat, std::string_view subject) const;
@@ -85,7 +86,7 @@ class SharedSubscriptions {
   bool is_subscribed(const router::SubRef& member, std::string_view subject) const;
 
   std::atomic<bool> is_empty_{true};
-  std::mutex mutex_;  // of what follows
+  std::mutex mutex_;  // guards the members below
   Account* account_ = nullptr;
   router::SubRef owner_;
   std::map<Seat, Member> members_;
@@ -93,7 +94,7 @@ class SharedSubscriptions {
   std::map<Seat, Place> present_;
   std::set<std::pair<Place, Seat>> by_place_;  // the same
   uint32_t last_number_ = 0;
-  std::string last_taker_;  // the hash of who has got the message of an absent member last
+  std::string last_taker_;  // the hash of the last member that substituted for an offline one
 };
 
 }  // namespace pipit::mqtt

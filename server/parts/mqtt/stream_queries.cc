@@ -205,7 +205,7 @@ bool StreamSubjects::take(const Broker& broker, const Account& account,
   // A consumer delivers under the subject of the stored message, and no stream gets that again.
   if (message.subject.front() == '$' || message.reply.starts_with(js::kAckPrefix)) return false;
   if (now_ns >= next_look_ns_) {
-    // Once a turn, but more seldom where there are many streams to compare.
+    // Refresh once per turn, or less often if there are many streams to compare.
     constexpr int64_t kRestForEachNs = 1000;
     const js::Manager* const manager = manager_of(broker, account);
     const auto all = manager ? manager->catalogue().all() : std::vector<js::SetupRef>();

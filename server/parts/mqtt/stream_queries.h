@@ -1,7 +1,8 @@
-// What MQTT reads of JetStream directly, because the API does not tell it, or only after a wait for the disk. Only
-// narrow_consumer() changes something. In a build without JetStream there are no streams.
+// JetStream state that MQTT reads directly, because the API does not expose it or would wait for
+// the disk. Only narrow_consumer() modifies anything. In a build without JetStream, these functions
+// find no streams.
 //
-// [a reactor] All of it.
+// Call them on a reactor, unless a comment says otherwise.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -39,8 +40,8 @@ std::vector<std::string> queue_names(const Broker& broker, const Account& accoun
 // Whether this consumer is stored with the filter for all messages.
 bool takes_all_messages(const Broker& broker, const Account& account, std::string_view queue);
 
-// Whether $MQTT_msgs or an outbox has a message with this id that it has got at `since_unix_ns` or later. Of messages that it has deleted
-// it knows only the latest. `headers` name its sender.
+// Whether $MQTT_msgs or an outbox has stored a message with this id at or after `since_unix_ns`.
+// The store remembers only the latest ids of deleted messages. `headers` identify the sender.
 using HasQueuedId =
     std::function<bool(std::string_view headers, std::string_view id, int64_t since_unix_ns)>;
 // This reads the disk. So it calls `look` on the thread of JetStream's API, and `then` on the first reactor, unless the server
@@ -79,13 +80,13 @@ std::vector<StreamPosition> stream_positions(const Broker& broker, const Account
 // The subjects of user_streams(), for one reactor.
 class StreamSubjects {
  public:
-  // Whether one of the streams takes this message. Inside a delivery, too.
+  // Whether a stream's subjects match this message. May be called inside a delivery.
   bool take(const Broker& broker, const Account& account, const proto::Message& message,
             int64_t now_ns);
 
  private:
   int64_t next_look_ns_ = 0;
-  std::vector<std::shared_ptr<const void>> setups_;  // of which `subjects_` was made
+  std::vector<std::shared_ptr<const void>> setups_;  // the streams from which `subjects_` was built
   std::vector<std::string> subjects_;
 };
 
@@ -99,7 +100,7 @@ struct QueueState {
   uint64_t delivered_seq = 0;         // it has sent no later message
   std::vector<Sent> unacknowledged;   // the oldest first
   // Settings of its consumer.
-  uint64_t start_seq = 0;  // 0: it began with what was new then
+  uint64_t start_seq = 0;  // 0: it started with new messages
   int64_t ack_wait_ns = 0, max_ack_pending = 0;
   bool in_memory = false;
 };

@@ -11,7 +11,7 @@ namespace {
 
 // What a message takes in each queue that has it, with the deque's own tables.
 constexpr size_t kPlaceBytes = sizeof(void*) + 1;
-// More than one message is dropped at a time, because it takes a look at each queue.
+// Drop several messages at a time, because each pass examines every queue.
 constexpr uint64_t kCutAtOnce = 32;  // parts of all
 constexpr size_t kBytesInTransit = size_t{64} << 10;
 
@@ -59,7 +59,7 @@ void MemoryQueues::set_reader(Queue& queue, const std::optional<Origin>& reader)
   for (Stored* const message : queue.messages) uncount(queue, *message);
   queue.reader = reader;
   for (Stored* const message : queue.messages) count(queue, *message);
-  // A backlog that only changes its owner is no growth of either.
+  // Transferring a backlog between owners does not count as growth for either.
   if (reader) {
     queue.brought = queue.weight();
     granted_ -= std::min(granted_, before - absent_.bytes());
@@ -184,7 +184,7 @@ MemoryQueues::Shortage MemoryQueues::keep_memory_limit() {
     for (auto& [name, queue] : queues_)
       if (queue.reader && (longest == nullptr || queue.growth() > longest->growth()))
         longest = &queue;
-    // A message or two are in transit, whoever has taken the memory.
+    // One or two messages count as in transit, so they never get a client disconnected.
     if (longest != nullptr && longest->messages.size() > 2 &&
         longest->growth() >
             std::max(kBytesInTransit, 2 * (longest->messages.back()->weight() + kPlaceBytes))) {
@@ -201,7 +201,8 @@ MemoryQueues::Shortage MemoryQueues::keep_memory_limit() {
   return shortage;
 }
 
-// Queues share messages, so what a drop frees is not known before. Each round cuts all queues to a lower length.
+// Queues share messages, so the memory that a drop frees is not known in advance. Each round
+// truncates all queues to a shorter length.
 void MemoryQueues::shorten(Overflowing& overflowing) {
   constexpr size_t kCutOfARound = 16;
   const auto is_enough = [this] {

@@ -1,4 +1,5 @@
-// MemoryQueues: the queues of sessions in an account without JetStream. They end with the server. Any thread.
+// MemoryQueues: the session queues of an account without JetStream. They are lost when the server
+// stops. Thread-safe.
 #pragma once
 #include <atomic>
 #include <cstddef>
@@ -31,14 +32,15 @@ class MemoryQueues {
     int64_t stored_ns = 0;  // Unix time
     bool was_taken = false;
   };
-  // Of each queue. Beyond them its oldest messages are dropped.
+  // Per-queue limits. A queue that exceeds one drops its oldest messages.
   struct Limits {
     size_t messages = 0, bytes = 0;
   };
   // The names of the queues that have dropped a message for the first time.
   using Overflowing = std::vector<std::string>;
 
-  // A message counts for `absent` if the queue of an absent client has it, and else for `connected`.
+  // A message is charged to `absent` if it is queued for an offline client, and otherwise to
+  // `connected`.
   MemoryQueues(const QueuePatterns& patterns, std::shared_ptr<MemoryOwner> connected,
                std::shared_ptr<MemoryOwner> absent);
   ~MemoryQueues();
@@ -47,11 +49,12 @@ class MemoryQueues {
   void create(const std::string& name);
   void drop(const std::string& name);
   QueueStats look(const std::vector<std::string>& names) const;
-  // To all queues that take `subject`.
-  // `mailbox`: of the caller. The live copies in it become visible in the same step, because subscribers rely on both.
+  // Adds the message to all queues that match `subject`. The live copies in the caller's `mailbox`
+  // become visible in the same step, because subscribers rely on both.
   Overflowing add(std::string_view subject, std::string_view headers, std::string_view payload,
                   const Limits& limits, Mailbox& mailbox);
-  // The next messages behind `after_seq`. The last one may exceed `bytes`. If none is left, add() calls `wake` once, with a lock held.
+  // Returns the messages after `after_seq`; the last one may exceed `bytes`. If none is left, add()
+  // later calls `wake` once, with a lock held.
   std::vector<Queued> take(const std::string& name, uint64_t after_seq, size_t most, size_t bytes,
                            const Origin& reader, std::function<void()> wake);
   // The client that has called take() is gone.
@@ -73,8 +76,8 @@ class MemoryQueues {
     Overflowing overflowing;
     std::string why_closed, why_dropped;  // as MemoryOwner::refuse() says it
   };
-  // After add(), if an owner may not grow. The longest queues of absent clients drop their oldest messages for the new ones.
-  // Those of connected clients drop nothing.
+  // Call this after add(). If an owner may not grow, the longest offline queues drop their oldest
+  // messages. Queues of connected clients drop nothing.
   Shortage keep_memory_limit();
   uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
 
@@ -84,13 +87,14 @@ class MemoryQueues {
     uint64_t seq;
     HeldMessage held;
     int64_t stored_ns;
-    uint32_t queues = 0, absent = 0;  // that have it; those of them without a reader
+    // How many queues hold it, and how many of those have no reader.
+    uint32_t queues = 0, absent = 0;
     size_t weight() const;
   };
   struct Queue {
     std::deque<Stored*> messages;
     size_t bytes = 0;    // of their slabs
-    size_t brought = 0;  // its weight() when its reader came; 0 once it has been empty
+    size_t brought = 0;  // its weight() when its reader connected; 0 once it has been empty
     uint64_t taken_seq = 0;
     std::function<void()> wake;
     std::optional<Origin> reader;
@@ -110,10 +114,10 @@ class MemoryQueues {
   void drop_oldest(NamedQueue& queue, Overflowing& overflowing);
 
   const QueuePatterns& patterns_;
-  mutable std::mutex mutex_;  // of what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::unordered_map<std::string, Queue> queues_;
   MemoryCharge connected_, absent_;
-  uint64_t granted_ = 0;  // the bytes of `absent_` that stay although its owner may not grow
+  uint64_t granted_ = 0;  // the bytes that `absent_` may keep even if its owner may not grow
   uint64_t last_seq_ = 0;
   std::atomic<uint64_t> dropped_{0};
 };

@@ -59,8 +59,8 @@ void QueueOrder::begin_check() {
   }));
 }
 
-// After a no, the question is repeated only while the queue has a request to serve: otherwise the answer would be the same.
-// While the consumer is paused, it is repeated once a second.
+// After a negative answer, ask again only while the queue has an open pull request; otherwise the
+// answer cannot change. While the consumer is paused, ask once a second.
 void QueueOrder::ask_if_drained(const Progress& queue) {
   if (is_asking_) return;
   if (queue.is_in_memory) {
@@ -88,7 +88,7 @@ void QueueOrder::ask_if_drained(const Progress& queue) {
                          }));
 }
 
-// Perhaps inside a delivery.
+// May be called inside a delivery.
 void QueueOrder::end_check() {
   check_ = Check::none;
   send(messages_.release_until(until_position_));

@@ -24,7 +24,7 @@ class QueueOrder {
   // The state of the session's queue.
   struct Progress {
     const std::string& consumer;
-    uint64_t last_seq = 0;    // that it has sent
+    uint64_t last_seq = 0;    // the last sequence that the queue has sent
     bool is_missing = false;  // it will send nothing
     bool is_open = false;     // false, too, while it opens
     bool is_in_memory = false;

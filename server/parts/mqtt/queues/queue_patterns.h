@@ -35,7 +35,7 @@ class QueuePatterns {
   void add(Queue& queue, const std::string& pattern);
   void remove(Queue& queue, Takers& takers);
 
-  mutable net::SharedMutex mutex_;  // of what follows
+  mutable net::SharedMutex mutex_;  // guards the members below
   std::map<std::string, std::multiset<Takers*>> queues_;
   std::map<std::string, Takers, std::less<>> patterns_;
   js::FilterIndex<const Takers> index_;

@@ -57,9 +57,10 @@ class Queues {
 
   void look(JsApiClient& api, std::vector<std::string> names,
             const std::function<void(const QueueStats&)>& then);
-  // The queue takes these patterns from now on, and has the settings of today. Nothing is written if that is so already.
-  // `old`: null creates it; then it begins at `start_seq`, or for 0 with the next message.
-  // `narrows`: its consumer is stored with ">" and narrowed to the patterns, so that change() can change them.
+  // Gives the queue these patterns and the current settings; writes nothing if they are unchanged.
+  // If `old` is null, creates the queue, starting at `start_seq`, or at the next message if that is
+  // 0. With `narrows`, the consumer is stored with ">" and narrowed in memory, so that change() can
+  // update its patterns.
   void set(JsApiClient& api, const std::string& name, const QueueState* old, uint64_t start_seq,
            std::vector<std::string> patterns, bool narrows, Done done);
   // The same for the patterns that have changed. False: this queue needs set(), and `done` is not called.
@@ -75,10 +76,11 @@ class Queues {
   // Sends a request of the session's js::Puller. Messages and statuses go to `inbox`.
   static void ask(JsApiClient& api, const std::string& name, const js::PullRequest& request,
                   std::string_view inbox);
-  // Tells `then`, inside a delivery, whether the consumer has sent all that the stream has now. True also after an error.
+  // Calls `then`, inside a delivery, with true if the consumer has delivered all current messages
+  // or the request has failed.
   static void ask_if_drained(JsApiClient& api, const std::string& name,
                              std::function<void(bool is_drained)> then);
-  // What a message takes of the bytes of a request.
+  // The bytes that a message counts against the max_bytes of a pull request.
   static size_t size_of(const proto::Message& sent);
   // `done`: when the acknowledgement is on the disk; it may be null.
   void acknowledge(JsApiClient& api, const std::string& name, uint64_t seq, Done done = nullptr);

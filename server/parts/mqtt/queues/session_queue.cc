@@ -76,7 +76,8 @@ void SessionQueue::leave() {
 
 // ---- Opening and closing the queue.
 
-// The queue sends nothing between the look and the first request, as earlier requests have no listener any more.
+// The queue sends nothing between this query and the first pull request, because earlier requests
+// no longer have a subscriber.
 void SessionQueue::open_queue() {
   if (state_ != State::closed) return;
   if (session().consumer.empty()) return rewind(nullptr);
@@ -91,7 +92,7 @@ void SessionQueue::open_queue() {
                 }));
 }
 
-// Null: the session has none.
+// `queue` is null if the session has no queue.
 void SessionQueue::rewind(const QueueState* queue) {
   open_->settle_releases(queue == nullptr ? UINT64_MAX : queue->delivered_seq);
   // The client may have these messages, and the queue does not send them again. So PUBREL has to free their packet ids.
@@ -122,7 +123,8 @@ void SessionQueue::close_queue() {
   state_ = State::closed;
 }
 
-// The inbox is no subscription of the client, so its rights and limits do not apply, and monitoring does not show it.
+// The inbox is not a client subscription, so the client's permissions and limits do not apply, and
+// monitoring does not show it.
 void SessionQueue::listen(bool on) {
   const Endpoint& client = device_.endpoint();
   const router::SubRef ref{client.slot(), 0, generation_, client.reactor().index()};
@@ -139,7 +141,7 @@ std::string SessionQueue::inbox() const {
 
 // ---- Asking for messages.
 
-// Once for all that happens in this turn.
+// One flush handles all events of this turn.
 void SessionQueue::flush_soon() {
   needs_flush_ = true;
   device_.endpoint().reactor().mark_dirty(device_.endpoint());

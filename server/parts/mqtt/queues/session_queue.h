@@ -32,7 +32,8 @@
 
 namespace pipit::mqtt {
 
-// True if `client` may get a message of an earlier connection, which may have had another user or other rights.
+// True if `client` may receive a message left by an earlier connection, which may have had another
+// user or other permissions.
 bool may_inherit(const Endpoint& client, std::string_view subject);
 
 class SessionQueue {
@@ -121,7 +122,7 @@ class SessionQueue {
   std::vector<uint64_t> settled_;  // for flush()
   std::unique_ptr<Moved> moved_;
   std::unique_ptr<QueueOrder> order_;
-  uint64_t last_seq_ = 0;   // that the queue has sent on this connection
+  uint64_t last_seq_ = 0;   // the last sequence that the queue has sent on this connection
   int64_t resumed_ns_ = 0;  // Unix time of CONNACK
   js::Puller puller_;
   uint32_t generation_ = 0;  // of the inbox's SubRef; 0: there is no inbox

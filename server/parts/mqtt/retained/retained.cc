@@ -43,9 +43,9 @@ Retained::Growth Retained::check(std::string_view subject, size_t slab_bytes,
   if (growth.memory <= 0 || limits.memory == Memory::granted || owner.use().limit == 0)
     return growth;
   const auto wanted = static_cast<uint64_t>(growth.memory);
-  // New topics leave some room, so that the known ones are not refused for a few bytes more.
+  // New topics must leave headroom, so that existing topics can still grow by a few bytes.
   growth.asked = wanted + (known ? 0 : charge_.bytes() / 64);
-  // What was stored has to load again, although other owners may since have taken most of what it had left free.
+  // Stored messages must load again, even if other owners have since used most of the free memory.
   const bool fits = limits.memory == Memory::stored ? owner.use().free_bytes() > growth.asked
                                                     : owner.may_grow(growth.asked);
   if (!fits) growth.kept = Kept::no_memory;

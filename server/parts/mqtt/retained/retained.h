@@ -1,7 +1,7 @@
 // Retained: the latest retained message of each topic, for one account. Any thread.
 //
-// A publisher changes this before its message is routed, and a subscriber listens before it looks here. So a new
-// subscriber gets a retained message here, as a live one, or both ways, but never not at all.
+// A publisher updates this before its message is routed, and a subscriber subscribes before it
+// searches here. So a new subscriber always receives a retained message: from here, live, or both.
 //
 // Expired messages are deleted. Under memory_limit, deleting a message, or replacing it by one that is no larger, always works.
 #pragma once
@@ -36,15 +36,16 @@ class Retained {
  public:
   // Which test of `memory_limit` a message has to pass.
   enum class Memory : uint8_t {
+    // A looser check, so that a restart with the same limit loads all acknowledged messages.
     usual,
-    stored,  // a looser one, so that a restart under the same limit loads all that was acknowledged
+    stored,
     granted,  // none: it has passed refusal(), or is one of the few messages of the server itself
   };
   struct Limits {
     int64_t messages = 0, bytes = 0;
     Memory memory = Memory::usual;
     bool is_exempt = false;  // the message does not count against the limits of later messages
-    bool is_older = false;   // a message that the subject has already stays
+    bool is_older = false;   // keep the subject's existing message, if it has one
   };
   enum class Kept : uint8_t {
     yes,
@@ -54,7 +55,7 @@ class Retained {
   explicit Retained(std::shared_ptr<MemoryOwner> owner)
       : charge_(std::move(owner), MemoryKind::mqtt, 4096) {}
 
-  // In place of the former message of its subject, which stays if this one is not kept.
+  // Replaces the subject's retained message. If the new one is rejected, the old one remains.
   Kept set(std::string_view subject, std::string_view reply, std::string_view headers,
            std::string_view payload, uint8_t qos, const Limits& limits);
   // Why set() would return no_memory now, as MemoryOwner::refuse() says it; empty: it would not.
@@ -66,8 +67,9 @@ class Retained {
   std::vector<std::string> remove_expired(int64_t now_ms, size_t most);
   // Those that match `pattern`, by subject.
   std::vector<RetainedRef> find(std::string_view pattern) const;
-  // The same in steps: appends to `found` from the subject `from` on, which is empty at first. Each subject that it looks at
-  // takes one of `looks`. True: the search has ended, and `from` is empty again. Requires: looks > 0.
+  // An incremental find(): appends matches to `found`, starting at the subject `from`, which is
+  // initially empty. Each examined subject decrements `looks`. Returns true and clears `from` when
+  // the search has ended. Requires: looks > 0.
   bool find_some(std::string_view pattern, std::string& from, size_t& looks,
                  std::vector<RetainedRef>& found) const;
 

@@ -30,7 +30,7 @@ router::SubRef RetainedListener::ref_of(const Account& account) const {
   return {slot_, account.index, generation_, reactor_.index()};
 }
 
-// These are no subscriptions, so leaf links do not announce them.
+// These trie entries are not subscriptions, so leaf links do not announce them.
 void RetainedListener::follow_accounts(const std::vector<Account*>& removed) {
   for (Account* const account : removed)
     if (const auto entry = accounts_.extract(account->index); entry && !entry.mapped().is_over)

@@ -1,5 +1,5 @@
-// RetainedSearch: how far a connection has come with the retained messages for one SUBSCRIBE. A long search takes many turns
-// of the reactor, and the server reads nothing from the client meanwhile.
+// RetainedSearch: a connection's progress in finding the retained messages for one SUBSCRIBE. A
+// long search takes many reactor turns, during which the server reads nothing from the client.
 //
 // The client gets SUBACK, then the retained messages, then those that were published after SUBACK:
 //   - Without a session, SUBACK is sent at once, and each step sends what it has found. Live messages are held until the end.

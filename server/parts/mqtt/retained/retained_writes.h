@@ -21,7 +21,7 @@ class RetainedWrites {
     writes.overlap = writes.overlap || writes.reactor != reactor;
     ++writes.open;
   }
-  // A message for this topic is on its way to the stream that begin() was not called for.
+  // Reports a write for this topic that bypassed begin().
   void cross(std::string_view subject) {
     const std::lock_guard lock(mutex_);
     if (const auto found = by_subject_.find(subject); found != by_subject_.end())

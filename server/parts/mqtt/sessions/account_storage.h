@@ -53,7 +53,7 @@ class AccountStorage {
   int seconds_since_attempt_ = 0;
   bool is_reported_ = false;
 
-  std::mutex mutex_;  // of what follows; only the first reactor changes `state_`
+  std::mutex mutex_;  // guards the members below; only the first reactor changes `state_`
   Loaded state_ = Loaded::failed;
   Conditions tried_with_;
   std::vector<std::pair<Reactor*, std::function<void(bool)>>> waiting_;

@@ -29,15 +29,14 @@ struct CatchingUp {
   std::vector<UserStream> streams;  // that are still to be read
   CatchUp what;
   std::function<void(bool is_complete)> done;
-  std::multiset<uint64_t> copied =
-      {};  // what copies there are: hashes of their ids, or else copy_key()
+  std::multiset<uint64_t> copied = {};  // existing copies: hashes of their ids, or else copy_key()
   std::deque<std::shared_ptr<StoredPublish>> missed = {};
   std::deque<size_t> copies_of_each = {};  // how many entries of `missed` each stream message made
   size_t missed_bytes = 0, storing = 0;
   std::map<std::string, uint64_t> copied_seqs = {};  // by stream
   uint64_t copied_seq = 0;                           // of the stream that is being read
   UserStream stream = {};                            // that is being read
-  size_t turn = 0;                                   // of the members of groups
+  size_t turn = 0;                                   // rotates among the members of each group
 };
 using CatchingUpRef = std::shared_ptr<CatchingUp>;
 
@@ -116,7 +115,7 @@ bool is_cut_short(const Result<void>& result) {
   return result.error().code == Errc::closed || result.error().code == Errc::no_responders;
 }
 
-// Some at a time: a stream refuses messages if too many wait for the disk.
+// Stores in batches, because a stream rejects messages if too many wait for the disk.
 void store_missed(const CatchingUpRef& work, const std::function<void()>& then) {
   constexpr size_t kAtOnce = 1024;
   work->copies_of_each.clear();
@@ -150,7 +149,7 @@ void read_next(const CatchingUpRef& work) {
       store_missed(work, go_on);
     };
   const auto take = [work](const JsApiClient::Answer& message) { take_missed(*work, message); };
-  // A stream that cannot be read so, such as a work queue, is for others.
+  // Skip a stream that cannot be read this way, such as a work queue.
   const auto done = [work](const Result<void>& result) {
     if (is_cut_short(result) || cause_of(result) == js::Cause::memory_limit)
       return work->done(false);

@@ -1,5 +1,6 @@
-// Copies for sessions what the account's streams have got while nobody made copies: before the sessions were loaded, and in
-// the last moments before the server ended. See SessionCopier, which copies from then on.
+// Queues for sessions the messages that the account's streams stored while no copies were made:
+// just before the server stopped, and before the sessions were loaded. SessionCopier handles all
+// later messages.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -14,9 +15,10 @@
 
 namespace pipit::mqtt {
 
-// A message of a stream as one with `qos` for the queues. `stored_ns`: when its stream got it, Unix time; 0: just now.
-// `original` gives the copy its message id and its expiry; it is empty if no stream has accepted the message.
-// `share`: the one session that gets it; without a hash, all do that want it.
+// Builds the queued copy of a stream's message, with this `qos`. `original` supplies its message id
+// and expiry, and is empty if no stream has accepted the message. `stored_ns` is the stream's Unix
+// timestamp, or 0 for a copy made at publish time. `share` names the target session; without a
+// hash, all matching sessions get the copy.
 std::shared_ptr<StoredPublish> copy_of_missed(std::string_view subject, std::string_view headers,
                                               std::string_view payload,
                                               const js::AcceptedMessage& original,
@@ -33,7 +35,7 @@ struct CatchUp {
   std::vector<std::string> patterns;  // of all other subscriptions with QoS 1 or 2
   std::map<std::string, std::vector<Member>> groups;
   CopyProgress progress;
-  size_t most = 0;  // messages of each stream that are copied; the latest ones
+  size_t most = 0;  // copy at most this many of each stream's latest messages
 };
 // [the reactor of `api`, not inside a delivery] `done` is called there when the copies are on the disk, or with
 // false when the server stops before it has read the streams.

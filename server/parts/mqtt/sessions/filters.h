@@ -1,4 +1,4 @@
-// What a topic filter of MQTT means in subjects and queue groups. Pure.
+// Converts MQTT topic filters to subjects and queue groups. These functions have no side effects.
 #pragma once
 #include <optional>
 #include <string>
@@ -12,27 +12,27 @@ namespace pipit::mqtt {
 struct SharedFilter {
   std::string_view group, filter;  // no group: it is not shared
 };
-// Nothing: "$share/" without a group or a filter.
+// Returns nullopt if "$share/" lacks a group or a filter.
 std::optional<SharedFilter> split_shared(std::string_view filter);
 // "a" for "a/#", which matches this topic as well. Empty for other filters.
 std::string_view parent_of(std::string_view filter);
 
-// One or two; none if split_shared() refuses it.
+// Returns one or two filters, or none if split_shared() rejects `filter`.
 std::vector<QueueFilter> queue_filters_of(std::string_view filter);
 // In both functions, null permissions allow everything. `subject` has to match the pattern.
 bool may_subscribe(const PermissionSet* permissions, const QueueFilter& wish);
 bool may_read(const PermissionSet* permissions, std::string_view pattern, std::string_view group,
               std::string_view subject);
-// Of all subscriptions that go by the queue.
+// The filters of all subscriptions that use the session's queue.
 QueueFilters queue_filters_of(const Session& session);
-// Adds the part of these that comes from `sub`.
+// Adds the queue filters of one subscription.
 void add_wishes(const Session& session, const SessionSubscription& sub, QueueFilters& wishes);
 
 // A message for a shared subscription is queued for one session alone: under this prefix and its subject.
 // `hash`: of the client id.
 std::string own_prefix(std::string_view hash);
 inline constexpr std::string_view kOwnSubjects = "$MQTT.share.";
-// The pattern that the queue of this client takes for each wish.
+// The pattern that this client's queue uses for each filter.
 std::vector<std::string> queue_patterns(std::string_view client_id, const QueueFilters& wishes);
 // Sorted, and without the patterns that another one contains.
 std::vector<std::string> widest_patterns(std::vector<std::string> all);

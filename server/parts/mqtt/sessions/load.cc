@@ -84,7 +84,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
   }
 
  private:
-  // Of a message in $MQTT_qos2in.
+  // The record of a message in $MQTT_qos2in.
   struct ReceivedRecord {
     std::string subject;
     int64_t stored_ns = 0;
@@ -178,7 +178,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
       name.remove_suffix(Records::kReleasedToken.size());
       releases_.emplace(name, message.body);
     } else if (const std::string_view owner = owner_of_change(message.subject); !owner.empty()) {
-      // A change that comes before its record is part of it.
+      // A change that precedes its session's record is already included in that record.
       changed_.emplace(owner);
       if (const auto found = sessions_.find(owner); found != sessions_.end())
         has_unknown_ |= !apply_session_change(message.body, *found->second);
@@ -190,7 +190,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
         will->due_ns = reactor_.now_ns() - now_ns +
                        std::clamp(will->due_unix_ns, now_ns, now_ns + will->delay_s * kNsPerSecond);
       }
-      // Of a nats-server with a domain. The record is written under the hash alone from now on.
+      // A nats-server with a domain wrote this record. From now on, its subject has only the hash.
       if (name != hash) aliens_.push_back(message.place().stream_seq);
       if (name != hash) session->record_hash = 0;
       charge_.add(static_cast<size_t>(weight_of(*session)));
@@ -250,8 +250,9 @@ class Loader : public std::enable_shared_from_this<Loader> {
     }
   }
 
-  // The server may have ended between the copies of a message and its deletion. The queues still have such copies
-  // (handovers.h), but its publisher may come back long after they have forgotten them. So its record has to name them.
+  // The server may have stopped after queueing a message, but before deleting it from $MQTT_qos2in.
+  // The queues still hold those copies (handovers.h), but the publisher may return long after they
+  // are consumed. So the message's record has to list them.
   void find_copies() {
     if (const std::string fault = fault_of_queues(broker_, api_.account()); !fault.empty())
       return fail(fault);
@@ -376,7 +377,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
     if (session.releases().size() != known) save_releases(session);
   }
 
-  // A session of nats-server has a queue already if its new record could not be written. That queue is further.
+  // An imported session already has a queue if only the write of its new record failed. That queue
+  // has the more recent position.
   void adopt_queues(const std::vector<std::string>& queues) {
     for (const std::string& queue : queues)
       if (const auto found = sessions_.find(Queues::hash_in(queue));
@@ -459,7 +461,7 @@ class Loader : public std::enable_shared_from_this<Loader> {
     if (has_pubrels_) api_.call(js::api::delete_stream(kPubrelStream), nullptr);
   }
 
-  // Before any client is served, so that what comes next comes after.
+  // Runs before any client is served, so that the missed messages precede new ones.
   void copy_missed() {
     if (!has_unsaved_) drop_their_records();
     std::set<std::string> patterns;
@@ -491,7 +493,8 @@ class Loader : public std::enable_shared_from_this<Loader> {
              });
   }
 
-  // A session that is not loaded would miss its messages, so all are loaded, also those of a larger machine.
+  // A session that is not loaded would miss messages, so all sessions are loaded even if they
+  // exceed the memory limit.
   void warn_of_excess() {
     const MemoryOwner& absent = *realm_.absent_owner();
     const size_t sessions = realm_.sessions().counts().absent;

@@ -1,5 +1,5 @@
-// Reads what JetStream has of the MQTT clients of an account (records.h), before the first of them is served. It creates the
-// streams that are missing, and mends what a kill has left half done.
+// Loads an account's MQTT state from JetStream (records.h) before its first client is served. It
+// creates missing streams, and repairs operations that a crash has interrupted.
 //
 // At a start, clients wait for the load (start_gate.h); GUARANTEES.md has the exceptions. What streams get meanwhile is copied
 // for the sessions at the end of the load.
@@ -16,7 +16,7 @@ namespace pipit::mqtt {
 class MqttAccount;
 
 enum class Loaded : uint8_t {
-  kept,       // the realm has all that the streams have
+  kept,       // all stored state is loaded
   in_memory,  // the account has no JetStream
   refused,    // in memory, because the streams could not be created or read
   not_moved,  // in memory, because the store has refused a part of the queues or retained messages

@@ -11,15 +11,16 @@ inline constexpr std::string_view kRetainedTopic = "Nmqtt-RTopic", kRetainedFlag
                                   kRetainedOrigin = "Nmqtt-ROrigin",
                                   kRetainedSource = "Nmqtt-RSource";
 
-// What a message of $MQTT_rmsgs says.
+// The contents of a record in $MQTT_rmsgs.
 struct RetainedRecord {
   bool deletes = false;
   uint8_t qos = 0;
-  // Only of the JSON records that 2.9 and 2.10 write. Otherwise the subject and the body of the message are these.
+  // Set only for the JSON records of nats-server 2.9 and 2.10. Otherwise use the message's own
+  // subject and body.
   std::string subject = {}, payload = {};
 };
-// A body that is no record and has none of MQTT's headers is a payload that a NATS client has published.
-// Nothing: it has an unknown form.
+// A body that is not a record and has no MQTT headers is treated as a payload from a NATS client.
+// Returns nullopt for an unknown format.
 std::optional<RetainedRecord> read_retained_record(std::string_view headers, std::string_view body);
 
 // Gives the headers of a message in $MQTT_qos2in the form that Pipit writes. Others stay as they are.

@@ -90,7 +90,8 @@ class Conversion : public std::enable_shared_from_this<Conversion> {
       if (consumer->name().starts_with(stream.name() + '_'))
         api_.call(js::api::delete_consumer(kRetainedStream, consumer->name()), nullptr);
     if (config.max_msgs_per_subject == 1) return;
-    // This limit comes last. It would delete the records of 2.9, and its absence says that some may be left.
+    // Set this limit last: it would delete 2.9's records, and its absence shows that some may
+    // remain.
     config.max_msgs_per_subject = 1;
     retained_config_ = std::move(config);
   }

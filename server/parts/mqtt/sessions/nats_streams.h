@@ -5,8 +5,8 @@
 //   $MQTT_qos2in  it refuses a record that replaces another one
 //   $MQTT_msgs    it has the server's default limit of consumers, and so has $MQTT_out
 //
-// Other settings stay. Each step can be repeated, so the process may end at any time. What fails or has an unknown form
-// is named in the log, and that stream is used as it is.
+// Other settings are unchanged. Each step is idempotent, so the process may stop at any time.
+// Failures and unknown formats are logged, and that stream is used unconverted.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -23,7 +23,8 @@ class Records;
 // nats-server keeps the PUBREL packets that it has to send in this stream, under these subjects and the hash of the client id.
 inline constexpr std::string_view kPubrelStream = "$MQTT_out",
                                   kPubrelSubjects = "$MQTT.out.pubrel.";
-// A stream without a limit of its own gets the server's default, which is less than there may be sessions.
+// Without its own consumer limit, a stream gets the server's default, which may be below the number
+// of sessions.
 inline constexpr int64_t kMaxSessionConsumers = 1'000'000;
 
 // [the reactor of `api`, not inside a delivery] Calls `done` there, perhaps before it returns, unless the server stops.

@@ -131,7 +131,7 @@ void OpenSession::set_queue(const QueueStats& look) {
   bool begins = false;
   for (const SessionSubscription* const sub : affected()) {
     begins |= sub->after_seq == SessionSubscription::kBeginning;
-    // Also for a stream that was made anew, and counts from the start.
+    // This also handles a recreated stream whose sequences have restarted.
     if (sub->after_seq > look.last_seq && sub->after_seq != SessionSubscription::kNotBegun)
       sub->after_seq = look.last_seq;
   }
@@ -165,13 +165,15 @@ void OpenSession::set_queue(const QueueStats& look) {
   if (change && queues.change(api(), *old, queue_patterns(id, change->removed),
                               queue_patterns(id, change->added), then))
     return;
-  // A start has to save each session whose queue is narrowed, so one of a usual size gets its list back with its record.
+  // Startup has to save each session with a narrowed queue. So a session of ordinary size stores
+  // its filter list again whenever it writes its record.
   queues.set(api(), name, old, start_seq,
              queue_patterns(id, change ? queue_filters_of(session) : *wishes),
              change != nullptr || session.subscriptions.size() > kListedFiltersMost, then);
 }
 
-// One queue takes the place of the consumers that nats-server has made. Each subscription goes on where its own ones are.
+// Replaces nats-server's consumers with one queue. Each subscription resumes at the position of its
+// former consumers.
 void OpenSession::inherit(const QueueStats& look, uint64_t& start_seq) {
   if (session_->inherited().empty()) return;
   for (const SessionSubscription& sub : session_->subscriptions) {
@@ -227,8 +229,8 @@ void OpenSession::write_change() {
       });
 }
 
-// The step waits for the purge, which would take a later change, too. If it fails, the changes are harmless: they come
-// before the record.
+// Wait for the purge, because it would also delete a later change. If it fails, the old changes are
+// harmless, because they precede the record.
 void OpenSession::drop_changes() {
   if (session_->stored_changes == 0) return finish_step();
   Records::drop_changes(api(), proto::short_hash(session_->client_id),
@@ -289,7 +291,8 @@ void OpenSession::end() {
   if (is_lowered || session.stored_changes > 0 ||
       (realm_.queues().is_kept() && hash_of_record(session) != session.record_hash))
     return save(nullptr);
-  // Later, as the device may be closed in the middle of its own work.
+  // Release the session asynchronously, because the device may be closing in the middle of its own
+  // work.
   begin_write();
   end_write();
 }
@@ -333,7 +336,8 @@ void OpenSession::give_back() {
   }
   const std::string client_id = session->client_id;
   if (session->expiry_s == 0) session = nullptr;
-  // The next holder may be on another reactor, and shall find the acknowledgements of this one at the queue.
+  // The next holder may be on another reactor, so this connection's acknowledgements must reach the
+  // queue first.
   reactor_.mailbox().publish();
   realm_.sessions().release(client_id, holder_, std::move(session), reactor_.now_ns());
 }

@@ -1,8 +1,8 @@
-// OpenSession: a session that outlives connections, while one holder has it: a device, or the server. It
-// does all writes for the session, one kind after the other, and goes on with them when the device has closed. The next
-// holder gets the session only when all of them are answered, so no write of one connection can overtake one of the next.
+// OpenSession: a persistent session while a device or the server holds it. It performs all writes
+// for the session in order, and finishes them after the device has closed. The next holder gets the
+// session only when all writes are answered, so the writes of two connections cannot be reordered.
 //
-// Of one reactor, and not for use inside a delivery. Callbacks come later, outside of deliveries.
+// Use it on one reactor, and not inside a delivery. Callbacks run later, outside of deliveries.
 //
 //   open_session.cc           the record and the queue
 //   open_session_releases.cc  the second half of QoS 2 towards the client
@@ -29,25 +29,26 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
               std::shared_ptr<Session> session)
       : realm_(realm), reactor_(reactor), holder_(holder), session_(std::move(session)) {}
 
-  // Until end(); and for a callback between begin_write() and end_write().
+  // Valid until end(), and in callbacks between begin_write() and end_write().
   Session& session() { return *session_; }
 
   struct Saved {
     Result<void> queue_result, record_result;
-    bool is_other_queue = false;  // the one before is gone
+    bool is_other_queue = false;  // the previous queue no longer exists
   };
-  // Makes the queue, the SessionCopier and the record agree with the session as it is now. It writes only what differs, and
-  // makes a queue anew that is missing. `done` may be null.
+  // Updates the queue, the SessionCopier and the record to match the session. It writes only the
+  // differences, and recreates a missing queue. `done` may be null.
   void save(std::function<void(const Saved&)> done);
   // The same, if nothing else has changed since the last save. Its cost follows from `changes`, not from the session's size.
   void save(const FilterChanges& changes, std::function<void(const Saved&)> done);
-  // Deletes all that is kept of it. Then the session is a new one of the same client, which ends with its connection.
+  // Deletes all stored state. The session is then empty, and ends with its connection.
   void drop(std::function<void()> done);
   // The holder has gone. The session is saved or dropped, as its expiry says, and then given back to Sessions.
   void end();
   bool has_ended() const { return has_ended_; }
 
-  // For a write of the holder's own whose answer changes the session. end_write() may be called inside a delivery.
+  // Put these around a write by the holder whose result changes the session. end_write() may be
+  // called inside a delivery.
   void begin_write() { ++writes_; }
   void end_write();
 
@@ -93,7 +94,7 @@ class OpenSession : public std::enable_shared_from_this<OpenSession> {
   Reactor& reactor_;
   const Origin holder_;
   std::shared_ptr<Session> session_;  // null: it was given back
-  std::vector<Step> steps_;           // the first one is under way
+  std::vector<Step> steps_;           // the first one is in progress
   std::unique_ptr<Saved> saved_;      // of that one
   uint32_t writes_ = 0;               // under way
   bool has_ended_ = false, saves_releases_ = false;

@@ -1,7 +1,7 @@
-// The second half of QoS 2 towards a client: it has a message (PUBREC), and is to know that its packet id is free again
-// (PUBREL). Which ids these are is on the disk before PUBREL is sent, and stays there until the client has answered and it
-// is also on the disk that the queue has forgotten the message. So after a kill the client gets either the message again
-// with the id that it knows, or PUBREL again.
+// The second half of a QoS 2 delivery: the client confirms the message (PUBREC), and the server
+// releases its packet id (PUBREL). The id is stored before PUBREL is sent. It stays stored until
+// the client has sent PUBCOMP and the queue's acknowledgement is on disk. After a crash, the client
+// therefore receives either the message with the same id, or PUBREL again.
 #include <algorithm>
 #include <utility>
 
@@ -29,7 +29,7 @@ void OpenSession::complete(uint16_t packet_id) {
   save_releases();
 }
 
-// One write at a time, for all that has happened meanwhile.
+// Only one write runs at a time, and it covers all changes since the previous one.
 void OpenSession::save_releases() {
   if (saves_releases_) return;
   std::vector<uint16_t> written, left_out;
@@ -45,7 +45,8 @@ void OpenSession::save_releases() {
   saves_releases_ = true;
   begin_write();
   session_->has_side_records = true;
-  // An error changes nothing: a full store gets room only if clients can take their messages.
+  // Errors are ignored, because a full store regains space only if clients can consume their
+  // messages.
   realm_.records().save_releases(
       api(), session_->client_id, kept,
       [self = shared_from_this(), written, left_out](const Result<void>&) {

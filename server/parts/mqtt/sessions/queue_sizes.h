@@ -1,5 +1,5 @@
-// Who holds the bytes of a full store: the queues of an account's sessions or another stream, and which of the queues. Only a
-// large holder gives up messages. Only in a build with JetStream.
+// Finds what occupies a full store: another stream, or the session queues, and which of them. Only
+// a large queue has to drop messages. Available only in builds with JetStream.
 //
 // Call both on the worker of `manager`, because they may read the disk.
 #pragma once

@@ -28,13 +28,14 @@ struct SessionSubscription {
   mutable uint32_t id = 0;  // the subscription identifier; 0: none
   mutable uint8_t qos = 0;
   mutable bool no_local = false, retain_as_published = false;
-  // Messages with QoS 1 and 2 reach it through the queue of the session. One that is lowered to QoS 0 keeps this way until
-  // its connection ends, so that no message falls between the two ways.
+  // QoS 1 and 2 messages reach this subscription through the session's queue. After a downgrade to
+  // QoS 0, it keeps using the queue until its connection ends, so that no message is lost in the
+  // switch.
   mutable bool by_queue : 1 = false;
   // The filter is a shared "a/#", and the user may not read "a". Not stored: each connection finds it out.
   mutable bool without_parent : 1 = false;
-  // The queue may have earlier messages that match, which were kept for others. A sequence of $MQTT_msgs;
-  // OpenSession::save() replaces kNotBegun, by way of kBeginning.
+  // The subscription ignores messages up to this sequence of $MQTT_msgs, which were queued for
+  // others. OpenSession::save() changes kNotBegun to kBeginning, and then to a sequence.
   mutable uint64_t after_seq = 0;
   mutable int64_t since_ns = 0;  // Unix time; for what catch_up() copies
 
@@ -67,7 +68,7 @@ struct InflightMessage {
   uint16_t packet_id = 0;
   uint8_t qos = 1;
   bool received = false;  // QoS 2: PUBREC has come, and PUBREL follows or was sent
-  // Of the SendWindow, for repeats:
+  // The SendWindow's state for resending:
   uint8_t ticks = 0;       // since the message was last sent, or its PUBREC came
   bool is_passed = false;  // the client has answered a later message
   bool has_copy = false;
@@ -110,7 +111,7 @@ struct DueMessage {
 struct Share {
   std::string group;
   std::string hash;    // of the client id; empty: it is not known any more
-  bool is_due = true;  // false: the queue has got it
+  bool is_due = true;  // false once the copy is queued
 };
 
 // A message that was received with QoS 2. It is published when the client sends PUBREL for it, or before that if a later
@@ -118,11 +119,11 @@ struct Share {
 struct ReceivedPublish {
   HeldMessage held;
   bool retain = false;
-  bool is_stored = true;      // false: PUBREC waits until it is
+  bool is_stored = true;      // if false, PUBREC waits for the write
   bool is_published = false;  // it was routed, but may not be in the queues yet
   bool is_storing = false;    // its copies are being written
   bool is_finished = false;   // all copies are written, and only PUBREL is missing
-  bool is_refused = false;    // it was not routed, for lack of the right
+  bool is_refused = false;    // permissions have prevented its routing
   bool is_queued = false;     // the queues have got its copy for subscriptions that are not shared
   bool is_in_outbox = false;
   std::vector<Share> shares = {};
@@ -137,8 +138,9 @@ struct ReceivedPublish {
 };
 using ReceivedPublishes = std::map<uint16_t, ReceivedPublish>;  // by packet id
 
-// How far one of nats-server's consumers for a session was. The queue that replaces them begins with the oldest message that
-// any of them had left, so it may have later ones that the client has acknowledged.
+// The position of one of nats-server's consumers for a session. The replacing queue starts at the
+// oldest message that any of them still needed, so it may contain later messages that the client
+// has acknowledged.
 struct InheritedPlace {
   std::string pattern;
   uint64_t delivered_seq = 0;
@@ -149,11 +151,12 @@ struct InheritedPlace {
 // has one copy for all sessions, so the queue offers them again.
 struct MovedRange {
   uint64_t first_seq = 0, last_seq = 0;
-  std::vector<int64_t> unacknowledged = {};  // rising; the session skips all other messages
+  std::vector<int64_t> unacknowledged = {};  // ascending; the session skips all other messages
   std::vector<int64_t> packet_ids = {};      // under which the unacknowledged messages were sent
 };
 
-// What a session has only with QoS 2, with messages that are not from its queue, with a will that waits, or after an import.
+// Rarely needed session state: QoS 2 exchanges, messages from outside the queue, a delayed will,
+// and import positions.
 struct Unfinished {
   std::vector<Release> releases;
   std::vector<InflightMessage> unanswered;  // from the queue with QoS 2, by an earlier connection
@@ -168,23 +171,23 @@ struct Unfinished {
   std::vector<std::string> inherited;
   std::vector<InheritedPlace> places;  // until the queue has passed them all
   std::vector<MovedRange> moved;       // until the queue has passed them
-  // Of the latest connection, until its delay is over. Null: there is none.
+  // The delayed will of the latest connection, or null.
   std::unique_ptr<WillMessage> will;
 };
 
 struct Session {
   static constexpr uint32_t kNeverExpires = 0xffffffff;
-  static constexpr uint64_t kOutdated = 2;  // as `record_hash`: it equals the hash of no record
+  static constexpr uint64_t kOutdated = 2;  // a `record_hash` that matches no record
 
   std::string client_id;
   SessionSubscriptions subscriptions;
-  QueueFilters collected;                  // what the SessionCopier listens to for it
+  QueueFilters collected;                  // the filters registered with the SessionCopier
   std::unique_ptr<Unfinished> unfinished;  // null: all of it is empty
   std::string consumer;                    // the name of its queue; empty: it has none
   uint64_t record_hash = 0;                // of the record on the disk; 0: there is none
   [[no_unique_address]] SessionAccess access;
   uint32_t expiry_s = 0;          // after the connection has ended; 0: the session ends with it
-  uint32_t stored_changes = 0;    // filters that the changes beside its record name
+  uint32_t stored_changes = 0;    // the number of filters in its stored change records
   bool has_side_records = false;  // the disk may have releases or received messages of it
   bool is_unsaved = false;        // the latest save failed, or its will has a new date
   uint8_t remakes = 0;            // Queues::remakes() when it was last saved
@@ -204,8 +207,8 @@ struct Session {
   }
 };
 
-// The memory of a session and of all that is kept for it, roughly, except its consumer, the messages of its queue and the
-// received ones.
+// Estimates the memory of a session, excluding its consumer, its queued messages and its received
+// QoS 2 messages.
 int64_t weight_of(const Session& session);
 // The part of it that one subscription causes.
 int64_t weight_of(const SessionSubscription& sub);

@@ -22,7 +22,7 @@ struct ConfiguredLogin {
 
 class SessionAccess {
  public:
-  // Nothing: a token or callback has decided.
+  // Returns nullopt if the permissions came from a token or callback.
   std::optional<ConfiguredLogin> login() const {
     if (!way_) return std::nullopt;
     return ConfiguredLogin{details_ ? details_->user : std::string(), *way_};

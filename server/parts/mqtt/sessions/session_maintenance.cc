@@ -220,7 +220,8 @@ void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
   const auto stored = stream->store->state(stream->id);
   const MqttOptions& options = reactor_->settings().options.mqtt;
   if (!stored) return;
-  // A look costs something for each session. The client of a long queue may hang later, so that is looked at again.
+  // A check has a cost for each session. Long queues are rechecked anyway, because their clients
+  // may stall later.
   const std::pair now(stored.value().last_seq, options.max_queued_messages);
   const bool has_changed = std::exchange(looked_at_, now) != now;
   if (!full && (std::cmp_less_equal(stored.value().messages, options.max_queued_messages) ||
@@ -237,7 +238,8 @@ void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
     if (const auto found = survey.find(std::string(kQueueStream)); found != survey.end())
       for (const js::ConsumerState& state : found->second) {
         const js::ConsumerReport& report = state.report;
-        // When shorten() has dropped all that a hanging client was sent, it shows by asking for nothing.
+        // After shorten() has dropped a stalled client's unacknowledged messages, the lack of pull
+        // requests identifies that client.
         const bool is_stuck = (report.ack_pending > 0 || report.waiting == 0) &&
                               report.acked_at < stuck_at &&
                               (report.delivered_at < stuck_at || report.redelivered > 0);
@@ -255,12 +257,13 @@ void SessionMaintenance::look_at_queues([[maybe_unused]] bool full) {
 #endif
 }
 
-// A client that is connected and takes its messages loses none. If its queue is the largest, the store will get room by that.
+// A connected client that consumes its messages loses none. If its queue is the largest, its
+// progress will free space.
 void SessionMaintenance::shorten_all(const std::vector<LongQueue>& queues, bool full,
                                      int64_t began_ns) {
   looks_ = false;
   if (api_ == nullptr) return;
-  // With very many sessions a look takes its time.
+  // With many sessions a check is slow, so run it less often.
   look_ns_ = std::max(look_ns_, reactor_->now_ns() + 20 * (reactor_->now_ns() - began_ns));
   has_long_queues_ = !queues.empty();
   if (queues.empty()) return;
@@ -321,7 +324,7 @@ void SessionMaintenance::overflows(std::vector<std::string> queues, std::string_
   for (std::string& queue : queues) overflowing_.emplace_back(std::move(queue), why);
 }
 
-// Together, because finding the clients means looking at all sessions.
+// Logs overflows in batches, because finding their clients scans all sessions.
 void SessionMaintenance::tell_overflows() {
   std::unique_lock lock(mutex_);
   const auto overflowing = std::exchange(overflowing_, {});
@@ -341,7 +344,7 @@ void SessionMaintenance::tell_dropped(const std::string& queue, std::string_view
                                           account_.name + " are dropped: " + std::string(why));
 }
 
-// The oldest messages are acknowledged in place of the client: first those that it was sent.
+// Acknowledges the oldest messages on the client's behalf, starting with those already sent to it.
 void SessionMaintenance::shorten(const std::string& queue, uint64_t count) {
   realm_.queues().look(*api_, {queue}, [this, queue, count](const QueueStats& look) {
     if (look.queues.empty()) return finish_shortening();
@@ -397,7 +400,7 @@ void SessionMaintenance::tell_figures() {
       });
 }
 
-// As retained messages, in memory only. Those who have subscribed hear of changes.
+// Statistics are retained messages that exist only in memory. Subscribers receive each change.
 void SessionMaintenance::tell(std::string_view topic, const std::string& value) {
   std::string& before = told_[std::string(topic)];
   if (before == value) return;

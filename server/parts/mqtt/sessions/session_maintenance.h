@@ -1,6 +1,7 @@
-// SessionMaintenance: what the MQTT part of an account does by itself, once a second, on the first reactor: it publishes wills that had
-// to wait, deletes expired sessions and retained messages, keeps the queues of absent clients within their limit, recreates deleted
-// streams, and publishes the $SYS/broker/... topics that Mosquitto has.
+// SessionMaintenance: an account's periodic MQTT work, which runs once a second on the first
+// reactor. It publishes delayed wills, deletes expired sessions and retained messages, limits the
+// queues of offline clients, recreates deleted streams, and publishes Mosquitto's $SYS/broker/...
+// topics.
 #pragma once
 #include <atomic>
 #include <cstdint>
@@ -82,23 +83,23 @@ class SessionMaintenance {
   SharedSubscriptions seats_;
   Reactor* reactor_ = nullptr;
   JsApiClient* api_ = nullptr;          // null: the reactor closes
-  std::mutex mutex_;                    // of what follows
+  std::mutex mutex_;                    // guards the next two members
   SessionCopier* collector_ = nullptr;  // null: the reactor closes, or has not begun
   std::vector<std::pair<std::string, std::string>>
       overflowing_;  // queues that the log is to name, and why
-  // Of the reactor:
-  int64_t look_ns_ = 0;                                   // when the queues are looked at next
-  int64_t figures_ns_ = 0;                                // when the figures are told next
-  bool looks_ = false;                                    // at the queues
+  // Used only on the reactor:
+  int64_t look_ns_ = 0;                                   // the time of the next queue check
+  int64_t figures_ns_ = 0;                                // when statistics are next published
+  bool looks_ = false;                                    // a queue check is running
   std::map<std::string, std::string, std::less<>> told_;  // the latest value of each topic
   std::set<std::string> shortened_;                       // queues that the log has named
   // The last one is being shortened.
   std::vector<Shortening> to_shorten_;
-  int progress_writes_ = 0;                 // that are due, one a second
-  bool has_long_queues_ = false;            // at the latest look
+  int progress_writes_ = 0;                 // remaining writes, one per second
+  bool has_long_queues_ = false;            // at the latest check
   std::pair<uint64_t, int64_t> looked_at_;  // the last sequence and max_queued_messages then
   int64_t clock_offset_ns_ = 0;             // by which the stored wills are dated
-  std::set<std::string> failures_;          // as Incidents may know them
+  std::set<std::string> failures_;          // the names reported to Incidents
   std::function<void()> on_last_progress_;  // not null while the stop waits
   bool is_saving_progress_ = false;
   bool had_surplus_ = false;

@@ -1,6 +1,6 @@
-// The record of a session in the stream $MQTT_sess, as nats-server writes it, with a member "pipit" for what that does
-// not know. A session with many filters is not written again for each SUBSCRIBE or UNSUBSCRIBE: a change follows the record
-// in the stream, until the next record replaces both.
+// A session's record in $MQTT_sess, in nats-server's format with an extra member "pipit". A session
+// with many filters is not rewritten for each SUBSCRIBE or UNSUBSCRIBE. Instead, change records
+// follow it in the stream, until the next full record replaces them.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -14,12 +14,12 @@
 namespace pipit::mqtt {
 
 inline constexpr std::string_view kSessionSubjects = "$MQTT.sess.";
-// The subject of a change is that of the record, this, and a number.
+// A change's subject consists of the record's subject, this token and a number.
 inline constexpr std::string_view kChangeToken = ".change.";
 
 // A consumer of $MQTT_msgs as nats-server needs one for each pattern with QoS 1 or 2.
 struct NatsServerConsumer {
-  std::string subscription;  // its name for it
+  std::string subscription;  // nats-server's name for the subscription
   std::string name, deliver_subject, filter_subject;
   int64_t ack_wait_ns = 0, max_ack_pending = 0;
 };
@@ -29,14 +29,14 @@ std::string write_session_record(const Session& session, std::string_view origin
                                  const std::vector<NatsServerConsumer>& consumers = {});
 // Changes whenever the record has to be written again. Always odd.
 uint64_t hash_of_record(const Session& session);
-// Nothing: it is no such record.
+// Returns nullopt if `json` is not a session record.
 std::optional<Session> read_session_record(std::string_view json);
 
-// What `session` now has for these filters, which may be nothing.
+// Encodes the session's current subscriptions for these filters, including their removal.
 std::string write_session_change(const Session& session, const std::vector<std::string>& filters);
 // The hash of the client id in the subject of a change. Empty: it is another subject.
 std::string_view owner_of_change(std::string_view subject);
-// False: it is no such change.
+// Returns false if `json` is not a change record.
 bool apply_session_change(std::string_view json, Session& session);
 
 }  // namespace pipit::mqtt

@@ -1,5 +1,5 @@
-// Sessions: who has the session of each client id, for one account. A second connection with the same id gets the
-// session from the first one, which is closed.
+// Sessions: tracks which connection holds the session of each client id in an account. A second
+// connection with the same id takes the session over, and the first one is closed.
 //
 // Any thread. A device claims a session when it has logged in, and releases it when it is closed. Between the two it is
 // asked to give the session away if somebody else claims it.
@@ -29,11 +29,11 @@ class Sessions {
  public:
   static constexpr Origin kServer = {};
 
-  // Tells a device something on its own reactor.
+  // Callbacks that notify a device on its own reactor.
   struct Notify {
     // Another connection wants its session: it closes, and release() follows.
     std::function<void(const Origin& holder)> yield;
-    // The session that it waited for is there: collect() follows.
+    // The awaited session is available; the device then calls collect().
     std::function<void(const Origin& waiting)> hand_over;
     // A newer connection waits in its place.
     std::function<void(const Origin& waiting)> turn_away;
@@ -45,15 +45,15 @@ class Sessions {
   struct Claimed {
     std::shared_ptr<Session> session;  // null: there was none
     bool waits = false;                // hand_over() or turn_away() follows
-    bool is_over = false;              // its time is: whoever has claimed it drops it
+    bool is_over = false;              // it has expired, so the claimant must drop it
   };
   Claimed claim(const std::string& client_id, const Origin& device, int64_t now_ns);
   // After hand_over(). Null: there is no session, and the device begins a new one.
   std::shared_ptr<Session> collect(const std::string& client_id, const Origin& device);
-  // The device holds the session no more, or does not wait for it any more. `session`: to be kept; null: it is over.
+  // The device no longer holds or awaits the session. Pass `session` to keep it, or null to end it.
   void release(const std::string& client_id, const Origin& device, std::shared_ptr<Session> session,
                int64_t now_ns);
-  // A session that was read from its record, or that the caller has got from take_all().
+  // Stores an offline session that was loaded from its record or returned by take_all().
   void park(std::shared_ptr<Session> session, int64_t now_ns);
   // These set or increase the memory that is counted for a held session; see weight_of().
   void set_weight(const std::string& client_id, int64_t bytes);
@@ -80,7 +80,8 @@ class Sessions {
                                           const std::function<bool(Session&)>& test);
   // The device that holds this client id has no Session.
   void mark_transient(const std::string& client_id);
-  // Takes all sessions, which the caller then holds as kServer. Nothing: a holder that is not marked as transient remains.
+  // Takes all sessions, which the caller then holds as kServer. Returns nullopt if a holder that is
+  // not marked as transient remains.
   std::optional<std::vector<std::shared_ptr<Session>>> take_all();
   bool contains(const std::string& client_id) const;
 
@@ -100,7 +101,7 @@ class Sessions {
     std::string id;
     bool is_absent = false;
   };
-  // By the hash of the client id. It takes a moment for each.
+  // Keyed by the hash of the client id. The cost grows with the number of sessions.
   std::map<std::string, Client, std::less<>> clients() const;
   // Calls `visit` with the lock held, and with the time since which the client is absent.
   void for_each_absent(const std::function<void(const Session&, int64_t since_ns)>& visit) const;
@@ -114,7 +115,7 @@ class Sessions {
     MemoryCharge charge;
     bool is_outdated = false, is_transient = false;
   };
-  // Of an entry whose session is parked.
+  // When the parked session of this entry expires.
   static int64_t end_of(const Entry& entry, int64_t max_ns);
   std::shared_ptr<Session> take_parked(Entry& entry);
   void plan(const Entry& entry);
@@ -125,7 +126,7 @@ class Sessions {
   mutable std::mutex mutex_;
   std::unordered_map<std::string, Entry> entries_;
   size_t absent_ = 0, with_server_ = 0;
-  int64_t next_due_ns_ = 0;  // take_due() finds nothing before
+  int64_t next_due_ns_ = 0;  // take_due() finds nothing before this time
   int64_t max_ns_ = 0;       // of its latest call
   uint8_t remakes_ = 0;
 };

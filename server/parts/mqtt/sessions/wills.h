@@ -27,11 +27,11 @@ struct WillMessage {
   // While it waits: when it is due, as Unix time for the record, and by the clock of the reactors.
   int64_t due_unix_ns = 0, due_ns = 0;
   // Its author, for is_allowed().
-  std::string user;                         // one of the configuration; empty: it is none of them
+  std::string user;                         // a configured user, or empty
   std::shared_ptr<const LoginProof> proof;  // not stored; may be null
   std::string identity;                     // not stored; after a restart `user` stands for it
 
-  // Whether its author may publish it to `to` by the present rules.
+  // Whether the current permissions let its author publish it to `to`.
   bool is_allowed(Reactor& reactor, const Account& account, std::string_view client_id,
                   std::string_view to) const;
   // `now_ms`: Unix time.
