@@ -51,8 +51,8 @@ def new_jobs(it, scale):
         for _ in range(10):
             it.fill(1, job)
             it.consume("S", "C", 1)
-            await_stream(it.client, "S", messages=delayed)
             await_consumer(it.client, "S", "C", num_ack_pending=delayed)
+    await_stream(it.client, "S", messages=delayed)
 
 
 def compare(scenario, *arguments):
