@@ -266,7 +266,10 @@ ApiOutcome Api::find(const ApiCall& call, SetupRef& out) const {
 }
 
 ApiOutcome Api::account_info(ApiCall& call) {
+  // The first ticket reports a write that fails meanwhile, and the second covers one that begins.
+  call.state.awaited.add(catalogue_.ticket_of_totals(), AckWhen::written);
   const Usage usage = catalogue_.totals();
+  call.state.awaited.add(catalogue_.ticket_of_totals(), AckWhen::written);
   consumers_.await_changes(nullptr, call.state.awaited);
   proto::JsonWriter& json = call.json;
   const auto write = [&json](const Usage& used, const AccountLimits& limits) {

@@ -69,6 +69,10 @@ class Catalogue {
   // [any thread] Without the number of messages, from counters. The bytes are those that the account's limits apply to,
   // so they include a restore that is not complete.
   Usage totals() const;
+  // [any thread] See Store::ticket_of_total().
+  store::Ticket ticket_of_totals() const {
+    return file_room_ == nullptr ? 0 : stores_.file.ticket_of_total(file_room_->held);
+  }
   // [any thread] With the number of messages, for which it asks every stream.
   Usage usage() const;
   // [worker] All streams without a copy of the list, and as the checks of a configuration see them.

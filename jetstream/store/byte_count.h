@@ -27,6 +27,7 @@ class ByteCount {
     of_owner_ = of_owner;
     add_to_totals(bytes_);
   }
+  const std::atomic<uint64_t>* owner() const { return of_owner_; }
 
  private:
   void add_to_totals(uint64_t more) {

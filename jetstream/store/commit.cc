@@ -201,8 +201,8 @@ bool FileStore::take_turn() {
   is_written(pending_size(done.bytes.size() - kBatchHeader, done.count));
   // Where space is short, segments are small, and what each has kept for deletions adds up to an eighth of them.
   const std::shared_ptr<Segment> roomy =
-      done.begins && (tight ? may_shrink(*written_to_) : is_roomy(*written_to_)) ? written_to_
-                                                                                 : nullptr;
+      done.begins && (tight ? written_to_->may_shrink() : is_roomy(*written_to_)) ? written_to_
+                                                                                  : nullptr;
   pressure_.set_releasing(!done.given_up.empty());
   commit(done);
   keep_bytes(done);
@@ -402,8 +402,13 @@ void FileStore::fail_all(const WriteFailure& failure) {
   waits_for_space_ = false;  // publishers have to learn of the failure
 }
 
-// With the lock. What is damaged stays as it was found.
-bool FileStore::may_shrink(const Segment& segment) { return !segment.damaged && !segment.poisoned; }
+Ticket FileStore::ticket_of_total(const std::atomic<uint64_t>& of_owner) {
+  const std::lock_guard lock(mutex_);
+  for (auto batch = pending_.rbegin(); batch != pending_.rend(); ++batch)
+    for (const auto& [stream, seq] : batch->touched)
+      if (stream->bytes.owner() == &of_owner) return batch->last_ticket;
+  return 0;
+}
 
 // True if each sealed segment is cut to its records. Under a memory limit, segments end long before they are full.
 bool FileStore::cuts_segments() {
@@ -413,7 +418,7 @@ bool FileStore::cuts_segments() {
 // A segment of small messages reaches its number of records before it is full.
 bool FileStore::is_roomy(const Segment& segment) {
   constexpr uint64_t kWorthCutting = 1u << 20;
-  return may_shrink(segment) &&
+  return segment.may_shrink() &&
          segment.end + std::min(segment.capacity / 2, kWorthCutting) <= segment.capacity;
 }
 

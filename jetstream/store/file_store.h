@@ -159,6 +159,7 @@ class FileStore final : public Store {
   Result<StreamState> state_now(StreamId id) override { return state_of(id, Patience::now); }
   Result<CommittedState> committed(StreamId id, Patience patience = Patience::now) override;
   Result<void> count_bytes(StreamId id, std::atomic<uint64_t>* of_owner) override;
+  Ticket ticket_of_total(const std::atomic<uint64_t>& of_owner) override;
   bool holds_more(uint64_t bytes) override;
   Result<std::vector<SequenceRange>> lost(StreamId id) override;
   Result<std::vector<MessageCopy>> copies(StreamId id) override;
@@ -407,7 +408,6 @@ class FileStore final : public Store {
   void forget(const std::vector<std::shared_ptr<Segment>>& segments);
   void keep_bytes(Batch& batch);
   void fail_all(const WriteFailure& failure);
-  static bool may_shrink(const Segment& segment);
   bool cuts_segments();
   static bool is_roomy(const Segment& segment);
   void shrink(const Segment& segment);

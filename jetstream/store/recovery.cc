@@ -217,7 +217,7 @@ Result<void> FileStore::recover() {
     const std::lock_guard lock(mutex_);
     commit(batch);
   }
-  if (options_.disk_limit != nullptr ? may_shrink(*active) : is_roomy(*active)) shrink(*active);
+  if (options_.disk_limit != nullptr ? active->may_shrink() : is_roomy(*active)) shrink(*active);
   give_up(batch.given_up);
   reserve_.shorten();
   erase({}, *written_to_, committed_end_);

@@ -59,6 +59,8 @@ struct Segment {
   bool is_dead(int64_t now_ns) const { return live == 0 && ids_until_ns <= now_ns; }
   // A hold begins only under the store's lock, and may end at any time: then this becomes true.
   bool may_go(int64_t now_ns) const { return is_dead(now_ns) && hold.use_count() == 1; }
+  // With the store's lock. A damaged file stays as it was found.
+  bool may_shrink() const { return !damaged && !poisoned; }
 };
 
 constexpr int64_t kUnknown = std::numeric_limits<int64_t>::min();

@@ -253,6 +253,10 @@ class Store {
   // The stream's bytes count for holds_more() from now on, until it is gone, and in `of_owner`, which is
   // not null only if it outlives the store.
   virtual Result<void> count_bytes(StreamId id, std::atomic<uint64_t>* of_owner) = 0;
+  // Once this ticket is written(), all changes that this total includes so far are committed.
+  virtual Ticket ticket_of_total([[maybe_unused]] const std::atomic<uint64_t>& of_owner) {
+    return 0;
+  }
   // Do the streams that count hold more than that together? What makes room for itself never adds
   // to it. Cheap, and without a lock as long as it is not so.
   virtual bool holds_more(uint64_t bytes) = 0;

@@ -43,15 +43,16 @@ def reads_wait_for_an_earlier_publish(fails=False):
             waiting = start_unanswered(
                 it, request("STREAM.INFO.S"), request("STREAM.CREATE.S", name="S", subjects=["S.>"]),
                 request("STREAM.LIST", subject="S.>"), request("CONSUMER.INFO.S.c"), request("CONSUMER.LIST.S"),
-                request("STREAM.MSG.GET.S", last_by_subj="S.held"))
+                request("STREAM.MSG.GET.S", last_by_subj="S.held"), request("INFO"))
             it.client.run(request("STREAM.MSG.GET.S", last_by_subj="S.old"), request("STREAM.INFO.OTHER"),
-                          request("CONSUMER.NAMES.S"), request("INFO"))
+                          request("CONSUMER.NAMES.S"))
             it.disk.set_failing(fails)
-        info, created, streams, consumer, consumers, message = replies(waiting)
+        info, created, streams, consumer, consumers, message, account = replies(waiting)
         it.disk.set_failing(False)
         count = 1 if fails else 2
         equal([each["state"]["last_seq"] for each in (info, created, *streams["streams"])], [count] * 3)
         equal([each["num_pending"] for each in (consumer, *consumers["consumers"])], [count] * 2)
+        equal(account["storage"], info["state"]["bytes"])
         equal(code(message), NO_MESSAGE if fails else None)
 
 
@@ -150,6 +151,7 @@ def waiting_accounts_occupy_no_threads():
         for client in clients:
             api(client, "STREAM.CREATE.S", name="S")
         with it.held():
+            api(clients[0], "INFO")  # the held write belongs to another account
             asked = {client: client.start(create("c")) for client in clients}
         for client, inboxes in asked.items():
             client.succeed(inboxes)
