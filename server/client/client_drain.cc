@@ -55,6 +55,7 @@ void ClientDrain::await_handlers() {
 void ClientDrain::await_readers() {
   awaits_only_readers_ = true;
   if (link_.reads.any(caller_)) return retry(&ClientDrain::await_readers);
+  awaits_only_readers_ = false;
   flush_then(&ClientDrain::succeed);
 }
 
