@@ -22,7 +22,7 @@ struct pipit_server {
 };
 struct pipit_client {
   std::shared_ptr<pipit::Client> client;
-  std::string domain = {};  // of JetStream
+  std::string domain = {}, api_prefix = {};  // of JetStream; at most one is set
 };
 struct pipit_sub {
   pipit::Subscription sub;
@@ -52,7 +52,9 @@ inline std::chrono::milliseconds milliseconds(int64_t count) {
   return std::chrono::milliseconds(std::clamp<int64_t>(count, 0, int64_t{365} * 24 * 3600 * 1000));
 }
 inline JetStream streams_of(const pipit_client* client, int64_t timeout_ms = 5000) {
-  return JetStream(*client->client, milliseconds(timeout_ms)).in_domain(client->domain);
+  const JetStream js(*client->client, milliseconds(timeout_ms));
+  return client->api_prefix.empty() ? js.in_domain(client->domain)
+                                    : js.with_api_prefix(client->api_prefix);
 }
 // A limit from a structure that a program has zeroed means no limit.
 inline int64_t limit(int64_t value) { return value == 0 ? -1 : value; }
@@ -141,6 +143,14 @@ std::function<void(Result<std::vector<T>>)> reporting_list(
     on_done(context.get(), code_of(all), list.data(), list.size());
   };
 }
+
+inline auto message_callback(pipit_on_msg on_msg, const Context& context) {
+  return [on_msg, context](const MessageView& message) {
+    const pipit_msg msg = msg_of(message);
+    on_msg(context.get(), &msg);
+  };
+}
+void pass_status(pipit_on_status on_status, void* ctx, const ClientStatus& from);
 
 // `on_end` may be null.
 inline std::function<void(const Error&)> end_callback(pipit_on_end on_end, const Context& context,

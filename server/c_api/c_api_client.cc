@@ -1,6 +1,7 @@
 // The client's half of pipit/pipit.h.
 #include <chrono>
 
+#include "protocol/header_lines.h"
 #include "server/c_api/c_api.h"
 
 using namespace pipit;
@@ -143,11 +144,8 @@ int pipit_subscribe(pipit_client* client, pipit_str subject, pipit_str queue, pi
   if (client == nullptr) return invalid(err, __func__, kNullHandle);
   if (on_msg == nullptr) return invalid(err, __func__, kNullCallback);
   if (broken(subject) || broken(queue)) return invalid(err, __func__, kBroken);
-  auto sub = client->client->subscribe(view(subject), view(queue),
-                                       [on_msg, context](const MessageView& message) {
-                                         const pipit_msg msg = msg_of(message);
-                                         on_msg(context.get(), &msg);
-                                       });
+  auto sub =
+      client->client->subscribe(view(subject), view(queue), message_callback(on_msg, context));
   if (!sub.ok()) return fail(err, __func__, sub.error());
   *out = new pipit_sub{std::move(sub).value()};
   return 0;
@@ -238,6 +236,23 @@ int pipit_header(pipit_str headers, pipit_str name, pipit_str* value) {
   const auto found = message.header(view(name));
   *value = str(found.value_or(std::string_view()));
   return found.has_value() ? 1 : 0;
+}
+
+// The cursor is the position of the line break before the next header.
+int pipit_header_next(pipit_str headers, size_t* cursor, pipit_pair* out) {
+  if (cursor == nullptr || out == nullptr) return 0;
+  const std::string_view block = view(headers);
+  int found = 0;
+  while (found == 0 && *cursor < block.size()) {
+    const size_t begin = std::min(block.find("\r\n", *cursor), block.size());
+    *cursor = std::min(block.find("\r\n", begin + 2), block.size());
+    proto::for_each_header(block.substr(begin, *cursor - begin),
+                           [&](std::string_view name, std::string_view value) {
+                             *out = {str(name), str(value)};
+                             found = 1;
+                           });
+  }
+  return found;
 }
 
 pipit_str pipit_header_status(pipit_str headers) {

@@ -10,9 +10,7 @@
 using namespace pipit;
 using namespace pipit::c;
 
-namespace {
-
-void pass_status(pipit_on_status on_status, void* ctx, const ClientStatus& from) {
+void pipit::c::pass_status(pipit_on_status on_status, void* ctx, const ClientStatus& from) {
   pipit_status status{static_cast<int>(from.state),
                       from.lame_duck ? 1 : 0,
                       str(from.url),
@@ -28,6 +26,8 @@ void pass_status(pipit_on_status on_status, void* ctx, const ClientStatus& from)
          from.last_error);
   on_status(ctx, &status);
 }
+
+namespace {
 
 void read_reconnect_options(const pipit_connect_options& from, ConnectOptions& to) {
   to.randomize = from.no_randomize == 0;

@@ -75,3 +75,12 @@ int pipit_replay_then(pipit_client* client, pipit_str receiver, pipit_str stream
                 streams_of(client, timeout_ms)
                     .replay(view(receiver), view(stream), view(consumer), wanted, report));
 }
+
+int pipit_term(pipit_client* client, const pipit_msg* msg, pipit_str reason, pipit_error* err) {
+  if (msg == nullptr) return invalid(err, __func__, "the message is null");
+  if (const char* fault = fault_of(client, true, {msg->reply, reason}))
+    return invalid(err, __func__, fault);
+  MessageView message;
+  message.reply = view(msg->reply);
+  return answer(err, __func__, streams_of(client).term(message, view(reason)));
+}

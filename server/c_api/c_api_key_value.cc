@@ -111,6 +111,23 @@ WatchOptions watch_options(const pipit_watch_options* from, pipit_on_entry on_en
   return options;
 }
 
+int delete_key(const char* call, pipit_kv* kv, pipit_str key, int purge, uint64_t revision,
+               uint64_t* out, pipit_error* err) {
+  if (const char* fault = fault_of(kv, true, {key})) return invalid(err, call, fault);
+  return give(
+      err, call,
+      purge != 0 ? kv->bucket.purge(view(key), revision) : kv->bucket.erase(view(key), revision),
+      out);
+}
+
+int delete_key_then(const char* call, pipit_kv* kv, pipit_str key, int purge, uint64_t revision,
+                    pipit_on_revision on_done, const Context& context, pipit_error* err) {
+  if (const char* fault = fault_of(kv, on_done != nullptr, {key})) return invalid(err, call, fault);
+  return answer(err, call,
+                purge != 0 ? kv->bucket.purge(view(key), revision, reporting(on_done, context))
+                           : kv->bucket.erase(view(key), revision, reporting(on_done, context)));
+}
+
 }  // namespace
 
 int pipit_kv_create(pipit_client* client, const pipit_bucket_config* config, int64_t timeout_ms,
@@ -211,10 +228,12 @@ int pipit_kv_update(pipit_kv* kv, pipit_str key, pipit_str value, uint64_t revis
 }
 
 int pipit_kv_delete(pipit_kv* kv, pipit_str key, int purge, uint64_t* out, pipit_error* err) {
-  if (kv == nullptr) return invalid(err, __func__, kNullHandle);
-  if (broken(key)) return invalid(err, __func__, kBroken);
-  return give(err, __func__, purge != 0 ? kv->bucket.purge(view(key)) : kv->bucket.erase(view(key)),
-              out);
+  return delete_key(__func__, kv, key, purge, 0, out, err);
+}
+
+int pipit_kv_delete_revision(pipit_kv* kv, pipit_str key, int purge, uint64_t revision,
+                             uint64_t* out, pipit_error* err) {
+  return delete_key(__func__, kv, key, purge, revision, out, err);
 }
 
 int pipit_kv_keys(pipit_kv* kv, pipit_str pattern, pipit_on_entry on_entry, void* ctx,
@@ -314,12 +333,13 @@ int pipit_kv_update_then(pipit_kv* kv, pipit_str key, pipit_str value, uint64_t 
 
 int pipit_kv_delete_then(pipit_kv* kv, pipit_str key, int purge, pipit_on_revision on_done,
                          void* ctx, pipit_release release, pipit_error* err) {
-  const Context context(ctx, release);
-  if (const char* fault = fault_of(kv, on_done != nullptr, {key}))
-    return invalid(err, __func__, fault);
-  return answer(err, __func__,
-                purge != 0 ? kv->bucket.purge(view(key), 0, reporting(on_done, context))
-                           : kv->bucket.erase(view(key), 0, reporting(on_done, context)));
+  return delete_key_then(__func__, kv, key, purge, 0, on_done, Context(ctx, release), err);
+}
+
+int pipit_kv_delete_revision_then(pipit_kv* kv, pipit_str key, int purge, uint64_t revision,
+                                  pipit_on_revision on_done, void* ctx, pipit_release release,
+                                  pipit_error* err) {
+  return delete_key_then(__func__, kv, key, purge, revision, on_done, Context(ctx, release), err);
 }
 
 int pipit_kv_keys_then(pipit_kv* kv, pipit_str pattern, pipit_on_entries on_done, void* ctx,

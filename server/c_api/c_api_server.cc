@@ -1,4 +1,5 @@
 // The server's half of pipit/pipit.h.
+#include <charconv>
 #include <cstdio>
 #include <optional>
 #include <vector>
@@ -110,6 +111,21 @@ const pipit_part* handle_of(const PartType* part) {
   return reinterpret_cast<const pipit_part*>(part);
 }
 
+std::optional<int> port_by_name(const Server& server, std::string_view name) {
+  if (name == "client") return server.client_port();
+  if (name == "websocket") return server.websocket_port();
+  if (name == "mqtt") return server.mqtt_port();
+  if (name == "leafnode") return server.leafnode_port();
+  if (name == "monitor") return server.monitor_port();
+  constexpr std::string_view kListeners = "listeners.";
+  if (!name.starts_with(kListeners)) return std::nullopt;
+  size_t index = 0;
+  const char* const end = name.data() + name.size();
+  const auto parsed = std::from_chars(name.data() + kListeners.size(), end, index);
+  if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
+  return server.listener_port(index);
+}
+
 // parse_options() or load_options().
 using ReadConfig = Result<Options> (*)(std::string_view);
 
@@ -162,6 +178,27 @@ using namespace pipit;
 using namespace pipit::c;
 
 uint32_t pipit_abi(void) { return PIPIT_ABI; }
+uint32_t pipit_version_number(void) { return PIPIT_VERSION_NUMBER; }
+
+const char* pipit_strerror(int code) {
+  static constexpr const char* kNames[] = {"PIPIT_OK",
+                                           "PIPIT_INVALID_ARGUMENT",
+                                           "PIPIT_INVALID_CONFIG",
+                                           "PIPIT_NOT_BUILT",
+                                           "PIPIT_ADDRESS",
+                                           "PIPIT_IO",
+                                           "PIPIT_CLOSED",
+                                           "PIPIT_EXHAUSTED",
+                                           "PIPIT_DENIED",
+                                           "PIPIT_SLOW_CONSUMER",
+                                           "PIPIT_NO_RESPONDERS",
+                                           "PIPIT_TIMEOUT",
+                                           "PIPIT_NOT_FOUND",
+                                           "PIPIT_CONFLICT",
+                                           "PIPIT_REFUSED"};
+  static_assert(std::size(kNames) == PIPIT_REFUSED + 1);
+  return code >= 0 && code <= PIPIT_REFUSED ? kNames[code] : "unknown error code";
+}
 
 int pipit_config_check(pipit_str config, pipit_error* err) {
   if (broken(config)) return invalid(err, __func__, kBroken);
@@ -252,6 +289,26 @@ uint16_t pipit_server_monitor_port(const pipit_server* server) {
 uint16_t pipit_server_leafnode_port(const pipit_server* server) {
   return server == nullptr ? uint16_t{0} : static_cast<uint16_t>(server->server->leafnode_port());
 }
+
+int pipit_server_port(const pipit_server* server, pipit_str name, uint16_t* out, pipit_error* err) {
+  if (out == nullptr) return invalid(err, __func__, kNullOut);
+  *out = 0;
+  if (const char* fault = fault_of(server, true, {name})) return invalid(err, __func__, fault);
+  const std::optional<int> port = port_by_name(*server->server, view(name));
+  if (!port)
+    return fail(
+        err, __func__,
+        {Errc::invalid_argument, 0, __func__, "unknown port \"" + std::string(view(name)) + '"'});
+  *out = static_cast<uint16_t>(*port);
+  return 0;
+}
+
+int pipit_server_disconnect(pipit_server* server, uint64_t cid, pipit_error* err) {
+  if (server == nullptr) return invalid(err, __func__, kNullHandle);
+  server->server->disconnect(cid);
+  return 0;
+}
+
 int pipit_server_leafnodes(pipit_server* server, pipit_on_leafnodes done, void* ctx,
                            pipit_release release, pipit_error* err) {
   const Context context(ctx, release);

@@ -16,8 +16,6 @@ using namespace pipit::c;
 
 namespace {
 
-constexpr const char* kNoKind = "a number that none of its enum has";
-
 static_assert(static_cast<int>(Errc::refused) == PIPIT_REFUSED);
 static_assert(static_cast<int>(Retention::workqueue) == PIPIT_RETAIN_WORKQUEUE);
 static_assert(static_cast<int>(StorageType::memory) == PIPIT_STORAGE_MEMORY);
@@ -40,9 +38,9 @@ const char* read_config(const pipit_stream_config& from, StreamConfig& config) {
   if (broken(from.name) || broken(from.description) || broken(from.more) ||
       any_broken(from.subjects, from.subject_count))
     return kBroken;
-  if (from.retention < 0 || from.retention > PIPIT_RETAIN_WORKQUEUE || from.storage < 0 ||
-      from.storage > PIPIT_STORAGE_MEMORY)
-    return kNoKind;
+  if (from.retention < 0 || from.retention > PIPIT_RETAIN_WORKQUEUE)
+    return "invalid value for `retention`";
+  if (from.storage < 0 || from.storage > PIPIT_STORAGE_MEMORY) return "invalid value for `storage`";
   config.name = view(from.name);
   config.subjects = strings(from.subjects, from.subject_count);
   config.description = view(from.description);
@@ -71,9 +69,10 @@ const char* read_config(pipit_str stream, const pipit_consumer_config& from,
   if (broken(stream) || broken(from.name) || broken(from.more) ||
       any_broken(from.filter_subjects, from.filter_count))
     return kBroken;
-  if (from.deliver < 0 || from.deliver > PIPIT_DELIVER_LAST_PER_SUBJECT || from.ack_policy < 0 ||
-      from.ack_policy > PIPIT_ACK_ALL_BEFORE)
-    return kNoKind;
+  if (from.deliver < 0 || from.deliver > PIPIT_DELIVER_LAST_PER_SUBJECT)
+    return "invalid value for `deliver`";
+  if (from.ack_policy < 0 || from.ack_policy > PIPIT_ACK_ALL_BEFORE)
+    return "invalid value for `ack_policy`";
   config.name = view(from.name);
   config.filter_subjects = strings(from.filter_subjects, from.filter_count);
   config.deliver = static_cast<DeliverFrom>(from.deliver);
@@ -164,10 +163,7 @@ int consume(const char* call, pipit_client* client, pipit_str stream, pipit_str 
   if (broken(stream) || broken(name)) return invalid(err, call, kBroken);
   auto sub = streams_of(client).consume(view(stream), view(name),
                                         {options.max_messages, end_callback(on_end, context, call)},
-                                        [on_msg, context](const MessageView& message) {
-                                          const pipit_msg msg = msg_of(message);
-                                          on_msg(context.get(), &msg);
-                                        });
+                                        message_callback(on_msg, context));
   if (!sub.ok()) return fail(err, call, sub.error());
   *out = new pipit_sub{std::move(sub).value()};
   return 0;
@@ -416,7 +412,7 @@ int pipit_ack(pipit_client* client, const pipit_msg* msg, int verdict, int64_t d
     case PIPIT_GIVE_UP:
       return answer(err, __func__, streams.term(message));
     default:
-      return invalid(err, __func__, kNoKind);
+      return invalid(err, __func__, "invalid value for `verdict`");
   }
 }
 

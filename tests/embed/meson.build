@@ -3,7 +3,7 @@ add_languages('c', native: false)
 c_options = ['c_std=c11', 'warning_level=3', 'werror=true']
 c_tests = {'c_api_test': ['fast', 'threads'], 'c_sync_test': ['fast', 'threads'], 'c_wrong_use_test': ['fast']}
 if get_option('jetstream')
-  c_tests += {'c_callbacks_test': ['fast'], 'c_streams_test': ['fast', 'threads']}
+  c_tests += {'c_callbacks_test': ['fast'], 'c_options_test': ['fast', 'threads'], 'c_streams_test': ['fast', 'threads']}
 endif
 foreach name, suites : c_tests
   test('C interface, ' + name, executable(name, name + '.c', dependencies: [server, threads],
@@ -11,7 +11,7 @@ foreach name, suites : c_tests
     suite: suites + 'quick', timeout: 60)
 endforeach
 if is_variable('pipit_shared') and not sanitized
-  test('C interface, ctypes', python, args: [files('ctypes_test.py'), pipit_shared],
+  test('C interface, ctypes', python, args: [files('ctypes_test.py'), get_variable('pipit_c', pipit_shared)],
     env: {'PYTHONDONTWRITEBYTECODE': '1'}, suite: 'fast', protocol: 'tap', timeout: 60)
   if host_machine.system() == 'linux' and standard_library == 'stdc++' and not meson.is_cross_build()
     test('foreign hosts', python, args: [files('foreign_hosts_test.py'), pipit_shared],

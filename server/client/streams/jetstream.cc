@@ -210,6 +210,23 @@ Result<void> JetStream::delete_message(std::string_view stream, uint64_t seq,
                    std::move(on_deleted), kWhere);
 }
 
+Result<void> JetStream::request(std::string_view api, std::string_view json,
+                                OnResult<std::string> on_response) noexcept {
+  constexpr const char* kWhere = "JetStream::request";
+  if (api.starts_with('$'))
+    return Error{Errc::invalid_argument, 0, kWhere,
+                 "pass the subject without the API prefix, such as STREAM.NAMES"};
+  if (api.starts_with("DIRECT.GET.") || api.starts_with("CONSUMER.MSG.NEXT."))
+    return Error{Errc::invalid_argument, 0, kWhere,
+                 naming_subject("this API returns messages instead of JSON", api)};
+  const auto read = [](std::string_view body, const char* where) -> Result<std::string> {
+    PIPIT_TRY(read_success(body, where));
+    return std::string(body);
+  };
+  return ask<std::string>(*this, {std::string(api), std::string(json)}, timeout_, read,
+                          std::move(on_response), kWhere);
+}
+
 // -- Dead letters
 
 Result<void> JetStream::replay(std::string_view receiver, std::string_view stream,

@@ -63,6 +63,11 @@ Result<void> JetStream::delete_message(std::string_view stream, uint64_t seq) no
       *link_, timeout_, "JetStream::delete_message",
       [&](auto then) { return delete_message(stream, seq, std::move(then)); }, stream);
 }
+Result<std::string> JetStream::request(std::string_view api, std::string_view json) noexcept {
+  return wait_for<std::string>(
+      *link_, timeout_, "JetStream::request",
+      [&](auto then) { return request(api, json, std::move(then)); }, api);
+}
 Result<StreamInfo> JetStream::create_stream(const StreamConfig& config) noexcept {
   return wait_for<StreamInfo>(
       *link_, timeout_, "JetStream::create_stream",

@@ -493,6 +493,13 @@ class PIPIT_API JetStream {
   Result<void> delete_consumer(std::string_view stream, std::string_view name,
                                OnResult<void> on_deleted) noexcept;
 
+  // Sends any request of the JetStream API, and returns the JSON of its response. `api` is the subject
+  // after "$JS.API.", such as "CONSUMER.PAUSE.ORDERS.worker"; the domain or API prefix applies. An error
+  // response becomes an Error. Pull requests and direct gets are rejected, because they return messages.
+  Result<std::string> request(std::string_view api, std::string_view json = {}) noexcept;
+  Result<void> request(std::string_view api, std::string_view json,
+                       OnResult<std::string> on_response) noexcept;
+
  private:
   friend class KeyValue;
   friend class ObjectStore;

@@ -3,6 +3,9 @@
  * This includes the whole C interface. Each part names the C++ headers that describe the guarantees
  * of its calls in detail.
  *
+ * ABI.       A program linked to libpipit-c.so.1 runs with every later release. Structs, enum values and
+ *            PIPIT_ABI never change. Enums may gain values, so tolerate unknown ones. Do not pass
+ *            handles between libpipit-c and libpipit.
  * Threads.   [any]: any thread. [owner]: the thread that opened the server. [client]: any thread,
  *            until the client is closed; the call may wait while the queue of the client is full,
  *            see "Queue" in client.h. [callback]: only in the callback that got the argument.
@@ -14,8 +17,13 @@
  *            over.
  * Contexts.  Each `ctx` parameter comes with a `release` callback, which may be null. Pipit calls
  *            it exactly once, when it no longer needs `ctx`: before the call returns if the call
- *            fails, otherwise later, and perhaps on another thread. `release` must not call Pipit.
+ *            fails, otherwise later, and perhaps on another thread.
  *            When pipit_sub_close() or pipit_client_close() has waited, its contexts are released.
+ *            The `release` of a client's callback may close or free handles, except servers. It must
+ *            make no other call. The `release` of a payload or of a server's callback must not call
+ *            Pipit at all.
+ * Timeouts.  A negative timeout means 0; use PIPIT_FOREVER to wait without a limit. A call that returns
+ *            PIPIT_TIMEOUT may still take effect.
  * Callbacks. They run on a thread of the server. They must not block, throw an exception or call
  *            longjmp.
  * Waiting.   A call with "_then" does the same as the one without, and does not wait: use it in
@@ -33,7 +41,7 @@
 #include <pipit/pipit_object_store.h>
 #include <pipit/pipit_service.h>
 
-/* -- Other names -- */
+/* -- Other names. This list is closed, because bindings cannot see macros. -- */
 
 #define pipit_server_stop_async pipit_server_stop_then
 #define pipit_connect_async pipit_connect_then

@@ -10,8 +10,10 @@
 extern "C" {
 #endif
 
-/* The version of this interface. pipit_server_open() compares it with that of the library. */
+/* The version of this interface, which later releases keep. pipit_server_open() checks it. */
 #define PIPIT_ABI 1u
+/* The longest timeout. Pipit limits each wait to one year. */
+#define PIPIT_FOREVER INT64_MAX
 
 enum pipit_code {
   PIPIT_OK = 0,
@@ -49,9 +51,11 @@ typedef struct {
 } pipit_pair;
 
 typedef struct {
-  uint16_t code;     /* enum pipit_code */
-  int32_t sys_errno; /* errno of the system, or the err_code of an error of JetStream; else 0 */
-  char text[500];    /* ends with a zero */
+  uint16_t code; /* enum pipit_code */
+  /* JetStream's err_code for PIPIT_NOT_FOUND, PIPIT_CONFLICT, PIPIT_REFUSED and PIPIT_NOT_BUILT.
+   * The system's errno for all other codes. 0 if the error has no such number. */
+  int32_t sys_errno;
+  char text[500]; /* ends with a zero */
 } pipit_error;
 
 /* Valid until the callback returns that gets it. For publishing, set `own` to null. */
@@ -179,6 +183,10 @@ PIPIT_API void pipit_answer_free(pipit_answer* answer);
 
 /* [any] The PIPIT_ABI of the header that the library was built with. */
 PIPIT_API uint32_t pipit_abi(void);
+/* [any] The PIPIT_VERSION_NUMBER of the loaded library. */
+PIPIT_API uint32_t pipit_version_number(void);
+/* [any] The name of an error code, such as "PIPIT_TIMEOUT". The string is static, and never null. */
+PIPIT_API const char* pipit_strerror(int code);
 /* [any] Checks the text of a nats-server configuration. Opens no port and no store. */
 PIPIT_API int pipit_config_check(pipit_str config, pipit_error* err);
 
@@ -226,7 +234,8 @@ PIPIT_API int pipit_server_stop(pipit_server* server, pipit_error* err);
 /* [any] Server::stop(done): does not wait, and calls `done` when the server has stopped. */
 PIPIT_API int pipit_server_stop_then(pipit_server* server, pipit_on_done done, void* ctx,
                                      pipit_release release, pipit_error* err);
-/* [owner] Stops the server like ~Server(), and frees it. Not in a callback. Null is allowed. */
+/* [owner] Stops the server like ~Server(), and frees it. Not in a callback. Null is allowed.
+ * Any thread may close a server that runs on its own threads, once no other call uses the handle. */
 PIPIT_API void pipit_server_close(pipit_server* server);
 
 /* [any] The open ports. 0: this port is off, or `server` is null. */
@@ -235,6 +244,12 @@ PIPIT_API uint16_t pipit_server_websocket_port(const pipit_server* server);
 PIPIT_API uint16_t pipit_server_monitor_port(const pipit_server* server);
 PIPIT_API uint16_t pipit_server_leafnode_port(const pipit_server* server);
 PIPIT_API pipit_str pipit_server_id(const pipit_server* server);
+/* [any] Gets a port by name: "client", "websocket", "mqtt", "leafnode", "monitor", or "listeners.0" for
+ * the first entry of `listeners`. *out is 0 if that port is not open. */
+PIPIT_API int pipit_server_port(const pipit_server* server, pipit_str name, uint16_t* out,
+                                pipit_error* err);
+/* [any] Starts to close the connection `cid`, if it exists. Clients may reconnect, so refuse their next login. */
+PIPIT_API int pipit_server_disconnect(pipit_server* server, uint64_t cid, pipit_error* err);
 
 /* A connection to another server as leaf node or hub, or a remote that has none. */
 typedef struct {
@@ -385,7 +400,53 @@ PIPIT_API int pipit_connect_url_then(uint32_t abi, pipit_str urls,
 PIPIT_API int pipit_client_status(const pipit_client* client, pipit_on_status on_status, void* ctx,
                                   pipit_error* err);
 
+/* -- Options -- */
+
+/* Named settings for the calls that take them. Such a call copies what it needs, accepts null, and returns
+ * PIPIT_INVALID_ARGUMENT with the name of an option that it does not know or whose value is invalid.
+ * Do not change options while another thread uses them. */
+typedef struct pipit_options pipit_options;
+PIPIT_API pipit_options* pipit_options_new(void);
+PIPIT_API void pipit_options_free(pipit_options* options);
+/* Numbers are decimal, and booleans are "true" or "false". Setting a name again replaces its value, or
+ * appends an item if the option is a list. */
+PIPIT_API int pipit_options_set(pipit_options* options, pipit_str name, pipit_str value,
+                                pipit_error* err);
+
+/* As ConnectOptions::get_login; it may block. It sets "user", "password", "token", "nkey" or "credentials_text"
+ * in `login`, which Pipit owns, and returns 0. Any other result fails this connection attempt. */
+typedef int (*pipit_on_credentials)(void* ctx, pipit_options* login);
+/* Each sets one callback. `ctx` is released when the options, and everything created with them, are freed. */
+PIPIT_API int pipit_options_on_error(pipit_options* options, pipit_on_error on_error, void* ctx,
+                                     pipit_release release, pipit_error* err);
+PIPIT_API int pipit_options_on_end(pipit_options* options, pipit_on_end on_end, void* ctx,
+                                   pipit_release release, pipit_error* err);
+PIPIT_API int pipit_options_on_status(pipit_options* options, pipit_on_status on_status, void* ctx,
+                                      pipit_release release, pipit_error* err);
+PIPIT_API int pipit_options_on_credentials(pipit_options* options,
+                                           pipit_on_credentials on_credentials, void* ctx,
+                                           pipit_release release, pipit_error* err);
+
 /* -- Clients of both kinds -- */
+
+/* [any] Creates an in-process client of `server`, or a socket client if `server` is null. The options
+ * correspond to the fields of ClientOptions and ConnectOptions; [] marks lists.
+ *
+ * Both:       name, echo, user, password, token, jetstream.domain, jetstream.api_prefix, on_error
+ * In-process: account, slow_consumer[] (a subject and an action, such as "price.* keep_newest")
+ * Socket:     url (required; commas separate several), nkey, credentials, inbox_prefix, timeout_ms,
+ *             randomize, ignore_discovered_servers, retry_on_failed_connect, max_reconnects,
+ *             max_refused_logins, reconnect_wait_ms, reconnect_jitter_ms, reconnect_jitter_tls_ms,
+ *             reconnect_buffer, ping_interval_ms, max_pings_out, max_pending, max_control_line,
+ *             tls.enabled, tls.ca_file, tls.cert_file[], tls.key_file[], tls.handshake_first,
+ *             tls.insecure, tls.timeout_ms, tls.min_version, tls.cipher_suites[],
+ *             tls.curve_preferences[], tls.pinned_certs[], on_status, on_credentials */
+PIPIT_API int pipit_client_open(pipit_server* server, const pipit_options* options,
+                                pipit_client** out, pipit_error* err);
+/* [any] If `server` stops first, `on_done` is not called. */
+PIPIT_API int pipit_client_open_then(pipit_server* server, const pipit_options* options,
+                                     pipit_on_client on_done, void* ctx, pipit_release release,
+                                     pipit_error* err);
 
 /* [client] Client::drain(). The handle still has to be freed. */
 PIPIT_API int pipit_client_drain(pipit_client* client, int64_t timeout_ms, pipit_error* err);
@@ -481,6 +542,9 @@ PIPIT_API void pipit_kept_free(pipit_kept* kept);
 
 /* Returns 1 and sets *value to the value of the first header `name`; returns 0 if it is missing. */
 PIPIT_API int pipit_header(pipit_str headers, pipit_str name, pipit_str* value);
+/* Iterates over all headers in order; start with *cursor = 0. Returns 1 and points *out into `headers`,
+ * or returns 0 at the end. */
+PIPIT_API int pipit_header_next(pipit_str headers, size_t* cursor, pipit_pair* out);
 /* The status in the first line of the headers, such as "503". Most messages have none. */
 PIPIT_API pipit_str pipit_header_status(pipit_str headers);
 /* Adds a header to those in `buffer`, which have *len bytes; start with *len = 0. After an error

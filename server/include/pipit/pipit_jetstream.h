@@ -18,6 +18,14 @@ extern "C" {
 PIPIT_API int pipit_client_in_domain(pipit_client* client, pipit_str domain, pipit_client** out,
                                      pipit_error* err);
 
+/* [client] JetStream::request(): sends `json` to any JetStream API, such as "CONSUMER.INFO.ORDERS.worker".
+ * The payload of the result is the JSON response; free *out with pipit_kept_free(). */
+PIPIT_API int pipit_jetstream_request(pipit_client* client, pipit_str api, pipit_str json,
+                                      int64_t timeout_ms, pipit_kept** out, pipit_error* err);
+PIPIT_API int pipit_jetstream_request_then(pipit_client* client, pipit_str api, pipit_str json,
+                                           int64_t timeout_ms, pipit_on_reply on_done, void* ctx,
+                                           pipit_release release, pipit_error* err);
+
 enum pipit_retention { PIPIT_RETAIN_LIMITS, PIPIT_RETAIN_INTEREST, PIPIT_RETAIN_WORKQUEUE };
 enum pipit_storage { PIPIT_STORAGE_FILE, PIPIT_STORAGE_MEMORY };
 
@@ -173,6 +181,24 @@ PIPIT_API int pipit_consumer_consume_with(pipit_client* client, pipit_str stream
                                           pipit_on_end on_end, void* ctx, pipit_release release,
                                           pipit_sub** out, pipit_error* err);
 
+/* [client] JetStream::work(): runs `on_job` on worker threads, where it may block. It ends each job with
+ * pipit_ack() or pipit_term(). This call does not wait. Options: concurrency, keep_alive, on_end. */
+PIPIT_API int pipit_consumer_work(pipit_client* client, pipit_str stream, pipit_str name,
+                                  const pipit_options* options, pipit_on_msg on_job, void* ctx,
+                                  pipit_release release, pipit_sub** out, pipit_error* err);
+/* [client] JetStream::read_ordered(): delivers a stream's messages once and in order, without
+ * acknowledgements. Options: filter_subjects (a list), start_seq, start_time_ns, headers_only, on_end, and
+ * deliver_policy ("all", "last", "new", "by_start_sequence", "by_start_time" or "last_per_subject"). */
+PIPIT_API int pipit_stream_read_ordered(pipit_client* client, pipit_str stream,
+                                        const pipit_options* options, int64_t timeout_ms,
+                                        pipit_on_msg on_msg, void* ctx, pipit_release release,
+                                        pipit_sub** out, pipit_error* err);
+/* [client] Calls `on_done` before the first message. */
+PIPIT_API int pipit_stream_read_ordered_then(pipit_client* client, pipit_str stream,
+                                             const pipit_options* options, int64_t timeout_ms,
+                                             pipit_on_msg on_msg, pipit_on_sub on_done, void* ctx,
+                                             pipit_release release, pipit_error* err);
+
 /* The kinds of acknowledgement. */
 enum pipit_verdict {
   PIPIT_DONE,        /* the work is done */
@@ -187,6 +213,9 @@ enum pipit_verdict {
 /* [client] Acknowledges a message of a consumer. `verdict`: see enum pipit_verdict. */
 PIPIT_API int pipit_ack(pipit_client* client, const pipit_msg* msg, int verdict, int64_t delay_ns,
                         pipit_error* err);
+/* [client] Stops redelivery like PIPIT_TERM, with a reason for the advisory and the dead letter. */
+PIPIT_API int pipit_term(pipit_client* client, const pipit_msg* msg, pipit_str reason,
+                         pipit_error* err);
 /* [client] Acknowledges a message by PIPIT_DONE, and returns when that is stored. */
 PIPIT_API int pipit_ack_wait(pipit_client* client, const pipit_msg* msg, int64_t timeout_ms,
                              pipit_error* err);

@@ -64,6 +64,9 @@ PIPIT_API int pipit_kv_update(pipit_kv* kv, pipit_str key, pipit_str value, uint
 /* Deletes a key and, if `purge` is not 0, its earlier values. */
 PIPIT_API int pipit_kv_delete(pipit_kv* kv, pipit_str key, int purge, uint64_t* out,
                               pipit_error* err);
+/* Deletes the key only if `revision` is its latest one; otherwise PIPIT_CONFLICT. 0 matches any revision. */
+PIPIT_API int pipit_kv_delete_revision(pipit_kv* kv, pipit_str key, int purge, uint64_t revision,
+                                       uint64_t* out, pipit_error* err);
 /* If `code` is 0, `entry` is the value. Otherwise `code` is the error, and `entry` is null. */
 typedef void (*pipit_on_value)(void* ctx, int code, const pipit_entry* entry);
 /* If `code` is 0, the value is stored. */
@@ -117,6 +120,9 @@ PIPIT_API int pipit_kv_update_then(pipit_kv* kv, pipit_str key, pipit_str value,
 PIPIT_API int pipit_kv_delete_then(pipit_kv* kv, pipit_str key, int purge,
                                    pipit_on_revision on_done, void* ctx, pipit_release release,
                                    pipit_error* err);
+PIPIT_API int pipit_kv_delete_revision_then(pipit_kv* kv, pipit_str key, int purge,
+                                            uint64_t revision, pipit_on_revision on_done, void* ctx,
+                                            pipit_release release, pipit_error* err);
 PIPIT_API int pipit_kv_keys_then(pipit_kv* kv, pipit_str pattern, pipit_on_entries on_done,
                                  void* ctx, pipit_release release, pipit_error* err);
 PIPIT_API int pipit_kv_history_then(pipit_kv* kv, pipit_str key, pipit_on_entries on_done,
