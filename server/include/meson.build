@@ -2,9 +2,9 @@
 # meson that has Pipit as a subproject find them. `default_library` says which of the two libraries.
 pkgconfig = import('pkgconfig')
 
-# Before 1.0 a minor version may change the layout of public types, so programs keep the library of their own.
+# A minor version may change the layout of public C++ types, so programs keep the library of their own.
 numbers = meson.project_version().split('.')
-soversion = numbers[0] == '0' ? '0.' + numbers[1] : numbers[0]
+soversion = numbers[0] + '.' + numbers[1]
 
 library_parts = [protocol_lib, protocol_cold_lib, platform_libs, transport_lib, transport_cold_lib, ws_lane_lib,
                  router_lib, server_libs, tls_of_library_lib]
@@ -17,12 +17,22 @@ if get_option('default_library') != 'shared'
 endif
 if get_option('default_library') != 'static'
   exports = []
+  exports_map = configure_file(input: 'exports.map', output: 'libpipit.map', configuration: {'SOVERSION': soversion})
   if host_machine.system() not in ['darwin', 'windows']
     # dlclose() must not unmap it: a thread that looks up a name can outlive its server.
-    exports = ['-Wl,--version-script=' + meson.current_source_dir() / 'exports.map', '-Wl,-z,nodelete']
+    exports = ['-Wl,--version-script=' + meson.current_build_dir() / 'libpipit.map', '-Wl,-z,nodelete']
+    # The same objects with only the C interface, whose ABI is stable.
+    pipit_c = shared_library('pipit-c', link_whole: library_parts, dependencies: library_needs,
+      link_args: fold_code + pack_relocations + [drop_unused, '-Wl,-z,nodelete',
+        '-Wl,--version-script=' + meson.current_source_dir() / 'exports_c.map'],
+      link_depends: 'exports_c.map', soversion: '1', install: true)
+    meson.override_dependency('pipit-c', declare_dependency(link_with: pipit_c,
+      include_directories: public_headers, version: meson.project_version()))
+    pkgconfig.generate(filebase: 'pipit-c', name: 'pipit-c',
+      description: 'The C interface of Pipit, with a stable ABI', libraries: ['-L${libdir}', '-lpipit-c'])
   endif
   pipit_shared = shared_library('pipit', link_whole: library_parts, dependencies: library_needs,
-    link_args: fold_code + pack_relocations + exports, link_depends: 'exports.map',
+    link_args: fold_code + pack_relocations + exports, link_depends: exports_map,
     version: meson.project_version(), soversion: soversion, install: true)
   pipit_library = pipit_shared
   if windows

@@ -24,7 +24,7 @@ HERE = Path(__file__).parent
 OF_THE_TOOLCHAIN = re.compile(r"completed\.\d+$|__dso_handle$|__TMC_END__$|DW\.ref\.|_edata$|_end$|__bss_start$")
 # Whether this thread is in a callback, a reactor's turn or a job, of whichever server: no server could know that of another.
 OF_EACH_THREAD = {"pipit::CallbackScope::depth_", "pipit::ReactorThread::Working::depth_",
-                  "pipit::JobScope::current_"}
+                  "pipit::JobScope::current_", "pipit::PriorityScope::active_"}
 # The call that this thread is beginning, and the error of the C callback that it runs.
 OF_EACH_THREAD |= {"pipit::(anonymous namespace)::current_cancellation", "pipit::c::CallbackCode::current_"}
 # Whether this thread is destroying a callback, of whichever client.
@@ -36,7 +36,7 @@ OF_EACH_THREAD |= {"pipit::js::store::ReadMeter::is_background"}
 # which threads run reactors.
 OF_THE_PROCESS = re.compile(r"pipit::(ReactorThread::marks_|js::store::ReadMeter::observer|net::\(anonymous namespace\)::"
                             r"(alarms\(\)::alarms|mapped_slabs|reserved_descriptors\(\)::count))$")
-EXPORTED = re.compile(r"pipit(_|::)")
+EXPORTED = re.compile(r"pipit(_|::)|PIPIT_CXX_\d")
 
 
 class Installed:
@@ -52,7 +52,7 @@ class Installed:
         for name in ("bin/pipit", "share/man/man1/pipit.1", "include/pipit/server.h"):
             found = list(self.prefix.glob(name + "*"))
             assert found, f"{name} is not installed"
-        # Before 1.0 each minor version has a soname and a package of its own, and leaves the files of others alone.
+        # Each minor version has a soname and a package of its own, and leaves the files of others alone.
         minor = run("pkg-config", "--modversion", "pipit", env=self.environment).rpartition(".")[0]
         for name in (f"libpipit.so.{minor}", "libpipit.a", "pkgconfig/pipit.pc", "cmake/pipit/pipitConfig.cmake"):
             assert (self.lib / name).exists(), f"{name} is not installed"
@@ -135,6 +135,19 @@ def by_pkg_config(installed, folder, static, compiler=("c++", "-std=c++20"), pro
 def in_c_by_pkg_config(installed, folder, static):
     by_pkg_config(installed, folder, static, ("cc", "-std=c11", "-Wall", "-Wextra", "-Wpedantic",
                                               "-Werror"), "program.c")
+
+
+def with_the_c_library(installed, source_root, folder):
+    shutil.copytree(HERE / "c_project", folder)
+    example = shutil.copy(source_root / "docs/examples/jobs.c", folder)
+    flags = shlex.split(run("pkg-config", "--cflags", "--libs", "pipit-c", env=installed.environment))
+    run("cc", "-std=c11", "-Wall", "-Wextra", "-Wpedantic", "-Werror", example, "-o", folder / "jobs", *flags)
+    run("cmake", "-G", "Ninja", "-S", folder, "-B", folder / "build", f"-DCMAKE_PREFIX_PATH={installed.prefix}")
+    run("cmake", "--build", folder / "build")
+    for program in (folder / "jobs", folder / "build/jobs"):
+        assert re.findall(r"\[(libpipit.*)\]", run("readelf", "-d", program)) == ["libpipit-c.so.1"]
+        said = run(program, env=installed.environment)
+        assert said == "sent to ann\nsent to bob\nsent to eve\n", said
 
 
 def with_few_fields(installed):
@@ -240,6 +253,8 @@ def main():
                 place = folder / f"{how.__name__}_{kind}"
                 steps.append((f"a program is built {how.__name__.replace('_', ' ')}, {kind}",
                               lambda how=how, place=place, static=static: how(installed, place, static)))
+        steps.append(("the C example runs with libpipit-c, found by pkg-config and by CMake",
+                      lambda: with_the_c_library(installed, source_root, folder / "c")))
         steps.append(("a program that sets few fields compiles without a warning", lambda: with_few_fields(installed)))
         steps.append(("the program in the README does what it says, compiled as shown there",
                       lambda: as_the_readme_shows(installed, source_root, folder / "readme")))

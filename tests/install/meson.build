@@ -14,7 +14,7 @@ if get_option('default_library') == 'both'
   foreach name, more : {'consumers': [], 'consumers of the source': ['source']}
     test(name, python, suite: more == [] ? 'install' : ['install', 'deep'], protocol: 'tap', timeout: 600, priority: 1,
       env: {'PYTHONPATH': meson.project_source_root(), 'PYTHONDONTWRITEBYTECODE': '1'},
-      depends: [pipit, pipit_shared, pipit_static],
+      depends: [pipit, pipit_shared, pipit_static, get_variable('pipit_c', [])],
       args: [files('consumers_test.py'), meson.project_source_root(), meson.project_build_root(), more])
   endforeach
 endif

@@ -32,3 +32,8 @@ foreach program : programs
       dependencies: [server, threads], override_options: light + c_options, link_language: 'cpp'),
     suite: 'fast', timeout: 60)
 endforeach
+
+if is_variable('pipit_c') and not sanitized and not meson.is_cross_build()
+  test('released C ABI', python, args: [files('c_abi_test.py'), pipit_c], env: python_env,
+    suite: 'process', protocol: 'tap', timeout: 180)
+endif

@@ -1,0 +1,6 @@
+# A C program that uses the installed libpipit-c, without a C++ compiler.
+cmake_minimum_required(VERSION 3.16)
+project(jobs C)
+find_package(pipit REQUIRED)
+add_executable(jobs jobs.c)
+target_link_libraries(jobs PRIVATE pipit::c)

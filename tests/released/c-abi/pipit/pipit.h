@@ -1,0 +1,53 @@
+/* Recorded by c_abi_test.py. Do not edit. */
+/* clang-format off */
+#pragma once
+#include <pipit/pipit_core.h>
+#include <pipit/pipit_jetstream.h>
+#include <pipit/pipit_key_value.h>
+#include <pipit/pipit_object_store.h>
+#include <pipit/pipit_service.h>
+#define pipit_server_stop_async pipit_server_stop_then
+#define pipit_connect_async pipit_connect_then
+#define pipit_connect_with_on_error_async pipit_connect_with_on_error_then
+#define pipit_sub_drain_async pipit_sub_drain_then
+#define pipit_flush_async pipit_flush_then
+#define pipit_stream_publish_async pipit_stream_publish_then
+#define pipit_stream_create_async pipit_stream_create_then
+#define pipit_consumer_create_async pipit_consumer_create_then
+#define pipit_stream_get_async pipit_stream_get_then
+#define pipit_stream_update_async pipit_stream_update_then
+#define pipit_stream_list_async pipit_stream_list_then
+#define pipit_stream_delete_async pipit_stream_delete_then
+#define pipit_stream_purge_async pipit_stream_purge_then
+#define pipit_stream_message_async pipit_stream_message_then
+#define pipit_consumer_get_async pipit_consumer_get_then
+#define pipit_consumer_list_async pipit_consumer_list_then
+#define pipit_consumer_delete_async pipit_consumer_delete_then
+#define pipit_consumer_fetch_async pipit_consumer_fetch_then
+#define pipit_replay_async pipit_replay_then
+#define pipit_ack_wait_async pipit_ack_wait_then
+#define pipit_kv_create_async pipit_kv_create_then
+#define pipit_kv_get_async pipit_kv_get_then
+#define pipit_kv_put_async pipit_kv_put_then
+#define pipit_kv_open_async pipit_kv_open_then
+#define pipit_kv_delete_bucket_async pipit_kv_delete_bucket_then
+#define pipit_kv_get_revision_async pipit_kv_get_revision_then
+#define pipit_kv_create_key_async pipit_kv_create_key_then
+#define pipit_kv_update_async pipit_kv_update_then
+#define pipit_kv_delete_async pipit_kv_delete_then
+#define pipit_kv_keys_async pipit_kv_keys_then
+#define pipit_kv_history_async pipit_kv_history_then
+#define pipit_kv_watch_async pipit_kv_watch_then
+#define pipit_obj_create_async pipit_obj_create_then
+#define pipit_obj_open_async pipit_obj_open_then
+#define pipit_obj_delete_store_async pipit_obj_delete_store_then
+#define pipit_obj_stores_async pipit_obj_stores_then
+#define pipit_obj_status_async pipit_obj_status_then
+#define pipit_obj_put_async pipit_obj_put_then
+#define pipit_obj_get_async pipit_obj_get_then
+#define pipit_obj_info_async pipit_obj_info_then
+#define pipit_obj_list_async pipit_obj_list_then
+#define pipit_obj_delete_async pipit_obj_delete_then
+#define pipit_obj_watch_async pipit_obj_watch_then
+#define pipit_service_drain_async pipit_service_drain_then
+#define pipit_sub_auto_unsubscribe pipit_sub_close_after

@@ -1,0 +1,13 @@
+/* Recorded by c_abi_test.py. Do not edit. */
+/* clang-format off */
+#pragma once
+#define PIPIT_VERSION_MAJOR 0
+#define PIPIT_VERSION_MINOR 4
+#define PIPIT_VERSION_PATCH 0
+#define PIPIT_VERSION_NUMBER \
+  (PIPIT_VERSION_MAJOR * 10000 + PIPIT_VERSION_MINOR * 100 + PIPIT_VERSION_PATCH)
+#define PIPIT_QUOTE_TOKEN(token) #token
+#define PIPIT_QUOTE(macro) PIPIT_QUOTE_TOKEN(macro)
+#define PIPIT_VERSION_STRING       \
+  PIPIT_QUOTE(PIPIT_VERSION_MAJOR) \
+  "." PIPIT_QUOTE(PIPIT_VERSION_MINOR) "." PIPIT_QUOTE(PIPIT_VERSION_PATCH)
