@@ -96,9 +96,9 @@ CallbackCode code_of(const Result<T>& result) {
   return CallbackCode(result.ok() ? nullptr : &result.error());
 }
 inline constexpr const char* kNullHandle = "a handle is null";
-inline constexpr const char* kNullOut = "the place for the result is null";
+inline constexpr const char* kNullOut = "the output pointer is null";
 inline constexpr const char* kNullCallback = "the callback is null";
-inline constexpr const char* kBroken = "a text has a length and no bytes";
+inline constexpr const char* kBroken = "a string or list has a length, but its data is null";
 
 // Null, or what is wrong with the arguments of a call that takes a callback.
 const char* fault_of(const void* handle, bool has_callback, std::initializer_list<pipit_str> texts);

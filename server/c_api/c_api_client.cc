@@ -14,7 +14,8 @@ const char* request_fault(const pipit_client* client, const pipit_msg* msg) {
   if (client == nullptr) return kNullHandle;
   if (msg == nullptr) return "the message is null";
   if (broken(*msg)) return kBroken;
-  return msg->reply.len > 0 ? "the inbox to reply to is not the caller's to choose" : nullptr;
+  return msg->reply.len > 0 ? "`reply` must be empty, because the client chooses the inbox"
+                            : nullptr;
 }
 
 // False: a text is broken.
@@ -155,7 +156,9 @@ void pipit_sub_close(pipit_sub* sub) { delete sub; }
 
 int pipit_sub_close_after(pipit_sub* sub, uint64_t count, pipit_error* err) {
   if (sub == nullptr) return invalid(err, __func__, kNullHandle);
-  if (count == 0) return invalid(err, __func__, "after none: close it instead");
+  if (count == 0)
+    return invalid(err, __func__,
+                   "`count` must be above 0; use pipit_sub_close() to unsubscribe now");
   sub->sub.close_after(count);
   return 0;
 }
@@ -219,7 +222,7 @@ int pipit_keep(const pipit_msg* msg, pipit_kept** out, pipit_error* err) {
   if (out == nullptr) return invalid(err, __func__, kNullOut);
   *out = nullptr;
   if (msg == nullptr || msg->own == nullptr)
-    return invalid(err, __func__, "not a message that a callback was given");
+    return invalid(err, __func__, "the message was not received from Pipit");
   *out = keep(static_cast<const MessageView*>(msg->own)->retain());
   return 0;
 }
@@ -265,14 +268,15 @@ int pipit_headers_add(char* buffer, size_t capacity, size_t* len, pipit_str name
                       pipit_error* err) {
   if (buffer == nullptr || len == nullptr) return invalid(err, __func__, "the buffer is null");
   if (broken(name) || broken(value)) return invalid(err, __func__, kBroken);
-  if (*len > capacity) return invalid(err, __func__, "the block is longer than its buffer");
+  if (*len > capacity) return invalid(err, __func__, "`*len` exceeds `capacity`");
   auto headers = Headers::parse({buffer, *len});
   if (!headers.ok()) return fail(err, __func__, headers.error());
   if (auto added = headers.value().add(view(name), view(value)); !added.ok())
     return fail(err, __func__, added.error());
   const std::string_view block = headers.value().block();
   if (block.size() > capacity)
-    return fail(err, __func__, {Errc::exhausted, 0, __func__, "no room for it in the buffer"});
+    return fail(err, __func__,
+                {Errc::exhausted, 0, __func__, "the buffer is too small for this header"});
   std::memcpy(buffer, block.data(), block.size());
   *len = block.size();
   return 0;

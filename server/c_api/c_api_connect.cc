@@ -50,7 +50,8 @@ Result<ConnectOptions> read_connect_options(uint32_t abi, pipit_str urls,
                                             const pipit_connect_options* given) {
   const pipit_connect_options from = given != nullptr ? *given : pipit_connect_options{};
   const Context context(from.ctx, from.release);
-  if (abi != PIPIT_ABI) return Error{Errc::not_built, 0, "", "the library has another PIPIT_ABI"};
+  if (abi != PIPIT_ABI)
+    return Error{Errc::not_built, 0, "", "the library has a different PIPIT_ABI"};
   ConnectOptions to;
   bool is_broken = broken(urls);
   for (const auto& [text, field] : {std::pair(from.client.name, &to.name),

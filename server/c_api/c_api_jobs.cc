@@ -15,7 +15,8 @@ static_assert(static_cast<int>(DeadLetter::Reason::terminated) == PIPIT_DEAD_TER
 const char* read_replay(const pipit_replay_options* from, ReplayOptions& options) {
   if (from == nullptr) return nullptr;
   if (broken(from->filter)) return kBroken;
-  if (from->seqs == nullptr && from->seq_count > 0) return "the list has a length and no sequences";
+  if (from->seqs == nullptr && from->seq_count > 0)
+    return "`seqs` is null, but `seq_count` is not 0";
   options = {{from->seqs, from->seqs + from->seq_count},
              from->from_seq,
              from->to_seq,

@@ -38,7 +38,7 @@ pipit_entry entry_of(const KeyValueEntry& entry) {
 const char* read_config(const pipit_bucket_config& from, BucketConfig& config) {
   if (broken(from.bucket) || broken(from.description)) return kBroken;
   if (from.storage != PIPIT_STORAGE_FILE && from.storage != PIPIT_STORAGE_MEMORY)
-    return "not a kind of storage";
+    return "invalid value for `storage`";
   config.bucket = view(from.bucket);
   config.description = view(from.description);
   if (from.history > 0) config.history = from.history;

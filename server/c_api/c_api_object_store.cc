@@ -47,7 +47,7 @@ const char* read_store_config(const pipit_obj_config* from, ObjectStoreConfig& c
   if (from == nullptr) return kNullHandle;
   if (broken(from->store) || broken(from->description)) return kBroken;
   if (from->storage != PIPIT_STORAGE_FILE && from->storage != PIPIT_STORAGE_MEMORY)
-    return "not a kind of storage";
+    return "invalid value for `storage`";
   config.store = view(from->store);
   config.description = view(from->description);
   config.ttl = std::chrono::nanoseconds(from->ttl_ns);
@@ -70,7 +70,7 @@ struct TransferArguments {
       return "a put uses `read`, and a get uses `write`";
     const bool has_callback = from->read != nullptr || from->write != nullptr;
     if (int{from->path.len > 0} + int{has_callback} + int{puts && from->data.len > 0} > 1)
-      return "`path`, `data` and the callback exclude each other";
+      return "set only one of `path`, `data` and the callback";
     name = view(from->name);
     path = view(from->path);
     options.description = view(from->description);
@@ -112,7 +112,7 @@ struct TransferArguments {
 const char* object_call_fault(const void* handle, pipit_str text, bool has_receiver) {
   if (handle == nullptr) return kNullHandle;
   if (broken(text)) return kBroken;
-  return has_receiver ? nullptr : "the callback or the place for the result is null";
+  return has_receiver ? nullptr : "the callback or the output pointer is null";
 }
 
 // -- Results of calls that wait

@@ -158,7 +158,7 @@ int open_server(const char* call, uint32_t abi, pipit_str config, const pipit_ho
   if (broken(config)) return invalid(err, call, kBroken);
   if (!parts) return invalid(err, call, "`parts` is null, but `count` is not 0");
   if (given.loop != nullptr && given.caller_driven != 0)
-    return invalid(err, call, "either a loop runs it, or the caller");
+    return invalid(err, call, "set only one of `loop` and `caller_driven`");
   auto options = read(view(config));
   if (!options.ok()) return fail(err, call, options.error());
   connect_hooks(given, log, event, options.value());
@@ -347,7 +347,7 @@ int pipit_server_adopt(pipit_server* server, pipit_socket fd, pipit_str read_alr
   if (server == nullptr) return invalid(err, __func__, kNullHandle);
   if (broken(read_already)) return invalid(err, __func__, kBroken);
   if (handover != PIPIT_HANDOVER_NATS && handover != PIPIT_HANDOVER_WEBSOCKET)
-    return invalid(err, __func__, "not a kind of handover");
+    return invalid(err, __func__, "invalid value for `handover`");
   const std::string_view read = view(read_already);
   return answer(err, __func__,
                 server->server->adopt(fd, std::as_bytes(std::span(read.data(), read.size())),

@@ -138,9 +138,9 @@ const char* read_publish(const pipit_client* client, const pipit_msg* msg,
   if (client == nullptr) return kNullHandle;
   if (msg == nullptr) return "the message is null";
   if (broken(*msg)) return kBroken;
-  if (msg->reply.len > 0) return "the inbox to reply to is not the caller's to choose";
+  if (msg->reply.len > 0) return "`reply` must be empty, because the client chooses the inbox";
   auto headers = Headers::parse(view(msg->headers));
-  if (!headers.ok()) return "not a block of headers";
+  if (!headers.ok()) return "invalid header block";
   options.headers = std::move(headers).value();
   if (from == nullptr) return nullptr;
   if (broken(from->id)) return kBroken;

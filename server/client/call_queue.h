@@ -127,7 +127,8 @@ struct RequestOrder {
 
 // How a flush() has ended, for a thread that waits; under the link's mutex.
 using FenceEnd = std::optional<Errc>;
-inline constexpr const char* kFlushIsLost = "the connection was lost, and perhaps messages with it";
+inline constexpr const char* kFlushIsLost =
+    "the connection was lost, and messages may have been lost";
 
 struct Command {
   // The parameters of everything but a plain publish.

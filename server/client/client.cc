@@ -10,7 +10,7 @@ namespace pipit {
 namespace {
 
 Error no_subscription() {
-  return {Errc::invalid_argument, 0, "Subscription::drain", "it was closed"};
+  return {Errc::invalid_argument, 0, "Subscription::drain", "the subscription is closed"};
 }
 
 // Null: the Subscription is empty or closed.
@@ -144,7 +144,7 @@ Result<Message> Client::request(std::string_view subject, const Headers& headers
 Result<void> Client::respond(const MessageView& message, std::string_view payload) noexcept {
   constexpr const char* kWhere = "Client::respond";
   if (message.reply.empty())
-    return Error{Errc::invalid_argument, 0, kWhere, "the message asks for no answer"};
+    return Error{Errc::invalid_argument, 0, kWhere, "the message has no reply subject"};
   const Outgoing out{.subject = message.reply, .bytes = payload};
   return link_->publish(out, kWhere);
 }
@@ -167,7 +167,7 @@ Result<void> Client::drain(std::chrono::milliseconds timeout) noexcept {
   return drained;
 }
 Result<void> Client::drain(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept {
-  if (!on_done) return Error{Errc::invalid_argument, 0, ClientDrain::kCall, "no callback"};
+  if (!on_done) return Error{Errc::invalid_argument, 0, ClientDrain::kCall, "the callback is null"};
   const auto link = link_;  // the callback may destroy this Client before the call returns
   on_cancel_at_home(*link, [closes = link.get()] { closes->close(); });
   return std::make_shared<ClientDrain>(*link, timeout)

@@ -84,7 +84,8 @@ void ClientDrain::flush_then(Step next) {
 
 void ClientDrain::retry(Step step) {
   if (std::chrono::steady_clock::now() >= deadline_)
-    return finish(Error{Errc::timeout, 0, kCall, "calls of handlers did not finish in time"});
+    return finish(Error{Errc::timeout, 0, kCall,
+                        "timed out waiting for the calls that message handlers started"});
   auto begun = link_.start_timer(
       link_.next_number(), kDrainLook,
       [self = shared_from_this(), step](const Error&) { (*self.*step)(); }, kCall);

@@ -28,7 +28,7 @@ int64_t answers_now_ns() { return std::chrono::steady_clock::now().time_since_ep
 
 constexpr const char* kDrainCall = "Subscription::drain";
 constexpr const char* kFlushCall = "Client::flush";
-constexpr const char* kFlushIsLate = "the server did not get to it in time";
+constexpr const char* kFlushIsLate = "timed out waiting for the server or for earlier callbacks";
 
 // The callback of an order that is no request. `late`: the text for Errc::timeout; null: that is success.
 Client::OnReply reporting_to(OnResult<void>::Function then, const char* where, const char* late) {
@@ -135,11 +135,12 @@ Result<void> ClientLink::check_publish(const Outgoing& out, const char* where) c
     return Error{Errc::invalid_argument, 0, where, text};
   };
   if (closed()) return closed_error(where);
-  if (out.bytes.data() == nullptr && !out.bytes.empty()) return invalid("a payload of nothing");
+  if (out.bytes.data() == nullptr && !out.bytes.empty())
+    return invalid("the payload has a length, but its data is null");
   if (!proto::is_valid_literal(out.subject) && !ends_with_filter(out.subject))
-    return bad_subject("not a subject to publish to", out.subject, where);
+    return bad_subject("invalid publish subject", out.subject, where);
   if (!out.reply.empty() && !proto::is_valid_literal(out.reply))
-    return bad_subject("not a subject to reply to", out.reply, where);
+    return bad_subject("invalid reply subject", out.reply, where);
   if (out.subject.size() + out.reply.size() + kLineRest > limits_->max_control_line)
     return Error{Errc::exhausted, 0, where, std::string(proto::err::kControlLine)};
   if (out.size() > to_size(limits_->max_payload.load()))
@@ -151,7 +152,7 @@ Result<void> ClientLink::check_publish(const Outgoing& out, const char* where) c
     return Error{Errc::denied, 0, where, proto::err::reply_violation(out.reply)};
   if (!out.headers.empty()) {
     if (!limits_->headers) return invalid("this server has headers switched off");
-    if (!proto::is_header_block(out.headers)) return invalid("not a block of headers");
+    if (!proto::is_header_block(out.headers)) return invalid("invalid header block");
   }
   if (has_reserved_name(out.subject, out.reply))
     return Error{Errc::denied, 0, where, reserved_name_error(out.subject, out.reply)};
@@ -225,10 +226,10 @@ Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
     return Error{Errc::invalid_argument, 0, kWhere, text};
   };
   if (closed()) return closed_error(kWhere);
-  if (!on_message) return invalid("no callback");
+  if (!on_message) return invalid("the callback is null");
   if (!proto::is_valid_subject(subject))
-    return bad_subject("not a subject to subscribe to", subject, kWhere);
-  if (!queue.empty() && !proto::is_valid_literal(queue)) return invalid("not a queue name");
+    return bad_subject("invalid subscription subject", subject, kWhere);
+  if (!queue.empty() && !proto::is_valid_literal(queue)) return invalid("invalid queue group name");
   if (subject.size() + queue.size() + kLineRest > limits_->max_control_line ||
       std::max(subject.size(), queue.size()) > Subscriptions::kMaxText)
     return Error{Errc::exhausted, 0, kWhere, std::string(proto::err::kControlLine)};
@@ -271,7 +272,7 @@ Result<std::shared_ptr<SubscriptionState>> ClientLink::subscribe(
 
 Result<void> ClientLink::request(Outgoing out, std::chrono::milliseconds timeout,
                                  Client::OnReply on_reply, const char* where, bool to_api) {
-  if (!on_reply) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!on_reply) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   RequestOrder order;
   order.number = next_number();
   order.timeout = bounded(timeout);
@@ -302,7 +303,9 @@ Result<void> ClientLink::request(Outgoing out, std::chrono::milliseconds timeout
 Result<Message> ClientLink::request_and_wait(const Outgoing& out, std::chrono::milliseconds timeout,
                                              const char* where) {
   if (here())
-    return Error{Errc::invalid_argument, 0, where, "at home a reply cannot be waited for"};
+    return Error{
+        Errc::invalid_argument, 0, where,
+        "cannot wait for a reply on the thread that runs the client's callbacks: pass a callback"};
   if (is_cut_off()) return closed_error(where);
   const auto deadline = std::chrono::steady_clock::now() + bounded(timeout);
   auto reply = std::make_shared<std::optional<Result<Message>>>();
@@ -322,7 +325,8 @@ Result<Message> ClientLink::request_and_wait(const Outgoing& out, std::chrono::m
   wait_until(lock, deadline, [&] { return reply->has_value() || closed(); });
   if (reply->has_value()) return std::move(**reply);
   if (cannot_answer()) return closed_error(where);
-  return Error{Errc::timeout, 0, where, naming_subject("no reply in time", out.subject)};
+  return Error{Errc::timeout, 0, where,
+               naming_subject("timed out waiting for a reply", out.subject)};
 }
 
 Result<void> ClientLink::call_later(const std::shared_ptr<SubscriptionState>& of,
@@ -377,7 +381,7 @@ Result<void> ClientLink::may_wait(const char* where) const {
   if (!here() && !CallbackScope::here()) return {};
   return Error{
       Errc::invalid_argument, 0, where,
-      "in a callback and at home nothing can be waited for: pass a callback, or call it on "
+      "cannot block in a callback or on the server's thread: pass a callback, or call it on "
       "another thread"};
 }
 
@@ -427,7 +431,7 @@ Result<void> ClientLink::wait(std::chrono::milliseconds timeout, const std::func
   }
   if (told()) return {};
   if (cannot_answer()) return closed_error(where);
-  return Error{Errc::timeout, 0, where, naming_subject("no answer in time", about)};
+  return Error{Errc::timeout, 0, where, naming_subject("timed out waiting for the server", about)};
 }
 
 void ClientLink::wait(Clock::time_point deadline, const std::function<bool()>& told) {
@@ -440,7 +444,7 @@ std::string ClientLink::make_inbox(std::string_view kind) {
 }
 
 Result<void> ClientLink::flush(std::chrono::milliseconds timeout, OnResult<void>::Function then) {
-  if (!then) return Error{Errc::invalid_argument, 0, kFlushCall, "no callback"};
+  if (!then) return Error{Errc::invalid_argument, 0, kFlushCall, "the callback is null"};
   return start({RequestOrder::Kind::flush, next_number(), bounded(timeout),
                 reporting_to(std::move(then), kFlushCall, kFlushIsLate)},
                timeout, kFlushCall);
@@ -542,7 +546,7 @@ void ClientLink::close_after(const std::shared_ptr<SubscriptionState>& state, ui
 
 Result<void> ClientLink::drain(const std::shared_ptr<SubscriptionState>& state,
                                std::function<void()> on_done) {
-  if (!on_done) return Error{Errc::invalid_argument, 0, kDrainCall, "no callback"};
+  if (!on_done) return Error{Errc::invalid_argument, 0, kDrainCall, "the callback is null"};
   const auto held = std::make_shared<HeldCallback<std::function<void()>>>(std::move(on_done));
   held->register_in(callbacks_);
   {
@@ -558,7 +562,7 @@ Result<void> ClientLink::drain(const std::shared_ptr<SubscriptionState>& state,
 
 Result<void> ClientLink::drain(const std::shared_ptr<SubscriptionState>& state,
                                std::chrono::milliseconds timeout, OnResult<void>::Function then) {
-  if (!then) return Error{Errc::invalid_argument, 0, kDrainCall, "no callback"};
+  if (!then) return Error{Errc::invalid_argument, 0, kDrainCall, "the callback is null"};
   auto finish = [this, state, then = std::move(then)](Result<void> result) {
     close_subscription(state);
     then(std::move(result));
@@ -574,7 +578,8 @@ Result<void> ClientLink::start_drain(const std::shared_ptr<SubscriptionState>& s
   {
     const std::lock_guard lock(mutex_);
     if (state->closed.load(std::memory_order_relaxed) || std::exchange(state->drain_asked, true))
-      return Error{Errc::invalid_argument, 0, kDrainCall, "it ends already"};
+      return Error{Errc::invalid_argument, 0, kDrainCall,
+                   "the subscription is already closed or draining"};
   }
   order.on_reply.register_in(callbacks_);
   if (here() && (CallbackScope::here() || calls_.count() == 0)) {

@@ -12,7 +12,7 @@ namespace pipit {
 namespace {
 
 Error busy_error(const char* where) {
-  return {Errc::slow_consumer, 0, where, "too much is under way: try again later"};
+  return {Errc::slow_consumer, 0, where, "the client's outgoing queue is full: try again later"};
 }
 
 }  // namespace

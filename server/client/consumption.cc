@@ -75,7 +75,7 @@ Error pull_error(const js::PullStatus& status, const char* where) {
   if (status.kind == Kind::no_consumer)
     return {Errc::not_found, 0, where, "there is no such consumer"};
   if (status.kind == Kind::deleted) return {Errc::not_found, 0, where, "the consumer was deleted"};
-  if (status.kind == Kind::shutdown) return {Errc::closed, 0, where, "the server stops"};
+  if (status.kind == Kind::shutdown) return {Errc::closed, 0, where, "the server is shutting down"};
   return {Errc::refused, 0, where, std::string(status.text)};
 }
 
@@ -100,7 +100,7 @@ Consumption::Consumption(ClientLink& link, Order order, std::chrono::millisecond
 }
 
 Result<void> Consumption::check_order(const Order& order, const char* where) {
-  if (!order.on_message) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!order.on_message) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   PIPIT_TRY(order.api.check(where));
   // Later requests are made at home, where no call could return that they are denied.
   if (order.ordered) return check_right_to_create(order, where);
@@ -184,7 +184,7 @@ Result<Subscription> Consumption::begin_and_wait(const std::shared_ptr<ClientLin
 Result<void> Consumption::begin_then(ClientLink& link, Order order,
                                      std::chrono::milliseconds timeout,
                                      OnResult<Subscription>::Function then, const char* where) {
-  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!then) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   PIPIT_TRY(check_order(order, where));
   // The timer owns the subscription until `then` gets it.
   struct Start {

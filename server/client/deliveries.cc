@@ -110,8 +110,9 @@ Result<void> Fetch::start(JetStream::OnMessages then) {
   PIPIT_TRY(api_.check(kFetch));
   PIPIT_TRY(check_name("stream", stream_, kFetch));
   PIPIT_TRY(check_name("consumer", consumer_, kFetch));
-  if (most_ == 0) return Error{Errc::invalid_argument, 0, kFetch, "asks for no message"};
-  if (!then) return Error{Errc::invalid_argument, 0, kFetch, "no callback"};
+  if (most_ == 0)
+    return Error{Errc::invalid_argument, 0, kFetch, "the number of messages must be above 0"};
+  if (!then) return Error{Errc::invalid_argument, 0, kFetch, "the callback is null"};
   PIPIT_TRY(check_right(api_, js::api::pull(stream_, consumer_, {}), kFetch));
   const auto self = shared_from_this();
   // The hooks run only while the subscription is open, and so while its callback owns this object.
@@ -276,12 +277,12 @@ void Fetch::receive_status(const MessageView& message) {
 Result<Message> first_message(Result<std::vector<Message>> fetched) {
   if (!fetched.ok()) return fetched.take_error();
   if (fetched.value().empty())
-    return Error{Errc::timeout, 0, "JetStream::next", "no message in time"};
+    return Error{Errc::timeout, 0, "JetStream::next", "timed out waiting for a message"};
   return std::move(fetched.value().front());
 }
 
 Error consumer_is_gone(const char* where) {
-  return {Errc::not_found, 0, where, "the consumer that delivered it is gone"};
+  return {Errc::not_found, 0, where, "the message's consumer no longer exists"};
 }
 
 // Ends the keep-alive of a job, unless `send` fails. A job may answer through another client than that of its worker.
@@ -299,7 +300,7 @@ Result<void> send_answer(ClientLink& link, std::string_view reply, const Send& s
 Result<void> answer_delivery(ClientLink& link, const MessageView& message, std::string_view word,
                              const char* where) {
   if (!message.reply.starts_with(js::kAckPrefix))
-    return Error{Errc::invalid_argument, 0, where, "no consumer has delivered this message"};
+    return Error{Errc::invalid_argument, 0, where, "this message is not from a JetStream consumer"};
   const Outgoing out{.subject = message.reply, .bytes = word};
   const auto publish = [&] { return link.publish(out, where); };
   PIPIT_TRY(word == kInProgress ? publish() : send_answer(link, message.reply, publish));
@@ -381,8 +382,9 @@ Result<void> JetStream::ack_and_wait(const MessageView& message,
                                      OnResult<void> on_stored) noexcept {
   constexpr const char* kWhere = "JetStream::ack_and_wait";
   if (!message.reply.starts_with(js::kAckPrefix))
-    return Error{Errc::invalid_argument, 0, kWhere, "no consumer has delivered this message"};
-  if (!on_stored) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+    return Error{Errc::invalid_argument, 0, kWhere,
+                 "this message is not from a JetStream consumer"};
+  if (!on_stored) return Error{Errc::invalid_argument, 0, kWhere, "the callback is null"};
   // The request owns the callback; the first answer takes it.
   const auto then = std::make_shared<OnDone>(std::move(on_stored));
   const auto settle = [](OnDone& callback, Result<void> result) {
@@ -445,7 +447,7 @@ Result<DeliveryInfo> JetStream::delivery(const MessageView& message) noexcept {
   const auto ack = js::parse_ack_subject(message.reply);
   if (!ack)
     return Error{Errc::invalid_argument, 0, "JetStream::delivery",
-                 "no consumer has delivered this message"};
+                 "this message is not from a JetStream consumer"};
   DeliveryInfo delivery;
   delivery.stream = ack->stream;
   delivery.consumer = ack->consumer;

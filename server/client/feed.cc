@@ -22,7 +22,7 @@ constexpr FeedLimits kFeedBacklog{.messages = 65536, .bytes = size_t{8} << 20};
 constexpr std::chrono::seconds kFeedIdle{1};
 
 void fail_reader(const FeedQueue::Reader& reader, Error error) {
-  if (error.code == Errc::timeout) error.text = "no message in time";
+  if (error.code == Errc::timeout) error.text = "timed out waiting for a message";
   if (!reader.settled->exchange(true)) reader.take(std::move(error));
 }
 

@@ -144,7 +144,8 @@ uint64_t InprocClient::bulk_bytes() { return account().bulk_bytes.load(std::memo
 bool InprocClient::may_call() const { return !reactor_.delivery().busy(); }
 
 Result<void> InprocClient::check_call(const char* where) {
-  if (!may_call()) return Error{Errc::invalid_argument, 0, where, "called from the log callback"};
+  if (!may_call())
+    return Error{Errc::invalid_argument, 0, where, "the log callback must not use a client"};
   reactor_.enter();
   return {};
 }

@@ -25,7 +25,8 @@ Result<Headers> headers_of(const PublishOptions& options, const char* where) {
     if (value.empty()) return {};
     auto added = headers.add(name, value);
     if (added.ok()) return {};
-    return Error{Errc::invalid_argument, 0, where, "an id or name with a line end"};
+    return Error{Errc::invalid_argument, 0, where,
+                 "a message id or stream name cannot contain a line break"};
   };
   PIPIT_TRY(add("Nats-Msg-Id", options.id));
   PIPIT_TRY(add("Nats-Expected-Stream", options.expect_stream));
@@ -36,7 +37,7 @@ Result<Headers> headers_of(const PublishOptions& options, const char* where) {
                   std::to_string(*options.expect_last_subject_seq)));
   PIPIT_TRY(add("Nats-Expected-Last-Msg-Id", options.expect_last_id));
   if (options.ttl.count() < 0)
-    return Error{Errc::invalid_argument, 0, where, "a time to live below zero"};
+    return Error{Errc::invalid_argument, 0, where, "the TTL cannot be negative"};
   if (options.ttl.count() > 0)
     PIPIT_TRY(add("Nats-TTL", std::to_string(options.ttl.count()) + "s"));
   return headers;
@@ -47,7 +48,7 @@ Result<PubAck> read_publish_answer(Result<MessageView> reply, const char* where)
   Error error = reply.take_error();
   error.where = where;
   if (error.code == Errc::no_responders)  // its text ends with the subject
-    error.text.replace(0, error.text.find(':'), "no stream takes this subject");
+    error.text.replace(0, error.text.find(':'), "no stream stores this subject");
   return error;
 }
 
@@ -97,7 +98,7 @@ Result<void> check_name(std::string_view kind, std::string_view name, const char
   if (name.empty()) return invalid("required");
   for (const char c : name)
     if (std::string_view(".*>/\\ \t\r\n\f").find(c) != std::string_view::npos || c == '\0')
-      return invalid("cannot contain blanks, '.', '*', '>', '/' or '\\'");
+      return invalid("cannot contain whitespace, '.', '*', '>', '/' or '\\'");
   return {};
 }
 
@@ -114,7 +115,7 @@ Result<void> JsApi::check(const char* where) const {
   if (is_prefix_ && proto::is_valid_literal(domain_)) return {};
   if (is_prefix_)
     return Error{Errc::invalid_argument, 0, where,
-                 naming_subject("not a prefix of an API", domain_)};
+                 naming_subject("invalid JetStream API prefix", domain_)};
   if (!domain_.empty()) return check_name("domain", domain_, where);
   if (link_->limits().jetstream) return {};
   return Error{Errc::not_built, 0, where,
@@ -176,7 +177,7 @@ Result<void> publish_to_stream(const JsApi& api, std::string_view subject, std::
                                std::chrono::milliseconds timeout, JetStream::OnPubAck then,
                                const char* where) {
   PIPIT_TRY(api.check(where));
-  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!then) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   const auto headers = headers_of(options, where);
   if (!headers.ok()) return headers.error();
   const Outgoing out{
@@ -199,7 +200,7 @@ Result<void> publish_to_stream(const JsApi& api, std::string_view subject, std::
 Result<void> change_stream(const JsApi& api, const StreamConfig& config, StreamChange change,
                            std::chrono::milliseconds timeout, JetStream::OnStream then,
                            const char* where) {
-  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!then) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   const auto update = [api, timeout, then, where](const StreamConfig& wanted) {
     return ask<StreamInfo>(api, js::api::update_stream(wanted.name, write_stream_config(wanted)),
                            timeout, read_stream_info, then, where);
@@ -222,7 +223,7 @@ Result<void> change_stream(const JsApi& api, const StreamConfig& config, StreamC
 Result<void> change_or_create(const JsApi& api, const StreamConfig& config, StreamChange change,
                               std::chrono::milliseconds timeout, JetStream::OnStream then,
                               const char* where) {
-  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!then) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   const JetStream::OnStream done = std::move(then);
   using Step = std::function<Result<void>(JetStream::OnStream)>;
   const Step update = [=, change = std::move(change)](JetStream::OnStream next) {

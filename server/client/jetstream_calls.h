@@ -73,7 +73,7 @@ Result<void> ask(const JsApi& api, const js::api::Request& request,
                  std::chrono::milliseconds timeout,
                  Result<T> (*read)(std::string_view, const char*),
                  std::function<void(Result<T>)> then, const char* where) {
-  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!then) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   return ask(
       api, request, timeout,
       [read, then = std::move(then), where](Result<MessageView> reply) {

@@ -43,7 +43,7 @@ std::optional<std::string> call_job(const Client::OnMessage& on_job, const Messa
     return thrown.what();
   } catch (...) {
     if (std::current_exception() == nullptr) throw;  // pthread_exit(): see thread_exit.h
-    return "an object that is no std::exception";
+    return "an exception that does not derive from std::exception";
   }
 }
 

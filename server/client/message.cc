@@ -56,7 +56,7 @@ std::vector<HeaderField> header_fields(std::string_view block) noexcept {
 
 Result<Headers> Headers::parse(std::string_view block) noexcept {
   if (!block.empty() && !proto::is_header_block(block))
-    return Error{Errc::invalid_argument, 0, "Headers::parse", "not a block of headers"};
+    return Error{Errc::invalid_argument, 0, "Headers::parse", "invalid header block"};
   Headers headers;
   headers.block_ = block;
   return headers;
@@ -65,9 +65,9 @@ Result<Headers> Headers::parse(std::string_view block) noexcept {
 Result<void> Headers::add(std::string_view name, std::string_view value) noexcept {
   constexpr const char* kWhere = "Headers::add";
   if (!proto::is_header_name(name))
-    return Error{Errc::invalid_argument, 0, kWhere, "not a name of a header"};
+    return Error{Errc::invalid_argument, 0, kWhere, "invalid header name"};
   if (!proto::is_header_value(value))
-    return Error{Errc::invalid_argument, 0, kWhere, "a header's value is one line"};
+    return Error{Errc::invalid_argument, 0, kWhere, "a header value cannot contain a line break"};
   proto::append_header(block_, name, value);
   return {};
 }

@@ -50,7 +50,8 @@ Result<Consumption::Order> reading_order(const JsApi& api, std::string_view stre
   PIPIT_TRY(check_filters(api, options.filter_subjects, kReadOrdered));
   for (const std::string& filter : options.filter_subjects)
     if (!proto::is_valid_subject(filter))
-      return Error{Errc::invalid_argument, 0, kReadOrdered, naming_subject("not a filter", filter)};
+      return Error{Errc::invalid_argument, 0, kReadOrdered,
+                   naming_subject("invalid filter subject", filter)};
   // The server requires a filter for this policy.
   if (options.filter_subjects.empty() && options.deliver == DeliverFrom::last_per_subject)
     options.filter_subjects = {">"};

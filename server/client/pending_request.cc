@@ -38,7 +38,7 @@ void ClientHome::Request::on_timer(int64_t now_ns) {
   // A subscription may lose its priority meanwhile, and `last` then belongs to the other inbox.
   if (first || (inbox.popped() < last && !inbox.empty())) return owner.timers_.arm(*this, now_ns);
   outcome = dropped ? Errc::slow_consumer : Errc::timeout;
-  why = dropped ? kReplyDropped : "no reply in time";
+  why = dropped ? kReplyDropped : "timed out waiting for a reply";
   finish();
 }
 
@@ -184,7 +184,7 @@ ClientInbox& ClientHome::route_reply(std::string_view subject) {
 void ClientHome::on_reply(const MessageView& message) {
   const uint64_t number = number_of(message.subject);
   if (message.payload.empty() && proto::header_status(message.headers) == "503")
-    return give_up(number, Errc::no_responders, "nobody listens to what was requested");
+    return give_up(number, Errc::no_responders, "no responders for the request");
   auto node = requests_.extract(number);
   api_window_.leave(number);
   if (node.empty()) return;

@@ -28,8 +28,9 @@ RemoteState::~RemoteState() {
 
 Error RemoteState::full_error(const char* where) const {
   return {Errc::slow_consumer, 0, where,
-          is_connected() ? "the server does not take messages fast enough: try again later"
-                         : "the client is reconnecting, and its reconnect_buffer is full"};
+          is_connected()
+              ? "the send buffer is full, because the server reads too slowly: try again later"
+              : "the client is reconnecting, and its reconnect_buffer is full"};
 }
 
 void RemoteState::publish(const Outgoing& out) {

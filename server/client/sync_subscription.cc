@@ -53,7 +53,7 @@ Result<Message> message_from(Result<FeedQueue::Item> item) {
 }
 
 Error empty_sync_subscription(const char* where) {
-  return {Errc::closed, 0, where, "there is no subscription"};
+  return {Errc::closed, 0, where, "the SyncSubscription object is empty"};
 }
 
 }  // namespace
@@ -101,7 +101,7 @@ Result<Message> SyncSubscription::next(std::chrono::milliseconds timeout) noexce
     if (auto item = queue_->try_take()) return message_from(std::move(*item));
     if (is_closed) return link_->closed_error(kSyncNext);
     if (std::chrono::steady_clock::now() >= deadline)
-      return Error{Errc::timeout, 0, kSyncNext, "no message"};
+      return Error{Errc::timeout, 0, kSyncNext, "no message is available"};
     link_->wait(deadline, [this] { return queue_->is_ready(); });
   }
 }

@@ -217,7 +217,7 @@ TEST_CASE("a job that throws, and a worker that ends without on_end, are reporte
     const Subscription misspelt = must(queue.js.work("JOBS", "v", {}, [](const MessageView&) {}));
     CHECK(queue.host.until([&] { return queue.reports.count() == 3; }));
     CHECK(queue.reports.count("consumer w of stream JOBS has thrown: no paper") == 1);
-    CHECK(queue.reports.count("no std::exception") == 1);
+    CHECK(queue.reports.count("does not derive from std::exception") == 1);
     CHECK(queue.reports.count("consumer v of stream JOBS has ended: there is no such") == 1);
     if (mode == Mode::socket) continue;
     queue.host.stop();

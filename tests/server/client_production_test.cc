@@ -523,7 +523,7 @@ TEST_CASE_FIXTURE(Queue, "a reader begins where it is told to, and ends with its
   CHECK(code_in(js.read_ordered("S", {.filter_subjects = {"a..b"}}, note)) ==
         Errc::invalid_argument);
   CHECK(contains(js.publish("no.stream", "").error().text,
-                 "no stream takes this subject: no.stream"));
+                 "no stream stores this subject: no.stream"));
 }
 
 TEST_CASE("the field or `more` sets the replicas, whichever a program has changed") {

@@ -45,7 +45,7 @@ bool is_bucket_character(char c) {
 Result<void> check_bucket(std::string_view bucket, const char* where) {
   if (!bucket.empty() && std::ranges::all_of(bucket, is_bucket_character)) return {};
   return Error{Errc::invalid_argument, 0, where,
-               "a bucket's name consists of letters, digits, '-' and '_'"};
+               "a bucket name may contain only letters, digits, '-' and '_'"};
 }
 
 std::string stream_of_bucket(std::string_view bucket) {
@@ -108,9 +108,9 @@ Result<void> check_bucket(const BucketConfig& bucket, const char* where) {
   if (!bucket.mirror.empty()) PIPIT_TRY(check_bucket(bucket.mirror, where));
   for (const std::string& source : bucket.sources) PIPIT_TRY(check_bucket(source, where));
   if (bucket.history < 1 || bucket.history > kMostHistory)
-    return invalid("a bucket keeps 1 to 64 values of a key");
+    return invalid("a bucket's history must be 1 to 64");
   if (!bucket.mirror.empty() && !bucket.sources.empty())
-    return invalid("a mirror has no other sources");
+    return invalid("a mirror cannot also have sources");
   return {};
 }
 

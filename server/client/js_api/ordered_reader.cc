@@ -122,7 +122,7 @@ void OrderedReader::on_pulled(const Result<bool>& is_drained, const JsApiClient:
   const bool is_short =
       *is_drained && (pending_ > 0 || (last_seq_ > older_seq_ && last_seq_ >= next_seq_));
   if (has_lost_ || (is_short && pending_ > 0 && deliveries_ == 0))
-    return fail({Errc::io, 0, kOrderedReader, "messages were lost on the way"}, done);
+    return fail({Errc::io, 0, kOrderedReader, "messages were lost in transit"}, done);
   if (has_jumped_ || is_short) close();
   done({});
 }

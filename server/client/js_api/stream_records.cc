@@ -126,7 +126,7 @@ class Members {
 Result<Members> open_answer(std::string_view body, const char* where) {
   const proto::JsonScan scan = proto::scan_json(body);
   if (scan.end != proto::JsonScan::End::value || body.substr(0, scan.size).find('{') > 0)
-    return Error{Errc::io, 0, where, "the answer is not JetStream's"};
+    return Error{Errc::io, 0, where, "the response is not a valid JetStream API response"};
   if (auto error = js::read_api_error(body)) return to_error(std::move(*error), where);
   return Members(body.substr(0, scan.size));
 }
@@ -452,7 +452,8 @@ Result<PubAck> read_pub_ack(std::string_view body, const char* where) {
   answer.value().take("stream", ack.stream);
   answer.value().take("seq", ack.seq);
   answer.value().take("duplicate", ack.duplicate);
-  if (ack.stream.empty()) return Error{Errc::io, 0, where, "the answer is not JetStream's"};
+  if (ack.stream.empty())
+    return Error{Errc::io, 0, where, "the response is not a valid JetStream API response"};
   return ack;
 }
 
@@ -527,7 +528,7 @@ Result<StoredMessage> read_stored_message(std::string_view body, const char* whe
   auto answer = open_answer(body, where);
   if (!answer.ok()) return answer.take_error();
   const auto text = answer.value().text_of("message");
-  if (!text) return Error{Errc::io, 0, where, "the answer has no message"};
+  if (!text) return Error{Errc::io, 0, where, "the response contains no message"};
   Members members(text->text);
   StoredMessage message;
   members.take("subject", message.subject);

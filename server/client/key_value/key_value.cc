@@ -22,12 +22,12 @@ Result<void> check_key(std::string_view key, bool pattern, const char* where) {
   };
   if (key.empty()) return invalid("a key cannot be empty");
   if (key.front() == '.' || key.back() == '.' || key.find("..") != std::string_view::npos)
-    return invalid("a key has no empty token: no '.' at its ends, nor two together");
+    return invalid("a key cannot begin or end with '.', or contain '..'");
   for (size_t i = 0; i < key.size(); ++i) {
     const char c = key[i];
     if (is_bucket_character(c) || c == '/' || c == '=' || c == '.') continue;
     if (pattern && (c == '*' || (c == '>' && i + 1 == key.size()))) continue;
-    return invalid("a key consists of letters, digits, '-', '_', '/', '=' and '.'");
+    return invalid("a key may contain only letters, digits, '-', '_', '/', '=' and '.'");
   }
   return {};
 }
@@ -70,10 +70,10 @@ constexpr const char* kWatchCall = "KeyValue::watch";
 Result<Consumption::Order> watch_order(const JsApi& api, const std::string& stream,
                                        const std::string& prefix, WatchOptions options,
                                        KeyValue::OnEntry on_entry) {
-  if (!on_entry) return Error{Errc::invalid_argument, 0, kWatchCall, "no callback"};
+  if (!on_entry) return Error{Errc::invalid_argument, 0, kWatchCall, "the callback is null"};
   if (int{options.history} + int{options.updates_only} + int{options.from_revision > 0} > 1)
     return Error{Errc::invalid_argument, 0, kWatchCall,
-                 "history, updates_only and from_revision exclude each other"};
+                 "set only one of history, updates_only and from_revision"};
   for (const std::string& key : options.keys) PIPIT_TRY(check_key(key, true, kWatchCall));
   return order_of_watch(api, stream, prefix, std::move(options), std::move(on_entry));
 }
@@ -90,7 +90,8 @@ KeyValue::KeyValue(const JetStream& js, std::shared_ptr<const Names> names)
 Result<KeyValue> KeyValue::of(const JetStream& js, const StreamInfo& stream) {
   const BucketInfo info = bucket_info(stream);
   if (info.config.history < 1)
-    return Error{Errc::refused, 0, "KeyValue::open", "the stream of that name is no bucket"};
+    return Error{Errc::refused, 0, "KeyValue::open",
+                 "the stream with that name is not a key-value bucket"};
   auto names = std::make_shared<Names>();
   names->bucket = info.config.bucket;
   names->stream = stream.config.name;
@@ -115,7 +116,7 @@ Result<void> KeyValue::create_bucket(JetStream& js, const BucketConfig& config,
                                      OnResult<KeyValue> on_created) noexcept {
   constexpr const char* kWhere = "KeyValue::create_bucket";
   PIPIT_TRY(check_bucket(config, kWhere));
-  if (!on_created) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  if (!on_created) return Error{Errc::invalid_argument, 0, kWhere, "the callback is null"};
   const StreamConfig stream = bucket_stream(config);
   return ask<StreamInfo>(js, js::api::create_stream(stream.name, write_stream_config(stream)),
                          js.timeout_, read_stream_info, opening(js, std::move(on_created)), kWhere);
@@ -125,7 +126,7 @@ Result<void> KeyValue::create_or_update_bucket(JetStream& js, const BucketConfig
                                                OnResult<KeyValue> on_done) noexcept {
   constexpr const char* kWhere = "KeyValue::create_or_update_bucket";
   PIPIT_TRY(check_bucket(config, kWhere));
-  if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "the callback is null"};
   return change_or_create(
       js, bucket_stream(config),
       [config](const StreamConfig& current) { return changed_bucket_stream(current, config); },
@@ -136,7 +137,7 @@ Result<void> KeyValue::open(JetStream& js, std::string_view bucket,
                             OnResult<KeyValue> on_open) noexcept {
   constexpr const char* kWhere = "KeyValue::open";
   PIPIT_TRY(check_bucket(bucket, kWhere));
-  if (!on_open) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  if (!on_open) return Error{Errc::invalid_argument, 0, kWhere, "the callback is null"};
   return ask<StreamInfo>(js, js::api::stream_info(stream_of_bucket(bucket)), js.timeout_,
                          read_stream_info, opening(js, std::move(on_open)), kWhere);
 }
@@ -161,7 +162,7 @@ Result<void> KeyValue::info(OnResult<BucketInfo> on_info) noexcept {
 Result<void> KeyValue::read(std::string_view key, uint64_t revision, bool deleted_too,
                             OnValue on_value, const char* where) {
   PIPIT_TRY(check_key(key, false, where));
-  if (!on_value) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!on_value) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   const std::string subject = names_->prefix + std::string(key);
   // A hub, and nats-server 2.9, do not say that nobody answers a direct get, as for a bucket that is gone or does not allow one.
   const bool may_be_silent = !js_.domain_.empty() || JsApi(js_).is_before_2_10();
@@ -192,7 +193,8 @@ Result<void> KeyValue::get(std::string_view key, OnResult<KeyValueEntry> on_valu
 Result<void> KeyValue::get(std::string_view key, uint64_t revision,
                            OnResult<KeyValueEntry> on_entry) noexcept {
   constexpr const char* kWhere = "KeyValue::get";
-  if (revision == 0) return Error{Errc::invalid_argument, 0, kWhere, "revisions begin with 1"};
+  if (revision == 0)
+    return Error{Errc::invalid_argument, 0, kWhere, "the revision must be at least 1"};
   return read(key, revision, true, std::move(on_entry), kWhere);
 }
 
@@ -201,7 +203,7 @@ Result<void> KeyValue::get(std::string_view key, uint64_t revision,
 Result<void> KeyValue::write(std::string_view key, std::string_view value,
                              const PublishOptions& options, OnRevision on_done, const char* where) {
   PIPIT_TRY(check_key(key, false, where));
-  if (!on_done) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!on_done) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   const JsApi api(js_);
   const std::string subject = names_->prefix + std::string(key);
   const std::chrono::milliseconds timeout = js_.timeout_;
@@ -245,7 +247,7 @@ Result<void> KeyValue::update(std::string_view key, std::string_view value, uint
 Result<void> KeyValue::create(std::string_view key, std::string_view value,
                               std::chrono::seconds ttl, OnResult<uint64_t> on_done) noexcept {
   constexpr const char* kWhere = "KeyValue::create";
-  if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  if (!on_done) return Error{Errc::invalid_argument, 0, kWhere, "the callback is null"};
   PublishOptions options;
   options.expect_last_subject_seq = 0;
   options.ttl = ttl;

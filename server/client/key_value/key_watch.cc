@@ -229,7 +229,7 @@ Consumption::Order order_of_watch(const JsApi& api, const std::string& stream,
 Result<void> read_entries(const JsApi& api, const std::string& stream, const std::string& prefix,
                           std::chrono::milliseconds timeout, WatchOptions options,
                           KeyValue::OnEntries then, const char* where) {
-  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!then) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   const auto list = std::make_shared<EntryList>(api.link(), timeout, std::move(then), where);
   KeyValue::OnEntry on_entry = list->listen(options);
   Consumption::Order order =

@@ -27,7 +27,7 @@ Error damaged_object(std::string_view why) {
 
 std::shared_ptr<Content> Content::from_source(ObjectStore::Source source) {
   auto content = std::make_shared<Content>();
-  if (!source) content->fault = "no source";
+  if (!source) content->fault = "the source is null";
   content->source = std::move(source);
   return content;
 }
@@ -56,7 +56,7 @@ std::shared_ptr<Content> Content::from_file(std::string_view path) {
 
 std::shared_ptr<Content> Content::to_sink(ObjectStore::Sink sink) {
   auto content = std::make_shared<Content>();
-  if (!sink) content->fault = "no sink";
+  if (!sink) content->fault = "the sink is null";
   content->sink = std::move(sink);
   return content;
 }
@@ -103,10 +103,10 @@ Result<void> Content::write_chunk() {
   bytes += chunk.size();
   hash.add(chunk);
   if (bytes > size || (at_end && bytes != size))
-    return damaged_object("its chunks do not have the size that its description says");
+    return damaged_object("the size of its chunks does not match its metadata");
   // Some clients give an empty object no digest.
   if (at_end && (size > 0 || !digest.empty()) && !is_same_digest(digest, finish_digest()))
-    return damaged_object("its SHA-256 digest is not the one that its description says");
+    return damaged_object("its SHA-256 digest does not match its metadata");
   if (!chunk.empty()) PIPIT_TRY(sink(chunk));
   return report(on_progress);
 }

@@ -73,7 +73,7 @@ class ObjectDownload final : public Transfer {
       return finish(Error{Errc::invalid_argument, 0, where_,
                           "this is a link to the whole store " + info_.link_store});
     if (++links_ > kMaxObjectLinks)
-      return finish(Error{Errc::exhausted, 0, where_, "too many links lead to further links"});
+      return finish(Error{Errc::exhausted, 0, where_, "the chain of object links is too long"});
     name_ = info_.link_name;
     if (info_.link_store == layout_.store) return describe();
     open_linked_store();

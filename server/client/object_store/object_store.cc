@@ -226,7 +226,7 @@ Result<std::string> ObjectStore::get(std::string_view name) noexcept {
   return std::move(*text);
 }
 Result<void> ObjectStore::get(std::string_view name, OnResult<std::string> on_data) noexcept {
-  if (!on_data) return Error{Errc::invalid_argument, 0, "ObjectStore::get", "no callback"};
+  if (!on_data) return Error{Errc::invalid_argument, 0, "ObjectStore::get", "the callback is null"};
   std::function<void(Result<std::string>)> then = std::move(on_data);
   const auto text = std::make_shared<std::string>();
   return get_transfer(state_, name, Content::to_text(text), {}, "ObjectStore::get")

@@ -75,7 +75,7 @@ std::string StoreLayout::description_subject(std::string_view name) const {
 Result<void> check_store_name(std::string_view store, const char* where) {
   if (!store.empty() && std::ranges::all_of(store, is_bucket_character)) return {};
   return Error{Errc::invalid_argument, 0, where,
-               "the name of a store consists of letters, digits, '-' and '_'"};
+               "an object store name may contain only letters, digits, '-' and '_'"};
 }
 
 Result<void> check_object_name(std::string_view name, const char* where) {

@@ -48,7 +48,7 @@ Result<ObjectInfo> StoredDescription::object(const char* where) && {
   if (info && !info->deleted) return std::move(*info);
   if (info || revision == 0)
     return Error{Errc::not_found, 0, where, "there is no such object", 404, kNoMessageFound};
-  Error error = damaged_object("its description cannot be read");
+  Error error = damaged_object("its metadata cannot be read");
   error.where = where;
   return error;
 }
@@ -57,7 +57,7 @@ Result<void> find_description(ObjectStoreState& store, const StoreLayout& layout
                               std::string_view name, std::chrono::milliseconds timeout,
                               std::function<void(Result<StoredDescription>)> then,
                               const char* where) {
-  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!then) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   PIPIT_TRY(check_object_name(name, where));
   // The answer to a direct get may come from a mirror that is behind.
   return read_from_stream(
@@ -82,7 +82,7 @@ Transfer::Transfer(Order order)
       handover_(std::make_shared<Handover>()) {}
 
 Result<void> Transfer::start(OnDone on_done) {
-  const char* const fault = on_done ? content_->fault : "no callback";
+  const char* const fault = on_done ? content_->fault : "the callback is null";
   if (fault != nullptr) return Error{Errc::invalid_argument, 0, where_, fault};
   PIPIT_TRY(check());
   PIPIT_TRY(check_object_name(name_, where_));
@@ -163,7 +163,7 @@ void Transfer::fail_late_requests() {
   }
   for (const OpenRequest& open : late) {
     open.forget->cancel();
-    open.fail({Errc::timeout, 0, where_, naming_subject("no reply in time", name_)});
+    open.fail({Errc::timeout, 0, where_, naming_subject("timed out waiting for a reply", name_)});
   }
 }
 
@@ -260,7 +260,7 @@ void Transfer::run(Content::Step step) {
     handed_over = store_->file_threads.try_post(task);
     if (!handed_over && !closing_) {
       running_ = false;
-      return step_done(Error{Errc::exhausted, 0, where_, "the system has no thread for the file"});
+      return step_done(Error{Errc::exhausted, 0, where_, "cannot start a thread for file access"});
     }
   }
   if (handed_over) return;

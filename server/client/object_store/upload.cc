@@ -142,9 +142,10 @@ class ObjectUpload final : public Transfer {
       --info_.chunks;
       sending_ = retries_after(kNoStreamRetry, callback(&ObjectUpload::send_chunk));
       if (sending_) return;
-      return fail({Errc::no_responders, 0, where_,
-                   "no stream takes the chunks; if the store is at a hub with a small max_payload, "
-                   "lower PutOptions::chunk_size"});
+      return fail(
+          {Errc::no_responders, 0, where_,
+           "no stream accepts the chunks; if the store is on a hub with a small max_payload, "
+           "lower PutOptions::chunk_size"});
     }
     if (!ack.ok()) return fail(ack.take_error());
     is_taken_ = true;

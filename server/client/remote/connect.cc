@@ -60,7 +60,7 @@ Result<std::vector<LeafUrl>> parse_urls(std::string_view list, bool with_tls) {
     if (url->websocket && !PIPIT_WEBSOCKET) return left_out_part("WebSocket");
     urls.push_back(std::move(*url));
   }
-  if (urls.empty()) return bad_option("there is no URL");
+  if (urls.empty()) return bad_option("no server URL was given");
   if (with_tls && !PIPIT_TLS) return left_out_part("TLS");
   // The servers get the same login, so none is reached in the clear if one is not.
   for (LeafUrl& url : urls) url.secure = with_tls;
@@ -69,12 +69,12 @@ Result<std::vector<LeafUrl>> parse_urls(std::string_view list, bool with_tls) {
 
 Result<void> check_connect_options(const ConnectOptions& options) {
   if (!proto::is_valid_literal(options.inbox_prefix))
-    return bad_option("inbox_prefix is not a subject to publish to");
+    return bad_option("inbox_prefix must be a valid subject without wildcards");
   if (options.timeout.count() <= 0 || options.ping_interval.count() <= 0 ||
       options.max_pings_out <= 0 || options.max_pending == 0)
     return bad_option("timeout, ping_interval, max_pings_out and max_pending have to be above 0");
   if (!options.nkey.empty() && !options.credentials.empty())
-    return bad_option("nkey and credentials exclude each other");
+    return bad_option("set only one of nkey and credentials");
   if ((!options.nkey.empty() || !options.credentials.empty()) && !PIPIT_NKEYS)
     return left_out_part("nkeys");
   PIPIT_TRY(sign_nonce(options.credentials, options.nkey, {}));
@@ -101,7 +101,7 @@ Result<std::shared_ptr<ClientLink>> start_client(
   auto setup = std::make_shared<RemoteSetup>();
   if (const int error = -setup->loop.status(); error != 0)
     return Error{Errc::io, error, kConnectCall,
-                 std::string("no event loop: ") + net::error_text(error)};
+                 std::string("cannot create an event loop: ") + net::error_text(error)};
   ConnectOptions& options = setup->options = given;
   options.tls.enabled = options.tls != ClientTls();
   options.max_pending = std::min(options.max_pending, SIZE_MAX / 4);
@@ -129,7 +129,7 @@ Result<std::shared_ptr<ClientLink>> start_client(
 
 Result<void> over_socket::connect(std::string_view urls, const ConnectOptions& options,
                                   OnResult<std::unique_ptr<Client>> on_done) noexcept {
-  if (!on_done) return bad_option("no callback");
+  if (!on_done) return bad_option("the callback is null");
   auto link = start_client(urls, options, std::move(on_done));
   if (!link.ok()) return link.take_error();
   on_cancel([weak = std::weak_ptr(link.value())] {
@@ -141,7 +141,7 @@ Result<void> over_socket::connect(std::string_view urls, const ConnectOptions& o
 Result<std::unique_ptr<Client>> over_socket::connect(std::string_view urls,
                                                      const ConnectOptions& options) noexcept {
   if (CallbackScope::here())
-    return bad_option("in a callback nothing can be waited for: pass a callback");
+    return bad_option("cannot block in a callback: pass a callback for the result");
   struct Waiting {
     std::mutex mutex;
     std::condition_variable changed;

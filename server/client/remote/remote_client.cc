@@ -132,7 +132,8 @@ void RemoteClient::begin_login(const Greeted& greeted) {
 }
 
 void RemoteClient::on_timer() {
-  if (!is_connected()) return connection_->fail(Errc::timeout, "no answer to the login in time");
+  if (!is_connected())
+    return connection_->fail(Errc::timeout, "timed out waiting for the server to accept the login");
   if (closing_) return check_progress();
   connection_->check_life(options_.max_pings_out);
   shared_.slabs().free_spares();
@@ -144,7 +145,7 @@ void RemoteClient::check_progress() {
   const uint64_t delivered = connection_->bytes_delivered();
   if (std::exchange(delivered_, delivered) != delivered) quiet_checks_ = 0;
   if (quiet_checks_++ == kChecksPerTimeout)
-    return connection_->fail(Errc::timeout, "the server takes nothing");
+    return connection_->fail(Errc::timeout, "the server has stopped reading");
   setup_.timers.arm(timer_, after(in_ns(options_.timeout) / kChecksPerTimeout));
 }
 

@@ -90,7 +90,7 @@ void RemoteClient::drop_message(const SubscriptionState& state, std::string_view
   if (std::exchange(is_slow_, true)) return;
   report_error({Errc::slow_consumer, 0, "Client::subscribe",
                 "messages for " + state.subject +
-                    " are dropped: max_pending bytes wait for their callbacks"});
+                    " are dropped: the callback queue has reached max_pending"});
 }
 
 // It leaves half of the inbox free, so that the server still slows a publisher down before messages are dropped.

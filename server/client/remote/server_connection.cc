@@ -99,7 +99,7 @@ void ServerConnection::handle(proto::LeafEvent event) {
     default:
       break;
   }
-  fail(Errc::io, "the server breaks the NATS protocol");
+  fail(Errc::io, "the server violated the NATS protocol");
 }
 
 // After the login it is the server that decides whether an error ends the connection.
@@ -128,7 +128,7 @@ void ServerConnection::ping() {
 
 void ServerConnection::check_life(int max_pings_out) {
   if (pings_out_ >= max_pings_out)
-    return fail(Errc::timeout, "Stale Connection: the server answers no PING");
+    return fail(Errc::timeout, "Stale Connection: the server does not answer PINGs");
   ++pings_out_;
   ping();
 }

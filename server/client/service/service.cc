@@ -29,11 +29,13 @@ Result<void> check_service_names(std::string_view name, std::string_view queue_g
   if (!is_service_name(name))
     return not_valid_for_service(where, name, "a name of letters, digits, '-' and '_'");
   if (!queue_group.empty() && !proto::is_valid_literal(queue_group))
-    return not_valid_for_service(where, queue_group, "a name of a queue group");
+    return not_valid_for_service(where, queue_group, "a valid queue group name");
   return {};
 }
 
-Error no_service(const char* where) { return {Errc::closed, 0, where, "there is no service"}; }
+Error no_service(const char* where) {
+  return {Errc::closed, 0, where, "the Service object is empty"};
+}
 
 Result<void> respond_to_call(ServiceCall* call, const Outgoing& answer, std::string_view error,
                              const char* where) {
@@ -88,7 +90,7 @@ Result<void> ServiceGroup::add_endpoint(const EndpointConfig& config,
                                         Callback<void(ServiceRequest)> handler) const noexcept {
   constexpr const char* kWhere = "ServiceGroup::add_endpoint";
   if (state_ == nullptr) return no_service(kWhere);
-  if (!handler) return Error{Errc::invalid_argument, 0, kWhere, "no handler"};
+  if (!handler) return Error{Errc::invalid_argument, 0, kWhere, "the handler is null"};
   ServiceEndpoint endpoint;
   EndpointStats& stats = endpoint.stats;
   stats.name = config.name;
@@ -99,7 +101,7 @@ Result<void> ServiceGroup::add_endpoint(const EndpointConfig& config,
   if (!proto::is_valid_subject(stats.subject) ||
       std::string_view(stats.subject.data(), stats.subject.size() - 1).find('>') !=
           std::string_view::npos)
-    return not_valid_for_service(kWhere, stats.subject, "a subject for an endpoint");
+    return not_valid_for_service(kWhere, stats.subject, "a valid endpoint subject");
   endpoint.metadata = config.metadata;
   if (config.stats_data)
     endpoint.stats_data = std::make_shared<std::function<std::string()>>(config.stats_data);
@@ -167,7 +169,7 @@ Result<void> Service::drain(std::chrono::milliseconds timeout) noexcept {
 
 Result<void> Service::drain(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept {
   if (state_ == nullptr) return no_service(kServiceDrain);
-  if (!on_done) return Error{Errc::invalid_argument, 0, kServiceDrain, "no callback"};
+  if (!on_done) return Error{Errc::invalid_argument, 0, kServiceDrain, "the callback is null"};
   on_cancel([weak = std::weak_ptr(state_)] {
     if (const auto state = weak.lock()) state->stop();
   });

@@ -20,7 +20,7 @@ constexpr std::chrono::minutes kServiceWatchPeriod{10};
 constexpr const char* kServiceItself = "Service";
 
 Error service_stopped(const char* where) {
-  return {Errc::closed, 0, where, "the service drains or has stopped"};
+  return {Errc::closed, 0, where, "the service is draining or has stopped"};
 }
 
 void count_service_error(ServiceCall& call, std::string_view text) {
@@ -193,7 +193,7 @@ Result<void> ServiceState::respond(ServiceCall& call, const Outgoing& answer,
   if (!error.empty()) count_service_error(call, error);
   lock.unlock();
   auto sent = answer.subject.empty()
-                  ? Error{Errc::invalid_argument, 0, where, "the message asks for no answer"}
+                  ? Error{Errc::invalid_argument, 0, where, "the message has no reply subject"}
                   : link_->publish(answer, where);
   if (sent.ok()) {
     finish(call);
@@ -295,7 +295,8 @@ Result<void> ServiceState::end_drain(const char* where) {
   const bool complete = open_ == 0;
   lock.unlock();
   unsubscribe();
-  if (stopped_before) return Error{Errc::closed, 0, where, "the service was stopped meanwhile"};
+  if (stopped_before)
+    return Error{Errc::closed, 0, where, "the service was stopped during the drain"};
   if (!complete) return Error{Errc::timeout, 0, where, "not all requests were answered in time"};
   return {};
 }

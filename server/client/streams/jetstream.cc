@@ -25,7 +25,7 @@ Result<void> all_pages(const JsApi& api, js::api::Request (*list)(std::string_vi
                        Result<Page<T>> (*read)(std::string_view, const char*),
                        const std::function<void(Result<std::vector<T>>)>& then, const char* where,
                        std::vector<T> all = {}, size_t offset = 0) {
-  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!then) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   const js::api::Request request = list(of, offset);
   return ask<Page<T>>(
       api, request, timeout, read,
@@ -61,7 +61,7 @@ Result<void> ask_for_consumer(const JsApi& api, std::string_view stream,
       [then = std::move(then), several = config.filter_subjects.size() > 1,
        where](Result<ConsumerInfo> made) {
         if (made.ok() && made->name.empty())
-          return then(Error{Errc::io, 0, where, "the answer describes no consumer"});
+          return then(Error{Errc::io, 0, where, "the response contains no consumer information"});
         if (made.ok() && several && made->config.filter_subjects.empty())
           return then(Error{Errc::refused, 0, where, "the server ignores several filter subjects"});
         then(std::move(made));
@@ -108,7 +108,7 @@ Result<void> start_create_consumer(const JsApi& api, std::string_view stream,
                                    const char* where) {
   PIPIT_TRY(check_name("stream", stream, where));
   PIPIT_TRY(check_filters(api, config.filter_subjects, where));
-  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!then) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   if (deliver_of(config) == config.deliver)
     return request_consumer(api, stream, config, action, timeout, std::move(then), where);
   ConsumerConfig from_start = config;
@@ -148,7 +148,7 @@ Result<void> list_stream_names(const JsApi& api, std::string_view prefix,
                                std::chrono::milliseconds timeout,
                                std::function<void(Result<Names>)> then) {
   constexpr const char* kWhere = "JetStream::streams";
-  if (!then) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  if (!then) return Error{Errc::invalid_argument, 0, kWhere, "the callback is null"};
   const std::function<void(Result<Names>)> choose = [prefix = std::string(prefix),
                                                      then = std::move(then)](Result<Names> all) {
     if (!all.ok()) return then(std::move(all));
@@ -189,7 +189,7 @@ Result<void> JetStream::message(std::string_view stream, uint64_t seq,
                                 OnResult<StoredMessage> on_message) noexcept {
   constexpr const char* kWhere = "JetStream::message";
   PIPIT_TRY(check_name("stream", stream, kWhere));
-  if (seq == 0) return Error{Errc::invalid_argument, 0, kWhere, "sequences begin with 1"};
+  if (seq == 0) return Error{Errc::invalid_argument, 0, kWhere, "the sequence must be at least 1"};
   return read_from_stream(*this, stream, seq, {}, FirstGet::api, timeout_, std::move(on_message),
                           kWhere);
 }
@@ -198,7 +198,7 @@ Result<void> JetStream::last_message(std::string_view stream, std::string_view s
   constexpr const char* kWhere = "JetStream::last_message";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   if (!proto::is_valid_subject(subject))
-    return Error{Errc::invalid_argument, 0, kWhere, "not a subject"};
+    return Error{Errc::invalid_argument, 0, kWhere, "invalid subject"};
   return read_from_stream(*this, stream, 0, subject, FirstGet::api, timeout_, std::move(on_message),
                           kWhere);
 }
@@ -303,7 +303,7 @@ Result<void> JetStream::update_consumer(std::string_view stream, const ConsumerC
   constexpr const char* kWhere = "JetStream::update_consumer";
   PIPIT_TRY(check_name("stream", stream, kWhere));
   PIPIT_TRY(check_name("consumer", config.name, kWhere));
-  if (!on_updated) return Error{Errc::invalid_argument, 0, kWhere, "no callback"};
+  if (!on_updated) return Error{Errc::invalid_argument, 0, kWhere, "the callback is null"};
   const JsApi api(*this);
   const OnConsumer then = std::move(on_updated);
   const auto update = [api, stream = std::string(stream), timeout = timeout_,

@@ -332,7 +332,7 @@ Result<Subscription> JetStream::work(std::string_view stream, std::string_view c
                                      Callback<void(const MessageView&)> on_job) noexcept {
   PIPIT_TRY(check_name("stream", stream, kWorkCall));
   PIPIT_TRY(check_name("consumer", consumer, kWorkCall));
-  if (!on_job) return Error{Errc::invalid_argument, 0, kWorkCall, "no callback"};
+  if (!on_job) return Error{Errc::invalid_argument, 0, kWorkCall, "the callback is null"};
   if (options.concurrency == 0 || options.concurrency > kMaxConcurrency)
     return Error{Errc::invalid_argument, 0, kWorkCall, "concurrency has to be 1 to 1024"};
   const auto runner = std::make_shared<JobRunner>(

@@ -146,7 +146,7 @@ Result<void> read_from_stream(const JsApi& api, std::string_view stream,
                               const js::MessageGetRequest& query, FirstGet first,
                               std::chrono::milliseconds timeout,
                               std::function<void(Result<StoredMessage>)> then, const char* where) {
-  if (!then) return Error{Errc::invalid_argument, 0, where, "no callback"};
+  if (!then) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   const auto read = std::make_shared<StoredRead>(api, stream);
   read->query = query;
   read->timeout = timeout;
