@@ -256,7 +256,7 @@ static void* close_server(void* unused) {
 int main(void) {
   OK(pipit_server_open(PIPIT_ABI,
                        text("listen: \"127.0.0.1:-1\", authorization {token: secret, timeout: 40}\n"
-                            "listeners: [{protocol: nats, host: 127.0.0.1, port: -1}]\n"
+                            "listeners: [{protocol: nats, listen: \"127.0.0.1:-1\"}]\n"
                             "jetstream {store_dir: \":memory:\", domain: home}"),
                        NULL, &server, &err));
   OK(pipit_server_start(server, &err));
