@@ -19,6 +19,15 @@
 #include "transport/loop.h"
 
 namespace pipit {
+namespace {
+
+// None: it is the program itself, which may do everything.
+Credentials credentials_of(const ClientLink& link) {
+  const ClientOptions& options = link.identity().options;
+  return {options.user, options.password, options.token};
+}
+
+}  // namespace
 
 InprocClient::InprocClient(Reactor& reactor, uint32_t slot, std::shared_ptr<ClientLink> link)
     : Endpoint(reactor, slot, link->identity().cid, kInProcess),
@@ -78,11 +87,6 @@ void InprocClient::count_buffers() {
                                       to_size(link_->calls().count()) * sizeof(Command));
 }
 
-Credentials InprocClient::credentials() const {
-  const ClientOptions& options = link_->identity().options;
-  return {options.user, options.password, options.token};
-}
-
 void InprocClient::take_rights() {
   if (const auto& grant = link_->identity().grant; grant != nullptr) {
     edit_details().user = grant->user;
@@ -93,8 +97,8 @@ void InprocClient::take_rights() {
     (void)set_rights(grant->rights);
     return;
   }
-  if (nobody(credentials())) return enter(link_->identity().options.account);
-  Login now = reactor_.settings().login(kInProcess, credentials());
+  if (nobody(credentials_of(*link_))) return enter(link_->identity().options.account);
+  Login now = reactor_.settings().login(kInProcess, credentials_of(*link_));
   if (!now.known) {  // any more
     Permissions nothing;
     nothing.publish.deny = nothing.subscribe.deny = {">"};
@@ -111,7 +115,7 @@ void InprocClient::take_rights() {
 
 void InprocClient::on_settings(const Settings& before) {
   limit_backlog();
-  const Credentials given = credentials();
+  const Credentials given = credentials_of(*link_);
   if (nobody(given) || reactor_.settings().login_version == before.login_version) return;
   if (const auto& grant = link_->identity().grant; grant != nullptr) {
     const bool holds = broker_.has_account(account().name) &&
@@ -276,8 +280,8 @@ Delivered InprocClient::deliver(const router::SubRef& ref, const proto::Message&
     result = Delivered::nearly_full;
   accept(inbox_, *sub, message, slab);
   if (!is_from_consumer(message, origin_cid)) return result;
-  if (asked == nullptr) has_push_consumer_ = true;
-  return consumer_backlog() > pause_limit() ? Delivered::link_full : result;
+  if (asked == nullptr) inbox_.has_push_consumer = true;
+  return inbox_.consumer_backlog() > pause_limit() ? Delivered::link_full : result;
 }
 
 Delivered InprocClient::deliver_priority(SubscriptionRecord& sub, const proto::Message& message,
@@ -343,13 +347,6 @@ bool InprocClient::send_no_responders(const router::SubRef& ref, const proto::Me
   return true;
 }
 
-void InprocClient::overtake_callbacks(uint64_t through) {
-  if (priority_inbox_.popped() >= through) return;
-  slice_.start();
-  run_priority(through);
-  slice_.measure();
-}
-
 size_t InprocClient::run_callbacks(size_t budget) {
   const CallbackScope scope;
   // What came before these messages and goes to other reactors must be on its way before the
@@ -398,9 +395,13 @@ size_t InprocClient::run_callbacks(size_t budget) {
     pop(inbox_);
   }
   has_left_callbacks_ = inbox_.popped() < through || has_notices();
-  overtake_callbacks(priority_through);
+  if (priority_inbox_.popped() < priority_through) {
+    slice_.start();
+    run_priority(priority_through);
+    slice_.measure();
+  }
   if (!awaiting_priority_.empty()) awaiting_priority_.resume_all(reactor_, origin());
-  if (!paused_.empty() && consumer_backlog() <= pause_limit())
+  if (!paused_.empty() && inbox_.consumer_backlog() <= pause_limit())
     paused_.resume_all(reactor_, origin());
   if (inbox_.empty()) served().notify_room();
   if (late_ != nullptr) catch_up(ran);

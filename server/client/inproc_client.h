@@ -123,8 +123,6 @@ class InprocClient final : public Endpoint, public ClientHome {
 
   // The token by which it logged in has expired.
   void on_expiry() { close(proto::CloseReason::auth_expired); }
-  // None: it is the program itself, which may do everything.
-  Credentials credentials() const;
   void take_rights();
   // inproc_commands.cc. The most commands of other threads that run in a row, so that one client does not hold up the others.
   static constexpr uint64_t kCommandsInRow = 512;
@@ -169,12 +167,6 @@ class InprocClient final : public Endpoint, public ClientHome {
   // Queues a message for which `inbox` has room.
   void accept(ClientInbox& inbox, SubscriptionRecord& sub, const proto::Message& message,
               const net::SlabRef& slab);
-  // run_priority() as a part of the time slice.
-  void overtake_callbacks(uint64_t through);
-  // All consumers of the client pause together, those of workers too. So other messages count only if pushed ones are among them.
-  size_t consumer_backlog() const {
-    return has_push_consumer_ ? inbox_.bytes() : inbox_.pulled_bytes;
-  }
   // Consumers pause while their backlog is larger.
   size_t pause_limit() const;
   // check_pending() for a reply. If there is no room for it, its request fails, and the client stays open.
@@ -210,7 +202,6 @@ class InprocClient final : public Endpoint, public ClientHome {
   LogThrottle blocking_warnings_{1}, error_lines_{100};
   bool has_filled_priority_ = false;  // from deliver() to the pause_publisher() that follows
   bool has_left_callbacks_ = false;   // the last batch could not run all that were queued
-  bool has_push_consumer_ = false;
   bool is_listed_as_full_ = false;
   bool has_unpaused_publisher_ = false;  // since the last work_off_backlog()
   Ending ending_ = Ending::no;
