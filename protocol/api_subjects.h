@@ -14,11 +14,11 @@ namespace pipit::proto {
 
 // Requests of JetStream's API in any domain, acknowledgements, and answers to flow control and to a backup's chunks.
 bool is_jetstream_api_subject(std::string_view subject);
-// Those, and the requests that the system account answers.
+// JetStream's API subjects, and the requests that the system account answers.
 bool is_api_subject(std::string_view subject);
 
-// Each endpoint that executes requests or passes them to another server asks this, when no import or mapping is left that
-// could change the subject.
+// Each endpoint that executes or forwards requests calls this, after all imports and mappings have
+// been applied.
 inline bool is_barred_from_api(const Message& message) {
   const std::string_view subject = message.routed_subject();
   return message.for_client && subject.starts_with('$') && is_api_subject(subject);

@@ -1,4 +1,4 @@
-// Sums and products that tell of an overflow, without the builtins of GCC, which MSVC does not have.
+// Sums and products that detect overflow. They avoid GCC's builtins, which MSVC lacks.
 #pragma once
 #include <cstdint>
 #include <optional>

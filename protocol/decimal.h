@@ -7,7 +7,7 @@
 
 namespace pipit::proto {
 
-// Reads a number such as "-0.5" or "1.5e3". Nothing: `text` is no finite number.
+// Parses a number such as "-0.5" or "1.5e3". Returns nullopt if `text` is not a finite number.
 std::optional<double> parse_decimal(std::string_view text);
 // "1.50" for 1.5 and two `decimals`. Empty if that takes more than 64 characters.
 std::string format_decimal(double value, int decimals);

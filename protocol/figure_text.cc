@@ -20,7 +20,8 @@ std::string count_text(uint64_t n, std::string_view one, std::string_view severa
 std::string name_text(std::string_view name) {
   const bool plain = std::ranges::all_of(name, [](char c) { return c >= 0x20 && c < 0x7f; });
   if (plain) return std::string(name);
-  // Marks in the name that begin or end an isolate or a paragraph would let its direction reach the text behind it.
+  // Unicode isolate marks and paragraph separators in the name would let its text direction affect
+  // the following text.
   std::string text(name);
   for (const std::string_view mark : {"\u2066", "\u2067", "\u2068", "\u2069", "\u2029", "\u0085",
                                       "\n", "\r", "\x1c", "\x1d", "\x1e"})

@@ -6,8 +6,8 @@
 
 namespace pipit::proto {
 
-// Calls `visit` with the name and the value of each line after the first. Blanks around a value are dropped, and so are
-// lines without a name. The block may be malformed.
+// Calls `visit` with the name and the trimmed value of each line after the first. Skips lines
+// without a name. The block may be malformed.
 template <class Visit>
 void for_each_header(std::string_view block, const Visit& visit) {
   size_t begin = block.find("\r\n");

@@ -12,7 +12,7 @@ class Instant {
  public:
   constexpr Instant() = default;
   constexpr explicit Instant(int64_t monotonic_ns) : ns_(monotonic_ns) {}
-  // A deadline that is always over.
+  // A deadline that has always passed.
   static constexpr Instant past() { return Instant(1); }
 
   constexpr int64_t ns() const { return ns_; }

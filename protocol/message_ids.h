@@ -1,4 +1,4 @@
-// The id of a message (Nats-Msg-Id) counts for its sender (Pipit-User) alone. Pure functions.
+// A message's id (Nats-Msg-Id) is scoped to its sender (Pipit-User). Pure functions.
 //
 // A stream of this server remembers both. nats-server knows only ids, so on the way to a hub with `rooms` the id 7 of
 // login#ann becomes the scoped id "9:login#ann:7": the length of the identity, the identity, and the id.
@@ -18,8 +18,9 @@ std::string_view sender_in(std::string_view headers);
 // An id without a sender stays as it is, unless it looks like a scoped one.
 std::string scoped_id(std::string_view sender, std::string_view id);
 
-// The block with scoped ids in Nats-Msg-Id and Nats-Expected-Last-Msg-Id. Nothing: it stays as it is.
-// Empty: it would exceed kMaxScopedHeaderBytes, and the message must not be sent.
+// Returns the block with scoped ids in Nats-Msg-Id and Nats-Expected-Last-Msg-Id, or nullopt if it
+// needs no change. An empty result means that it would exceed kMaxScopedHeaderBytes, and the
+// message must not be sent.
 std::optional<std::string> with_scoped_ids(std::string_view headers);
 // The reverse, for ids in the scope of the message's own sender. Nats-Expected-Last-Msg-Id changes only `with_expected`.
 std::optional<std::string> with_plain_ids(std::string_view headers, bool with_expected);

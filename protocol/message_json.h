@@ -1,4 +1,4 @@
-// A message as JSON, as pages get it in events and when they scroll back.
+// Writes a message as JSON, for server-sent events and history pages.
 #pragma once
 #include <string_view>
 

@@ -11,7 +11,7 @@
 namespace pipit::proto {
 namespace {
 
-constexpr std::string_view kEmptyWord = ".";  // it is no subject, and no id
+constexpr std::string_view kEmptyWord = ".";  // neither a valid subject nor an id
 
 bool read_rate(std::string_view word, int64_t& number) {
   const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);

@@ -1,12 +1,14 @@
-// Permit: the right and the rate with which a client has created a consumer or a schedule, or has asked for messages.
-// JetStream keeps it. It delivers only while the user still has this right, and counts what it repeats against the rate. Pure.
+// Permit: the permission and the rate limit with which a client has created a consumer or a
+// schedule, or has requested messages. JetStream stores it, delivers only while the user has this
+// permission, and counts repeated messages against the rate. Pure.
 //
 //   Pipit-Permit: SERVER SUBJECT DESTINATION MSGS BYTES LIVE PAYER USER
 //
-// The user's server writes this header into the request, and is the only one that can check the right. So the JetStream of another
-// server puts the header into the messages that it delivers, and the user's server checks those as they arrive.
+// The user's server adds this header to the request, and only that server can check the permission.
+// So another server's JetStream adds the header to its deliveries, and the user's server checks
+// them on arrival.
 //
-// Only a user whose permissions have a `reply` list has its right checked. The permits of other clients have only a rate.
+// The permission is checked only for users with a `reply` list. Other permits have only a rate.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -20,10 +22,11 @@ inline constexpr std::string_view kPermitHeader = "Pipit-Permit",
                                   kSchedulePermitHeader = "Pipit-Schedule-Permit";
 
 struct Permit {
-  // What the client may publish in a second; 0: no limit.
+  // The client's publish limits per second; 0: no limit.
   struct Rate {
     int64_t msgs = 0, bytes = 0;
-    // An event stream follows a stream by direct gets, so messages from this Unix time on are no history. 0: all are.
+    // An event stream follows a stream by direct gets, so messages from this Unix time on do not
+    // count as history. 0: all messages do.
     int64_t live_from_ns = 0;
     std::string payer = {};  // one word, the same for all clients that share the rate
 
@@ -36,7 +39,7 @@ struct Permit {
       subject;  // of the request, as the permissions have allowed it; empty: only a rate
   std::string_view destination;  // of a push consumer or a schedule; empty: none
   Rate rate;                     // at the time of the request
-  std::string_view user;  // stands for account and identity; the only part that may have blanks
+  std::string_view user;         // account and identity; the only field that may contain spaces
 
   // Nothing: `text` is malformed. The result has views into it.
   static std::optional<Permit> parse(std::string_view text);

@@ -1,4 +1,4 @@
-// How the writers of protocol lines copy their words. Each function appends at `out`, and returns the new end.
+// Copy functions for the writers of protocol lines. Each appends at `out`, and returns the new end.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -14,7 +14,7 @@ template <size_t kWord>
   std::memcpy(out + size - kWord, from + size - kWord, kWord);
 }
 
-// Arguments are short: a call of memcpy for each would cost more than the copies, and so would one of this.
+// Protocol arguments are short, so a function call, even to memcpy, would cost more than the copy.
 [[gnu::always_inline]] inline char* put_short(char* out, std::string_view text) {
   const size_t n = text.size();
   if (n >= 8) {
@@ -34,7 +34,7 @@ template <size_t kWord>
   return out + n;
 }
 
-// A text whose size the compiler knows: a store or two.
+// The compiler knows the size, and emits one or two stores.
 template <size_t N>
 [[gnu::always_inline]] inline char* put_literal(char* out, const char (&text)[N]) {
   std::memcpy(out, text, N - 1);

@@ -92,7 +92,7 @@ bool exceeds_without_sender(std::string_view headers, uint64_t size, uint64_t li
   for (const std::string_view name : {kSenderHeader, kPermitHeader, kSchedulePermitHeader})
     if (const std::optional<std::string_view> value = header_value(headers, name))
       added += name.size() + value->size() + sizeof ": \r\n" - 1;
-  // Without them the message would have no block.
+  // Without the added headers, the message would have no header block.
   if (added > 0 && added + kHeaderBegin.size() == headers.size()) added = headers.size();
   return size > limit + std::min(added, kMaxSenderBytes);
 }

@@ -26,13 +26,13 @@ class LenientHeaders {
  public:
   explicit LenientHeaders(std::string_view block);
 
-  // The first line, or a plain "NATS/1.0" if that is no version line.
+  // The first line, or a plain "NATS/1.0" if that is not a version line.
   std::string_view version() const { return version_; }
   // Moves to the next line. False: there is none.
   bool next();
   std::string_view line() const { return line_; }
-  // Whether a NATS or MQTT client could take the line for the header `name`: in any letter case, with any blanks around it,
-  // and in the encodings of MQTT's streams and user properties.
+  // True if a NATS or MQTT client could interpret the line as the header `name`: in any letter
+  // case, with surrounding whitespace, and in the encodings of MQTT's streams and user properties.
   bool is(std::string_view name) const;
   std::string_view value() const;
 
@@ -59,12 +59,12 @@ inline bool exceeds_limit(std::string_view headers, uint64_t size, int64_t limit
          exceeds_without_sender(headers, size, static_cast<uint64_t>(limit));
 }
 
-// The user behind a request to JetStream, if its permissions have a `reply` list. The header only takes rights away, so
-// JetStream accepts it from any client.
+// The sender of a JetStream request, if its permissions have a `reply` list. The header only
+// restricts a request, so JetStream accepts it from any client.
 struct BoundedUser {
   std::string_view identity;  // may be empty
   int64_t max_consumers = 0;  // negative: no limit
-  std::string_view reply;     // the patterns of the list, each after a blank
+  std::string_view reply;     // the list's patterns, each preceded by a space
 
   // Nothing: `headers` name no such user. The result has views into them.
   static std::optional<BoundedUser> of(std::string_view headers);

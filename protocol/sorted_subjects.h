@@ -9,8 +9,8 @@
 
 namespace pipit::proto {
 
-// Nothing if `key` and `pattern` have a subject in common. Otherwise a text above `key`, below which no key has one;
-// empty if no greater key has one.
+// Returns nullopt if `key` and `pattern` overlap. Otherwise returns a lower bound for the next key
+// that may overlap, or an empty string if no greater key can.
 std::optional<std::string> skip_unless_colliding(std::string_view key, std::string_view pattern);
 
 // Calls `visit(entry)` in the order of the keys for those that have a subject in common with `pattern`, until it returns

@@ -5,7 +5,7 @@
 namespace pipit::proto {
 
 std::optional<StoredHeaders> StoredHeaders::read(std::string_view block) {
-  // The first one that the stream appends. The values after it have no blanks.
+  // This is the first header that the stream appends. The values after it contain no spaces.
   const size_t begin = block.rfind("Nats-Stream: ");
   if (begin == block.npos) return std::nullopt;
   const auto value = [added = block.substr(begin)](std::string_view name) {

@@ -15,7 +15,7 @@ struct StoredHeaders {
   std::string_view subject, time;
   uint64_t seq = 0;
 
-  // Nothing: the answer is a status, and no message.
+  // Returns nullopt if the reply is a status instead of a message.
   static std::optional<StoredHeaders> read(std::string_view block);
 };
 

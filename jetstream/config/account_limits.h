@@ -1,4 +1,4 @@
-// AccountLimits: what JetStream allows one account. -1: no limit.
+// AccountLimits: the JetStream limits of one account. -1 means no limit.
 #pragma once
 #include <cstdint>
 

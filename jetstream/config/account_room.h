@@ -1,5 +1,5 @@
-// AccountRoom: what the streams of one account hold in one kind of storage, and what they may. Any
-// thread; asked for each message that is stored.
+// AccountRoom: an account's usage and limit for one kind of storage. Any thread; it is checked for
+// each stored message.
 #pragma once
 #include <atomic>
 #include <cstdint>
@@ -7,7 +7,7 @@
 namespace pipit::js {
 
 struct AccountRoom {
-  std::atomic<uint64_t> held{0};   // bytes; the store counts
+  std::atomic<uint64_t> held{0};   // bytes, counted by the store
   std::atomic<int64_t> limit{-1};  // -1: none
 
   bool takes(uint64_t more) const {

@@ -1,8 +1,8 @@
-// ConsumerConfig: what a consumer is, field by field as in nats-server 2.15.
+// ConsumerConfig: a consumer's configuration, with the same fields as in nats-server 2.15.
 //
-// A plain value: copied and compared; consumer_setup.h keeps it compactly. As parsed,
-// what the request left out is zero; consumer_config_check.h fills in the defaults. Durations are
-// nanoseconds; -1 is "no limit".
+// It is a plain value; consumer_setup.h has the compact form. The parser leaves omitted fields at
+// zero, and consumer_config_check.h fills in the defaults. Durations are in nanoseconds, and -1
+// means no limit.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -19,7 +19,7 @@ namespace pipit::js {
 enum class DeliverPolicy : uint8_t {
   all,
   last,
-  newest,  // "new": only what comes after the consumer
+  newest,  // "new": only messages stored after the consumer's creation
   by_start_sequence,
   by_start_time,
   last_per_subject,
@@ -28,7 +28,7 @@ enum class AckPolicy : uint8_t { none, all, explicitly, flow_control };  // "exp
 enum class ReplayPolicy : uint8_t { instant, original };
 enum class PriorityPolicy : uint8_t { none, overflow, pinned_client, prioritized };
 
-// All of a configuration but the names and the filters. The consumers of a fleet of devices agree in this part.
+// A configuration without its names and filters. The consumers of a device fleet can share it.
 struct ConsumerRules {
   std::string description;
   DeliverPolicy deliver_policy = DeliverPolicy::all;
@@ -45,7 +45,7 @@ struct ConsumerRules {
   int64_t max_ack_pending = 0;
   bool flow_control = false;
   bool headers_only = false;
-  // Of pull requests.
+  // Limits for pull requests.
   int64_t max_batch = 0;
   int64_t max_expires_ns = 0;
   int64_t max_bytes = 0;
@@ -56,8 +56,8 @@ struct ConsumerRules {
   int64_t inactive_threshold_ns = 0;
   int64_t num_replicas = 0;
   bool mem_storage = false;
-  bool direct = false;    // of a server that copies the stream, and not listed
-  bool sourcing = false;  // the same, but durable
+  bool direct = false;    // an unlisted consumer of a server that copies the stream
+  bool sourcing = false;  // like `direct`, but durable
   std::map<std::string, std::string, std::less<>> metadata;
   std::optional<proto::Timestamp> pause_until;
   std::vector<std::string> priority_groups;
@@ -67,7 +67,7 @@ struct ConsumerRules {
   bool operator==(const ConsumerRules&) const = default;
 
   bool is_push() const { return !deliver_subject.empty(); }
-  // Those that fill places of a stream's limit and of its lists.
+  // True if the consumer counts towards max_consumers, and appears in lists.
   bool is_counted() const { return !direct && !sourcing; }
 };
 
@@ -80,14 +80,14 @@ struct ConsumerConfig : ConsumerRules {
   bool operator==(const ConsumerConfig&) const = default;
 
   bool is_durable() const { return !durable_name.empty(); }
-  // Both ways to name filters; none: every subject.
+  // Returns filter_subject or filter_subjects. An empty result matches every subject.
   std::vector<std::string> filters() const {
     return filter_subject.empty() ? filter_subjects : std::vector<std::string>{filter_subject};
   }
 };
 
-// Writes the lowest JetStream API level that has everything `config` asks for into its metadata,
-// and drops the keys that only responses carry.
+// Writes the lowest JetStream API level that `config` requires into its metadata, and removes the
+// keys that only responses carry.
 void set_static_metadata(ConsumerConfig& config);
 
 }  // namespace pipit::js

@@ -27,7 +27,7 @@ constexpr int64_t kMaxWaiting = 512, kMaxAckPending = 1000;
 Fault refuse_config(std::string_view why) { return api_error(JsErr::stream_invalid_config, why); }
 Fault refuse_pedantic(std::string_view why) { return api_error(JsErr::pedantic, why); }
 
-// A negative value means nothing and becomes `instead`.
+// Replaces a value below `least` with `instead`. Pedantic mode rejects it.
 Fault raise(const ConsumerContext& context, int64_t& value, int64_t least, int64_t instead,
             std::string_view why) {
   if (value >= least) return {};
@@ -58,7 +58,7 @@ Fault complete_numbers(const ConsumerContext& context, ConsumerConfig& config) {
   return {};
 }
 
-// The lowest of the default and the limits that there are.
+// Returns the default, or the lowest configured limit if that is lower.
 int64_t default_ack_pending(const ConsumerContext& context) {
   int64_t most = kMaxAckPending;
   for (const int64_t limit : {context.server.max_ack_pending, context.account.max_ack_pending})

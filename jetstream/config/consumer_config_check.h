@@ -1,9 +1,9 @@
-// Checks a consumer's config, on create and on update: nats-server 2.15's rules, texts
-// and order of checks (the first fault is the one that is reported), its defaults, and the refusal
-// of silent adjustments in pedantic mode.
+// Validates a consumer's configuration on creation and update. It has the rules, defaults, error
+// texts and order of checks of nats-server 2.15, and reports the first error. Pedantic mode rejects
+// values that would be adjusted silently.
 //
-// Pure functions. What they need to know of the stream, of its other consumers and of limits is
-// handed in. Runs on the worker of the API.
+// These are pure functions: the caller supplies the stream's configuration and the limits. They run
+// on the API worker.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -24,28 +24,27 @@ struct ConsumerContext {
   bool pedantic = false;
 };
 
-// Fills in the defaults, then checks all that needs no other consumer.
+// Fills in the defaults, then runs all checks that do not depend on other consumers.
 std::optional<ApiError> check_consumer(const ConsumerContext& context, ConsumerConfig& config);
-// The same for a consumer that exists already: limits apply only to new ones.
+// Like check_consumer(), for an existing consumer. Limits apply only to new consumers.
 std::optional<ApiError> check_stored_consumer(const StreamConfig& stream, ConsumerConfig& config);
 
-// How many consumers that are counted a stream may have; 0: any number.
+// Returns the maximum number of counted consumers of the stream; 0: no limit.
 int64_t max_consumers(const ConsumerContext& context);
 
-// May a consumer become `now`? The text of a refusal is for JsErr::consumer_create.
-// `is_heard`: somebody listens to the deliver subject that it has.
+// Checks an update from `old` to `now`. An error's text is for JsErr::consumer_create. `is_heard`:
+// the current deliver subject has a subscriber.
 std::optional<ApiError> check_consumer_update(const ConsumerConfig& old, const ConsumerConfig& now,
                                               bool is_heard);
 
-// Is `config` what the consumer `old` is? What the server itself keeps in the metadata does not
-// count.
+// True if the configurations are equal, ignoring the metadata that the server adds.
 bool same_consumer(const ConsumerConfig& old, ConsumerConfig config);
 
-// May a priority group be called that?
+// True if `name` is a valid name for a priority group.
 bool is_priority_group(std::string_view name);
 
-// Subjects that mean something to a server which receives them, so that nobody may have messages
-// delivered there.
+// True for subjects that a receiving server would interpret. Clients may not request deliveries to
+// them.
 bool is_reserved_destination(std::string_view subject);
 
 }  // namespace pipit::js

@@ -30,7 +30,7 @@ void read_deliver_policy(JsonReader& json, DeliverPolicy& out) {
   read_enum(json, out, kDeliverWords);
 }
 
-// Those that nats-server faults in other words.
+// Reads an enumeration for which nats-server has a different error text.
 template <class Enum, size_t N>
 void read_text(JsonReader& json, Enum& out, const std::string_view (&texts)[N],
                std::string_view what) {

@@ -21,10 +21,10 @@ struct ConsumerConfigRequest {
   bool pedantic = false;
 };
 
-// Returns what is wrong with the body, for JsErr::invalid_json, or an empty string.
+// Returns the error text for JsErr::invalid_json, or an empty string on success.
 std::string read_consumer_request(std::string_view body, bool strict, ConsumerConfigRequest& out);
 
-// The object as it is stored, or as responses show it if `server` is given.
+// Writes the stored form of the configuration, or the form for responses if `server` is given.
 void write_consumer_config(proto::JsonWriter& json, const ConsumerConfig& config,
                            const ServerIdentity* server = nullptr);
 
@@ -32,11 +32,12 @@ void write_consumer_config(proto::JsonWriter& json, const ConsumerConfig& config
 struct StoredConsumer {
   proto::Timestamp created;
   ConsumerConfig config;
-  // Of a work queue: from this sequence on, a job that the consumer has passed was acknowledged. 0: that is not known.
+  // In a work queue, each job from this sequence on that the consumer has passed was acknowledged.
+  // 0: unknown.
   uint64_t proven_from = 0;
 };
 std::string write_stored_consumer(const StoredConsumer& consumer);
-// Nothing if `text` is no such definition. Members that a later version added are ignored.
+// Returns nullopt if `text` is not a valid definition. Ignores members that a later version added.
 std::optional<StoredConsumer> read_stored_consumer(std::string_view text);
 
 }  // namespace pipit::js

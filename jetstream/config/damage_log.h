@@ -1,5 +1,6 @@
-// DamageLog: what damage on the disk has cost since the start, for health. The state of a stream does not tell that: it forgets a
-// loss with the messages around it, and knows nothing of consumers and internal streams.
+// DamageLog: the losses from disk damage since startup, for health reports. A stream's state is not
+// enough: it forgets a loss when the surrounding messages are removed, and does not cover consumers
+// or internal streams.
 //
 // Any thread, also under the store's lock.
 #pragma once
@@ -13,15 +14,15 @@ namespace pipit::js {
 
 class DamageLog {
  public:
-  static constexpr size_t kEntriesMost = 32;  // then the oldest one is dropped
+  static constexpr size_t kEntriesMost = 32;  // further entries replace the oldest
 
   enum class Kind : uint8_t {
     messages,    // of a client's stream
     notes,       // of an internal stream; `detail` is its kind, and the stream is its owner
     consumer,    // a consumer of the stream could not be read
     nameless,    // messages whose stream has no definition
-    records,     // the start has found damage, which may have taken any kind of record
-    unreadable,  // the disk has answered a read with an error
+    records,     // recovery found damage, which may have destroyed any kind of record
+    unreadable,  // a disk read failed
   };
   struct Entry {
     Kind kind = Kind::messages;
@@ -32,7 +33,7 @@ class DamageLog {
     int64_t seen_ns = 0;  // when recent() has first returned it; 0: not yet
   };
 
-  // Adds the messages of an earlier entry of this kind and id, and replaces it.
+  // Replaces an earlier entry with the same kind and id, and adds up their message counts.
   void add(Entry entry);
   // Returns each entry for `span_ns` from the first call that sees it. `now_ns` is of a monotonic clock. Kind::nameless lasts
   // until a repair.

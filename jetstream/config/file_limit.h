@@ -1,19 +1,20 @@
-// How much all streams on a disk may hold where nobody said it (max_file_store).
+// The default of max_file_store, which limits the total size of all file streams.
 #pragma once
 #include <algorithm>
 #include <cstdint>
 
 namespace pipit::js {
 
-// The disk as it is before the store is opened, in bytes.
+// The disk's usage before the store is opened, in bytes.
 struct DiskSpace {
   uint64_t free = 0;
   uint64_t taken = 0;  // by the store's own files
 };
 
-// Three quarters of what is free or the store's already: so a start changes nothing. Others may have
-// filled the disk meanwhile, or messages are compressed: there is still room for more than the
-// `held` bytes, or a start would refuse every publish.
+// Returns three quarters of the free space plus the store's own files, so a restart keeps the
+// limit. The result also leaves room above the `held` bytes. Otherwise the server would reject
+// every publish after a restart if other programs have filled the disk, or if messages are
+// compressed.
 constexpr int64_t default_file_limit(const DiskSpace& disk, uint64_t held) {
   const uint64_t share = (disk.free + disk.taken) / 4 * 3;
   return static_cast<int64_t>(std::max(share, held + disk.free / 8));

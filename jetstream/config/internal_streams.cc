@@ -9,8 +9,8 @@ namespace {
 
 using store::StreamId;
 
-// What the configuration of an internal stream says: "internal KIND OWNER". That of a client's stream is
-// a JSON object.
+// The configuration of an internal stream is "internal KIND OWNER". That of a client's stream is a
+// JSON object.
 constexpr std::string_view kDeclares = "internal ";
 
 std::string declaration(StreamId owner, std::string_view kind) {
@@ -29,8 +29,8 @@ std::optional<std::pair<StreamId, std::string>> read_declaration(std::string_vie
   return std::pair(owner, std::string(config.substr(0, blank)));
 }
 
-// The store wants a name that no other stream has. Those of clients' streams have a blank in them,
-// behind the account.
+// The store needs unique names. These cannot collide with clients' streams, whose names have a
+// space after the account.
 std::string unique_name(StreamId owner, std::string_view kind) {
   std::string name(kind);
   if (owner != InternalStreams::kWholeStore) name += '/' + std::to_string(owner);
@@ -55,7 +55,8 @@ void InternalStreams::load() {
     if (!owners.contains(key.first) || !known_.emplace(std::move(key), id).second)
       orphans_.push_back(id);
   };
-  std::vector<std::pair<StreamId, std::string_view>> undeclared;  // they yield to declared ones
+  // Declared streams take precedence.
+  std::vector<std::pair<StreamId, std::string_view>> undeclared;
   for (const auto& [id, name] : streams) {
     const auto settings = store_.settings(id);
     if (!settings) continue;
@@ -75,7 +76,7 @@ void InternalStreams::load() {
   }
 }
 
-// What was made may have been taken back by a disk that failed.
+// A failed write may have undone the creation of a known stream.
 StreamId InternalStreams::find_loaded(const Key& key) {
   load();
   const auto found = known_.find(key);
@@ -107,7 +108,7 @@ bool InternalStreams::contains(StreamId id) {
   const std::lock_guard lock(mutex_);
   load();
   const auto settings = store_.settings(id);
-  // A stream that has just been deleted is no stream of a client either.
+  // A stream that was just deleted does not count as a client's stream either.
   return !settings || ids_.contains(id) || read_declaration(settings.value().config);
 }
 

@@ -1,11 +1,10 @@
-// InternalStreams: the streams of a store that hold what JetStream itself has to remember, and that no
-// request of the API shows: when the schedules of a stream are due, the state of its consumers.
+// InternalStreams: the streams that hold JetStream's own state, such as the due times of schedules
+// and the state of consumers. The API does not show them.
 //
-// An internal stream says what it is in the configuration that the store keeps with it
-// (StreamSettings::config); its name says nothing, as clients may call their streams what they like.
-// It belongs to one stream of the same store, by that one's id, and is deleted with it. To find or
-// make the one for consumers: setup.internal->open(setup.id, "consumers", settings, id).
-// Any thread.
+// An internal stream is identified by its stored configuration (StreamSettings::config), because
+// clients may choose any stream name. It belongs to one stream of the same store, and is deleted
+// with that stream. To find or create the one for consumers, call setup.internal->open(setup.id,
+// "consumers", settings, id). Any thread.
 #pragma once
 #include <functional>
 #include <map>
@@ -23,7 +22,7 @@ namespace pipit::js {
 
 class InternalStreams {
  public:
-  // As an owner: the internal stream belongs to the whole store.
+  // The owner of internal streams that belong to the whole store.
   static constexpr store::StreamId kWholeStore = 0;
 
   // `store` outlives this.
@@ -31,18 +30,18 @@ class InternalStreams {
 
   // The internal stream of `owner` that holds `kind`, a word; 0: there is none.
   store::StreamId find(store::StreamId owner, std::string_view kind);
-  // The same, but makes it with `settings` if there is none; their `config` is filled in here. `id`
-  // may be used at once. The ticket is that of its creation: 0 if it was there.
+  // Like find(), but creates a missing stream with `settings`, whose `config` it fills in. `id` is
+  // usable immediately. Returns the ticket of the creation, or 0 if the stream existed.
   Result<store::Ticket> open(store::StreamId owner, std::string_view kind,
                              store::StreamSettings settings, store::StreamId& id);
   // True for an internal stream, and for one that has been deleted.
   bool contains(store::StreamId id);
   // The owner and the kind of an internal stream; the kind is empty if there is no such stream.
   std::pair<store::StreamId, std::string> owner_of(store::StreamId id);
-  // Deletes those of `owner`, which has been deleted.
+  // Deletes the internal streams of the deleted stream `owner`.
   void drop(store::StreamId owner);
-  // At the start: deletes those whose owner is gone, as a crash between the two deletions leaves
-  // them.
+  // At startup, deletes internal streams without an owner. A crash between the two deletions leaves
+  // such streams.
   void drop_orphans();
 
   // Returns why the stored consumers of `owner` must not be read yet (consumer/rewind.h); the caller asks again later. It may
@@ -55,11 +54,11 @@ class InternalStreams {
   store::StreamId find_loaded(const Key& key);
 
   store::Store& store_;
-  std::mutex mutex_;  // of what follows
+  std::mutex mutex_;  // guards the members below
   bool loaded_ = false;
   std::map<Key, store::StreamId> known_;
   std::vector<store::StreamId> orphans_;  // found by load()
-  std::set<store::StreamId> ids_;         // of those that declare nothing
+  std::set<store::StreamId> ids_;         // internal streams without a declaration
 };
 
 }  // namespace pipit::js

@@ -18,7 +18,7 @@ using Metadata = decltype(ConsumerRules::metadata);
 constexpr std::string_view kOwnPrefix = "pipit.";
 constexpr std::string_view kConsumerKeys[] = {kNakDelaysKey, kParallelKeysKey};
 constexpr std::string_view kStreamKeys[] = {kDeadLettersKey, kOutboxKey};
-// A front notes these in its copies of the hub's streams.
+// A front-end server sets these keys in its copies of the hub's streams.
 constexpr std::string_view kCopyPrefixes[] = {"pipit.origin.", "pipit.copy."};
 constexpr std::string_view kMqttPrefix = "$MQTT_";
 constexpr std::string_view kNeedsExplicitAcks = "it needs ack_policy explicit";
@@ -29,7 +29,8 @@ std::string about(std::string_view key, const std::string& fault) {
   return fault.empty() ? fault : "metadata " + std::string(key) + ": " + fault;
 }
 
-// Splits the value of `key` at its commas. Like the functions below, it returns a fault or an empty text.
+// Splits the value of `key` at its commas. Like the functions below, it returns an error text,
+// which is empty on success.
 std::string read_items(const Metadata& metadata, std::string_view key, size_t most,
                        size_t item_bytes, std::vector<std::string_view>& items) {
   const auto found = metadata.find(key);

@@ -1,5 +1,5 @@
-// The keys of `metadata` for job queues (docs/JOBS.md). A request with a bad value is refused. A stored or restored
-// configuration may have one all the same: then the key has no effect. Pure functions; any thread.
+// The `metadata` keys for job queues (docs/JOBS.md). A request with an invalid value is rejected.
+// In a stored or restored configuration, such a key is ignored. Pure functions; any thread.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -17,20 +17,23 @@ inline constexpr std::string_view kNakDelaysKey = "pipit.nak_delays";
 inline constexpr std::string_view kParallelKeysKey = "pipit.parallel_keys";
 inline constexpr std::string_view kDeadLettersKey = "pipit.dead_letters_of";
 
-// The nanoseconds that a plain NAK of each delivery waits; the last one repeats. Empty: it does not wait.
+// Returns the delay in nanoseconds after a plain NAK, for each delivery. The last delay repeats.
+// Empty: there is no delay.
 std::vector<int64_t> nak_delays_of(const ConsumerRules& config);
 
-// The rising positions, from 1, of the tokens of a subject that are its key; none: the whole subject.
+// The ascending, 1-based positions of the subject tokens that form the key. Empty: the key is the
+// whole subject.
 using KeyTokens = std::vector<uint32_t>;
-// Nothing: the consumer does not order its jobs by keys.
+// Returns nullopt if the consumer does not order its jobs by key.
 std::optional<KeyTokens> key_tokens_of(const ConsumerRules& config);
 
-// Whose dead letters a stream receives: "STREAM" or "STREAM.CONSUMER". Empty: it is no receiver.
+// Returns the origins whose dead letters the stream receives, as "STREAM" or "STREAM.CONSUMER".
+// Empty: it is not a dead-letter stream.
 std::vector<std::string> letter_origins_of(const StreamConfig& config);
 // True for the streams of MQTT and of outboxes, which neither send nor receive dead letters.
 bool is_servers_own(const StreamConfig& config);
 
-// The refusal of a request, which names the key.
+// Returns an error that names the invalid key, if there is one.
 std::optional<ApiError> check_job_keys(const StreamConfig& config);
 std::optional<ApiError> check_job_keys(const ConsumerRules& config);
 

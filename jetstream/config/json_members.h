@@ -1,5 +1,5 @@
-// What the configurations of streams and consumers have in common as JSON: enumerations that are
-// written as words. Pure; any thread.
+// Reads and writes the enumerations of stream and consumer configurations as JSON strings. Pure
+// functions; any thread.
 #pragma once
 #include <cstddef>
 #include <string>
@@ -11,9 +11,8 @@
 
 namespace pipit::js {
 
-// Words of an enumeration in the order of its values. nats-server compares the text between the
-// commas, so that an escape or a null is as wrong as an unknown word. An empty word is for values
-// that have none.
+// `words` names the values in order, with an empty word for a value without a name. nats-server
+// compares the raw JSON text, so it rejects an escape or null like an unknown word.
 template <class Enum, size_t N>
 void read_enum(proto::JsonReader& json, Enum& out, const std::string_view (&words)[N],
                bool any_case = false) {

@@ -1,4 +1,5 @@
-// What JetStream's requests may take under the server's memory_limit, and the error of one that is refused.
+// The memory that JetStream requests may use under memory_limit, and the error for a rejected
+// request.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -10,13 +11,13 @@
 
 namespace pipit::js {
 
-// Estimates for one that is idle, apart from what the store holds for it.
+// Estimated bytes of an idle stream or consumer, excluding its data in the store.
 inline constexpr uint32_t kMemoryOfStream = 7168, kMemoryOfConsumer = 1024;
 inline constexpr uint32_t kMemoryOfMemoryStream =
     2560;  // in addition; its store counts only messages
 
-// The bytes that an answer, or a queue of requests, may take now for a short time: half of what is free, and a quarter of
-// what is kept for messages in transit. UINT64_MAX without a limit.
+// Returns the bytes that a response or a request queue may use briefly: half of the free memory,
+// and a quarter of the reserve for messages in transit. Returns UINT64_MAX without a limit.
 inline uint64_t room_in_transit(const MemoryUse& memory) {
   if (memory.limit == 0) return UINT64_MAX;
   return (memory.free_bytes() + sizes::kInTransit.of(memory.limit) / 2) / 2;

@@ -1,5 +1,6 @@
-// StoredStreams: finds the streams of one account in the store on disk. The start asks for every account, so the first
-// call sorts all streams by account, and later calls take their part. Any thread.
+// StoredStreams: finds an account's streams in the file store. Startup needs them for every
+// account, so the first call groups all streams by account, and later calls use that result. Any
+// thread.
 #pragma once
 #include <map>
 #include <mutex>
@@ -22,7 +23,8 @@ class StoredStreams {
   StoredStreams(store::Store& store, InternalStreams& internal)
       : store_(store), internal_(internal) {}
 
-  // Without internal streams, and with those whose name has no account. Call it before the account creates a stream.
+  // Excludes internal streams, and includes streams whose name has no account. Call it before the
+  // account creates a stream.
   List of(const std::string& account);
 
  private:

@@ -1,5 +1,5 @@
-// Stores: where the streams of a server are, on disk and in memory, with what JetStream keeps there
-// besides messages. All accounts share them: a stream is called "ACCOUNT NAME" there.
+// Stores: a server's file store and memory store, with their internal streams. All accounts share
+// them, so a stream's name in a store is "ACCOUNT NAME".
 #pragma once
 #include <string>
 #include <string_view>
@@ -23,11 +23,11 @@ struct Stores {
   ReservedBytes reserved;  // by the streams of all accounts
 };
 
-// The name of a stream in a store, taken apart. No account: it is none of a client's.
+// The parts of a stream's name in a store. The account is empty if it is not a client's stream.
 struct StoredName {
   std::string_view account, stream;
 };
-// No stream has a blank in its name; an account may.
+// An account's name may contain spaces, but a stream's name may not.
 inline StoredName read_stored_name(std::string_view name) {
   const size_t blank = name.rfind(' ');
   if (blank == name.npos) return {{}, name};

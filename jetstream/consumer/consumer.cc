@@ -12,16 +12,16 @@
 namespace pipit::js {
 namespace {
 
-// How often a push consumer looks whether somebody listens now: soon at first, as clients make it
-// and then subscribe.
+// How often a push consumer checks for a subscriber. It checks often at first, because clients
+// subscribe right after creating it.
 constexpr int64_t kFirstLookNs = 2'000'000, kLastLookNs = 250'000'000;
 // Bytes of changes that are stored after a complete state, in addition to the size of that state. Then a new complete
 // state is written. Without the size, a consumer that remembers very many messages would write all of them repeatedly.
 constexpr size_t kNotedMost = 64 * 1024;
 // A new complete state is written when this many messages of the stored one are not in the stream any more.
 constexpr uint64_t kForgottenMost = 16 * 1024;
-constexpr size_t kNoteBytes = 64;  // that a note takes besides
-// More than a pull request and its message take, so that they cost no atomic operation.
+constexpr size_t kNoteBytes = 64;  // the overhead of a stored note
+// Larger than a pull request with its message, so that these need no atomic operation.
 constexpr uint32_t kMemoryStep = 384;
 // Without a limit only monitoring reads the figures, so they may be off by this much.
 constexpr uint32_t kMemoryStepWithoutLimit = MemoryCharge::kUsualStep;
@@ -57,7 +57,7 @@ Consumer::Consumer(World& world, ConsumerRef setup, DeliveryState state, Message
       memory_(*world.settings().memory, MemoryKind::consumers, kMemoryStep),
       read_ahead_(world.settings().memory->gauge(MemoryKind::read_ahead)),
       proven_from_(feed_.next_seq()) {
-  // Without a limit an owner would only take memory.
+  // Without a limit, a MemoryOwner would only waste memory.
   if (world.settings().memory->limit != 0)
     memory_.set_owner(new_consumer_owner(world.settings(), world.stream().name(), name()));
   count_memory();
@@ -144,7 +144,7 @@ void Consumer::drop_removed(bool advises) {
     for (const uint64_t seq : removed) {
       const auto pending = state_.pending().find(seq);
       if (pending == state_.pending().end() || pending->second.is_replay) continue;
-      // As nats-server counts here: those before the latest one, and at least 1.
+      // Like nats-server, this counts the deliveries before the latest one, and at least 1.
       const uint64_t deliveries = std::max<uint64_t>(state_.deliveries(seq), 2) - 1;
       if (advises)
         note({ConsumerEvent::Kind::terminated, seq, pending->second.consumer_seq, deliveries,
@@ -203,15 +203,16 @@ void Consumer::deleted(uint64_t seq) {
   if (seq >= feed_.next_seq()) feed_.want_recount();
 }
 
-// As with nats-server, nobody is told of single messages.
+// As in nats-server, a purge causes no advisories for individual messages.
 void Consumer::purged(uint64_t below) {
   const size_t before = state_.pending().size();
   state_.purged_below(below);
-  // As a change, the purge would be applied before the pending replays are known.
+  // Jobs need the whole state saved, because recovery would apply an incremental purge before it
+  // knows the pending replays.
   if (jobs_) noted_bytes_ = SIZE_MAX / 2, jobs_->invalidate(UINT64_MAX);
   drop_removed(false);
   if (state_.pending().size() < before) acked_at_ = world_.now();
-  forget_search();  // what it brings was counted before
+  forget_search();  // its count predates the purge
   feed_.drop_lasts(world_.stream(), world_.recent());
   feed_.recount(world_.stream(), filter(), world_.recent());
   world_.wake(*this);
@@ -236,7 +237,7 @@ void Consumer::tell() {
 void Consumer::set_pace() {
   if (extras_) extras_->pace.reset();
   if (!Pace::is_wanted(config())) return;
-  constexpr uint64_t kBurst = 1u << 20;  // as large as a message may be, if nobody says otherwise
+  constexpr uint64_t kBurst = 1u << 20;  // the default maximum message size
   const StreamSetup& stream = world_.stream();
   const auto state = stream.store->state_now(stream.id);
   const int32_t largest = stream.config.max_msg_size;
@@ -324,7 +325,7 @@ Consumer::Then Consumer::run() {
   if (memory_.owner() != nullptr)
     ack_window_ = static_cast<uint32_t>(std::clamp<uint64_t>(
         unanswered() + memory_.owner()->room() / bytes_of_each, 1, UINT32_MAX));
-  // Without its owner's right it is unused, and so expires.
+  // If its owner has lost the permission, the consumer counts as unused, and so expires.
   const bool lacks_right = has_permit_ && is_revoked(setup_->permit());
   if (lacks_right) end(PullQueue::kRevoked);
   if (extras_ && extras_->read_index_at && !extras_->reads_index) [[unlikely]] {
@@ -350,7 +351,7 @@ Consumer::Then Consumer::run() {
   if (transient_) tell();
   if (jobs_) jobs_->prepare(!searching_);
   const Stop stop = deliver();
-  // For those who wait and take none of what there is, or may not, it is as if there were none.
+  // Waiting requests that cannot take any available message are treated as if there were none.
   const bool at_end =
       stop == Stop::at_end || was_paused_ || (stop == Stop::nobody && !waiting_.empty());
   const bool rests = stop == Stop::nobody || (feed_.ahead_bytes() != 0 &&
@@ -395,19 +396,19 @@ bool Consumer::is_due_before_feed() const {
   return state_.to_deliver_again() > 0 || (jobs_ && jobs_->has_due());
 }
 
-// After deliver(), which returned `stop`: there is nothing to deliver now up to the returned sequence. Nothing: there may
-// be.
+// `stop` is the result of deliver(). Returns the sequence up to which there is nothing to deliver
+// now, or nullopt if a message may be deliverable.
 std::optional<uint64_t> Consumer::looked_through(Stop stop, Instant now) const {
-  // A request with no_wait waits while too much is unacknowledged, until one expires or a heartbeat is due, as
-  // with nats-server.
+  // As in nats-server, a no_wait request at max_ack_pending waits until a request expires or a
+  // heartbeat is due.
   if (stop == Stop::stalled && waiting_.is_due(now)) return UINT64_MAX;
-  // While others write fast, each search ends before the stream does.
+  // Beside fast publishers, a search never reaches the current end of the stream.
   if (stop != Stop::at_end && (stop != Stop::searching || is_due_before_feed())) return {};
   const uint64_t through = feed_.looked_through();
   return stop == Stop::at_end && stream_end() <= through ? UINT64_MAX : through;
 }
 
-// Without `inactive_threshold` it stays. Also plans when to ask again.
+// True if `inactive_threshold` is set and has passed. Otherwise it schedules the next check.
 bool Consumer::is_unused() {
   const int64_t threshold = config().inactive_threshold_ns;
   if (threshold <= 0) return false;
@@ -415,9 +416,9 @@ bool Consumer::is_unused() {
   const PeerTime& time = world_.peer_time();
   Instant last = waiting_.active_at();
   if (config().is_push() ? heard_ : !waiting_.empty()) last = now;
-  // A little more, as who uses it may wait as long.
+  // A margin, because a client may pause for exactly the threshold.
   constexpr int64_t kMoreNs = 100'000'000;
-  // Who has messages may still be at work with them.
+  // Workers may still be processing unacknowledged messages.
   if (!config().is_push() && now >= later(later(last, threshold), kMoreNs))
     for (const auto& [seq, pending] : state_.pending())
       last = std::max(last, state_.due_at(config(), seq, pending, time));
@@ -465,16 +466,16 @@ Result<store::Ticket> Consumer::write_notes(Save what, bool is_awaited) {
   ConsumerLog notes(*world_.stream().store, setup_->notes(), is_synced, world_.date_ns());
   const std::string changes = state_.take_changes();
   noted_bytes_ += changes.size() + job_changes.size() + kNoteBytes;
-  // The records of Jobs take a small part of what they take in memory.
+  // The records of Jobs are much smaller than their data in memory.
   const bool all = is_whole || noted_bytes_ > kNotedMost + state_.encoded_bytes() +
                                                   (jobs_ ? jobs_->memory_bytes() / 16 : 0);
-  if (what == Save::all) notes_ = {};  // its place may be another's
+  if (what == Save::all) notes_ = {};  // another note may have reused the sequence
   const bool is_queue = world_.stream().config.retention == Retention::workqueue;
   auto kept = all ? notes.keep(*setup_, state_, notes_, is_queue ? proven_from_ : 0,
                                jobs_ ? jobs_->encode() : std::string())
                   : notes.add(name(), notes_, changes, is_awaited, job_changes);
   if (!kept)
-    noted_bytes_ = SIZE_MAX / 2;  // all of it next time
+    noted_bytes_ = SIZE_MAX / 2;  // the next save writes the whole state
   else if (all)
     noted_bytes_ = 0, state_.is_written();
   return kept;
@@ -494,7 +495,8 @@ ConsumerReport Consumer::report() {
   const auto state = world_.stream().store->committed(world_.stream().id);
   if (state) state_.removed_below(state.value().first_seq);
   if (jobs_) jobs_->settle();
-  // That may have freed a key or begun its time, of which messages_went() then knows nothing.
+  // The removals may have freed a key or started its timeout, which messages_went() would not
+  // notice.
   if (jobs_ && (jobs_->has_due() || (jobs_->keys() && jobs_->keys()->first_linger())))
     world_.wake(*this);
   ConsumerReport report;

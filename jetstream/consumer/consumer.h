@@ -1,18 +1,19 @@
-// Consumer: one consumer at work, on the reactor of its stream: takes pull requests and
-// acknowledgements as they come, and delivers, a bounded amount a turn.
+// Consumer: a running consumer, on its stream's reactor. It accepts pull requests and
+// acknowledgements, and delivers a bounded amount in each turn.
 //
-// What it knows is in parts that can be had without it: how far it is (delivery_state.h), who waits
-// (pull_queue.h, push_window.h), what comes next (message_feed.h). Owned by its Consumers, which is
-// its World.
+// Independent classes hold its progress (delivery_state.h), its waiting clients (pull_queue.h,
+// push_window.h) and its next messages (message_feed.h). Consumers owns it, and implements its
+// World.
 //
-// Redeliveries come before new messages. Messages that limits have removed no longer wait for an acknowledgement once
-// the removal is committed, and an advisory reports them. Of other deleted messages a consumer only forgets how often
-// it has delivered them.
+// Redeliveries precede new messages. Once the removal of an unacknowledged message is committed,
+// the consumer stops waiting for it, and publishes an advisory. For other removed messages, it only
+// forgets the delivery count.
 //
 // If a stream stores the advisory MAX_DELIVERIES, a message is given up only when that stream has committed or refused the
 // advisory. Until then it is parked, so a restart may repeat the advisory, but cannot lose it.
 //
-// All waits run on the monotonic clock. The store gets them as dates, so it needs the whole state again after a step.
+// All timeouts use the monotonic clock. They are stored as dates, so the consumer saves its whole
+// state again after a clock step.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -49,25 +50,25 @@ struct LetterOrder;
 struct DeadLetterStreams;
 struct ReplayOrder;
 
-// What a ConsumerInfo says of one that is at work.
+// The state of a running consumer, for its ConsumerInfo.
 struct ConsumerReport {
   SequencePair delivered, ack_floor;
-  Instant delivered_at, acked_at;          // when that was last; none: never
-  int64_t delivered_ns = 0, acked_ns = 0;  // the same as dates
+  Instant delivered_at, acked_at;          // the latest of each; none: never
+  int64_t delivered_ns = 0, acked_ns = 0;  // the same times as dates
   uint64_t ack_pending = 0, redelivered = 0, waiting = 0;
   bool push_bound = false;
-  std::string pinned;  // the client that a priority group is for; empty: none
+  std::string pinned;  // the id of the pinned client; empty: none
   int64_t pinned_ns = 0;
-  uint64_t next_seq = 0;  // what it has still to deliver begins there,
-  uint64_t lasts = 0;     // behind so many others: of last_per_subject, or of Jobs
+  uint64_t next_seq = 0;  // the first undelivered sequence
+  uint64_t lasts = 0;     // undelivered messages before it, from last_per_subject or Jobs
   std::shared_ptr<const ConsumerFilter> filter;
   uint64_t given_up = 0;
-  std::shared_ptr<const JobFigures> jobs;  // null: no key of job queues applies
+  std::shared_ptr<const JobFigures> jobs;  // null: it uses no job queue feature
 };
 
 class Consumer final : private PullQueue::Wire {
  public:
-  // What it needs of its stream and its reactor.
+  // The consumer's interface to its stream and its reactor.
   class World {
    public:
     virtual ~World() = default;
@@ -81,7 +82,7 @@ class Consumer final : private PullQueue::Wire {
     int64_t date_ns() { return clock().date_of(now()); }
     virtual void publish(const HostMessage& message) = 0;
     virtual bool is_heard(std::string_view subject) = 0;
-    // Does somebody listen where this push consumer delivers? With a group: one of its members.
+    // True if the deliver subject has a subscriber, in the deliver group if one is set.
     virtual bool is_bound(const ConsumerRules& push) { return is_heard(push.deliver_subject); }
     // As in Host.
     virtual const PeerTime& peer_time() const { return PeerTime::without_pauses(); }
@@ -90,24 +91,26 @@ class Consumer final : private PullQueue::Wire {
     virtual bool lasts(uint64_t) { return false; }
     virtual bool is_backed_up(std::string_view) { return false; }
     virtual RecentMessages& recent() = 0;
-    // Reads elsewhere, and calls found() if the consumer is still there.
+    // Searches on a worker thread, then calls found() if the consumer still exists.
     virtual void search(Consumer& consumer, MessageSearch search) = 0;
-    // run() is called soon.
+    // Schedules a call of run().
     virtual void wake(Consumer& consumer) = 0;
-    // These messages are no longer needed here.
+    // The consumer no longer needs these messages.
     virtual void done(store::SequenceRange range) = 0;
-    // This one was acknowledged or terminated, or delivered by a consumer without acknowledgements.
+    // The message was acknowledged or terminated, or delivered with the ack policy `none`.
     virtual void consumed(uint64_t seq) { done({seq, seq}); }
-    // `reply` is answered when `ticket` is safe.
+    // Sends a confirmation to `reply` when `ticket` is committed.
     virtual void answer(store::Ticket ticket, std::string_view reply) = 0;
-    // Does a stream store the MAX_DELIVERIES advisories of this consumer?
+    // True if a stream stores this consumer's MAX_DELIVERIES advisories.
     virtual bool stores_advisories(const Consumer&) { return false; }
     // Calls advised() when that stream has dealt with all that was published so far. False: try again later.
     virtual bool await_advisories(Consumer&, const std::vector<uint64_t>&) { return false; }
-    // Runs the function on a thread that may wait, and what it returns here, if the consumer is still there.
+    // Runs the function on a worker thread. Its result runs on the reactor, if the consumer still
+    // exists.
     using FarRead = std::function<std::function<void(Consumer&)>(const StreamSetup& stream)>;
     virtual void read_far(Consumer&, const FarRead&) {}
-    // Has the receiver carry out the order when the ticket is synced. Calls letters_sent() later, unless it is abandoned.
+    // Passes the order to the dead-letter stream once the ticket is synced. Calls letters_sent()
+    // later, unless the order is abandoned.
     virtual void send_letters(Consumer&, store::Ticket, const std::shared_ptr<LetterOrder>&) {}
 
    private:
@@ -121,51 +124,53 @@ class Consumer final : private PullQueue::Wire {
   const ConsumerSetup& setup() const { return *setup_; }
   const ConsumerRef& setup_ref() const { return setup_; }
   const std::string& name() const { return setup_->name(); }
-  // Why it cannot become `setup` now; empty: it can.
+  // Returns why the consumer cannot be updated to `setup` now, or an empty string.
   std::string check_update(const ConsumerSetup& setup) const;
   void update(ConsumerRef setup);
 
-  // As they arrive, inside a delivery; run() does the rest.
+  // These run inside the delivery of a client's message, and leave further work to run().
   void pull(std::string_view reply, std::string_view body, std::string_view headers = {},
             bool literal_inbox = false);
   void ack(const HostMessage& message);
   void flow(const HostMessage& message);
 
   enum class Then : uint8_t {
-    wait,     // for something new, or next_at()
+    wait,     // for an event, or until next_at()
     go_on,    // there is more to deliver
-    new_one,  // everything was delivered: a new message in the stream is wanted
-    match,    // the same, but only one that its filters take
-    expire,   // nobody has used it for long enough
+    new_one,  // it has delivered everything, and waits for any new message
+    match,    // it waits for a new message that matches its filters
+    expire,   // its inactive_threshold has passed
   };
-  // Delivers what it may. Late in a turn.
+  // Delivers as many messages as its limits allow. Call it late in a turn.
   Then run();
   Instant next_at() const { return next_at_; }
   bool takes(std::string_view subject) const { return filter().takes(subject); }
-  // After run() has said Then::match: there is no message for it up to this sequence.
+  // After Then::match: the consumer has nothing to deliver up to this sequence.
   uint64_t looked_through() const { return looked_through_; }
-  // Requires: run() has said Then::match, and offer() has got all messages since then that it takes, up to `through`.
+  // Requires: run() has returned Then::match, and offer() has since received all matching messages
+  // up to `through`.
   void skip(uint64_t through);
-  // After run() has said Then::match: the next message that it takes, as for MessageFeed::offer(). The caller has to wake
-  // it in this turn.
+  // After Then::match: supplies the next matching message; see MessageFeed::offer(). The caller
+  // must wake the consumer in this turn.
   bool offer(const MessageRef& message) { return feed_.offer(message); }
-  // After it was woken: it reads the offered messages itself.
+  // Discards the offered messages, which the woken consumer then reads itself.
   void drop_offers() { feed_.rest(); }
 
-  // Writes down what has changed, and has those answered who wait for that. The store's ticket.
+  // save() stores the state, confirms acknowledgements once it is committed, and returns the
+  // ticket.
   enum class Save : uint8_t {
     changes,
     all,      // the store may have lost what was written before
     awaited,  // all, and the caller waits until it is on the disk
   };
   Result<store::Ticket> save(Save what);
-  // `search`: what searches() said when it was asked for.
+  // `search` is the value of searches() when the search began.
   void found(FoundMessages found, uint64_t search);
   // See World::await_advisories(). Without `is_safe` the disk has failed meanwhile.
   void advised(const std::vector<uint64_t>& seqs, bool is_safe);
   uint64_t searches() const { return searches_; }
-  // Messages were deleted, or went by a limit: those that wait for an acknowledgement may be among
-  // them, and make room for others then. How many it had to look at.
+  // Stops waiting for unacknowledged messages that were removed, which makes room for new
+  // deliveries. Returns the number of messages to check, as a measure of its cost.
   size_t messages_went();
   // These messages are not in the stream any more: forgets how often they were delivered. False: nothing was
   // remembered about them.
@@ -174,11 +179,11 @@ class Consumer final : private PullQueue::Wire {
   uint64_t next_counted(uint64_t seq) const { return state_.next_counted(seq); }
   // A client has deleted this message, which may have been counted as pending.
   void deleted(uint64_t seq);
-  // A purge took messages, and all before `below`.
+  // A purge has removed messages, including all before `below`.
   void purged(uint64_t below);
-  // Whoever is pinned is not any more. `group` is told, also if nobody was.
+  // Unpins the pinned client. Publishes the advisory for `group` even if no client was pinned.
   void unpin(std::string_view group, std::string_view reason);
-  // Begins anew with the message `seq`.
+  // Restarts delivery at the message `seq`.
   void reset(uint64_t seq, const ConsumerStart& start);
   // Called before the consumer is deleted: answers all waiting pull requests with `status`.
   void end(std::string_view status);
@@ -187,14 +192,14 @@ class Consumer final : private PullQueue::Wire {
 
   ConsumerReport report();
   ConsumerStats stats() const;
-  // For a backup: as DeliveryState::plain() has it.
+  // Encodes DeliveryState::plain() for a backup.
   std::string encoded_state() const;
-  // What a message of its stream is to it.
+  // Returns whether the consumer still needs the message.
   Interest::Need need(uint64_t seq, std::string_view subject) const;
   // The consumer needs no message below this sequence.
   uint64_t first_needed() const;
 
-  // [start] As ConsumerLog::Remembered has them.
+  // [start] Restores these fields of ConsumerLog::Remembered.
   void is_kept_at(uint64_t whole, uint64_t proven_from) {
     notes_.whole = whole;
     if (proven_from != 0 && proven_from < proven_from_) proven_from_ = proven_from;
@@ -205,12 +210,14 @@ class Consumer final : private PullQueue::Wire {
   // True: the caller has to wake it.
   bool set_receivers(DeadLetterStreams streams);
   void letters_sent(const LetterOrder& order);
-  // It was deleted. Its dying jobs still get their letters, unless the receiver refuses them.
+  // Call it after the consumer's deletion. Its pending dead letters are still stored, unless the
+  // dead-letter stream rejects them.
   void abandon_letters();
-  // False: the stream of the letters does not list it. The caller has to wake and save it.
+  // Returns false if the dead-letter stream does not list this consumer. The caller must wake and
+  // save the consumer.
   bool replay(ReplayOrder& order);
 
-  // [Consumers] Is it on the list of those to run?
+  // [Consumers] True while the consumer is scheduled to run.
   bool& is_awake() { return awake_; }
   // True if it remembers single messages, so it has to be informed when they are deleted from the stream.
   bool remembers_messages() const;
@@ -234,30 +241,30 @@ class Consumer final : private PullQueue::Wire {
     Instant since;
     PeerWait wait;  // for the next request of the pinned client
   };
-  // What a consumer needs only with certain settings, or after it has given up a message. It stays once it is made.
+  // State for optional settings and rare events. It is allocated on first use, and never freed.
   struct Extras {
     std::optional<PushWindow> window;  // of push consumers with flow control
     std::optional<Pace> pace;
     std::optional<Pin> pin;
     Instant given_up_at;   // of the latest message
     Instant beats_at;      // the next heartbeat of a push consumer
-    Instant repeats_at;    // its owner's rate allows no redelivery and no history before
+    Instant repeats_at;    // redeliveries and history are rate-limited until then
     int64_t reset_ns = 0;  // the date of the last reset()
     // For drop_removed(), if it needs an index that is not in memory.
     bool reads_index = false;
     Instant read_index_at;  // when to repeat it; none: there is no need
   };
-  // What a consumer needs for a short time. save() frees it when nothing of it is in use.
+  // Short-lived state, which save() frees when it is unused.
   struct Transient {
     std::vector<Arrived> arrived;       // pull requests that were not accepted yet
-    std::vector<ConsumerEvent> events;  // to be told
+    std::vector<ConsumerEvent> events;  // advisories to publish
     std::vector<uint64_t> advised;      // parked messages, for World::await_advisories()
-    std::vector<std::string> answers;   // to acknowledgements that want one
+    std::vector<std::string> answers;   // reply subjects of acknowledgements
     std::vector<MessageRef> again;      // read for redelivery
-    uint64_t sought_again = 0;          // as search() was told
+    uint64_t sought_again = 0;          // the argument `again` of search()
     Instant searched_at;                // when the search began
-    Instant retry_at;                   // no search before that: the last one failed
-    uint64_t line_pause = 0;            // Host::pause_of() where the last message went
+    Instant retry_at;                   // when a failed search may be repeated
+    uint64_t line_pause = 0;            // Host::pause_of() for the last delivery
   };
 
   // PullQueue::Wire
@@ -269,7 +276,7 @@ class Consumer final : private PullQueue::Wire {
   const ConsumerRules& config() const { return *rules_; }
   const ConsumerFilter& filter() const { return setup_->filter(); }
   std::shared_ptr<const ConsumerFilter> filter_ref() const { return {setup_, &filter()}; }
-  // Null: it has none.
+  // These return null if the consumer does not use the feature.
   PushWindow* window() { return extras_ && extras_->window ? &*extras_->window : nullptr; }
   Pace* pace() { return extras_ && extras_->pace ? &*extras_->pace : nullptr; }
   Pin* pin() { return extras_ && extras_->pin ? &*extras_->pin : nullptr; }
@@ -314,7 +321,7 @@ class Consumer final : private PullQueue::Wire {
   bool waits_for_rate();
   int64_t charge(const proto::Permit& permit, uint64_t seq, size_t bytes, bool again);
   void ask_for_flow();
-  // `again`: the message that it looks for is to be delivered again; 0: none is.
+  // `again` is the sequence to read for a redelivery, or 0 in a search for new messages.
   void search(MessageSearch search, uint64_t again = 0);
   bool begin_search();
   void end_search(bool has_failed);
@@ -342,22 +349,23 @@ class Consumer final : private PullQueue::Wire {
   uint32_t selective_at_ = 0;
   bool awake_ = false;
   bool searching_ = false;   // `transient_` exists meanwhile
-  bool heard_ = false;       // of push consumers
+  bool heard_ = false;       // a push consumer has a subscriber
   bool has_permit_ = false;  // saves a search of the metadata for each message
   bool was_paused_ = false;
-  bool lacks_memory_ = false;  // the log has been told
-  bool has_skipped_ = false;   // a client that is backed up, since this was last reset
+  bool lacks_memory_ = false;  // the shortage has been logged
+  bool has_skipped_ = false;   // a backed-up client was skipped
   int64_t due_ns_ = 0;         // of the TimerQueue
   Instant next_at_;
-  Instant turn_at_;     // the time of what is delivered together, which was read at once
-  Instant recount_at_;  // when it may count again
-  Instant expire_at_;   // when state_ has something to do
+  Instant turn_at_;     // one clock reading for a batch of deliveries
+  Instant recount_at_;  // the earliest time for the next recount
+  Instant expire_at_;   // when to call state_.expire()
   Instant delivered_at_, acked_at_;
-  uint64_t looked_through_ = 0;  // there was nothing more for it up to there
+  uint64_t looked_through_ = 0;  // nothing is left to deliver up to this sequence
   // From this sequence on it has skipped no message that its present filters take: see interest.h.
   uint64_t proven_from_;
-  uint64_t searches_ = 0;  // rises when what is searched for is wanted no more
-  // Changes since all of it was written, which is the first thing that is.
+  uint64_t searches_ = 0;  // incremented to discard the running search
+  // The bytes of changes since the whole state was saved. The initial value makes the first save
+  // write the whole state.
   size_t noted_bytes_ = SIZE_MAX / 2;
   ConsumerLog::Chain notes_;
 };

@@ -28,14 +28,14 @@ int64_t heartbeat_interval_ns(const ConsumerRules& rules, const DeliveryState& s
 
 }  // namespace
 
-// How many messages may be sent now, as far as it matters.
+// Returns how many messages may be sent now, up to the limit for one turn.
 size_t Consumer::wanted() {
   if (!config().is_push()) return to_size(waiting_.wanted(kTurnMessages));
   if (window() && !window()->is_open()) return 0;
   return heard_ ? kTurnMessages : 0;
 }
 
-// Also tells when a pause has run out. Other ends of pauses are updates, which are told there.
+// Also publishes the advisory when a pause expires. An update that ends a pause publishes its own.
 bool Consumer::is_paused() {
   const auto& until = config().pause_until;
   if (!until && !was_paused_) return false;
@@ -49,7 +49,7 @@ bool Consumer::is_paused() {
   return paused;
 }
 
-// After each pause a consumer sends at least one message, so that all consumers share the line.
+// After each pause a consumer sends at least one message, so that all consumers share the link.
 bool Consumer::waits_for_line() {
   if (!transient_ || transient_->line_pause == 0) return false;
   if (!world_.lasts(transient_->line_pause)) {
@@ -84,7 +84,7 @@ Consumer::Stop Consumer::deliver() {
     if (config().is_push() ? is_backed_up(config().deliver_subject) : waiting_.is_backed_up(*this))
       return wait_for_client();
     if (jobs_) jobs_->settle();
-    MessageRef held;  // of one that is not from the feed
+    MessageRef held;  // owns a message that is not from the feed
     const auto again = state_.next_again();
     if (again)
       if (const auto exceeded = state_.give_up(config(), *again)) {
@@ -119,7 +119,7 @@ Consumer::Stop Consumer::deliver() {
       feed_.pop();
       continue;
     }
-    // Clients take this for the end of what was there when they began.
+    // Clients treat a pending count of 0 as the end of a listing, so it must not come too early.
     if (is_new && feed_.pending() == 0 && feed_.has_missed() &&
         !feed_.count_new(world_.stream(), filter(), world_.recent())) {
       if (!searching_) search(feed_.confirm_end(most));
@@ -144,7 +144,7 @@ Consumer::Stop Consumer::deliver() {
 bool Consumer::waits_for_count() {
   if (feed_.is_counted()) return false;
   if (searching_) return true;
-  feed_.rest();  // what is ahead is counted, too
+  feed_.rest();  // the count includes the messages that were read ahead
   search(feed_.search(1));
   return true;
 }
@@ -179,7 +179,7 @@ Consumer::Stop Consumer::next_again(uint64_t seq, MessageRef& message) {
   return Stop::searching;
 }
 
-// The pending messages without the dying jobs.
+// Returns the number of unacknowledged messages, excluding pending dead letters.
 size_t Consumer::unanswered() const {
   const size_t pending = state_.pending().size();
   return jobs_ ? pending - std::min(pending, jobs_->parked()) : pending;
@@ -192,7 +192,7 @@ bool Consumer::is_full() const {
   return pending >= ack_window_ || (most > 0 && pending >= static_cast<uint64_t>(most));
 }
 
-// Stop::budget: the feed has it.
+// Returns Stop::budget if the feed has the next message.
 Consumer::Stop Consumer::next_new(size_t wanted) {
   if (is_full()) {
     const int64_t most = config().max_ack_pending;
@@ -210,7 +210,7 @@ Consumer::Stop Consumer::next_new(size_t wanted) {
   if (searching_) return Stop::searching;
   if (jobs_) wanted = std::max(wanted, jobs_->held_in_a_row());
   if (feed_.is_empty()) turn_at_ = world_.now();
-  // In work queues what goes was consumed.
+  // With other retention, most removals are of consumed messages, and do not change the count.
   if (feed_.is_empty() && world_.stream().config.retention == Retention::limits &&
       turn_at_ >= recount_at_)
     feed_.recount(world_.stream(), filter(), world_.recent());
@@ -256,14 +256,14 @@ void Consumer::forget_search() {
 }
 
 void Consumer::found(FoundMessages found, uint64_t search) {
-  if (search != searches_) return;  // it is wanted no more
+  if (search != searches_) return;  // the search was discarded
   const bool has_failed = found.failed;
   Transient& transient = transient_.make();
   if (transient.sought_again != 0) {
     if (found.messages.empty() && !found.failed) state_.removed(transient.sought_again);
     transient.again = std::move(found.messages);
   } else {
-    // To count may mean to look at very many subjects.
+    // A count may examine many subjects, so recounts get a small share of the time.
     constexpr int64_t kRestTimes = 20;
     const Instant now = world_.now();
     if (found.counted) recount_at_ = now + kRestTimes * (now - transient.searched_at);
@@ -272,8 +272,8 @@ void Consumer::found(FoundMessages found, uint64_t search) {
   end_search(has_failed);
 }
 
-// The position that heartbeats report. It may lie behind the last delivered message, as the filter
-// skips some.
+// The position that heartbeats report. It may be after the last delivered message, because the
+// filter skips messages.
 SequencePair Consumer::place() const {
   const SequencePair& delivered = state_.delivered();
   return {delivered.consumer, std::max(delivered.stream, looked_through_)};
@@ -302,7 +302,7 @@ std::optional<PullQueue::Taker> Consumer::next_taker(size_t size, uint64_t pendi
   return taker;
 }
 
-// False: nobody takes it.
+// Returns false if no request accepts the message.
 bool Consumer::send(const store::MessageView& message, From from) {
   const bool again = from == From::again;
   AckPlace place;
@@ -399,7 +399,7 @@ bool Consumer::send(const store::MessageView& message, From from) {
   return true;
 }
 
-// The client may have got such a message before, by another consumer or before a reset.
+// True if the client may have received the message before, from another consumer or before a reset.
 bool Consumer::is_history(const store::MessageView& message) {
   return message.ts_ns < setup_->created_ns() || (extras_ && message.ts_ns < extras_->reset_ns);
 }
@@ -441,7 +441,7 @@ void Consumer::beat() {
   if (beats_at <= now) {
     const std::string_view stalled = window() ? window()->open_question() : std::string_view();
     send_status(config().deliver_subject, heartbeat_headers(place(), stalled));
-    // The end of what there is has to be acknowledged, too.
+    // The last messages of a burst need an acknowledgement, too.
     if (config().ack_policy == AckPolicy::flow_control && stalled.empty() &&
         !state_.pending().empty())
       ask_for_flow();

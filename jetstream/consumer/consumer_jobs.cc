@@ -1,4 +1,4 @@
-// This part of Consumer makes its Jobs when they are needed, and passes calls on to them.
+// This part of Consumer creates its Jobs on demand, and forwards calls to them.
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -70,7 +70,8 @@ bool Consumer::set_receivers(DeadLetterStreams streams) {
   const bool appears = streams.receiver && !make_jobs().has_receiver();
   if (jobs_->set_receivers(std::move(streams))) forget_search();
   if (!appears) return has_work;
-  // Without a receiver, a job whose last delivery got a NAK is given up only by the next pull request.
+  // Without a dead-letter stream, a job whose last delivery got a NAK is given up only by the next
+  // pull request.
   std::vector<uint64_t> queued;
   for (const auto& [seq, pending] : state_.pending())
     if (pending.queued != 0) queued.push_back(seq);
@@ -91,7 +92,8 @@ void Consumer::abandon_letters() {
 bool Consumer::replay(ReplayOrder& order) {
   if (!jobs_) return false;
   order.skipped.queued += std::erase_if(order.letters, [this](const ReplayOrder::Letter& each) {
-    // A job that has failed again is not delivered, and its old letter may take the room that it waits for.
+    // A job that has failed again is not delivered, and its old dead letter may occupy the space
+    // that the new one needs.
     const auto given_up = state_.next_given_up(each.job);
     if (jobs_->is_dying(each.job) || (given_up && given_up->first == each.job)) return false;
     return !each.subject.empty() &&

@@ -110,7 +110,7 @@ Result<store::StreamId> ConsumerLog::open(const StreamSetup& stream) {
   if (stream.config.storage == StorageKind::memory || stream.internal == nullptr)
     return store::StreamId{0};
   store::StreamSettings settings;
-  settings.async = true;  // who waits for the disk says so
+  settings.async = true;  // notes that need an fsync request it
   store::StreamId id = 0;
   const auto made = stream.internal->open(stream.id, kKind, std::move(settings), id);
   if (!made) return made.error();
@@ -165,7 +165,7 @@ Result<store::Ticket> ConsumerLog::add(std::string_view name, Chain& chain,
 }
 
 Result<store::Ticket> ConsumerLog::forget(std::string_view name) {
-  // A deletion alone would reach the disk with the next message that somebody waits for.
+  // A removal alone would not be synced until a later write requests an fsync.
   store::NewMessage message{.beyond_limits = true};
   message.subject = name;
   message.payload = std::string_view(&kForgotten, 1);
@@ -267,7 +267,7 @@ std::vector<ConsumerLog::Remembered> ConsumerLog::recover(Damage* damage,
                                                           std::vector<Release>* releases) {
   struct Found {
     Remembered all;
-    uint64_t whole = 0, next = 1;  // sequence of that, and number of changes
+    uint64_t whole = 0, next = 1;  // the sequence of the whole state, and the next change's number
   };
   std::map<std::string, Found, std::less<>> found;
   Damage seen;

@@ -1,8 +1,8 @@
-// ConsumerLog: what the store remembers of a stream's consumers. Each has a subject of its own, its
-// name, in a internal stream of the stream: a message with all of it, and behind that small ones with
-// what changed since. They are written with everything else that a turn of the reactor writes, in the
-// same log as the stream's messages and behind them, so that after a power cut no consumer is ahead
-// of its stream. The store has a second copy of each consumer's latest message with all of it.
+// ConsumerLog: the stored state of a stream's consumers, as "notes" in an internal stream. Each
+// consumer's name is the subject of a note with its whole state, followed by small notes with
+// changes. Notes follow the stream's messages in the same log, so no consumer is ahead of its
+// stream after a power failure. The store keeps a second copy of each consumer's latest whole
+// state.
 //
 // Calls do not wait for the disk; tickets are the store's. Any thread.
 #pragma once
@@ -22,8 +22,8 @@ class ConsumerLog {
   // The kind of the internal stream that holds the notes.
   static constexpr std::string_view kKind = "consumers";
 
-  // `synced`: its notes are synced at once, also in a store that is synced by an interval. `date_ns`: the timestamp
-  // of its notes, by the clock that has converted their waits; 0: now.
+  // `synced`: sync each note immediately, even with a sync_interval. `date_ns`: the notes'
+  // timestamp, from the clock that converted their timeouts; 0: now.
   ConsumerLog(store::Store& store, store::StreamId id, bool synced = false, int64_t date_ns = 0)
       : store_(store), id_(id), synced_(synced), date_ns_(date_ns) {}
 
@@ -35,21 +35,21 @@ class ConsumerLog {
 
   // Where the notes of one consumer are.
   struct Chain {
-    uint64_t whole = 0;    // sequence of the latest message with all of it; 0: none
-    uint64_t changes = 0;  // notes behind it
+    uint64_t whole = 0;    // the sequence of the latest whole state; 0: none
+    uint64_t changes = 0;  // the number of notes after it
     bool has_jobs =
         false;  // it has the version that Jobs needs, which earlier releases cannot read
   };
-  // All of it. What stood before the last but one goes: a power cut may take a message that was not
-  // synced yet, and leave the removal behind it. `proven_from`: as in StoredConsumer.
-  // `jobs`: the records of Jobs::encode(), if it has any.
+  // Stores the whole state. It removes only the notes before the previous whole state, because a
+  // power failure may lose an unsynced note and keep a later removal. `proven_from`: as in
+  // StoredConsumer. `jobs`: the records of Jobs::encode(), if any.
   Result<store::Ticket> keep(const ConsumerSetup& consumer, const DeliveryState& state,
                              Chain& chain, uint64_t proven_from = 0, std::string_view jobs = {});
-  // Adds a change of the state. A power cut may take one change and leave later ones, which mean
-  // nothing then. `awaited`: somebody waits until it is on the disk. `jobs`: only with chain.has_jobs.
+  // Appends changes of the state. If a power failure loses one note, recovery ignores the later
+  // ones. `awaited`: the caller waits for the fsync. `jobs` needs chain.has_jobs.
   Result<store::Ticket> add(std::string_view name, Chain& chain, std::string_view changes,
                             bool awaited, std::string_view jobs = {});
-  // It has gone. Somebody waits until that is on the disk.
+  // Records the consumer's deletion, and requests an fsync.
   Result<store::Ticket> forget(std::string_view name);
   // False if forget() has removed all notes of this consumer, and none has come since.
   bool may_have(std::string_view name);
@@ -95,7 +95,7 @@ class ConsumerLog {
         false;          // some consumers have only their copy left, until they are written again
     std::string fault;  // why a consumer may be missing or outdated; empty: none is
   };
-  // [start] By name. What is damaged is left out. It also makes the second copies that are missing.
+  // [start] Returns the undamaged consumers, sorted by name. It also creates missing second copies.
   std::vector<Remembered> recover(Damage* damage = nullptr,
                                   std::vector<Release>* releases = nullptr);
 

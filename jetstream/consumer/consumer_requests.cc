@@ -18,7 +18,8 @@
 
 namespace pipit::js {
 
-// Only queued here: inside a delivery the router cannot say whether anybody listens to `reply`.
+// Only queues the request, because the router cannot look up subscribers of `reply` during a
+// delivery.
 void Consumer::pull(std::string_view reply, std::string_view body, std::string_view headers,
                     bool literal_inbox) {
   if (reply.empty()) return;
@@ -45,7 +46,7 @@ std::string_view Consumer::check_group(PullRequest& request) {
   if (policy != PriorityPolicy::prioritized)
     request.priority = 0;
   else if (!request.has_group)
-    request.priority = INT32_MAX;  // behind all others
+    request.priority = INT32_MAX;  // the lowest priority
   if (!request.has_group || policy == PriorityPolicy::none) return {};
   if (request.group.empty()) return "400 Bad Request - Priority Group missing";
   const auto& groups = config().priority_groups;
@@ -62,7 +63,7 @@ std::string_view Consumer::check_group(PullRequest& request) {
 void Consumer::accept_all() {
   if (!has_arrived()) return;
   std::vector<Arrived> arrived = take_arrived();
-  // The end may have moved back since: then the disk has refused messages.
+  // A failed write may have moved the stream's end back.
   const uint64_t end = stream_end();
   for (Arrived& each : arrived) each.stream_end = std::min(each.stream_end, end);
   auto next = arrived.begin();
@@ -141,7 +142,8 @@ void Consumer::ack(const HostMessage& message) {
   if (!place) return;
   const AckWord word = read_ack(message.payload);
   const uint64_t shown_seq = place->stream_seq;
-  // Without Jobs no replay is in work, and the sequence in a late answer to one may be that of another message.
+  // Without Jobs, no replay is active, and a late acknowledgement of a replay may name another
+  // message's sequence.
   const Jobs::Ack by_jobs = jobs_              ? jobs_->take_ack(*place, word)
                             : place->is_replay ? Jobs::Ack::taken
                                                : Jobs::Ack::usual;
@@ -180,7 +182,7 @@ void Consumer::take_ack(const AckPlace& place, const AckWord& word, Instant now)
     case AckKind::nak: {
       if (place.consumer_seq <= state_.ack_floor().consumer ||
           place.consumer_seq > state_.delivered().consumer + 1)
-        break;  // of no delivery that waits
+        break;  // it refers to no unacknowledged delivery
       const Nak nak = read_nak(word.rest);
       if (nak.unseen) {
         // A push consumer cannot tell which subscriber returned the message, so each of its deliveries counts.
@@ -197,7 +199,7 @@ void Consumer::take_ack(const AckPlace& place, const AckWord& word, Instant now)
       break;
     }
     case AckKind::progress:
-      if (state_.progress(seq, now)) delivered_at_ = now;  // as nats-server tells it
+      if (state_.progress(seq, now)) delivered_at_ = now;  // as nats-server reports it
       break;
     case AckKind::unknown:
       break;
@@ -219,7 +221,7 @@ void Consumer::acknowledge(const AckPlace& place, bool sampled, Instant now) {
   const uint64_t seq = place.stream_seq, before = state_.ack_floor().stream;
   const bool heeded = config().ack_policy == AckPolicy::explicitly ||
                       (seq > before && place.consumer_seq > state_.ack_floor().consumer);
-  // Some of a hundred, spread evenly. nats-server samples explicit acknowledgements alone.
+  // Spreads the sampled percentage evenly. nats-server samples only explicit acknowledgements.
   constexpr uint64_t kSpread = 61;
   const int percent = config().sample_freq.empty() ? 0 : std::atoi(config().sample_freq.c_str());
   const bool is_sample = sampled && percent > 0 && config().ack_policy == AckPolicy::explicitly &&
@@ -230,14 +232,15 @@ void Consumer::acknowledge(const AckPlace& place, bool sampled, Instant now) {
       took_ns = now - waited->second.at;
   const bool passed = seq <= this->place().stream;
   if (heeded && passed) acked_at_ = now;
-  // Its position will be no proof for those that it has delivered with earlier filters.
+  // The consumer's position will not prove the acknowledgement of messages that it delivered with
+  // earlier filters.
   if (config().ack_policy != AckPolicy::explicitly && heeded && passed)
     for (const auto& [waiting, pending] : state_.pending()) {
       if (waiting > seq || waiting >= proven_from_) break;
       world_.consumed(waiting);
     }
   if (!state_.ack(seq, place.consumer_seq)) {
-    // Done all the same, though it was given up, or skipped by a reset since.
+    // The message counts as consumed, even if it was given up or a reset has skipped it.
     if (config().ack_policy == AckPolicy::explicitly && passed) world_.consumed(seq);
     return;
   }
@@ -258,7 +261,7 @@ void Consumer::flow(const HostMessage& message) {
   if (!window() || !window()->answered(message.subject)) return;
   world_.wake(*this);
   if (config().ack_policy != AckPolicy::flow_control) return;
-  // The answer says how far the client is, and nothing else does.
+  // With this ack policy, only flow control replies report the client's position.
   const auto number = [&](std::string_view name) {
     const std::string_view text = proto::header_value(message.headers, name).value_or("");
     uint64_t value = 0;

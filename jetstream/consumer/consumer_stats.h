@@ -1,5 +1,5 @@
-// ConsumerStats: what monitoring looks at every few seconds. It is less than a ConsumerReport, and taking one does
-// not change the consumer.
+// ConsumerStats: the values that monitoring samples every few seconds. Unlike a ConsumerReport, a
+// sample does not change the consumer.
 #pragma once
 #include <cstdint>
 #include <memory>
@@ -19,10 +19,10 @@ struct GivenUp {
   std::vector<uint64_t> seqs{};  // of the first ones, at most kListed
 };
 
-// Of a consumer to which a key of config/job_keys.h applies.
+// Statistics of a consumer that uses a metadata key of config/job_keys.h.
 struct JobFigures {
   std::string receiver{};  // the stream that gets its dead letters; empty: none
-  std::string refusal{};   // why the receiver does not take them now; empty: it does
+  std::string refusal{};   // why that stream rejects them now; empty: it accepts them
   uint64_t dying = 0;      // jobs whose letters are not stored yet
   uint64_t replaying = 0;  // letters that were replayed and are not done yet
   // The letters since the start, and the Unix time of the latest one.
@@ -32,7 +32,7 @@ struct JobFigures {
   uint64_t first_held = 0;   // none of them lies below this sequence; 0: there is none
   uint64_t active_keys = 0;  // keys with pending or held jobs
   uint64_t first_dying = 0;  // the lowest sequence of a dying job in the stream; 0: there is none
-  // It had a receiver. Its given-up jobs, which include terminated ones, wait for another.
+  // The dead-letter stream is gone. Given-up and terminated jobs wait for another one.
   bool lacks_receiver = false;
   // The pending job that has held others for the longest time.
   struct Blocker {
@@ -49,8 +49,8 @@ struct ConsumerStats {
   ConsumerRef consumer;
   std::shared_ptr<const ConsumerFilter> filter;
   uint64_t delivered = 0;    // deliveries so far
-  uint64_t next_seq = 0;     // the messages that it has still to deliver begin there,
-  uint64_t lasts = 0;        // after this many others, as in ConsumerReport
+  uint64_t next_seq = 0;     // the first undelivered sequence
+  uint64_t lasts = 0;        // undelivered messages before it, as in ConsumerReport
   uint64_t ack_pending = 0;  // delivered and not acknowledged
   uint64_t redelivered = 0;  // of these, delivered more than once
   uint64_t requests = 0;     // pull requests that wait

@@ -11,11 +11,12 @@ namespace pipit::js {
 namespace {
 
 constexpr int64_t kMillisNs = 1'000'000;
-// All that wait are looked at when the first is due. Not so often that this is all that happens.
+// When the first pending message is due, expire() checks all of them. These constants limit its
+// share of the time.
 constexpr int64_t kRestForEachNs = 2'000;
 constexpr size_t kLookedAtOnce = 8'192;
 
-// Of changes. All but kTold name a message.
+// The kinds of changes. All except kTold name a message.
 constexpr char kDelivered = 'd', kAgain = 'r', kAcked = 'a', kAckedAll = 'A', kTime = 't',
                kExceeded = 'x', kTold = 'n', kPurged = 'p', kReplayed = 'R';
 
@@ -167,7 +168,7 @@ void DeliveryState::erase(PendingMap::iterator found) {
   if (open_->pending.empty()) open_->is_unordered = false;
 }
 
-// After a message of these sequences does not wait any more.
+// Call it when the message with these sequences has stopped being pending.
 void DeliveryState::move_floor(uint64_t consumer_seq, uint64_t seq) {
   if (pending().empty()) {
     floor_ = delivered_;
@@ -184,7 +185,7 @@ bool DeliveryState::ack(uint64_t seq, uint64_t consumer_seq) {
   if (acks_all(policy_)) {
     if (seq <= floor_.stream || seq > delivered_.stream || consumer_seq <= floor_.consumer)
       return false;
-    // The delivery was before a reset or a purge: nothing waits up to there.
+    // If the delivery preceded a reset or a purge, nothing is pending up to `seq`.
     const bool waits = !pending().empty() && pending().begin()->first <= seq;
     if (!waits && (redelivered() == 0 || next_counted(0) > seq)) return false;
     note(kAckedAll, seq);

@@ -1,10 +1,10 @@
-// DeliveryState: how far a consumer is: what it has delivered, which of that waits for an
-// acknowledgement, and what has to be delivered again. A state machine without any I/O: it is told
-// the time, and what happens; whoever owns it reads and sends messages.
+// DeliveryState: a consumer's progress: the delivered messages, the unacknowledged ("pending")
+// ones, and those to redeliver. It is a state machine without I/O. Its owner supplies the time and
+// the events, and reads and sends the messages.
 //
-// What happens is noted as changes, so that a store need not keep the whole state each time:
-// apply(take_changes()) makes an earlier copy equal to this one. Times are Instants inside, and dates in
-// changes, encoded states and Values. One thread.
+// It records events as changes, so that the store need not write the whole state each time:
+// apply(take_changes()) makes an earlier copy equal to this one. Times are Instants internally, and
+// dates in changes, encoded states and Values. One thread.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -25,7 +25,7 @@
 
 namespace pipit::js {
 
-// A place among what the consumer delivered, and the message's in its stream.
+// A delivery's consumer sequence, and its message's stream sequence.
 struct SequencePair {
   uint64_t consumer = 0, stream = 0;
   bool operator==(const SequencePair&) const = default;
@@ -35,8 +35,8 @@ class DeliveryState {
  public:
   struct Pending {
     uint64_t consumer_seq = 0;  // of its first delivery
-    Instant at;                 // of the latest one, from which its wait runs; none: it is due
-    uint64_t queued = 0;        // its place among those to deliver again; 0: it is none
+    Instant at;                 // the start of its ack timeout; none: it is due
+    uint64_t queued = 0;        // its position in the redelivery queue; 0: not queued
     bool is_parked = false;     // see park()
     bool is_replay = false;     // see deliver_replay()
     bool is_delayed = false;    // it waits for the delay of a nak(), not for its client; not stored
@@ -64,7 +64,7 @@ class DeliveryState {
    private:
     const PendingMap* map_;
   };
-  // A message that was delivered as often as it may be, without success.
+  // A message that has reached max_deliver without an acknowledgement.
   struct Exceeded {
     uint64_t stream_seq = 0, deliveries = 0;
   };
@@ -83,17 +83,18 @@ class DeliveryState {
   void use_clock(const ClockOffset& clock, int64_t ahead_ns = 0);
 
   const SequencePair& delivered() const { return delivered_; }
-  // After a delivery out of order this one stays behind until nothing is pending.
+  // After an out-of-order delivery, this floor lags until nothing is pending.
   const SequencePair& ack_floor() const { return floor_; }
-  // For reports, because it may look at all pending messages. `undelivered`: the floor stays below this message; 0: none.
+  // Use it only for reports, because it may scan all pending messages. If `undelivered` is not 0,
+  // the floor stays below it.
   SequencePair exact_floor(uint64_t undelivered = 0) const;
-  // Those that wait for an acknowledgement, by their stream sequence.
+  // The unacknowledged messages, by stream sequence.
   PendingView pending() const { return PendingView(open_ ? &open_->pending : nullptr); }
-  // Those that were delivered more than once, or as often as they may be.
+  // The number of messages that were redelivered, or have reached max_deliver.
   uint64_t redelivered() const { return repeats_ ? repeats_->counts.size() + given_up() : 0; }
   // The first of these messages from `seq` on; 0: there is none.
   uint64_t next_counted(uint64_t seq) const;
-  // Those that exceed() has dropped, and the first ones of them from `seq` on.
+  // The number of messages that exceed() has dropped, and their first run from `seq` on.
   uint64_t given_up() const { return repeats_ ? repeats_->given_up.size() : 0; }
   std::optional<GivenUpMessages::Run> next_given_up(uint64_t seq) const {
     return repeats_ ? repeats_->given_up.next(seq) : std::nullopt;
@@ -110,15 +111,16 @@ class DeliveryState {
                  const PeerTime& time = PeerTime::without_pauses()) const;
   static int64_t wait_after(const ConsumerRules& config, uint64_t deliveries);
 
-  // It was told to begin here; what lies below was skipped, not done. 0: nobody has told it so.
+  // The sequence at which a reset restarted delivery, or 0. Earlier messages were skipped, not
+  // acknowledged.
   uint64_t begins_at() const { return begins_at_; }
 
-  // Has it still to do with a message that is for it? Also with one that was delivered as often as it
-  // may be: somebody else may want that.
+  // True if the stream must keep this matching message. That includes one that has reached
+  // max_deliver, because another consumer may want it.
   bool needs(uint64_t seq) const;
 
-  // A new message was delivered; its consumer sequence. `seq` is past delivered().stream, but for
-  // messages that were skipped.
+  // Records a first delivery, and returns its consumer sequence. `seq` is after delivered().stream,
+  // unless the message was skipped earlier.
   uint64_t deliver(uint64_t seq, Instant now);
   // The same for a job that was read from its dead letter. It moves neither delivered().stream nor the floor, and stays
   // pending when the stream loses messages. That mark is not encoded: mark_replay() restores it.
@@ -128,13 +130,13 @@ class DeliveryState {
   // The next message to be delivered again; nothing: none is due.
   std::optional<uint64_t> next_again() const;
   size_t to_deliver_again() const { return repeats_ ? repeats_->queue.size() : 0; }
-  // It was; its new consumer sequence. `seq` is what next_again() named.
+  // Records the redelivery of next_again(), and returns its new consumer sequence.
   uint64_t deliver_again(uint64_t seq, Instant now);
 
-  // What became of a message. False: it did not wait for that. `consumer_seq` as the ack subject
-  // says; only the policy `all` minds.
+  // This and the next functions record a client's reply, and return false if the message was not
+  // pending. `consumer_seq` comes from the ack subject; only the policy `all` uses it.
   bool ack(uint64_t seq, uint64_t consumer_seq);
-  // To be delivered again at once.
+  // Queues the message for immediate redelivery.
   bool nak(uint64_t seq);
   // The message is due for expire() after `delay_ns`, whatever its backoff is. After its last permitted delivery it is
   // due at once, so that it does not count towards max_ack_pending for a delivery that never comes.
@@ -143,9 +145,9 @@ class DeliveryState {
   // does not count. encode() contains the corrected count, take_changes() does not.
   bool give_back(uint64_t seq);
   bool progress(uint64_t seq, Instant now);
-  // The stream does not have it any more. False: it did not wait for an acknowledgement.
+  // The stream has removed the message. Returns false if it was not pending.
   bool removed(uint64_t seq);
-  // ... nor any message before this one.
+  // The stream has removed all messages before `seq`.
   void removed_below(uint64_t seq);
   // The stream has no message at these sequences: forgets how often they were delivered, except for those that
   // still wait for an acknowledgement. take_changes() does not contain this, because a restored state is compared
@@ -154,24 +156,24 @@ class DeliveryState {
   // How many messages were forgotten since encode() was written last, as reported by is_written().
   uint64_t forgotten() const { return repeats_ ? repeats_->forgotten : 0; }
   void is_written();
-  // A purge has taken all before this message: it counts as the next one.
+  // A purge has removed all messages before `seq`, so delivery continues there at the earliest.
   void purged_below(uint64_t seq);
 
-  // Queues those whose time to acknowledge is over, and parks those that were delivered as often as
-  // they may be. Returns when to ask again; none: when something else happens. Where very many wait it looks at some
-  // thousand of them at a time.
+  // Queues the messages whose ack timeout has passed, and parks those that have reached
+  // max_deliver. It checks a few thousand messages per call. Returns the time for the next call, or
+  // none if no timeout is running.
   Instant expire(const ConsumerRules& config, Instant now, std::vector<Exceeded>& exceeded,
                  const PeerTime& time = PeerTime::without_pauses());
-  // With another configuration all have to be looked at again.
+  // Makes expire() check all messages again, after a configuration change.
   void look_anew();
-  // A message that is due again was delivered as often as it may be: it is parked.
+  // Parks a message that is due for redelivery, if it has reached max_deliver.
   std::optional<Exceeded> give_up(const ConsumerRules& config, uint64_t seq);
-  // A parked message stays pending, but it is never due and takes no nak. Not among the changes, and not encoded.
+  // A parked message stays pending, but is never due and ignores NAKs. This mark is not stored.
   void park(uint64_t seq, bool is_parked = true);
   bool is_parked(uint64_t seq) const;
-  // The message is not pending any more, but is remembered: it is still to be had from the stream.
+  // Moves the message from the pending to the given-up messages, so that the stream keeps it.
   void exceed(uint64_t seq);
-  // All that wait are due now: they go to somebody else.
+  // Makes all pending messages due now, for a new deliver subject.
   void expire_all();
 
   // From now on take_ended() returns the messages that have stopped being pending. Call it before take_changes().
@@ -180,14 +182,15 @@ class DeliveryState {
     return open_ ? std::exchange(open_->ended, {}) : std::vector<Ended>();
   }
 
-  // Begins anew at `seq`. Not among the changes.
+  // Restarts at `seq`. take_changes() does not include this.
   void reset(uint64_t seq);
-  // The stream ends at `last_seq`, earlier than this knows: damage took messages.
+  // Forgets the messages after `last_seq`, which the stream has lost to damage.
   void roll_back(uint64_t last_seq);
 
-  // What it takes on the heap.
+  // The heap memory in use.
   size_t memory_bytes() const;
-  // What an unacknowledged message counts for. It includes a redelivery, which cannot be refused.
+  // The memory charged for an unacknowledged message. It includes a redelivery, which cannot be
+  // refused.
   static constexpr size_t kBytesOfPending = 144;
 
   bool has_changed() const { return has_told_ || (open_ && !open_->changes.empty()); }
@@ -195,12 +198,12 @@ class DeliveryState {
   // The whole state, and about how many bytes that takes.
   std::string encode() const;
   size_t encoded_bytes() const;
-  // Replace the state, and go on from it. False: the text is none, the state is what it was, or for
-  // apply() as far as the text could be read.
+  // decode() replaces the state, and apply() adds changes. Both return false for invalid input;
+  // decode() then changes nothing, and apply() keeps the changes before the error.
   bool decode(std::string_view text);
   bool apply(std::string_view changes);
 
-  // The whole state as plain values, for backups and those of other servers.
+  // The whole state as plain values, for backups, including those of other servers.
   struct Values {
     struct Delivered {
       uint64_t consumer_seq = 0;
@@ -211,13 +214,14 @@ class DeliveryState {
     std::map<uint64_t, uint64_t> redelivered;  // deliveries beyond the first
   };
   Values values() const;
-  // Goes on from there. What the values say beyond what they say was delivered is left out.
+  // Replaces the state. Ignores entries beyond `values.delivered`.
   void set_values(const Values& values);
-  // A copy as nats-server could have it: without replays, and with `undelivered` not 0 at exact_floor(undelivered).
+  // Returns a copy that nats-server could represent: it has no replays. If `undelivered` is not 0,
+  // it is rewound to exact_floor(undelivered).
   DeliveryState plain(uint64_t undelivered) const;
 
  private:
-  // What a consumer needs only while messages wait for an acknowledgement, or changes are not taken.
+  // Allocated only while messages are pending, or changes wait for take_changes().
   struct Open {
     PendingMap pending;
     std::string changes;
@@ -225,12 +229,12 @@ class DeliveryState {
     bool is_unordered =
         false;  // pending messages were not first delivered in the order of the stream
   };
-  // What a consumer needs only while it delivers messages again, remembers that it has, or looks for those that are due.
+  // Allocated only while redeliveries are queued or counted, or while expire() is in a pass.
   struct Repeats {
     DeliveryCounts counts;  // redeliveries of pending messages
     GivenUpMessages given_up;
     std::set<uint64_t> unseen;  // pending messages whose first delivery was returned unseen
-    std::map<uint64_t, uint64_t> queue;  // to deliver again: the message of each place
+    std::map<uint64_t, uint64_t> queue;  // the stream sequences to redeliver, by position
     uint64_t last_place = 0;
     uint64_t forgotten = 0;
     // expire() continues at the sequence `looked_to` (0: at the first), and `due` is the earliest time that it has
@@ -276,7 +280,7 @@ class DeliveryState {
   Lazy<Repeats> repeats_;
   AckPolicy policy_;
   bool tracks_ended_ = false;
-  bool has_told_ = false;  // without acknowledgements: how far it is now is all that changed
+  bool has_told_ = false;  // with the ack policy `none`: the position has changed
 };
 
 }  // namespace pipit::js

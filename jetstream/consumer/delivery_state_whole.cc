@@ -10,8 +10,8 @@ namespace pipit::js {
 namespace {
 
 constexpr int64_t kStoredTimeUnitNs = 1'000'000;
-// The second one has begins_at() at its end, the third one also counts neighbours together, and the fourth one also
-// has the messages of Repeats::unseen. Earlier releases know fewer of them, so a later one is written only where it is needed.
+// Version 2 appends begins_at(), version 3 stores counts as runs, and version 4 adds
+// Repeats::unseen. Earlier releases know fewer versions, so encode() uses the lowest possible one.
 constexpr uint64_t kStateVersion = 1, kResetVersion = 2, kRunsVersion = 3, kUnseenVersion = 4;
 constexpr uint64_t kCountedSingly =
     1'000'000;  // deliveries beyond the first, in states of versions 1 and 2
@@ -42,7 +42,7 @@ void DeliveryState::visit_counts(const Visit& visit) const {
   if (joined) visit(*joined);
 }
 
-// Those of the run that are not pending were given up.
+// Messages of the run that are not pending were given up.
 void DeliveryState::restore_counts(GivenUpMessages::Run run) {
   Repeats& repeats = repeats_.make();
   repeats.erase({run.first, run.last});
@@ -131,13 +131,13 @@ bool DeliveryState::decode(std::string_view text) {
         seq > read.delivered_.stream)
       read.open_->is_unordered = true;
   }
-  // A replayed job may lie behind the delivered ones.
+  // The id of a replayed job may exceed the delivered sequences.
   const uint64_t highest = std::max(std::exchange(seq, 0), read.delivered_.stream);
   for (uint64_t left = reader.number(); left > 0 && reader.ok(); --left) {
     const uint64_t first = seq + reader.number();
     const uint64_t last = first + (version >= kRunsVersion ? reader.number() : 0);
     const uint64_t times = reader.number();
-    if (first < seq || last < first) return false;  // larger than a sequence can be
+    if (first < seq || last < first) return false;  // overflow
     if (version >= kRunsVersion && last > highest) return false;
     if (reader.ok()) read.restore_counts({first, last, times});
     seq = last;

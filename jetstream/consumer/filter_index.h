@@ -70,7 +70,7 @@ class FilterIndex {
   }
 
  private:
-  using Shape = uint64_t;  // a bit for each of the first 64 tokens that is no wildcard
+  using Shape = uint64_t;  // a bit for each literal among the first 64 tokens
   static constexpr size_t kShapeTokens = 64;
   // Most filters have one owner. The others are in an array, where remove() passes thousands in a microsecond.
   struct Owners {

@@ -28,7 +28,7 @@ std::string patterns_of(const KeyTokens& tokens, std::string_view key) {
   return pattern.substr(0, pattern.size() - 1) + '\n' + pattern + '>';
 }
 
-// A count must never be too low, or jobs would be skipped. So it is of the same moment as the list.
+// A count that is too low would skip jobs, so the count and the list use one snapshot.
 Result<void> count_held(store::Snapshot& moment, const store::SubjectFilter& wanted,
                         HeldListing& listing) {
   auto seqs = moment.list_range(wanted, listing.range, kNextHeld);

@@ -14,24 +14,24 @@
 
 namespace pipit::js {
 
-// How many of its held jobs a key knows at most.
+// The maximum number of held jobs that a key lists in memory.
 inline constexpr uint64_t kNextHeld = 64;
 // Fewer keys are searched for one by one.
 inline constexpr size_t kScannedKeysLeast = 8;
 
-// The question for the next held jobs of one key, and its answer.
+// A query for the next held jobs of one key, and its result.
 struct HeldListing {
   std::string key, prefix;
   bool is_literal = false;  // `prefix` is the subject of all of them
   bool is_narrow = false;   // `prefix` contains the key
-  // Where to look. If it finds none, the answer may raise the first sequence.
+  // The sequences to search. If no job is found, the result may raise the first one.
   store::SequenceRange range = {};
   uint64_t held = 0;                // an upper bound, which the answer may lower
   bool counts = false;              // make `held` exact
-  std::vector<uint64_t> seqs = {};  // in a scan, the answer continues those that are given
+  std::vector<uint64_t> seqs = {};  // a scan appends to the given sequences
 };
 
-// Answers them. A scan that does not count ends when the first key has its answer.
+// Fills in the results. A scan that does not count ends when the first key's result is complete.
 Result<void> list_held(const StreamSetup& stream, const ConsumerFilter& filter,
                        const KeyTokens& tokens, std::vector<HeldListing>& listings);
 

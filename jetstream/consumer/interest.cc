@@ -8,8 +8,8 @@
 namespace pipit::js {
 namespace {
 
-// In a turn. More where much waits, as several consumers may each have done with many messages a turn;
-// fewer where each message means to ask very many consumers.
+// Messages examined per turn. The number rises with the backlog, because several consumers may each
+// finish many messages per turn. It falls if each message must be checked against many consumers.
 constexpr size_t kLookedAtLeast = 512, kLookedAtMost = 4096, kAskedMost = 65'536;
 // After this many sequences in a row without a message, the store is asked for the next one.
 constexpr uint64_t kShortGap = 16;

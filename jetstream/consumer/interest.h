@@ -31,10 +31,10 @@ namespace pipit::js {
 
 class Interest {
  public:
-  // What a message is to a reader. To several readers it is the highest of their values.
+  // A reader's need for a message. The highest value of all readers applies.
   enum class Need : uint8_t {
     none,     // it is not for this reader, or the reader has passed it without proof
-    done,     // the reader has provably had it
+    done,     // the reader has provably consumed it
     waiting,  // the reader has still to get it, or does not know its position yet
   };
   // Asks all readers.
@@ -53,7 +53,7 @@ class Interest {
   // The same for a message that a client has just acknowledged or terminated, which is proof.
   void acknowledged(uint64_t seq) { add({seq, seq, true}); }
 
-  // Deletes what may leave. True: there is more to examine.
+  // Deletes the messages that no reader needs. Returns true if there are more to examine.
   bool run(const StreamSetup& stream, RecentMessages& recent);
   // True: run() has to be called when more messages are committed.
   bool awaits_commit() const { return uncommitted_.has_value(); }
@@ -73,8 +73,8 @@ class Interest {
   std::vector<Range> take_failed() { return std::exchange(failed_, {}); }
   // The ticket of the latest deletion; 0: there was none.
   store::Ticket last_ticket() const { return last_ticket_; }
-  // What run() could not examine without waiting for the disk, or without a search for the end of a gap. The caller passes
-  // it to read() on another thread, and the result to finish().
+  // The ranges that need a disk read, or a search for the end of a gap. The caller passes them to
+  // read() on another thread, and the result to finish().
   struct FarRead {
     std::vector<Range> ranges;
     size_t most = 0;          // messages

@@ -32,7 +32,7 @@ bool Jobs::is_delayed(uint64_t seq, uint64_t deliveries) const {
   return found != delayed_.end() && found->second == deliveries;
 }
 
-// A crash may have taken the note of a delivery, and the job is held again.
+// If a crash has lost the record of a delivery, the job is held again.
 bool Jobs::may_be_held(uint64_t seq) const {
   if (held() == 0 || is_pending(seq)) return false;
   const auto job = world_.recent().read(world_.stream(), seq);
@@ -59,7 +59,7 @@ Jobs::Ack Jobs::take_ack(AckSubject& place, const AckWord& word) {
   const uint64_t seq = place.stream_seq;
   if (is_dying(seq)) return Ack::taken;
   const bool is_replay = replay_of(seq) != nullptr;
-  // A late answer to a delivery before the job's death.
+  // A late reply to a delivery from before the job failed.
   if (is_replay &&
       (!is_pending(seq) || place.consumer_seq < state_.pending().find(seq)->second.consumer_seq))
     return Ack::ignored;
@@ -74,7 +74,7 @@ Jobs::Ack Jobs::take_ack(AckSubject& place, const AckWord& word) {
   return dies ? Ack::terminated : Ack::usual;
 }
 
-// 0 deliveries end the entry.
+// A record with 0 deliveries erases the entry.
 void Jobs::write_delay(std::string& out, uint64_t seq, uint64_t deliveries) {
   out += kDelayRecord;
   put_varint(out, seq);

@@ -1,5 +1,5 @@
-// Jobs: what a consumer does besides, if it has a receiver of dead letters, orders its jobs by keys (key_order.h) or delays
-// their retries. Other consumers have no such object.
+// Jobs: the additional state of a consumer that has a dead-letter stream (its "receiver"), orders
+// its jobs by key (key_order.h), or delays their retries. Other consumers have no such object.
 //
 // A job that fails becomes exactly one letter, in these steps. One LetterOrder is under way at a time.
 // 1. The consumer notes the job's Death, and syncs. Later acknowledgements change nothing.
@@ -7,8 +7,9 @@
 // 3. The consumer notes the job as acknowledged, so it may leave its stream.
 // After a start or a refusal, dying jobs begin with step 1 again.
 //
-// As many jobs as fit into one order stay pending while they die. Further ones, and all while there is no receiver, wait among
-// the given-up messages of the DeliveryState, which take little memory. TerminatedJobs keeps their reasons.
+// Failed jobs stay pending, up to the number that fits into one order. Further ones, and all while
+// there is no dead-letter stream, wait among the given-up messages of the DeliveryState, which need
+// little memory. TerminatedJobs keeps their reasons.
 //
 // A replayed job is pending under an id of its own (replays.h), and is read from its letter. Its acknowledgement takes the same
 // steps, in which step 2 deletes the letter. If it fails again, they run twice: for the new letter, then for the old one.
@@ -40,14 +41,15 @@ class Jobs {
   // Runs on another thread. What it returns runs on the reactor, and returns false after a failure.
   using Read = std::function<std::function<bool(Jobs&)>(const StreamSetup& stream)>;
 
-  // The consumer, as far as its Jobs need it.
+  // The interface from Jobs to their consumer.
   class Owner {
    public:
     virtual ~Owner() = default;
     virtual const ConsumerRef& setup() const = 0;
     // The bytes by which the consumer may grow; UINT64_MAX without memory_limit.
     virtual uint64_t memory_room() const = 0;
-    // The consumer has one search at a time, so this does nothing during another one. It runs when the read has ended.
+    // The consumer runs one search at a time, so this does nothing during another one. The consumer
+    // is woken when the read ends.
     virtual void read_far(Read read) = 0;
     // As in Consumer::World.
     virtual void send_letters(store::Ticket ticket, const LetterOrderRef& order) = 0;
@@ -58,9 +60,9 @@ class Jobs {
 
   // -- jobs.cc: what each delivery and answer may need
   enum class Ack : uint8_t {
-    usual,       // the consumer deals with it
-    taken,       // it is dealt with, and may be confirmed
-    terminated,  // the same, and the consumer has to publish the advisory
+    usual,       // the consumer handles it
+    taken,       // it is handled, and may be confirmed
+    terminated,  // like `taken`, and the consumer must publish the advisory
     ignored,     // it is for a job that is still to be delivered, so it must not be confirmed
   };
   // For a replayed job, place.stream_seq becomes the id of the replay.
@@ -68,12 +70,13 @@ class Jobs {
   // The latest delivery of this pending job got a NAK with a delay.
   void delay(uint64_t seq);
   bool is_dying(uint64_t seq) const;
-  // The pending jobs that are dying. They do not count towards max_ack_pending.
+  // The number of pending jobs that wait for their dead letters. They do not count towards
+  // max_ack_pending.
   size_t parked() const { return dying_.parked(); }
   // Forgets the jobs that are not pending any more.
   void settle();
-  // At the end of Consumer::run(). Returns when it has to run again, if ever. If wants_sync() afterwards, saved() has to
-  // follow with the result of a synced note.
+  // Call it at the end of Consumer::run(). Returns when to run again, if ever. If wants_sync() is
+  // then true, call saved() with the result of a synced note.
   Instant run(bool goes_on);
   bool wants_sync() const { return wants_sync_; }
   // True if encode() has no records.
@@ -88,7 +91,7 @@ class Jobs {
   std::string encode() const;
   // The DeliveryState for a backup, which has no records of Jobs.
   DeliveryState plain_state() const;
-  // Nothing: it does not order its jobs by keys. True: a running read is not wanted any more.
+  // nullopt disables ordering by key. Returns true if the caller must discard a running read.
   bool set_keys(const std::optional<KeyTokens>& tokens);
   const KeyOrder* keys() const { return keys_ ? &*keys_ : nullptr; }
   // The jobs that wait for the delay of a NAK, and the nanoseconds that are left of each.
@@ -97,7 +100,8 @@ class Jobs {
   void reset();
   // Null: no feature of job queues applies now.
   std::shared_ptr<const JobFigures> figures() const;
-  // Corrects the figures that the DeliveryState has given. Dying jobs count as pending, and not as given up.
+  // Corrects the counts of the DeliveryState: jobs that wait for their dead letters count as
+  // pending, not as given up.
   void correct(ConsumerReport& report) const;
   void correct(ConsumerStats& stats) const;
 
@@ -105,12 +109,13 @@ class Jobs {
   // True: a running read is not wanted any more.
   bool set_receivers(DeadLetterStreams streams);
   bool has_receiver() const { return streams_.receiver != nullptr; }
-  // False: the job gets no letter, so the consumer has to give it up or to finish it.
+  // Starts a dead letter for the job. Returns false if it gets none; the consumer must then give it
+  // up or finish it.
   bool die(uint64_t seq, Death::Reason reason, std::string_view text = {});
   void saved(const Result<store::Ticket>& ticket);
   // True: some jobs are done.
   bool finished(const LetterOrder& order);
-  // The consumer is deleted or reset. The letters of its dying jobs go on without it.
+  // Call it when the consumer is deleted or reset. Its pending dead letters are still stored.
   void abandon();
   // False: the stream of these letters does not list the consumer any more.
   bool replay(ReplayOrder& order);
@@ -135,19 +140,20 @@ class Jobs {
   }
   // Frees the keys whose time is over, and starts the reads that update the keys, also while no pull request waits.
   void prepare(bool may_read);
-  // Not while the consumer searches. `wanted` messages may be sent now. False: the store has to be read first. Otherwise
-  // `message` is to be delivered, or is null and the caller asks again.
+  // Do not call it during a search. `wanted` messages may be sent now. Returns false if the store
+  // must be read first. Otherwise the caller delivers `message`, or calls again if that is null.
   bool next(size_t wanted, MessageRef& message);
   // Like next(), for the redelivery of a replayed job. `message` is null if its letter was deleted.
   bool load_again(uint64_t seq, MessageRef& message);
   // Notes the delivery of what next() has returned.
   void deliver(const store::MessageView& job, Instant now);
-  // For the next message of the stream. False: it may be delivered, and begin() follows then.
+  // Holds the stream's next message if its key is busy. If it returns false, deliver the message
+  // and call begin().
   bool hold(const store::MessageView& job, Instant now);
   void begin(const store::MessageView& job, Instant now) {
     if (keys_) keys_->begin(job.seq, job.subject, now);
   }
-  // How many were held since the last one that was not. As many are likely to follow.
+  // The number of jobs that were last held in a row, as an estimate of how many will follow.
   size_t held_in_a_row() const { return held_in_a_row_; }
 
  private:
@@ -162,12 +168,12 @@ class Jobs {
   bool may_be_held(uint64_t seq) const;
   void answer_key(const AckPlace& place, AckKind kind);
   static void write_delay(std::string& out, uint64_t seq, uint64_t deliveries);
-  // True if the next start would not find the receiver that the consumer's jobs wait for.
+  // True if the next startup would not find the dead-letter stream that the jobs wait for.
   bool stores_expectation() const;
   void write_expectation(std::string& out) const;
-  // The dying jobs that the DeliveryState has as given up.
+  // The number of given-up jobs that wait for their dead letters.
   uint64_t backlog() const { return has_receiver() ? state_.given_up() : 0; }
-  // True if its given-up jobs wait for a receiver that is missing.
+  // True if given-up jobs wait for a missing dead-letter stream.
   bool lacks_receiver() const;
   uint64_t redelivered() const;
 
@@ -192,7 +198,8 @@ class Jobs {
   Consumer::World& world_;
   DeliveryState& state_;
   DeadLetterStreams streams_;
-  // It has a receiver, or had one that was deleted. Terminated jobs then wait for their letters.
+  // The consumer has a dead-letter stream, or had one that was deleted. Terminated jobs then wait
+  // for their dead letters.
   bool expects_receiver_ = false;
   PendingDeadLetters dying_;
   TerminatedJobs terminated_;
@@ -203,11 +210,11 @@ class Jobs {
   std::string changes_;            // its own records
   std::vector<uint64_t> unknown_;  // pending jobs whose keys have still to be read
   size_t held_in_a_row_ = 0;
-  Instant recount_at_;  // invalid keys are not counted before
+  Instant recount_at_;  // the earliest time to recount invalid keys
   bool wants_sync_ = false;
-  LetterOrderRef sending_;  // under way; of its items only the deaths may be read meanwhile
-  Instant retry_at_;        // no LetterOrder begins before
-  std::string refusal_;     // of the latest one
+  LetterOrderRef sending_;  // in flight; meanwhile only its items' deaths may be read
+  Instant retry_at_;        // the earliest time for the next LetterOrder
+  std::string refusal_;     // why the latest order was rejected
   uint64_t max_deliver_letters_ = 0, terminated_letters_ = 0;
   Instant letter_at_;
   // The jobs that load_far() has read, kept until the consumer pauses. Null: the stream no longer has the job.

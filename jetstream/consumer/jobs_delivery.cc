@@ -173,7 +173,8 @@ void Jobs::learn_keys() {
   });
 }
 
-// A count takes as long as the backlog is, and no job is delivered meanwhile. A limit may ask for one with each new message.
+// A count takes time in proportion to the backlog, and delays deliveries. A stream limit may
+// request one for each new message, so counts are spaced out.
 void Jobs::list_keys(bool counts) {
   constexpr int64_t kRestTimes = 20;
   owner_->read_far([counts, began = world_.now(), consumer = owner_->setup(),

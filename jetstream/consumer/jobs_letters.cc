@@ -12,9 +12,9 @@ namespace pipit::js {
 namespace {
 
 constexpr size_t kTermTextBytes = 256;
-// Of the texts of all terminated jobs that wait beyond the first order.
+// The total size of the +TERM texts of jobs that wait beyond the first order.
 constexpr uint64_t kWaitingTextBytes = uint64_t{8} << 20;
-// Further dying jobs of a deleted or reset consumer stay in their stream.
+// Further failed jobs of a deleted or reset consumer stay in their stream.
 constexpr size_t kAbandonedMost = 100'000;
 constexpr int64_t kLettersRetryNs = 1'000'000'000;
 
@@ -48,7 +48,7 @@ bool Jobs::set_receivers(DeadLetterStreams streams) {
         ", and no longer to " + proto::quoted(former->name()));
   retry_at_ = {};
   if (!receiver || !former || !receiver->is_same(*former)) refusal_.clear();
-  // A job in work stays until its worker answers, because it keeps its key.
+  // A job in progress stays until its worker replies, because it occupies its key.
   std::vector<uint64_t> homeless;
   for (const auto& [id, replay] : replays_.all()) {
     const SetupRef home = home_of(id);
@@ -83,7 +83,7 @@ void Jobs::drop_replay(uint64_t id) {
   settle();
 }
 
-// Their deaths stay, because a letter of such a job may be stored already.
+// The jobs keep their Death entries, because their dead letters may be stored already.
 void Jobs::release_dying() {
   for (const Death& death : dying_.first(SIZE_MAX)) {
     state_.exceed(death.seq);
@@ -108,7 +108,7 @@ bool Jobs::die(uint64_t seq, Death::Reason reason, std::string_view text) {
                world_.date_ns());
     if (!is_replay) return true;
     dying_.set_needs_room(seq, home_of(seq) != streams_.receiver);
-    retry_at_ = {};  // the receiver may take it although it is full
+    retry_at_ = {};  // even a full dead-letter stream may accept it
     return true;
   }
   state_.exceed(seq);
@@ -120,7 +120,7 @@ bool Jobs::die(uint64_t seq, Death::Reason reason, std::string_view text) {
   return true;
 }
 
-// There may be millions, so they get their deaths a few at a time.
+// There may be millions of given-up jobs, so only a few get Death entries at a time.
 void Jobs::adopt_given_up(size_t most) {
   if (backlog() <= dying_.size() - parked()) return;
   for (auto run = state_.next_given_up(0); run && dying_.size() < most;
@@ -178,7 +178,7 @@ void Jobs::saved(const Result<store::Ticket>& ticket) {
   owner_->send_letters(ticket.value(), sending_);
 }
 
-// Step 3.
+// Step 3 of the description in jobs.h.
 void Jobs::finish(uint64_t seq) {
   if (replay_of(seq) == nullptr) world_.consumed(seq);
   state_.removed(seq);
@@ -189,7 +189,7 @@ bool Jobs::finished(const LetterOrder& order) {
   const Instant now = world_.now();
   sending_ = nullptr;
   const bool is_of_receiver = has_receiver() && order.receiver->is_same(*streams_.receiver);
-  // The success of an order for replayed jobs does not show that the receiver has room.
+  // A successful order for replayed jobs does not prove that the dead-letter stream has space.
   if (order.old_home ? !order.refusal.empty() : is_of_receiver) refusal_ = order.refusal;
   // A replayed job that has ended meanwhile may make room.
   if (retry_at_) retry_at_ = order.refusal.empty() ? Instant() : now + kLettersRetryNs;
@@ -235,7 +235,8 @@ bool Jobs::replay(ReplayOrder& order) {
   if (!streams_.find(order.home_ns)) return false;
   settle();
   uint64_t room = owner_->memory_room() / Replays::kBytesOfEach;
-  // Replays from a former receiver may have failed again, and wait for the room that these letters would make.
+  // Replays from a former dead-letter stream may have failed again, and wait for the space that
+  // these replays would free.
   const bool makes_room = streams_.shadowed && streams_.receiver->life_ns() == order.home_ns;
   const size_t waiting = makes_room ? std::min(parked(), replays_.all().size()) : 0;
   const size_t most = ReplayOrder::kMost + std::min(waiting, ReplayOrder::kMost);

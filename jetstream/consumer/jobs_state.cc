@@ -30,7 +30,7 @@ void Jobs::restore(std::string_view records, int64_t ahead_ns) {
     }
   }
   std::erase_if(delayed_, [this](const auto& each) { return !is_pending(each.first); });
-  // Damage may have taken the end of the stream, whose sequences then go to other jobs.
+  // Damage may have truncated the stream, whose sequences are then reused for other jobs.
   terminated_.drop_above(state_.delivered().stream);
   for (const auto& [id, replay] : replays_.all()) {
     if (!is_pending(id)) continue;
@@ -42,7 +42,8 @@ void Jobs::restore(std::string_view records, int64_t ahead_ns) {
     dying_.mark(death.seq, replay_of(death.seq) != nullptr, is_pending(death.seq));
     if (!is_pending(death.seq) && !is_given_up(death.seq)) dying_.erase(death.seq);
   }
-  // Jobs are parked only while there is a receiver. Earlier releases have left no other sign of it.
+  // Jobs are parked only while there is a dead-letter stream. Earlier releases stored no other sign
+  // of one.
   if (parked() > 0) expects_receiver_ = true;
   if (held() == 0) return;
   const StreamSetup& stream = world_.stream();
@@ -157,7 +158,7 @@ uint64_t Jobs::redelivered() const {
 void Jobs::correct(ConsumerReport& report) const {
   SequencePair& floor = report.ack_floor;
   if (held() > 0) floor.stream = std::min(floor.stream, keys_->first_held() - 1);
-  // A reset continues behind the floor, and would leave jobs below it without a letter for ever.
+  // A reset continues after the floor, so jobs below it would never get a dead letter.
   if (const uint64_t waiting = lacks_receiver() ? state_.given_up() : backlog(); waiting > 0) {
     const uint64_t delivered = report.delivered.consumer;
     floor.stream = std::min(floor.stream, state_.next_given_up(0)->first - 1);

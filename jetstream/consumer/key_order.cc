@@ -152,7 +152,7 @@ void KeyOrder::end_lingering(Instant now) {
   while (!by_end_.empty() && by_end_.begin()->first <= now) end(by_end_.begin()->second);
 }
 
-// No time ends it.
+// If `until` is none, the job stops lingering.
 void KeyOrder::set_lingering(uint64_t seq, Instant until) {
   if (const auto old = lingering_.extract(seq)) {
     by_end_.erase({old.mapped(), seq});

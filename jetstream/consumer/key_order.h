@@ -1,5 +1,6 @@
-// KeyOrder: which jobs of a consumer with pipit.parallel_keys wait for an earlier job of their key. A key is busy while one of
-// its jobs is in work or waits for a retry. Its later jobs are held, and the consumer reads past them.
+// KeyOrder: the jobs of a consumer with pipit.parallel_keys that wait for an earlier job of their
+// key. A key is busy while one of its jobs is in progress or waits for a retry. Its later jobs are
+// held, and the consumer reads past them.
 //
 // Held jobs are not listed: they are all jobs of their key from its sequence `from` up to passed(). A key knows the next few
 // of them, and the store lists more. So a key takes the same memory however many jobs it holds.
@@ -33,7 +34,8 @@ const std::string& key_of(const KeyTokens& tokens, std::string_view subject, std
 
 class KeyOrder {
  public:
-  // What an active key counts for, besides its texts. It includes the next held jobs, which cannot be refused.
+  // The memory charged for an active key, excluding its strings. It includes the list of the next
+  // held jobs, which cannot be refused.
   static constexpr size_t kBytesOfKey = 896;
 
   // `clock` converts its times to the dates of records and figures, and outlives this.
@@ -52,10 +54,11 @@ class KeyOrder {
   size_t memory_bytes() const { return bytes_; }
   void describe(JobFigures& figures) const;
 
-  // For the next job of the stream, and for a replayed one. False: it may be delivered now.
+  // These hold the stream's next job, or a replayed one. They return false if it may be delivered
+  // now.
   bool hold(uint64_t seq, std::string_view subject, Instant now);
   bool hold_replay(uint64_t seq, std::string_view subject);
-  // The job has become pending, and has stopped being so.
+  // Call these when a job starts and stops being pending.
   void begin(uint64_t seq, std::string_view subject, Instant now);
   void end(uint64_t seq);
   // If the job has begun and not ended, it keeps its key until end(), or until end_lingering() has reached that time.
@@ -78,11 +81,11 @@ class KeyOrder {
   // Jobs below this sequence may have left the stream, so their keys have to be counted again. That may wait.
   void invalidate(uint64_t below);
   bool has_invalid() const { return !invalid_.empty(); }
-  // For some of the invalid keys if `counts`, else of the first free ones. Nothing may be held or popped until listed() has
-  // the answers.
+  // Returns queries for some invalid keys if `counts` is set, and otherwise for the first free
+  // keys. Do not hold or pop jobs until listed() has received the results.
   std::vector<HeldListing> wanted_listings(bool counts) const;
   void listed(const std::vector<HeldListing>& listings);
-  // Damage has taken the messages after this one.
+  // Damage has destroyed the messages after `last_seq`.
   void roll_back(uint64_t last_seq);
 
   // As in PendingDeadLetters; `newer` is for its wrap(). apply() returns false for a kind of record that is not its own.
@@ -97,7 +100,7 @@ class KeyOrder {
   // Replayed jobs come first, then the lowest sequence.
   using FreeKeys = std::multimap<std::pair<bool, uint64_t>, Entry*>;
   struct Key {
-    uint64_t pending = 0;  // more than 1 only if the consumer had them before it got the key
+    uint64_t pending = 0;  // above 1 only for jobs from before ordering was enabled
     uint64_t job = 0;      // the latest pending one
     Instant since;         // since when that job holds others
     uint64_t held = 0, from = 0;

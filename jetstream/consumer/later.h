@@ -1,5 +1,5 @@
-// Times that lie ahead. Who wants to wait for ever may say so by the longest time there is, which must not end
-// up in the past.
+// Computes deadlines without overflow. A client may pass the maximum duration to wait forever, and
+// that must not yield a time in the past.
 #pragma once
 #include <algorithm>
 #include <cstdint>

@@ -1,5 +1,5 @@
-// LetterOrder: the letters that a receiver is to store or delete for one consumer, and what became of them. It passes from
-// thread to thread, and one uses it at a time.
+// LetterOrder: the dead letters to store or delete for one consumer, and the results. It passes
+// between threads, and one thread uses it at a time.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -22,10 +22,10 @@ struct Death {
   enum class Reason : uint8_t {
     max_deliver,
     terminated,
-    acknowledged,  // of a replayed job: nothing is left to do but to delete its letter
+    acknowledged,  // a replayed job is done, so only its dead letter has to be deleted
   };
 
-  // In the order in which they are carried out. The first two need no room, and the first one makes room.
+  // In order of execution. The first two need no space, and the first one frees space.
   enum class Kind : uint8_t { deletion, replacement, first_letter };
 
   uint64_t seq = 0;     // of the job in its stream, or the id of its replay
@@ -57,7 +57,7 @@ struct DeadLetterStreams {
   }
 };
 
-// Why a receiver can never take the letters of a queue; empty: it can.
+// Returns why `receiver` can never store the queue's dead letters, or an empty string.
 inline std::string_view why_no_letters(const StreamSetup& receiver, const StreamSetup& queue) {
   if (receiver.config.sealed) return "it is sealed";
   const bool would_forget =
@@ -68,7 +68,7 @@ inline std::string_view why_no_letters(const StreamSetup& receiver, const Stream
 struct LetterOrder {
   enum class Fate : uint8_t {
     open,      // to be tried again
-    lettered,  // its letter is safe
+    lettered,  // its dead letter is committed
     gone,  // nothing is left to do: the job or its old letter is not stored any more, or that letter stays
   };
   struct Item {
@@ -90,7 +90,7 @@ struct LetterOrder {
   // Its consumer was deleted or reset. Only that consumer's reactor uses this, at any time.
   bool is_abandoned = false;
 
-  // The store has taken back what was under way.
+  // Call it when the store has undone its uncommitted writes.
   void fail() {
     for (Item& item : items) item.fate = Fate::open;
     refusal = "the disk is full or has failed";

@@ -5,11 +5,11 @@
 namespace pipit::js {
 namespace {
 
-// So many sequences are looked at one by one.
+// Up to this many sequences are read on the reactor.
 constexpr uint64_t kNearSequences = 64;
 constexpr size_t kNearBytes = 256 * 1024;
 constexpr size_t kLookedUpAtOnce = 256;
-constexpr uint64_t kNoMore = 0;  // in lasts_
+constexpr uint64_t kNoMore = 0;  // marks a removed message in lasts_
 
 }  // namespace
 
@@ -24,7 +24,7 @@ MessageFeed::Step MessageFeed::step(const StreamSetup& stream, const ConsumerFil
   // Acknowledgements remove no pending message, but a limit that overtakes the consumer does.
   if (state.value().first_seq > next_ && stream.config.retention != Retention::limits)
     recount(stream, filter, recent);
-  // What has gone from the front need not be looked for.
+  // Skip the removed front of the stream.
   next_ = std::max(next_, state.value().first_seq);
   if (!count_near(stream, filter, recent, committed)) return Step::search;
   if (has_unread_lasts()) {
@@ -49,7 +49,7 @@ bool MessageFeed::offer(const MessageRef& message) {
   return true;
 }
 
-// Those of last_per_subject are counted as they are read.
+// The count of last_per_subject messages is corrected as they are read.
 void MessageFeed::recount(const StreamSetup& stream, const ConsumerFilter& filter,
                           RecentMessages& recent) {
   const auto state = stream.store->committed(stream.id);
@@ -60,8 +60,8 @@ void MessageFeed::recount(const StreamSetup& stream, const ConsumerFilter& filte
     is_counted_ = false;
     return;
   }
-  // A consumer that follows a stream of keys gets there with every overwrite.
-  pending_ = ahead();  // after a purge there may be some
+  // A watch of a bucket takes this path for every overwritten value.
+  pending_ = ahead();  // not 0 only after a purge
   counted_ = next_ - 1;
   removals_ = state.value().removals;
   missed_ = true;  // a commit may replace a message before it is counted
@@ -79,7 +79,7 @@ void MessageFeed::drop_lasts(const StreamSetup& stream, RecentMessages& recent) 
   }
 }
 
-// Those that have come since it was counted. False: they are too many.
+// Counts the messages that have arrived since the last count. Returns false if that needs a search.
 bool MessageFeed::count_near(const StreamSetup& stream, const ConsumerFilter& filter,
                              RecentMessages& recent, uint64_t committed) {
   if (!is_counted_) return false;
@@ -104,7 +104,7 @@ bool MessageFeed::count_new(const StreamSetup& stream, const ConsumerFilter& fil
   const auto state = stream.store->committed(stream.id);
   if (!state) return true;
   const uint64_t committed = state.value().last_seq;
-  // After a start, near the end: so few need no search.
+  // A recovered consumer near the end of its stream can count without a search.
   if (!is_counted_ && is_empty() && !lasts_ && committed < next_ + kNearSequences) {
     next_ = std::max(next_, state.value().first_seq);
     counted_ = next_ - 1;
@@ -154,7 +154,7 @@ MessageFeed::Step MessageFeed::read_lasts(const StreamSetup& stream, size_t most
   return Step::at_end;
 }
 
-// Its subject has a newer message, or none. The former was counted as a new one.
+// The message was replaced or deleted. A replacement is counted as a new message.
 void MessageFeed::last_is_gone(uint64_t& seq) {
   seq = kNoMore;
   missed_ = true;
@@ -165,7 +165,7 @@ MessageFeed::Step MessageFeed::read_near(const StreamSetup& stream, const Consum
                                          size_t most, RecentMessages& recent, uint64_t committed) {
   ahead_lasts_ = false;
   size_t bytes = 0;
-  // One more than is wanted, to know whether the last one is the last there is.
+  // Reads one extra message, to learn whether the last requested one is the final one.
   for (uint64_t looked = 0; next_ <= committed && ahead_.size() <= most; ++looked, ++next_) {
     if (looked == kNearSequences || bytes >= kNearBytes) break;
     const uint64_t likely = std::min(
@@ -178,7 +178,7 @@ MessageFeed::Step MessageFeed::read_near(const StreamSetup& stream, const Consum
     ahead_.push_back(std::move(message).value());
   }
   ahead_bytes_ = static_cast<uint32_t>(bytes);
-  if (next_ > committed) pending_ = ahead_.size();  // as is known now
+  if (next_ > committed) pending_ = ahead_.size();  // now exact
   if (!ahead_.empty()) return Step::ready;
   return next_ > committed ? Step::at_end : Step::search;
 }

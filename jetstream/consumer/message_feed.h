@@ -1,6 +1,6 @@
-// MessageFeed: the messages that one consumer has to deliver next, in their order, a few ahead, and
-// how many there are in all. What is near is read at once, on the reactor; what may have to wait for
-// the disk, or is far along a stream of other subjects, is asked for as a MessageSearch.
+// MessageFeed: reads a consumer's next messages ahead, and counts its pending messages. It reads
+// nearby cached messages on the reactor. It requests a MessageSearch if it would have to wait for
+// the disk, or to skip many messages of other subjects.
 //
 // The number of pending messages comes from the running count of the ConsumerFilter, which reports use too. Between two
 // updates of that count, the feed adds new messages and subtracts delivered ones.
@@ -23,12 +23,12 @@ namespace pipit::js {
 class MessageFeed {
  public:
   enum class Step : uint8_t {
-    ready,   // front() is the next one
-    at_end,  // there is none now
-    search,  // search() says what to look for; found() brings it
+    ready,   // front() is the next message
+    at_end,  // no message is available now
+    search,  // run search() on a worker, and pass the result to found()
   };
 
-  // From `first_seq` on; how many there are is not known yet.
+  // Starts at `first_seq`, with an unknown number of pending messages.
   explicit MessageFeed(uint64_t first_seq) : next_(first_seq) {}
   explicit MessageFeed(const ConsumerStart& start)
       : next_(start.first_seq),
@@ -39,7 +39,7 @@ class MessageFeed {
     if (!start.lasts.empty()) lasts_.make().seqs = start.lasts;
   }
 
-  // `most`: so many will be taken at once, if they are there.
+  // `most` is the number of messages that the caller can deliver now.
   Step step(const StreamSetup& stream, const ConsumerFilter& filter, size_t most,
             RecentMessages& recent);
   // The caller has to set the filter of the result.
@@ -55,7 +55,7 @@ class MessageFeed {
   }
   void pop();
   void pop_gone() { pop(), missed_ = true; }  // front() was deleted from the stream
-  // How many there are to deliver, and behind front().
+  // waiting() is the number of undelivered messages. pending() excludes front().
   uint64_t waiting() const { return pending_; }
   bool is_counted() const { return is_counted_; }
   uint64_t pending() const { return pending_ > 0 ? pending_ - 1 : 0; }
@@ -67,8 +67,8 @@ class MessageFeed {
   // pending() may be 0 too early.
   bool has_missed() const { return missed_; }
 
-  // After step() has said `at_end`: the next message that matches the filter, which it then need not read. False: it has
-  // enough messages ahead, and step() will find this one.
+  // After Step::at_end: supplies the next matching message, so that the feed need not read it.
+  // Returns false if the read-ahead is full; step() then finds the message.
   bool offer(const MessageRef& message);
   // Requires: step() has said `at_end`, and offer() has taken all matching messages from there up to the sequence `through`.
   void skip(uint64_t through) {
@@ -82,7 +82,7 @@ class MessageFeed {
   // True if front() is one of last_per_subject.
   bool is_last_of_subject() const { return ahead_lasts_; }
 
-  // Nobody wants them now: what is ahead is read again when somebody does, if it is there then.
+  // Drops the messages that were read ahead. The next step() reads them again, if they still exist.
   void rest();
 
   // True if no message is read ahead. Only then may recount() correct the number of pending messages after
@@ -93,14 +93,15 @@ class MessageFeed {
   void recount(const StreamSetup& stream, const ConsumerFilter& filter, RecentMessages& recent);
   // The next count_new() drops what is read ahead, and calls recount().
   void want_recount() { wants_recount_ = true; }
-  // A purge may have taken some of last_per_subject: the next ones are looked for.
+  // After a purge, checks whether the next last_per_subject messages still exist.
   void drop_lasts(const StreamSetup& stream, RecentMessages& recent);
 
-  // What it takes on the heap: the bytes that rest() frees, and the others.
+  // Heap memory: the bytes that rest() frees, and the remainder.
   size_t ahead_bytes() const { return ahead_bytes_; }
   size_t memory_bytes() const { return lasts_ ? lasts_->seqs.size() * sizeof(uint64_t) : 0; }
 
-  // For a report: what was not delivered begins there, behind so many of last_per_subject.
+  // For reports: the first undelivered sequence, and the number of last_per_subject messages that
+  // precede it.
   uint64_t next_seq() const;
   size_t lasts_left() const;
   // There is no message to deliver up to this sequence. 0: that is not known yet.
@@ -112,7 +113,7 @@ class MessageFeed {
   // The messages of last_per_subject, which come first.
   struct Lasts {
     std::vector<uint64_t> seqs;
-    size_t at = 0;  // those before it were read
+    size_t at = 0;  // the first unread one
   };
 
   bool has_unread_lasts() const { return lasts_ && lasts_->at < lasts_->seqs.size(); }
@@ -124,7 +125,7 @@ class MessageFeed {
   bool count_near(const StreamSetup& stream, const ConsumerFilter& filter, RecentMessages& recent,
                   uint64_t committed);
 
-  uint64_t next_;  // all before it were looked at
+  uint64_t next_;  // the first sequence that was not examined
   Lazy<Lasts> lasts_;
   std::vector<MessageRef> ahead_;
   uint64_t pending_ = 0, counted_ = 0;

@@ -65,7 +65,7 @@ Result<ConsumerStart> start_at_last_per_subject(const StreamSetup& stream,
   return start;
 }
 
-// The first sequences, as far as they rise and are so close that it pays to read the messages between them too.
+// Returns the leading sequences that ascend, and are close enough to be read together.
 std::span<const uint64_t> leading_run(std::span<const uint64_t> sequences) {
   constexpr size_t kApartMost = 4;  // on average
   size_t count = 1;
@@ -149,7 +149,7 @@ Result<ConsumerStart> find_start(const StreamSetup& stream, const ConsumerConfig
       if (!first) return first.error();
       seq = first.value();
       if (filter.takes_all()) break;
-      // nats-server says so, too: at the first message that it takes, if that lies ahead and is not the
+      // Like nats-server, start at the first matching message, if that is later and is not the
       // stream's last one.
       const auto taken = stream.store->list(stream.id, wanted, state.first_seq, 1);
       if (!taken) return taken.error();
@@ -158,7 +158,7 @@ Result<ConsumerStart> find_start(const StreamSetup& stream, const ConsumerConfig
       break;
     }
     case DeliverPolicy::last_per_subject:
-      // Where a subject has one message anyway, those are the messages.
+      // With one message per subject, all messages are the last of their subjects.
       if (stream.config.max_msgs_per_subject == 1) break;
       return start_at_last_per_subject(stream, wanted, state.first_seq);
   }
@@ -189,7 +189,8 @@ FoundMessages find_messages(const StreamSetup& stream, const MessageSearch& sear
   if (!state) return found.failed = true, found;
   found.confirms_end = search.confirms_end;
   if (search.count) {
-    // Another start than that of the search is a count of new messages alone, which the filter need not remember.
+    // A count that starts after the search covers only new messages, so it must not replace the
+    // filter's running count.
     const auto counted = *search.count == search.from
                              ? search.filter->count(*stream.store, stream.id, search.from)
                              : stream.store->count(stream.id, wanted, *search.count);

@@ -17,7 +17,7 @@ namespace pipit::js {
 class NarrowedPatterns final : public ChangingPatterns {
  public:
   using Patterns = std::vector<std::string>;
-  // The patterns that have ceased or begun to be among them.
+  // The patterns that a change has removed from the set or added to it.
   struct Difference {
     Patterns removed, added;
   };
@@ -28,7 +28,7 @@ class NarrowedPatterns final : public ChangingPatterns {
   bool takes(std::string_view subject) const override;
 
  private:
-  mutable std::mutex mutex_;  // of what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::map<std::string, size_t> counts_;
   FilterIndex<const std::string> index_;  // of the keys of `counts_`
 };

@@ -1,5 +1,5 @@
-// Pace: when a consumer may send its next message, if not at once: with a rate limit, or when it
-// replays a stream as slowly as it was published. No I/O; one thread.
+// Pace: delays a consumer's messages for a rate limit, or to replay them at their original speed.
+// No I/O; one thread.
 #pragma once
 #include <algorithm>
 #include <cstdint>
@@ -11,14 +11,15 @@ namespace pipit::js {
 
 class Pace {
  public:
-  // What is stored later than `last_seq` is not replayed. `burst`: bytes that may go at once.
+  // Messages after `last_seq` are not replayed at their original speed. `burst`: the bytes that may
+  // be sent at once.
   Pace(uint64_t last_seq, uint64_t burst) : last_seq_(last_seq), burst_(burst) {}
 
   static bool is_wanted(const ConsumerRules& config) {
     return config.rate_limit_bps > 0 || config.replay_policy == ReplayPolicy::original;
   }
 
-  // When a message may go that was stored as `seq` at `stored_ns`.
+  // Returns the earliest time to send the message `seq`, which was stored at `stored_ns`.
   Instant may_go_at(const ConsumerRules& config, uint64_t seq, int64_t stored_ns) const {
     Instant at;
     if (config.rate_limit_bps > 0) at = paid_at_ - span_of(config, burst_);
@@ -36,7 +37,7 @@ class Pace {
   }
 
  private:
-  // How long so many bytes take.
+  // The nanoseconds that `bytes` take at the rate limit.
   static int64_t span_of(const ConsumerRules& config, uint64_t bytes) {
     constexpr double kMostNs = 9e18;
     const double ns = static_cast<double>(bytes) * 8e9 / static_cast<double>(config.rate_limit_bps);
@@ -44,7 +45,7 @@ class Pace {
   }
 
   uint64_t last_seq_, burst_;
-  Instant paid_at_;  // what was sent is paid for by then
+  Instant paid_at_;  // when the sent bytes would be finished at the rate limit
   Instant sent_at_;
   int64_t stored_before_ns_ = 0;
 };

@@ -7,7 +7,7 @@ namespace {
 
 constexpr size_t kBytesOfDeath = 224;
 
-// The number 0 ends a death.
+// A record with the number 0 erases the job's entry.
 void write_death(std::string& out, const Death& death) {
   out += PendingDeadLetters::kRecord;
   put_varint(out, death.seq);

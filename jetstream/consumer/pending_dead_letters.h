@@ -1,5 +1,6 @@
-// PendingDeadLetters: the jobs of one consumer that have failed for good and whose dead letters are not safe yet. It also has replayed
-// jobs that are done, and whose letters have still to be deleted. No I/O. One thread.
+// PendingDeadLetters: a consumer's "dying" jobs, which have failed permanently and whose dead
+// letters are not committed yet. It also holds finished replays whose dead letters still have to be
+// deleted. No I/O. One thread.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -22,11 +23,11 @@ class PendingDeadLetters {
 
   size_t size() const { return places_.size(); }
   bool empty() const { return places_.empty(); }
-  // Null: this job is not dying.
+  // Returns null if the job has no entry.
   const Death* find(uint64_t seq) const;
-  // By their kinds, and then in the order of their deaths.
+  // Returns the first entries, ordered by kind and then by time of failure.
   std::vector<Death> first(size_t most) const;
-  // How many only wait for the deletion of their letters.
+  // The number of jobs that only wait for the deletion of their dead letters.
   size_t deletions() const {
     return static_cast<size_t>(
         std::distance(deaths_.begin(), deaths_.lower_bound({Death::Kind::replacement, 0})));
@@ -36,13 +37,13 @@ class PendingDeadLetters {
   uint64_t first_job() const;
   size_t memory_bytes() const { return bytes_; }
 
-  // Gives the death its number, and replaces an earlier one of that job.
+  // Assigns Death::number, and replaces an earlier entry of the same job.
   void add(Death death, int64_t now_ns);
   void erase(uint64_t seq);
   // Sets these two fields of a job's Death.
   void mark(uint64_t seq, bool is_replay, bool is_parked);
-  // The new letter of a replayed job needs room if the old one is in another stream. The job then waits among the first
-  // letters, so that it stops none of those that need no room.
+  // A replayed job's new dead letter needs space if the old one is in another stream. The job is
+  // then queued as Kind::first_letter, so that it does not block jobs that need no space.
   void set_needs_room(uint64_t seq, bool needs_room);
 
   // Both append records: of all jobs, or of what has changed since the last call.

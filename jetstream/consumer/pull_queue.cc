@@ -42,7 +42,7 @@ void PullQueue::add(std::string_view reply, const PullRequest& request, Instant 
   waiting.reply = std::string(reply);  // assigning the view would reserve more
   waiting.messages_left = request.batch;
   waiting.bytes_left = request.max_bytes;
-  // A client may ask to wait for ever by the longest time there is.
+  // A client may pass the maximum duration to wait forever.
   if (request.expires_ns != 0)
     waiting.expires_at = later(now, std::max<int64_t>(request.expires_ns, 0));
   waiting.heartbeat_ns = request.heartbeat_ns;
@@ -62,7 +62,8 @@ void PullQueue::add(std::string_view reply, const PullRequest& request, Instant 
   active_at_ = now;
 }
 
-// Behind those of the same priority, which is the same for all but with that policy.
+// Queues the request after those of equal priority. Priorities differ only with the policy
+// `prioritized`.
 void PullQueue::line_up(Waits& from, Waits::iterator waiting) {
   auto place = waiting_.end();
   while (place != waiting_.begin() && std::prev(place)->priority > waiting->priority) --place;

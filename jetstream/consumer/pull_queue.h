@@ -1,7 +1,7 @@
-// PullQueue: the pull requests that wait at one consumer. They take turns, a message each; those
-// whose time is over, whose client has gone or who want nothing larger are told so and leave.
+// PullQueue: a consumer's waiting pull requests, which receive messages round-robin. A request also
+// ends if it expires, if its client is gone, or if the next message exceeds its byte limit.
 //
-// No I/O: statuses and the question who listens go through the Wire that is handed in. One thread.
+// It sends statuses and checks for subscribers through the caller's Wire. One thread.
 #pragma once
 #include <algorithm>
 #include <cstdint>
@@ -21,7 +21,7 @@ namespace pipit::js {
 
 class PullQueue {
  public:
-  // The status for a request whose user has lost the right to it.
+  // The status for a request whose user has lost the permission.
   static constexpr std::string_view kRevoked = "403 Permissions Violation";
 
   class Wire {
@@ -39,22 +39,22 @@ class PullQueue {
     std::string_view reply;
     int64_t messages_left = 0, bytes_left = 0;
     std::string_view group;         // as the request named it
-    bool is_pinned_now = false;     // as Turn::new_pin says
+    bool is_pinned_now = false;     // its client now has the id Turn::new_pin
     bool literal_inbox = false;     // as in HostMessage
     std::string_view permit = {};   // as in add()
-    Instant* repeats_at = nullptr;  // the caller may set it: the request takes no repeat before
+    Instant* repeats_at = nullptr;  // the caller may set it to delay repeated messages
     // The request has ended with this message, though it would have taken more bytes.
     bool ends_early() const { return messages_left <= 0 && bytes_left > 0; }
   };
-  // What decides who gets the next message, for consumers with priority groups.
+  // The inputs for choosing a request, for consumers with priority groups.
   struct Turn {
     PriorityPolicy policy = PriorityPolicy::none;
-    uint64_t pending = 0, ack_pending = 0;  // messages to deliver, this one included; and delivered
-    std::string_view pinned;                // the client that gets all; empty: none yet,
-    std::string_view new_pin = {};          // and who gets this message is called so from now on
+    uint64_t pending = 0, ack_pending = 0;  // undelivered (including this one); unacknowledged
+    std::string_view pinned;                // the id of the pinned client; empty: none
+    std::string_view new_pin = {};          // the id for the client that gets pinned
     bool may_repeat = false;                // the client may have got the message before
   };
-  // When to sweep() again (none: not before something else happens) and how much is asked for.
+  // The time for the next sweep(), if one is needed, and the number of requested messages.
   struct Swept {
     Instant next_at;
     uint64_t wanted = 0;
@@ -62,17 +62,16 @@ class PullQueue {
 
   bool empty() const { return waiting_.empty(); }
   size_t size() const { return waiting_.size(); }
-  // Messages that are asked for, at most `most`.
+  // Returns the number of requested messages, up to `most`.
   uint64_t wanted(uint64_t most) const;
   bool has_no_wait() const { return std::ranges::any_of(waiting_, &Waiting::no_wait); }
   // True if every request has to wait for its client.
   bool is_backed_up(Wire& wire) const;
   // True if the next sweep() ends an expired request or sends a heartbeat.
   bool is_due(Instant now) const;
-  // Where the latest requests want their messages: those that wait, and the one that was answered last. At most
-  // `most` subjects.
+  // Returns up to `most` reply subjects, of the waiting requests and of the last completed one.
   std::vector<std::string> readers(size_t most) const;
-  // When something was last asked for or delivered, or a request ended.
+  // The time of the latest request, delivery, or end of a request.
   Instant active_at() const { return active_at_; }
   void is_active(Instant now) { active_at_ = now; }
 
@@ -80,7 +79,7 @@ class PullQueue {
   // there, also those that were not committed yet. `permit`: the text of its proto::Permit; empty: it has none.
   void add(std::string_view reply, const PullRequest& request, Instant now, uint64_t stream_end = 0,
            std::string_view permit = {}, bool literal_inbox = false);
-  // The request whose turn it is, for a message that weighs `bytes`. Nothing: nobody takes it.
+  // Chooses the request for a message of `bytes`. Returns nullopt if no request accepts it.
   std::optional<Taker> take(uint64_t bytes, Instant now, Wire& wire, const Turn& turn);
   std::optional<Taker> take(uint64_t bytes, Instant now, Wire& wire);
   // Ends expired requests, and sends the heartbeats that are due, with the position `delivered`. `at_end`: up to the
@@ -88,9 +87,9 @@ class PullQueue {
   // longer than that when they came.
   Swept sweep(bool at_end, Instant now, const SequencePair& delivered, Wire& wire,
               uint64_t looked_through = 0);
-  // The consumer goes: everybody is told.
+  // Ends all requests with `status`.
   void clear(std::string_view status, Wire& wire);
-  // The server does: everybody is told, and what they did not get.
+  // Ends all requests with the shutdown status, which states their undelivered messages and bytes.
   void server_stops(Wire& wire);
 
  private:
@@ -101,7 +100,7 @@ class PullQueue {
   };
   struct Waiting {
     std::string reply;
-    int64_t messages_left = 0, bytes_left = 0;  // bytes_left 0: any
+    int64_t messages_left = 0, bytes_left = 0;  // bytes_left 0: no limit
     Instant expires_at;                         // none: never
     int64_t heartbeat_ns = 0;
     Instant beats_at;
@@ -120,7 +119,7 @@ class PullQueue {
   void time_out(const Waiting& waiting, Wire& wire);
 
   Waits waiting_;
-  Waits served_;  // the latest that got all it asked for; no more
+  Waits served_;  // only the last completed request
   Instant active_at_;
 };
 

@@ -1,6 +1,6 @@
-// PushWindow: the flow control of a push consumer. Half of a window of bytes may be on its way before
-// the client is asked to say how far it is; the whole window stops the consumer until it has. With
-// each answer the window doubles. No I/O; one thread.
+// PushWindow: the flow control of a push consumer. When half a window of bytes is in flight, the
+// consumer sends a flow control request. A full window stops it until the client replies. Each
+// reply doubles the window. No I/O; one thread.
 #pragma once
 #include <algorithm>
 #include <cstdint>
@@ -18,15 +18,15 @@ class PushWindow {
     on_way_ += bytes;
     if (!asked_.empty() && on_way_ - asked_bytes_ >= window_) asked_bytes_ += bytes;
   }
-  // Is the client to be asked?
+  // True if a flow control request is due.
   bool wants_answer() const { return asked_.empty() && on_way_ > window_ / 2; }
   void asked(std::string reply) {
     asked_ = std::move(reply);
     asked_bytes_ = on_way_;
   }
-  // The question that was not answered yet; empty: none.
+  // The reply subject of the unanswered request; empty: none.
   const std::string& open_question() const { return asked_; }
-  // False: it answers nothing that is still open.
+  // Returns false if `reply` does not belong to the unanswered request.
   bool answered(std::string_view reply) {
     if (asked_.empty() || reply != asked_) return false;
     window_ = std::min(2 * window_, kMost);

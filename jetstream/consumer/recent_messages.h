@@ -1,7 +1,7 @@
-// RecentMessages: what the consumers of one stream read in the same turn of its reactor, so that a
-// message is read once, however many deliver it. Reads only what does not wait for the disk.
+// RecentMessages: caches the messages that a stream's consumers read in one turn, so that each
+// message is read once for all of them. It never waits for the disk.
 //
-// Forgotten at the end of the turn, as a message may be deleted meanwhile. One thread.
+// The cache is cleared at the end of the turn, because messages may be deleted. One thread.
 #pragma once
 #include <algorithm>
 #include <array>
@@ -20,7 +20,7 @@ namespace pipit::js {
 
 using MessageRef = std::shared_ptr<const store::MessageView>;
 
-// One that was read alone.
+// Takes ownership of a single message.
 inline MessageRef keep(store::StoredMessage message) {
   struct Kept {
     explicit Kept(store::StoredMessage m)
@@ -37,8 +37,8 @@ class RecentMessages {
  public:
   static constexpr size_t kAheadMost = 64;
 
-  // It fails with Errc::timeout where the disk may have to be waited for, and leaves damage to a read that may wait.
-  // `likely`: so many are about to be read from there on, this one included.
+  // Fails with Errc::timeout if the read would wait for the disk, or finds damage. `likely`: how
+  // many messages the caller expects to read from `seq` on.
   store::Lookup<MessageRef> read(const StreamSetup& stream, uint64_t seq, uint64_t likely = 1) {
     if (!kept_) kept_ = std::make_unique<Kept>();
     run_ = seq == next_ ? run_ + 1 : 0;
@@ -109,8 +109,8 @@ class RecentMessages {
   }
 
   std::unique_ptr<Kept> kept_;
-  uint64_t next_ = 0;  // behind the message that was read last
-  size_t run_ = 0;     // so many before it were read one after another, in this turn
+  uint64_t next_ = 0;  // the sequence after the last read
+  size_t run_ = 0;     // the number of sequential reads before it, in this turn
 };
 
 }  // namespace pipit::js

@@ -8,7 +8,7 @@ namespace {
 constexpr char kReplayRecord = 'R', kUnmarkedReplayRecord = 'r';
 constexpr uint64_t kEighthOfIds = uint64_t{1} << 61;
 
-// The letter 0 ends a replay.
+// A record whose `letter` is 0 erases the replay.
 void write_replay(std::string& out, uint64_t id, const Replay& replay) {
   out += kReplayRecord;
   put_varint(out, id);

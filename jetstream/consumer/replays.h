@@ -1,4 +1,5 @@
-// Replays: the dead letters that one consumer has got back, from the request until their letters are deleted.
+// Replays: the dead letters that were returned to one consumer, from the replay request until they
+// are deleted.
 //
 // The queue may have been created again or restored, so a job's sequence may belong to another job now or later. So a replay is
 // pending under an id that lies far from the sequences of the stream. Clients see the job's own sequence, and a mark in the ack
@@ -19,9 +20,9 @@
 
 namespace pipit::js {
 
-// The letters that a request has chosen, and the figures of its answer.
+// The dead letters that a replay request has selected, and the counts for its response.
 struct ReplayOrder {
-  static constexpr size_t kMost = 10'000;  // in a consumer
+  static constexpr size_t kMost = 10'000;  // per consumer
 
   struct Letter {
     uint64_t letter = 0, job = 0;
@@ -33,7 +34,7 @@ struct ReplayOrder {
   uint64_t replayed = 0;
   struct Skipped {
     uint64_t missing = 0;    // there is no such message
-    uint64_t foreign = 0;    // it is no letter of this consumer
+    uint64_t foreign = 0;    // not a dead letter of this consumer
     uint64_t replaying = 0;  // it was replayed before, and is not done yet
     uint64_t queued = 0;     // the consumer has still to deal with the job in its stream
   } skipped = {};
@@ -43,7 +44,7 @@ struct ReplayOrder {
 struct Replay {
   uint64_t letter = 0;  // its sequence
   int64_t home_ns = 0;  // as in ReplayOrder
-  // What the ack subjects of its deliveries say. No two replays agree in both.
+  // The sequence and time in the ack subjects of its deliveries. The pair is unique.
   uint64_t job = 0;
   int64_t ts_ns = 0;
 };

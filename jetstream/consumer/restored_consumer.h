@@ -1,4 +1,4 @@
-// A consumer that was brought from elsewhere, and how far it was there.
+// A consumer from a backup or an import, with its delivery state.
 #pragma once
 #include <vector>
 

@@ -13,7 +13,7 @@ class FileStore;
 // A record of Jobs with one sequence: the jobs after it are no longer held, because the consumer reads them again.
 inline constexpr char kRewindRecord = 'b';
 
-// The fault of consumers that wait for their rewind.
+// The error text for consumers that wait for their rewind.
 inline constexpr const char* kAwaitsRewind =
     "Pipit cannot rewind them to the restored messages until the disk accepts writes";
 

@@ -39,7 +39,7 @@ class TerminatedJobs {
   void erase_text(Texts::iterator at);
 
   GivenUpMessages seqs_;
-  Texts texts_;  // each is that of the jobs from its sequence up to the next entry
+  Texts texts_;  // an entry applies from its sequence up to the next entry
   size_t text_bytes_ = 0;
   std::string changes_;
 };

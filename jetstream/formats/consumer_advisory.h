@@ -1,4 +1,5 @@
-// Advisories about consumers: bytes and order of members as nats-server 2.15. Pure, but for ids.
+// Consumer advisories, byte for byte as in nats-server 2.15. The functions are pure, except that
+// they generate ids.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -20,20 +21,20 @@ struct ConsumerEvent {
   int64_t took_ns = 0;  // of `acknowledged`
 };
 
-// Whom it is about.
+// The consumer that an advisory refers to.
 struct ConsumerPlace {
   const Settings& settings;
   std::string_view stream, consumer;
 };
 
-// The subject alone costs less than the whole, which few want to have.
+// The subject is built separately, because most advisories have no subscriber and need no body.
 std::string subject_of(const ConsumerPlace& place, ConsumerEvent::Kind kind);
 std::string event_json(const ConsumerPlace& place, int64_t now_ns, const ConsumerEvent& event);
 
 // `action`: create or delete.
 Advisory consumer_advisory(const ConsumerPlace& place, int64_t now_ns, std::string_view action);
-// A client gets all messages of the group from now on, or, if `pinned` is empty, none does any more
-// because of `reason`: timeout or admin.
+// Reports that a client was pinned. If `pinned` is empty, it reports an unpin for `reason`, which
+// is "timeout" or "admin".
 Advisory pin_advisory(const ConsumerPlace& place, int64_t now_ns, std::string_view group,
                       std::string_view pinned, std::string_view reason);
 Advisory pause_advisory(const ConsumerPlace& place, int64_t now_ns,

@@ -19,12 +19,12 @@ namespace pipit::js {
 
 struct HistoryQuery {
   std::string subject;  // may have wildcards
-  // Messages whose subject it refuses count as not there. Empty: all are visible.
+  // Hides the messages for whose subject it returns false. If it is null, all are visible.
   std::function<bool(std::string_view subject)> is_visible = nullptr;
   uint64_t position = 0;
   // The batch has the last `count` messages up to `position`, and then the messages after it.
   size_t count = 0;
-  // It has only messages up to `position`, and the newest of them if not all fit.
+  // If set, the batch ends at `position`, and keeps the newest messages if not all fit.
   bool backwards = false;
   bool wants_previous = true;
   size_t max_bytes = 0;  // the message that reaches this size is the last one

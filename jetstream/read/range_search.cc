@@ -40,7 +40,7 @@ Result<bool> RangeSearch::run(Now now, int64_t deadline_ns) {
   return is_complete();
 }
 
-// Slices would grow huge in the empty range before it.
+// Otherwise slices would grow huge in the empty range before the first message.
 Result<void> RangeSearch::skip_to_first_message() {
   auto first = snapshot_.list_range({}, {begin_, end_ - 1}, 1);
   if (!first) return first.take_error();

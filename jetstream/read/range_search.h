@@ -37,11 +37,11 @@ class RangeSearch {
   const store::SubjectFilter& filter_;
   const Want want_;
   const size_t count_;
-  uint64_t begin_, end_;  // of what is left to search; end_ is not part of it
-  uint64_t span_;         // the sequences of the next slice
+  uint64_t begin_, end_;  // the remaining range, excluding end_
+  uint64_t span_;         // the length of the next slice
   std::vector<uint64_t> found_;
   bool has_slices_ = false;
-  bool bisects_ = false;  // what is left has enough matches
+  bool bisects_ = false;  // the remaining range has enough matches
 };
 
 }  // namespace pipit::js

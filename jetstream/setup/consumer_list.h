@@ -1,5 +1,5 @@
-// ConsumerList: which consumers a stream has, for those who are not on its reactor: requests of the
-// API, monitoring. Changed by the reactor alone, so that it is what is there. Any thread.
+// ConsumerList: a stream's consumers, for API requests and monitoring on other threads. Only the
+// stream's reactor changes it, so it matches the running consumers. Any thread may read it.
 #pragma once
 #include <algorithm>
 #include <atomic>
@@ -36,7 +36,7 @@ class ConsumerList {
     const auto at = place(name);
     return at != all_.end() && (*at)->name() == name ? *at : nullptr;
   }
-  // By name.
+  // Sorted by name.
   std::vector<ConsumerRef> all() const {
     const std::lock_guard lock(mutex_);
     return all_;
@@ -47,7 +47,7 @@ class ConsumerList {
   }
   // From now on `total` includes count(). Only the first call has an effect.
   void count_in(std::shared_ptr<std::atomic<size_t>> total);
-  // A new one, or what one of that name is now.
+  // Adds a consumer, or replaces the one with the same name.
   void put(ConsumerRef consumer) {
     const std::lock_guard lock(mutex_);
     const auto at = place(consumer->name());
@@ -71,7 +71,8 @@ class ConsumerList {
   // True if a counted consumer with another name than `except` may want a message that matches `filter`.
   bool has_overlap(std::string_view filter, std::string_view except);
   size_t count_of_owner(std::string_view owner) const;
-  // Why the stored consumers could not be read yet, so that the list says nothing about them; empty: it is complete.
+  // Returns why the stored consumers could not be read yet, or an empty string if the list is
+  // complete.
   std::string fault() const {
     const std::lock_guard lock(mutex_);
     return fault_;

@@ -1,5 +1,5 @@
-// ConsumerSetup: what a consumer is, at one time: its configuration and whose it is. Immutable; an
-// update makes another one. Shared by the worker of the API, monitoring and the stream's reactor.
+// ConsumerSetup: a consumer's configuration and owner. It is immutable; an update creates a new
+// one. The API worker, monitoring and the stream's reactor share it.
 #pragma once
 #include <atomic>
 #include <cstddef>
@@ -26,11 +26,12 @@ class ChangingPatterns {
   // Each pattern once. Empty if there are more than `most`.
   virtual std::vector<std::string> list(size_t most) const = 0;
 };
-// Which of the subjects of its one filter a consumer wants. It is not stored, and an update by the API ends it.
+// Restricts a consumer to some subjects of its single filter. It is not stored, and an update
+// through the API removes it.
 using Narrowing = std::shared_ptr<const ChangingPatterns>;
 
-// Which subjects a consumer wants, as the store and a comparison with one subject need it. With many filters, construction
-// is expensive and takes() is cheap.
+// A consumer's filters, prepared for searches in the store and for testing single subjects. With
+// many filters, construction is expensive and takes() is cheap.
 class ConsumerFilter {
  public:
   explicit ConsumerFilter(const ConsumerConfig& config, Narrowing narrowing = nullptr);
@@ -96,16 +97,16 @@ class ConsumerSetup {
   const std::shared_ptr<const ConsumerRules>& rules_ref() const { return rules_; }
   const ConsumerFilter& filter() const { return filter_; }
   bool is_durable() const { return is_durable_; }
-  // Empty: it has none.
+  // Empty if the consumer has no owner.
   std::string_view owner() const;
-  // Of its owner; empty: it has none.
+  // The owner's permit; empty: none.
   std::string_view permit() const;
   // False if `headers` name a proto::BoundedUser other than the consumer's owner.
   bool may_be_used_by(std::string_view headers) const;
   // A copy of the configuration that it was made from.
   ConsumerConfig config() const;
   int64_t created_ns() const { return created_ns_; }
-  // The internal stream in the stream's store that remembers it; 0: it ends with the process.
+  // The internal stream that stores the consumer; 0: it is only in memory.
   store::StreamId notes() const { return notes_; }
 
  private:

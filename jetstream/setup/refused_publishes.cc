@@ -11,7 +11,7 @@ RefusedPublishes::Why RefusedPublishes::why(const ApiError& error) {
   if (error.is(JsErr::message_too_large) || error.is(JsErr::headers_too_large))
     return Why::too_large;
   if (!error.is(JsErr::store_failed)) return Why::other;
-  // A limit for each subject is often used as a lock, so whoever comes second expects to be refused.
+  // A per-subject limit often serves as a lock, so the second publisher expects the rejection.
   if (cause == Cause::subject_limit) return Why::other;
   return cause == Cause::stream_limit ? Why::stream_limit : Why::disk;
 }

@@ -17,10 +17,10 @@ class RefusedPublishes {
  public:
   enum class Why : uint8_t {
     disk,           // the disk is full or fails
-    storage_limit,  // the server or the account stores as much as it may
+    storage_limit,  // the server or the account has reached its storage limit
     stream_limit,   // the stream is full, and its configuration says that it refuses new messages
     too_large,      // the message is larger than the stream accepts
-    other,  // what the publisher expected is not so, or its headers ask for something impossible
+    other,          // an expectation failed, or the headers are invalid
   };
   static constexpr size_t kWhys = 5;
   static Why why(const ApiError& error);

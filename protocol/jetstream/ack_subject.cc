@@ -13,7 +13,7 @@
 namespace pipit::js {
 namespace {
 
-// Takes the token that `rest` begins with, and the dot behind it. False: it is the last one.
+// Removes the first token and its dot from `rest`. Returns false if it is the last token.
 bool take_token(std::string_view& rest, std::string_view& token) {
   const size_t dot = rest.find('.');
   if (dot == std::string_view::npos) return false;
@@ -92,7 +92,7 @@ void write_ack_subject(std::string& out, std::string_view stream, std::string_vi
     add(time);
   add(place.pending);
   const std::string_view tail(numbers, static_cast<size_t>(end - numbers));
-  // One subject is mostly as long as the one before, so this fills nothing with zeros.
+  // Consecutive subjects usually have the same length, so resize() rarely has to fill bytes.
   out.resize(kAckPrefix.size() + stream.size() + 1 + consumer.size() + tail.size());
   char* const at = proto::put_short(proto::put_short(out.data(), kAckPrefix), stream);
   proto::put_short(proto::put_short(proto::put_literal(at, "."), consumer), tail);

@@ -1,5 +1,5 @@
-// Ack subjects: the reply of a message that a consumer delivers says what it is, and what is sent
-// there says what became of it. Bytes as nats-server's:
+// Ack subjects: the reply subject of a delivery identifies the message, and the client sends its
+// acknowledgement there. The format is that of nats-server:
 //
 //   $JS.ACK.<stream>.<consumer>.<deliveries>.<stream seq>.<consumer seq>.<time>.<pending>
 //
@@ -45,12 +45,13 @@ struct AckSubject : AckPlace {
 // Also accepts the long format, which may
 // have more tokens at the end. Nothing: the subject has neither form.
 std::optional<AckSubject> parse_ack_subject(std::string_view subject);
-// The consumer's name in a subject of the short format, or of the long one with this ack_scope(); empty: it is none.
+// Returns the consumer's name from a short ack subject, or from a long one with this ack_scope().
+// Empty for other subjects.
 std::string_view consumer_of_ack(std::string_view subject, std::string_view scope = {});
 
 enum class AckKind : uint8_t { ack, nak, progress, next, term, unknown };
 
-// What a message to an ack subject says. `rest` is what follows the word.
+// The parsed payload of an acknowledgement. `rest` is the text after the first word.
 struct AckWord {
   AckKind kind = AckKind::unknown;
   std::string_view rest;
@@ -60,8 +61,9 @@ AckWord read_ack(std::string_view payload);
 // What follows the word of a nak: "-NAK 10s" or "-NAK {"delay": ns}".
 struct Nak {
   std::optional<int64_t> delay_ns;  // nullopt: no delay, or one that cannot be parsed
-  // {"unseen":true}, sent by the server and its clients in the process: the message reached no callback, so this
-  // delivery does not count towards max_deliver. Other servers treat it as an ordinary nak.
+  // {"unseen":true}, sent by the server and its in-process clients: the message reached no
+  // callback, so this delivery does not count towards max_deliver. Other servers treat it as an
+  // ordinary NAK.
   bool unseen = false;
 };
 Nak read_nak(std::string_view rest);

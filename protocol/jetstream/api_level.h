@@ -3,8 +3,8 @@
 
 namespace pipit::js {
 
-// The highest API level of which everything on streams is built. Clients ask by it what they may
-// use; requests that need more are refused.
+// The highest API level whose stream features are all implemented. Clients use it to detect
+// features, and requests that require a higher level are rejected.
 inline constexpr int kApiLevel = 5;
 
 }  // namespace pipit::js

@@ -55,7 +55,8 @@ Request purge_stream(std::string_view stream, std::string_view filter, uint64_t 
 std::string write_query(const MessageGetRequest& query);
 Request get_message(std::string_view stream, const MessageGetRequest& query);
 Request direct_get(std::string_view stream, const MessageGetRequest& query);
-// The last message of `subject`. This form has it in its own subject, which permissions can restrict.
+// Gets the last message of `subject`. The request's subject contains `subject`, so permissions can
+// restrict it.
 Request direct_get_last(std::string_view stream, std::string_view subject);
 // `erase`: the stream also overwrites the bytes of the message.
 Request delete_message(std::string_view stream, uint64_t seq, bool erase = false);

@@ -8,7 +8,7 @@ namespace pipit::js {
 
 enum class Cause : uint8_t {
   other,
-  memory_limit,   // such as of a store without a disk
+  memory_limit,   // for example, in a store without a disk
   storage_limit,  // of the account or the server; memory_limit sets one, too
   full_disk,
   stream_limit,   // max_msgs or max_bytes

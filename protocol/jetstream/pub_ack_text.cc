@@ -6,7 +6,8 @@
 namespace pipit::js {
 namespace {
 
-// The text from the value of a member on; empty: there is none. nats-server writes a space behind some colons.
+// Returns the text from a member's value on, or an empty view. nats-server writes a space after
+// some colons.
 std::string_view behind_key(std::string_view text, std::string_view key) {
   const size_t at = text.find(key);
   if (at == text.npos) return {};

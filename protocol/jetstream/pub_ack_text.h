@@ -1,5 +1,6 @@
-// Reads JetStream's answer to a publish by searching its text. The outbox and MQTT get one for each message, and parsing
-// JSON would cost them as much as all else. Pure functions; names point into the text, and keep their escapes.
+// Reads a publish acknowledgement by searching its text. The outbox and MQTT get one for each
+// message, and a JSON parser would double their cost. Pure functions; names point into the text,
+// and keep their escapes.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -9,7 +10,7 @@
 
 namespace pipit::js {
 
-// What the text does not have is empty, 0 or false.
+// Missing members are empty, 0 or false.
 struct PubAckText {
   std::string_view stream;
   std::optional<ApiError> error;
@@ -23,7 +24,7 @@ std::string_view scan_pub_ack_domain(std::string_view text);
 // A stream's report on the progress of a fast batch. scan_pub_ack() finds the error and the stream's name, if there are any.
 struct BatchProgress {
   enum class Kind : uint8_t {
-    none,   // the text is no such report
+    none,   // the text is not a progress report
     ack,    // the first `count` messages are stored
     gap,    // the stream stores no message after the first `count`
     error,  // the stream has refused a message

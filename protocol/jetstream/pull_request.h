@@ -1,5 +1,5 @@
-// Pull requests: what a client asks a consumer for, and the statuses by which it is told how that
-// went. Texts as nats-server's. Pure; any thread.
+// Pull requests, and the status messages that answer them, with the texts of nats-server. Pure
+// functions; any thread.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -9,22 +9,22 @@ namespace pipit::js {
 
 struct PullRequest {
   int64_t batch = 1;
-  int64_t expires_ns = 0;  // from when it came; 0: never
-  int64_t max_bytes = 0;   // 0: any
+  int64_t expires_ns = 0;  // counted from its arrival; 0: never
+  int64_t max_bytes = 0;   // 0: no limit
   bool no_wait = false;
   int64_t heartbeat_ns = 0;
-  // Of consumers with priority groups. `has_group`: the request is one that could say so.
+  // For priority groups. `has_group`: the request has a form that can name a group.
   bool has_group = false;
   std::string group = {}, pin_id = {};
   int64_t min_pending = 0, min_ack_pending = 0, priority = 0;
 };
 
-// Returns what is wrong with it, or an empty string.
+// Returns an error text, or an empty string on success.
 std::string read_pull_request(std::string_view body, PullRequest& out);
 
 // "NATS/1.0 <status>" and nothing else.
 std::string status_headers(std::string_view status);
-// ... and what of a request was not delivered.
+// The same, with the request's undelivered messages and bytes.
 std::string status_headers(std::string_view status, int64_t pending_messages,
                            int64_t pending_bytes);
 

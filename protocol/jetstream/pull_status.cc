@@ -9,7 +9,7 @@
 namespace pipit::js {
 namespace {
 
-// The first row counts with which the status begins.
+// The first row that is a prefix of the status applies.
 constexpr std::pair<std::string_view, PullStatus::Kind> kPullStatuses[] = {
     {"100", PullStatus::Kind::heartbeat},
     {"404", PullStatus::Kind::no_messages},
@@ -27,7 +27,7 @@ constexpr std::pair<std::string_view, PullStatus::Kind> kPullStatuses[] = {
     {"", PullStatus::Kind::other},
 };
 
-// 0 for a text that is no such number.
+// Returns 0 if the text is not a valid count.
 int64_t parse_count(std::string_view text) {
   int64_t count = 0;
   std::from_chars(text.data(), text.data() + text.size(), count);

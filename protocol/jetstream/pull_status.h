@@ -10,7 +10,7 @@ struct PullStatus {
   enum class Kind : uint8_t {
     heartbeat,
     no_messages,       // for a request with no_wait
-    timeout,           // nats-server 2.9 also ends a request with no_wait so, after some messages
+    timeout,           // nats-server 2.9 also sends it for a partly served no_wait request
     requests_pending,  // for a request with no_wait: earlier requests take all messages
     batch_completed,   // follows the last message if bytes are left; not sent by nats-server 2.9
     too_large,         // the next message has more bytes than the request has left
@@ -26,8 +26,8 @@ struct PullStatus {
   };
   Kind kind = Kind::other;
   std::string_view text = {};           // after the code: "Consumer Deleted"
-  int64_t max_batch = 0;                // with that kind
-  std::optional<int64_t> pending = {};  // messages that the request has not got
+  int64_t max_batch = 0;                // only for Kind::max_batch
+  std::optional<int64_t> pending = {};  // the request's undelivered messages
   int64_t last_consumer_seq = 0;        // with a heartbeat: of the last message that was sent
 };
 

@@ -15,7 +15,7 @@ namespace pipit::js {
 
 class Puller {
  public:
-  // What follows a status.
+  // The owner's next action after a status.
   enum class Step : uint8_t {
     wait,     // the request is still open
     ask,      // call next()

@@ -1,5 +1,5 @@
-// The identity of a stream: eight characters that tell a stream from one of the same name which was
-// made anew. Copies of its messages name it, and who copies from it may ask for it. Pure; any thread.
+// A stream's identity: eight characters that distinguish it from a recreated stream of the same
+// name. Copied messages carry it, and mirrors and sources may request it. Pure; any thread.
 #pragma once
 #include <cstdint>
 #include <string>

@@ -139,7 +139,7 @@ void write_leaf_info(std::string& out, const LeafInfo& info) {
   flag("pipit_senders", info.knows_senders);
   flag("pipit_batches", info.accepts_outbox_batches);
   flag("pipit_rules", info.has_new_rules);
-  // Servers before 2.15 tell by this list, even if it is empty, that the port is one for leaf nodes.
+  // Servers before 2.15 recognize a leaf node port by this list, even if it is empty.
   if (!info.leaf_urls.empty() || !info.connect_info) {
     json.key("leafnode_urls").begin_array();
     for (const std::string& url : info.leaf_urls) json.value(url);

@@ -10,7 +10,7 @@
 
 namespace pipit::proto {
 
-// Patterns of subjects. Without any `allow` all that `deny` does not match is allowed.
+// Subject patterns. If `allow` is empty, every subject that `deny` does not match is allowed.
 struct LeafSubjects {
   std::vector<std::string> allow, deny;
 };
@@ -20,30 +20,30 @@ struct LeafInfo {
   std::string host;  // where the hub listens
   int port = 0;
   int api_level = 0;           // of JetStream
-  std::string remote_account;  // connect_info: the account there
-  std::string compression;     // the name of a mode; empty: the server knows none
+  std::string remote_account;  // with connect_info: the account on the hub
+  std::string compression;     // the mode; empty: the server has no compression
   bool headers = false;
   bool tls_required = false;
   bool tls_verify = false;
-  bool tls_available = false, lame_duck = false;  // only read, by clients
+  bool tls_available = false, lame_duck = false;  // never written; clients read them
   bool jetstream = false;
   bool info_on_connect = false;  // a second INFO follows the CONNECT
   bool connect_info = false;     // this is the second one
   bool account_is_system = false;
-  bool knows_senders = false;  // it obeys the headers of protocol/sender_headers.h
+  bool knows_senders = false;           // it obeys the headers of protocol/sender_headers.h
   bool accepts_outbox_batches = false;  // see protocol/jetstream/outbox_batch.h
   bool has_new_rules = false;  // the rules for imports and exports replace those of the second INFO
   uint64_t client_id = 0;
   int64_t max_payload = 0;
-  // Where else the same hub can be reached: "host:port". A port for clients says connect_urls instead.
+  // Other addresses of the same hub, as "host:port". A client port sends connect_urls instead.
   std::vector<std::string> leaf_urls, websocket_urls, client_urls;
   // connect_info: the subjects that the hub sends to this side (import) and accepts from it (export).
   LeafSubjects import_rules, export_rules;
 };
 
-// nullopt: `json` is no object. Fields with a wrong type keep their defaults.
+// Returns nullopt if `json` is not an object. Fields of a wrong type keep their defaults.
 std::optional<LeafInfo> read_leaf_info(std::string_view json);
-// "INFO {...}" and its line end. Appends.
+// Appends "INFO {...}" and its line end.
 void write_leaf_info(std::string& out, const LeafInfo& info);
 
 // The INFO by which the side that connects asks for compression, before its CONNECT. All that follows is compressed in both
@@ -61,14 +61,15 @@ struct LeafConnect {
   bool is_hub = false;           // the side that connects is the hub
   bool knows_senders = false;    // as in LeafInfo
   bool takes_new_rules = false;  // it obeys LeafInfo::has_new_rules
-  // Only read: CONNECTs of clients and of gateways have these, which came to the wrong port.
+  // Never written. These fields reveal a client or a gateway that has connected to the wrong port.
   std::string lang, gateway;
-  std::string proxy_signature;  // only read: of the proxy that speaks for the other side
+  std::string proxy_signature;  // never written; set by the other side's proxy
 };
 
-// "CONNECT {...}" and its line end. Appends.
+// Appends "CONNECT {...}" and its line end.
 void write_leaf_connect(std::string& out, const LeafConnect& connect);
-// nullopt: `json` is no object. Fields with a wrong type keep their defaults, and `headers` is false if it is missing.
+// Returns nullopt if `json` is not an object. Fields of a wrong type keep their defaults, and a
+// missing `headers` is false.
 std::optional<LeafConnect> read_leaf_connect(std::string_view json);
 
 }  // namespace pipit::proto

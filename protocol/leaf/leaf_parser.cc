@@ -76,7 +76,7 @@ LeafEvent LeafParser::next(std::string_view& bytes) {
     bytes.remove_prefix(line_end + 1);
     return event;
   }
-  // The line is read again when there are more bytes, which may lie elsewhere then.
+  // The line is parsed again when more bytes arrive, because the buffer may have moved.
   operation_size_ = line_end + 1 + args_.size + 2;
   if (bytes.size() < operation_size_) {
     scanned_ = line_end;
@@ -115,7 +115,7 @@ LeafEvent LeafParser::read_interest(std::string_view rest, bool begins) {
   const std::string_view weight = first_word(rest);
   const bool complete = !begins || args_.queue.empty() || !weight.empty();
   if (args_.subject.empty() || !complete || !without_blanks(rest).empty()) return fail();
-  // As in nats-server, what is no number counts as one member.
+  // As in nats-server, a weight that is not a number counts as one member.
   if (!read_leaf_size(weight, args_.weight) || args_.weight == 0) args_.weight = 1;
   return begins ? LeafEvent::interest : LeafEvent::no_interest;
 }

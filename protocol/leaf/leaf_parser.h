@@ -25,7 +25,7 @@ namespace pipit::proto {
 
 enum class LeafEvent : uint8_t {
   need_more,        // the line is not complete
-  payload_pending,  // the line is; operation_size() bytes are due in all
+  payload_pending,  // the line is complete, but not all operation_size() bytes
   message,          // LMSG, MSG or HMSG
   interest,         // LS+
   no_interest,      // LS-
@@ -35,14 +35,14 @@ enum class LeafEvent : uint8_t {
   pong,
   ok,
   err,
-  fault,  // the connection cannot go on
+  fault,  // a protocol error; the connection must close
 };
 
-// What the latest event said. Views into the bytes that next() was given.
+// The arguments of the latest event, as views into the bytes passed to next().
 struct LeafArgs {
   Message message;           // message; payload_pending: without its payload
   uint32_t size = 0;         // of the payload, headers included; also while it is pending
-  std::string_view groups;   // of a message: names of queue groups with blanks between them
+  std::string_view groups;   // a message's queue groups, separated by spaces
   std::string_view sid;      // of a message for a client
   std::string_view subject;  // interest, no_interest
   std::string_view queue;    // empty: plain subscribers
@@ -62,11 +62,11 @@ class LeafParser {
     return parser;
   }
 
-  // Takes the next operation from the front of `bytes`. need_more and payload_pending take nothing: call again
-  // with the same bytes and more behind them. After a fault it stays at that.
+  // Consumes the next operation from `bytes`. need_more and payload_pending consume nothing: call
+  // again with more bytes appended. After an error, it always returns `fault`.
   LeafEvent next(std::string_view& bytes);
   const LeafArgs& args() const { return args_; }
-  // Of the message whose payload is pending: its line, payload and line end.
+  // The total size of the message whose payload is pending: its line, payload and line end.
   size_t operation_size() const { return operation_size_; }
   // After payload_pending: the caller discards operation_size() bytes, and continues after them.
   void skip_operation() { scanned_ = 0; }

@@ -1,4 +1,4 @@
-// LeafWriter: lines of the protocol between leaf nodes (leaf_parser.h lists them) into the caller's buffer.
+// Writes lines of the leaf node protocol (see leaf_parser.h) into the caller's buffer.
 //
 // Each function appends at `out` and returns the new end. The matching *_size() function is an upper bound of
 // what it writes. No allocation, no terminator.
@@ -16,8 +16,9 @@ inline size_t interest_size(std::string_view subject, std::string_view queue) {
 }
 char* write_interest(char* out, std::string_view subject, std::string_view queue, uint64_t weight);
 
-// The line of an LMSG, or of an HMSG if `header_size_text` is not empty, without the payload. `groups`: names of
-// queue groups with blanks between them; empty: the message is for plain subscribers only.
+// The line of an LMSG, or of an HMSG if `header_size_text` is not empty, without the payload.
+// `groups`: queue group names, separated by spaces; empty: the message is for plain subscribers
+// only.
 inline size_t leaf_message_size(std::string_view subject, std::string_view reply,
                                 std::string_view groups, std::string_view header_size_text,
                                 std::string_view size_text) {

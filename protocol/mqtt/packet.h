@@ -26,7 +26,7 @@ enum class Packet : uint8_t {
   auth,
 };
 
-// As CONNECT names it.
+// The protocol level in CONNECT.
 enum class Version : uint8_t { v31 = 3, v311 = 4, v5 = 5 };
 
 // Reason codes of MQTT 5. Older versions have their own codes in CONNACK and SUBACK: see writer.h.
@@ -78,7 +78,7 @@ enum class Framing : uint8_t { need_more, known, malformed };
 // four bytes, a type that does not exist, or flags that the type does not have. Version 3.1 reserves no flags.
 Framing read_frame(std::string_view bytes, Frame& out, Version version = Version::v311);
 
-// Takes the fields of a packet one after another. After a fault every field is zero or empty.
+// Reads the fields of a packet in order. After an error, every field is zero or empty.
 class Fields {
  public:
   explicit Fields(std::string_view bytes) : rest_(bytes) {}
@@ -105,7 +105,7 @@ class Fields {
   bool ok_ = true;
 };
 
-// The most bytes of a text or a binary value, and of a packet without its fixed header.
+// The maximum sizes of a string or binary value, and of a packet without its fixed header.
 inline constexpr size_t kMaxText = 0xffff, kMaxBody = (size_t{1} << 28) - 1;
 
 // UTF-8 that every client accepts: valid, without control characters and noncharacters (MQTT 5, 1.5.4).

@@ -36,7 +36,8 @@ Reason read_rest(Fields& in, PropertyPlace place, Reason& reason, Properties& pr
   return in.at_end() ? Reason::success : Reason::malformed_packet;
 }
 
-// As Fields::text(), but lets tabs and line breaks pass. They are a user's slip, which should not end the connection.
+// Like Fields::text(), but accepts tabs and line breaks. They are typing mistakes, which should not
+// close the connection.
 std::string_view read_filter(Fields& in) {
   const std::string_view filter = in.binary();
   std::string plain(filter);

@@ -1,6 +1,7 @@
 // The packets that clients send, as plain values. Texts are views of the packet.
 //
-// Each read_...() takes what follows the fixed header. Its answer is Reason::success, or why the connection has to end.
+// Each read_...() function parses the bytes after the fixed header. It returns Reason::success, or
+// the reason for closing the connection.
 #pragma once
 #include <cstdint>
 #include <string_view>
@@ -37,10 +38,10 @@ struct PublishPacket {
   uint16_t packet_id = 0;
   uint8_t qos = 0;
   bool retain = false, duplicate = false;
-  Properties properties;  // of version 5; else none
+  Properties properties;  // only in version 5
 };
 
-// `flags` are those of the fixed header. The topic is not looked at, apart from its encoding.
+// `flags` come from the fixed header. Only the topic's encoding is validated.
 Reason read_publish(uint8_t flags, std::string_view body, Version version, PublishPacket& out);
 
 // PUBACK, PUBREC, PUBREL, PUBCOMP.

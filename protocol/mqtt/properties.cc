@@ -45,7 +45,7 @@ constexpr Rule kRules[] = {
     {Property::maximum_packet_size, Kind::four, in(connect)},
 };
 
-// More than any client has; each costs memory while a packet is handled.
+// More than any client needs. Each property takes memory while its packet is handled.
 constexpr size_t kMaxUserProperties = 1024;
 
 void set_number(Properties& out, Property property, uint32_t value) {

@@ -39,7 +39,7 @@ enum class Property : uint8_t {
   shared_subscriptions_available = 0x2a,
 };
 
-// Where properties stand: in a packet of that type, or in the will of a CONNECT.
+// Where properties appear: in a packet of that type, or in the will of a CONNECT.
 enum class PropertyPlace : uint8_t {
   connect,
   will,
@@ -50,7 +50,7 @@ enum class PropertyPlace : uint8_t {
   auth
 };
 
-// What clients send. The texts are views of the packet.
+// The properties that clients send. Strings are views into the packet.
 struct Properties {
   bool has(Property property) const { return (seen >> static_cast<unsigned>(property) & 1U) != 0; }
   void forget(Property property) { seen &= ~(uint64_t{1} << static_cast<unsigned>(property)); }
@@ -66,7 +66,8 @@ struct Properties {
   std::vector<std::pair<std::string_view, std::string_view>> user;
 };
 
-// Takes the properties, with their length in front, from `in`. An error: malformed_packet or protocol_error.
+// Reads the length-prefixed properties from `in`. The errors are malformed_packet and
+// protocol_error.
 Reason read_properties(Fields& in, PropertyPlace place, Properties& out);
 
 }  // namespace pipit::proto::mqtt

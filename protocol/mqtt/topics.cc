@@ -11,7 +11,7 @@
 namespace pipit::proto::mqtt {
 namespace {
 
-// Characters of a topic that need more than a look at their neighbours.
+// Characters that rule out the simple conversion between '/' and '.'.
 constexpr std::string_view kOddInTopics = ". \t\n\f\r%*>+#";
 constexpr std::string_view kOddInSubjects = "/%*>+#";
 
@@ -40,7 +40,7 @@ void for_each_part(std::string_view text, char separator, Visit&& visit) {
   }
 }
 
-// The rules above, but for %XX.
+// Applies the rules in topics.h, except for %XX.
 void append_escaped(std::string& token, std::string_view level) {
   if (level.empty()) {
     token += '/';
@@ -61,7 +61,7 @@ void append_escaped(std::string& token, std::string_view level) {
   }
 }
 
-// Undoes it. False: the token was not made by it.
+// Reverses append_escaped(). Returns false if that function cannot have produced the token.
 bool unescape(std::string_view token, std::string& level) {
   level.clear();
   if (token == "/") return true;
@@ -106,7 +106,7 @@ std::string with_percents(std::string_view token) {
   return level;
 }
 
-// False: there is something else than %XX behind a '%'.
+// Returns false if a '%' is not followed by two hexadecimal digits.
 bool without_percents(std::string_view level, std::string& token) {
   constexpr std::string_view kDigits = "0123456789ABCDEF";
   token.clear();
@@ -139,14 +139,14 @@ std::string without_nesting(std::string_view token) {
 
 bool is_escaped_level(std::string_view level, std::string& token);
 
-// Is the token what append_escaped() makes of `level`, which no other token means?
+// True if append_escaped() produces the token from a `level` that stands for no other token.
 bool is_plain_token(std::string_view token, std::string& level) {
   std::string other;
   return unescape(token, level) && !is_escaped_level(level, other);
 }
 
-// Does the level stand for a token that has no plain one? Any escape but %25 settles this in the next call, so
-// the recursion is at most three calls deep.
+// True if the level encodes a token that has no plain level. Any escape except %25 decides this in
+// the next call, so the recursion is at most three calls deep.
 bool is_escaped_level(std::string_view level, std::string& token) {
   if (level.find('%') == level.npos || !without_percents(level, token)) return false;
   constexpr std::string_view kNeverInTokens = ". \t\n\f\r";
@@ -218,7 +218,7 @@ std::string subject_of_topic(std::string_view topic) {
 
 std::string topic_of_subject(std::string_view subject) {
   std::string topic;
-  if (subject == "/") return "%2F";  // an empty topic would be none
+  if (subject == "/") return "%2F";  // an empty topic is invalid
   if (is_simple_subject(subject)) {
     topic = subject;
     std::ranges::replace(topic, '.', '/');

@@ -1,4 +1,4 @@
-// Topics of MQTT as subjects of NATS, and back.
+// Converts between MQTT topics and NATS subjects.
 //
 //   topic           subject           rule
 //   a/b             a.b               levels are tokens
@@ -19,12 +19,12 @@
 
 namespace pipit::proto::mqtt {
 
-// What a PUBLISH may name: not empty, without wildcards.
+// True for a valid PUBLISH topic: not empty, and without wildcards.
 bool is_valid_topic(std::string_view topic);
-// What a SUBSCRIBE may name: '+' is a whole level, '#' the last one.
+// True for a valid SUBSCRIBE filter: '+' is a whole level, and '#' is the last level.
 bool is_valid_filter(std::string_view filter);
 
-// Every '/' is a '.', and nothing else differs. For topics; false for most filters.
+// True if the conversion only exchanges '/' and '.'. False for most filters.
 bool is_simple_topic(std::string_view topic);
 bool is_simple_subject(std::string_view subject);
 
@@ -34,7 +34,7 @@ std::string subject_of_topic(std::string_view topic);
 std::string topic_of_subject(std::string_view subject);
 // '+' becomes '*', a last '#' becomes '>'. For a filter that is_valid_filter().
 std::string pattern_of_filter(std::string_view filter);
-// Back.
+// Reverses pattern_of_filter().
 std::string filter_of_pattern(std::string_view pattern);
 
 }  // namespace pipit::proto::mqtt

@@ -42,7 +42,7 @@ std::string acknowledgement(Packet type, Version version, uint16_t packet_id, Re
 // SUBACK and UNSUBACK. Before version 5 every error is 0x80, and UNSUBACK has no reasons.
 std::string suback(Packet type, Version version, uint16_t packet_id,
                    std::span<const Reason> reasons);
-// Only clients of version 5 know it.
+// Only for clients of version 5.
 std::string disconnect(Reason reason);
 
 // The first bytes of a PUBLISH, up to its topic.
@@ -51,7 +51,7 @@ struct PublishHead {
   char bytes[kMaxSize];
   size_t size = 0;
 };
-// `rest_size`: of what follows the topic.
+// `rest_size` is the number of bytes after the topic.
 PublishHead publish_head(uint8_t qos, bool retain, bool duplicate, size_t topic_size,
                          size_t rest_size);
 
