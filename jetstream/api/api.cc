@@ -145,7 +145,9 @@ void Api::arrive(RequestState& state) {
   else
     catalogue_.homes().catch_up(stream->name());
   state.earlier_writes.add_writes_of(*stream);
-  if (starts_consumer) state.earlier_releases = consumers_.await_releases(stream);
+  // MQTT hides older messages from a new subscription itself, so its sessions need not wait.
+  if (starts_consumer && !state.request.by_server)
+    state.earlier_releases = consumers_.await_releases(stream);
 }
 
 bool Api::is_ready(RequestState& state) {

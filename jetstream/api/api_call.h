@@ -54,7 +54,7 @@ struct RequestState {
   // On a full disk, a deletion fails if it shares a batch with a message. The store then refuses messages for a while, so the
   // handler of a deletion runs once more.
   bool awaits_deletion = false, has_retried = false;
-  // The request takes long and only reads, so later requests of its connection may overtake it.
+  // The request takes long, and later requests of its connection may overtake it.
   bool may_be_overtaken = false;
 
   bool has_failed = false;

@@ -153,13 +153,19 @@ std::vector<ConsumerRef> page_of(std::vector<ConsumerRef> all, uint64_t offset, 
   return all;
 }
 
+// MQTT sessions share a connection, so the sweep of one must not hold back the replies of others.
+void await_sweep(RequestState& state, const ConsumerChange& change) {
+  state.awaited.set_signal(change.swept);
+  state.may_be_overtaken = change.swept != nullptr && state.request.by_server;
+}
+
 }  // namespace
 
 ApiOutcome Api::after_commit(ApiCall& call, ConsumerChange change, Respond respond) {
   RequestState& state = call.state;
   call.consumer = state.consumer = change.state.consumer->name();
   state.awaited.add(change.ticket, change.stream->ack_when);
-  state.awaited.set_signal(change.swept);
+  await_sweep(state, change);
   if (change.swept)
     pending_.set(state, kChangesConsumer | kReleasesBacklog);
   else if (change.ticket != 0)
@@ -330,7 +336,7 @@ ApiOutcome Api::consumer_delete(ApiCall& call) {
     // The deletion is committed, even if the notes that the consumer has written since cannot be removed.
     if (ApiOutcome fault = consumers_.remove(change, true); fault && change.before->notes() == 0)
       return fault;
-    next.state.awaited.set_signal(change.swept);
+    await_sweep(next.state, change);
     next.state.awaited.add_optional(change.ticket, change.stream->ack_when);
     next.json.field("success", true);
     return {};
