@@ -9,8 +9,8 @@
 //     short grace period. A link that has not caught up by then is closed.
 //
 // Sent bytes are credited to these two kinds first, so paused publishers never cause a link to
-// One thread. All sizes are bytes.
 // close.
+// One thread. All sizes are bytes.
 #pragma once
 #include <cstddef>
 #include <cstdint>
