@@ -252,9 +252,9 @@ def test_cluster_of_three():
 
 
 def move_backlogs(fleet, edge, rate):
-    """The largest message takes longer than a consumer may be silent, and delays the replies of the other direction."""
+    """The largest message takes longer than a consumer or batch may be silent, and delays the replies of the other direction."""
     name = edge.name
-    sizes = [200, 5000, 30, rate // 4] * 2 * PASSES + [min(9 * rate * PASSES, 900_000)] + [1000, 50] * 10
+    sizes = [200, 5000, 30, rate // 4] * 2 * PASSES + [min(12 * rate * PASSES, 900_000)] + [1000, 50] * 10
     with NatsClient(fleet.hubs[0].port()) as office:
         add_stream(office, f"up_{name}", subjects=[f"telemetry.{name}"])
         add_stream(office, name)

@@ -172,9 +172,11 @@ bool Outbox::send(Entry& entry, const std::string& behind) {
   if (!behind.empty()) proto::append_header(headers, "Nats-Expected-Last-Msg-Id", behind);
   // A message without the outbox's headers keeps its order only if it is the only one in flight.
   const bool is_bare = headers.size() + message.payload.size() > room_for(message.subject);
+  // The hub would expire the batch while a slow link transfers this message, and then refuse it.
+  const bool outlasts_batch = window_.is_batching() && message.size() > max_in_flight_;
   // A rollup that arrived after later messages would delete them.
   const bool is_alone =
-      is_bare || marks_.is_overtaken(message) ||
+      is_bare || outlasts_batch || marks_.is_overtaken(message) ||
       (!window_.is_ordered() && proto::header_value(message.headers, "Nats-Rollup"));
   if (is_alone && window_.on_way() > 0) return false;
   if (is_bare) headers = own_headers(message, options_.stream, marks_);
