@@ -63,7 +63,7 @@ Result<std::vector<ByteRange>> give_up_bad_blocks(Vfs& vfs, const std::string& n
   auto copy = vfs.open(fresh, Vfs::Mode::create);
   if (!copy) return copy.take_error();
   auto replaced = copy_without(*file.value(), size.value(), bad.value(), *copy.value());
-  // Windows renames no file over one that is open.
+  // Windows cannot rename a file over an open one.
   file.value().reset();
   copy.value().reset();
   if (replaced) replaced = vfs.rename(fresh, name);

@@ -1,4 +1,5 @@
-// Gives up the blocks of a store's file that the disk cannot read, for `pipit check`. Afterwards they are ordinary damage.
+// Lets `pipit check` replace the unreadable blocks of a file with zeros, which the store then
+// treats as ordinary damage.
 #pragma once
 #include <functional>
 #include <string>

@@ -17,7 +17,7 @@ namespace pipit::js::store {
 class BloomFilter {
  public:
   static constexpr uint32_t kMostBitsPerKey = 16;
-  // The memory of all filters. It outlives them.
+  // The memory budget of all filters. It must outlive them.
   struct Budget {
     const size_t most;
     std::atomic<size_t> bytes{0};
@@ -35,7 +35,7 @@ class BloomFilter {
   uint32_t bits_per_key() const { return bits_per_key_; }
   // False is certain. True is wrong for about one in a thousand with 16 bits for each key, and one in forty with 8.
   bool may_have(MessageId id) const;
-  // `hash`: of hash_subject().
+  // `hash` comes from hash_subject().
   bool may_have_subject(uint64_t hash) const;
 
  private:

@@ -1,6 +1,5 @@
-// ByteCount: the bytes that one stream holds. They may count in totals of several streams as well: of
-// all in the store, and of those of one owner. Totals outlive this. Guarded by whoever guards the
-// stream; totals are read by any thread.
+// ByteCount: the size of one stream. It can also update two totals, the store's and an owner's,
+// which must outlive it. The stream's lock guards it; any thread may read the totals.
 #pragma once
 #include <atomic>
 #include <cstdint>
@@ -20,7 +19,7 @@ class ByteCount {
     return *this;
   }
   ByteCount& operator-=(uint64_t less) { return *this += uint64_t{0} - less; }
-  // From now on, once. Null: it has no owner who counts.
+  // Adds the count to these totals from now on. Call it once. `of_owner` may be null.
   void count_in(std::atomic<uint64_t>& total, std::atomic<uint64_t>* of_owner) {
     if (total_ != nullptr) return;
     total_ = &total;

@@ -9,10 +9,10 @@ namespace pipit::js::store {
 
 struct CommitCounts {
   std::atomic<uint64_t> commits{0};  // batches of messages that were written together
-  std::atomic<uint64_t> bytes{0};    // in these
+  std::atomic<uint64_t> bytes{0};    // total size of these batches
   std::atomic<uint64_t> syncs{0};
   std::atomic<int64_t> sync_ns{0};  // the time of all syncs
-  // Of the segments that were rewritten on a disk, with their indexes.
+  // The size of all rewritten segments and their indexes. Always 0 without a disk.
   std::atomic<uint64_t> compaction_bytes{0};
 };
 

@@ -14,7 +14,7 @@ namespace {
 
 constexpr size_t kPlaceBytes = 16;  // key and offset
 constexpr uint64_t kOutdatedBytesLeast = 64U << 10;
-// More entries are not kept for a disk that refuses them. The next start makes the missing copies.
+// Limits the entries that wait for a failing disk. The next start creates the missing copies.
 constexpr size_t kUnwrittenBytesMost = 1U << 20;
 
 }  // namespace
@@ -32,7 +32,7 @@ class DefinitionCopies::Reader {
   Reader(std::shared_ptr<File> file, uint64_t size, size_t ahead)
       : window_(std::move(file), size, ahead) {}
 
-  // Nothing: no whole entry begins there.
+  // Returns nullopt if no complete entry begins at `place`.
   std::optional<Entry> at(uint64_t place) {
     for (size_t size = kPlaceBytes + kMostChecked;;) {
       const Bytes bytes = window_.at(place, size);
@@ -158,7 +158,7 @@ void DefinitionCopies::write_released() {
   while (const auto entry = reader.at(places_.end - begin)) places_.add(*entry);
 }
 
-// Of the entries at these places, the newest of each subject, unless it drops the copy.
+// Returns the place of each subject's newest entry, unless that entry drops the copy.
 std::vector<uint64_t> DefinitionCopies::newest_of(Reader& reader,
                                                   const std::vector<uint64_t>& places) const {
   std::map<std::string, uint64_t> by_subject;

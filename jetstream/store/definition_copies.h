@@ -62,24 +62,24 @@ class DefinitionCopies {
     std::vector<uint64_t> streams;  // records of streams in the segment with `key`
     uint64_t key = 0;
     uint64_t end = 0;
-    size_t entries = 0, dropped = 0;  // in the file; of them, about how many were deleted
+    size_t entries = 0, dropped = 0;  // all entries, and about how many are obsolete
 
     void add(const Entry& entry);
   };
 
-  // With file_mutex_.
+  // The caller holds file_mutex_.
   void write_released();
   std::vector<uint64_t> newest_of(Reader& reader, const std::vector<uint64_t>& places) const;
   Result<void> compact();
 
   Vfs& vfs_;
-  std::mutex file_mutex_;  // of what follows; taken before queue_mutex_
+  std::mutex file_mutex_;  // guards the fields below; lock it before queue_mutex_
   std::shared_ptr<File> file_;
   Places places_;
   uint64_t compacted_bytes_ = 0;
-  bool is_cut_ = false;  // to places_.end
+  bool is_cut_ = false;  // the file was truncated to places_.end
   bool needs_sync_ = false;
-  std::mutex queue_mutex_;  // of what follows
+  std::mutex queue_mutex_;  // guards the fields below
   std::string waiting_, released_;
 };
 

@@ -1,4 +1,4 @@
-// The calls by which a FileStore gives definitions their second copies, and hands these out (definition_copies.h).
+// The FileStore methods that write and return second copies of definitions (definition_copies.h).
 #include <cstddef>
 #include <mutex>
 #include <string>

@@ -22,18 +22,19 @@ uint64_t limit_of(const FileStoreOptions& options) {
   return static_cast<uint64_t>(options.disk_limit->load(std::memory_order_relaxed));
 }
 
-// About what a copy of the segment would take. A copy also leaves out the records of deletions, and most headers of batches.
+// Estimates the size of the segment's copy, which omits deletion records and most batch headers.
 uint64_t needed_bytes(const Segment& segment) {
   const bool is_old = segment.format.version < kFormatVersion;
   if (segment.sorted && !is_old) return segment.kept_bytes();
-  // Beyond what a message counts for. An old format is no waste: publishers would wait for its conversion.
+  // Overhead per message. That of an old format must not count as waste, or publishers would wait
+  // for its conversion.
   const uint64_t around = is_old ? 80 : 16;
   return std::min(segment.kept_bytes(), segment.live_bytes + segment.live * around);
 }
 
 }  // namespace
 
-// Each segment costs two checkpoints, so it is not smaller than these.
+// Each segment costs two checkpoint writes, so it is at least as large as both.
 uint64_t FileStore::segment_bytes() const {
   if (options_.disk_limit == nullptr) return options_.segment_bytes;
   return std::min(options_.segment_bytes,
@@ -62,7 +63,7 @@ void FileStore::weigh_folder() {
     needed += needed_bytes(*segment);
     if (segment->is_dead(now)) dead_bytes_ += segment->end;
   }
-  // Small messages need more than they count for, and internal streams do not count.
+  // Small messages take more than their counted size, and the limit excludes internal streams.
   const uint64_t base = std::max(needed, limit_of(options_));
   const uint64_t beyond = taken - std::min(taken, base), segment = segment_bytes();
   is_near_disk_limit_ = beyond > base / 10 + kSlackBytes;
@@ -72,7 +73,7 @@ void FileStore::weigh_folder() {
   behind_bytes_ = to_size(std::min<uint64_t>(behind_bytes_, 2 * segment));
 }
 
-// Its place in state_.segments; their number if none is worth a copy.
+// Returns an index into state_.segments, or its size if no segment is worth a copy.
 size_t FileStore::most_wasteful_segment(
     const std::function<bool(const std::shared_ptr<Segment>&)>& is_usable) const {
   const auto& all = state_.segments;

@@ -10,10 +10,10 @@ constexpr const char *kReserveName = "reserve", *kRoomName = "room", *kSpareName
 // XFS wants 192 KiB free for each new file, whatever is in it, and a checkpoint is a new file.
 constexpr uint64_t kNewFileBytes = 192u << 10;
 constexpr uint64_t kSmallestStep = 16u << 10;
-constexpr uint64_t kTightSegments = 4;  // fewer fit into what is free
-constexpr uint64_t kRoomSegments = 64;  // the same: the disk may be full before long
+constexpr uint64_t kTightSegments = 4;  // the disk is tight if fewer segments fit
+constexpr uint64_t kRoomSegments = 64;  // `room` is created if fewer segments fit
 constexpr uint64_t kRoomLeast = 256u << 10;
-constexpr uint64_t kRoomShare = 32;  // of all segments
+constexpr uint64_t kRoomShare = 32;  // `room` is at least this fraction of the store
 
 // XFS frees the space of a removed file later than that of one that is made shorter.
 bool free_file(Vfs& vfs, const std::string& name) {
@@ -28,11 +28,11 @@ bool DiskReserve::keep(const char* name, uint64_t size) {
   if (!file) return false;
   const auto before = file.value()->size();
   if (file.value()->allocate(size)) return true;
-  if (before) (void)file.value()->truncate(before.value());  // it may have got a part of that
+  if (before) (void)file.value()->truncate(before.value());  // undoes a partial allocation
   return false;
 }
 
-// True if the file has `size` bytes now. Else it has got what the disk has.
+// Returns true if the file has reached `size`. Otherwise it has taken all available space.
 bool DiskReserve::grow_towards(const char* name, uint64_t size) {
   uint64_t has = size_of_file(vfs_, name);
   for (uint64_t step = size; has < size && step >= kSmallestStep;) {
@@ -60,7 +60,7 @@ void DiskReserve::shorten_to(const std::string& name, uint64_t size) {
   if (auto file = vfs_.open(name, Vfs::Mode::existing)) (void)file.value()->truncate(size);
 }
 
-// Only at the start: later another thread may just be using these files.
+// Only safe at startup: later, another thread may be using the file.
 void DiskReserve::shorten() {
   if (sizes_.segment() == sizes_.largest_segment || is_tight()) return;
   shorten_to(kRoomName, sizes_.segment());
@@ -69,7 +69,8 @@ void DiskReserve::shorten() {
 void DiskReserve::replenish(bool at_start) {
   const auto free = vfs_.free_bytes();
   if (!free) return;
-  // Allocating changes a file's times even if it has all its blocks. At the start it may be a copy that has none.
+  // Allocating updates a file's timestamps, so it is usually skipped. At startup the file may be a
+  // sparse copy.
   const auto grow = [&](const char* name, uint64_t size) {
     if (at_start || size_of_file(vfs_, name) < size) keep(name, size);
   };
@@ -114,7 +115,7 @@ void DiskReserve::restore() {
     room_owed_ = 0;
 }
 
-// A copy of what is left of any segment fits into it, and one of several small segments together.
+// `room` must hold the live messages of any one segment, or of several small ones.
 void DiskReserve::plan_room(uint64_t largest, uint64_t total, uint64_t merged) {
   stored_ = total;
   const uint64_t usual = std::max({largest, total / kRoomShare, kRoomLeast});

@@ -1,11 +1,11 @@
-// DiskReserve: the files by which a FileStore gets room again on a full disk, and the reuse of released segments.
+// DiskReserve: the files that let a FileStore free space on a full disk, and the reuse of released segments.
 //
-//   reserve   for the segment and the checkpoint that end the life of deleted segments
+//   reserve   for the segment and the checkpoint that release deleted segments
 //   room      for the copy of what is left of a segment, when a part of it was deleted
 //   spare     a released segment, over which the next new one is written
 //
-// Messages that are published never get any of the first two: what was taken from them is restored before the next segment
-// for messages begins. A start or a stop takes nothing from them either.
+// Published messages never use the first two: both regain their size before the next segment
+// for messages begins. A start uses them only to rewind consumers after a repair.
 //
 // `reserve` has 768 KiB and two checkpoints, or a quarter of a smaller disk. Segments and `room` begin small, and grow with
 // the store.
@@ -40,7 +40,7 @@ class DiskReserve {
   struct Sizes {
     uint64_t largest_segment = 0;       // FileStoreOptions::segment_bytes
     bool has_limit = false;             // FileStoreOptions::disk_limit is set
-    std::function<uint64_t()> segment;  // of new segments, now
+    std::function<uint64_t()> segment;  // the current size of new segments
     std::function<uint64_t()> checkpoint;
     bool is_shared = true;  // FileStoreOptions::shares_disk
   };
@@ -63,7 +63,8 @@ class DiskReserve {
 
   // [turn] Frees the space of `reserve`, or else that of `room`. False: there is none. Call restore() afterwards.
   bool use();
-  // [turn] Takes back what is missing of both files, as far as it is free. Costs nothing if they are whole.
+  // [turn] Regrows both files as far as free space allows. Does nothing if they have their full
+  // size.
   void restore();
   // [turn] Opens the file for a copy that makes room. It is `room` itself, if the disk has no other space.
   Result<std::shared_ptr<File>> open_copy(const std::string& name, uint64_t size);
@@ -91,7 +92,7 @@ class DiskReserve {
   std::atomic<bool> is_reserve_short_{false};
   std::mutex lending_;      // of `is_lent_`, and held while replenish() enlarges `reserve`
   bool is_lent_ = false;    // from use() until restore()
-  uint64_t room_owed_ = 0;  // the size that `room` had before it was used; 0: it has that again
+  uint64_t room_owed_ = 0;  // the size to which `room` must regrow after use; 0: none
   bool is_room_wiped_ = false;
 };
 

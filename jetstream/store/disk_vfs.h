@@ -25,7 +25,7 @@ class DiskVfs : public Vfs {
   // Takes no lock and makes nothing, so another process may be using the directory. Only for reading.
   static Result<std::unique_ptr<DiskVfs>> open_unlocked(const std::string& path);
 
-  // What the file system cannot do for the store, in words for whoever runs it.
+  // Warnings for the operator about features that the file system lacks.
   const std::vector<std::string>& warnings() const { return warnings_; }
 
   uint64_t random() override { return system_random(); }

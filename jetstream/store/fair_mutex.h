@@ -1,6 +1,6 @@
-// FairMutex: a mutex for data that short calls and long questions share. A long question gives way now
-// and then, and goes on behind everybody who waits by then. With a std::mutex the thread that has just
-// released it would take it again before any other has woken up.
+// FairMutex: a mutex that short calls share with long queries. A long query yields periodically,
+// and resumes after the waiting threads. With a std::mutex, the yielding thread would relock before
+// any other thread wakes.
 #pragma once
 #include <atomic>
 #include <cstdint>
@@ -31,19 +31,18 @@ class FairMutex {
     return holder_.load(std::memory_order_relaxed) == std::this_thread::get_id();
   }
 
-  // For who holds it: lets others have it, and takes it again.
+  // The holder calls this to let waiting threads run. It returns with the mutex locked.
   void give_way() {
     PIPIT_ASSERT(is_held_by_caller());
     unlock();
     given_way_.fetch_add(1, std::memory_order_relaxed);
     queue();
   }
-  // How often that was, so that tests can count what is done in between.
+  // The number of give_way() calls, by which tests measure the work between them.
   uint64_t given_way() const { return given_way_.load(std::memory_order_relaxed); }
 
  private:
-  // Whoever waits for `held_` holds `next_`, so only one thread waits there at a time and nobody who
-  // gives way overtakes it.
+  // A thread holds `next_` while it waits for `held_`, so a yielding thread cannot overtake it.
   void queue() {
     const std::lock_guard next(next_);
     held_.lock();

@@ -1,4 +1,4 @@
-// What a FileStore does while nothing can be written: it says why, and finds out when it can be again.
+// How a FileStore reports a disk that rejects writes, and detects its recovery.
 //
 // It tries every second, so /healthz returns to 200 without a publish. After a message found no room, smaller ones that
 // fit are accepted, but /healthz stays at 503 until that size fits, or no message was refused for 30 seconds.
@@ -26,10 +26,10 @@ std::optional<Error> FileStore::fault() {
   return health_.fault();
 }
 
-// Files that are open are written to wherever they are now, so no write fails when the directory is removed.
+// Writes to open files succeed even after their directory is removed, so this checks explicitly.
 void FileStore::check_place() {
   const std::lock_guard turn(turn_mutex_);
-  erase({}, *written_to_, committed_end_);  // what has failed earlier
+  erase({}, *written_to_, committed_end_);  // retries failed erasures
   std::vector<std::string> active;
   bool was_displaced = false;
   {
@@ -61,7 +61,8 @@ void FileStore::check_place() {
   if (from <= through) listener_->failed(from, through, why);
 }
 
-// Without it the next start would find no stream. A cleaner of temporary files removes what was not changed for long.
+// Rewrites a missing checkpoint, without which the next start would find no streams. Cleaners of
+// temporary files delete old files.
 void FileStore::keep_checkpoint() {
   const std::vector<std::string> copies{"checkpoint.a", "checkpoint.b"};
   if (!vfs_.check_place(copies)) renew_checkpoint();
@@ -70,7 +71,7 @@ void FileStore::keep_checkpoint() {
 void FileStore::renew_checkpoint() {
   const std::lock_guard lock(mutex_);
   if (health_.is_failing() || !pending_.empty()) return;
-  must_roll_ = true;  // which writes both
+  must_roll_ = true;  // a new segment writes both checkpoints
   batch_for(0, false);
 }
 
@@ -98,8 +99,8 @@ bool FileStore::probe(uint64_t size, uint64_t besides) {
   return works;
 }
 
-// Clients may stay away from a store that fails, so it finds out by itself when that is over. A batch that fails takes
-// back all others, deletions too, so the disk is tried with a file of its own first.
+// Clients may avoid a failing store, so the store must detect its own recovery. It probes with a
+// separate file, because a failed batch would also roll back pending deletions.
 bool FileStore::try_again() {
   uint64_t usual = 0, wanted = 0, taken_back = 0;
   bool failing = false, was_read_only = false;

@@ -13,7 +13,7 @@ namespace pipit::js::store {
 namespace {
 
 constexpr uint32_t kStepsAtOnce = 1024;     // rows and entries, looked at under the lock
-constexpr uint32_t kSealedLookAlong = 128;  // messages, before the subjects of a segment are asked
+constexpr uint32_t kSealedLookAlong = 128;  // messages to scan before a search by subject
 constexpr uint32_t kFewRows = 1024;         // of a part
 
 }  // namespace
@@ -44,7 +44,7 @@ Result<std::shared_ptr<Index>> FileSnapshot::index(const Part& part, Patience pa
   return store_.files_.index(part.segment, part.count, id_, patience);
 }
 
-// One part of the snapshot after the other, the newest first, as far as they reach into `range`.
+// Iterates over the snapshot's parts that overlap `range`, newest first.
 class FileSnapshot::Survey {
  public:
   // Requires: range.last is not behind through().
@@ -57,7 +57,8 @@ class FileSnapshot::Survey {
         next_(snapshot.parts_.end()),
         lock_(snapshot.store_.mutex_, std::defer_lock) {}
 
-  // False: there is no other one. The lock is held from then on while one is being written.
+  // Returns false after the last part. Holds the store's lock while the current part is being
+  // written.
   Result<bool> next_part() {
     if (lock_.owns_lock()) lock_.unlock();
     do {
@@ -99,16 +100,16 @@ class FileSnapshot::Survey {
     return true;
   }
 
-  // The filter takes few subjects of the part at most.
+  // True if the filter can match only a few of the part's subjects.
   bool takes_few() const { return rows_there_ <= kFewRows; }
-  // The filter takes every message of the part.
+  // True if the filter matches every message of the part.
   bool takes_all() const {
     if (!filter_.literal.empty()) return false;
     return !filter_.matches || (filter_.prefix_is_all && rows_there_ == index_->subjects());
   }
-  // It may take so many of its subjects that it is cheaper to look at all messages than at single rows.
-  // Where it has to be asked, the part that is written is not copied for it.
-  // `counts`: the caller needs all messages of a subject, and not only its newest.
+  // True if the filter may match so many subjects that scanning all messages is cheaper than
+  // reading single rows. The active part is not copied just to test the filter. `counts`: the
+  // caller needs all messages of a subject, not only its newest.
   bool takes_many(bool counts) const {
     if (!filter_.subjects.empty()) return false;
     if (part_->live_index && filter_.matches && !filter_.prefix_is_all) return false;
@@ -118,7 +119,7 @@ class FileSnapshot::Survey {
     return filter_.literal.empty() &&
            rows_there_ >= (rows_suffice ? index_->size() : index_->subjects()) / 16;
   }
-  // Every message of the part within the range that the filter takes, the newest first. Gives the lock back.
+  // Visits the part's matching messages within the range, newest first. Releases the lock.
   template <class Visit>
   Result<void> scan(Visit visit) {
     std::shared_ptr<Index> index = index_;
@@ -165,7 +166,7 @@ class FileSnapshot::Survey {
     }
   }
 
-  // The next subject of the part that the filter takes. False: there is none.
+  // Advances to the part's next matching subject. Returns false at the end.
   Result<bool> next_row() {
     if (!filter_.literal.empty()) {
       if (row_at_++ > 0) return false;
@@ -184,14 +185,14 @@ class FileSnapshot::Survey {
     for (; row_at_ < (some ? rows_.size() : index_->subjects()); breathe()) {
       const uint32_t number = some ? rows_[row_at_] : row_at_;
       ++row_at_;
-      // One that came with a message that failed is not there any more.
+      // A failed write may have removed the row.
       if (number >= index_->subjects()) continue;
       auto there = load(number);
       if (!there) return there;
       if (!names_.empty()) {
         text_ = names_[row_at_ - 1];
         if (row_.hash == hash_subject(text_)) return true;
-        continue;  // it came with a message that failed, too, and another subject has its place
+        continue;  // a failed write removed the row, and another subject has its number
       }
       auto text = index_->text(row_);
       if (!text) return text.take_error();
@@ -220,14 +221,14 @@ class FileSnapshot::Survey {
     }
   }
 
-  // The row's messages within the range, the newest first. Nothing: there is no other one.
+  // Returns the row's next message within the range, newest first, or nullopt at the end.
   Result<std::optional<IndexEntry>> next_entry() {
     while (entry_at_ != kNone) {
       auto entry = index_->entry(entry_at_);
       if (!entry) return entry.take_error();
       if (entry.value().seq < first_kept_) break;
       entry_at_ = entry.value().prev;
-      // What came later may be taken back, and its entry with it, so the lock is kept until then.
+      // A failed write can remove later entries, so the lock stays held while passing them.
       if (entry.value().seq > here_.last) continue;
       const bool there = !part_->is_gone(entry.value().seq, view_);
       breathe();
@@ -296,10 +297,10 @@ class FileSnapshot::Survey {
   std::shared_ptr<Index> index_;
   std::optional<PartCount> count_;
   uint32_t row_number_ = 0;
-  std::vector<uint32_t> rows_;           // that the filter may take
+  std::vector<uint32_t> rows_;           // rows that may match
   std::vector<std::string_view> names_;  // of rows_, if the filter names subjects
   bool has_rows_ = false;                // they were looked up
-  uint32_t rows_there_ = 0;              // how many rows it may take
+  uint32_t rows_there_ = 0;              // the number of rows that may match
   uint32_t row_at_ = 0, entry_at_ = kNone, steps_ = 0;
   SubjectRow row_;
   std::string text_;
@@ -344,8 +345,7 @@ Result<std::vector<uint64_t>> FileSnapshot::list_range(const SubjectFilter& filt
     if (part.first_seq > last) break;
     auto index = this->index(part);
     if (!index) return index.take_error();
-    // All texts of a segment that is written are looked through for a prefix, so it has to be worth
-    // that.
+    // A prefix search scans all subjects of the active segment, so it must be worth that cost.
     for (uint32_t along = part.live_index ? kNone : kSealedLookAlong;
          from <= part.last_seq && from <= last && found.size() < most; along = 0) {
       std::unique_lock lock(store_.mutex_, std::defer_lock);
@@ -419,14 +419,14 @@ Result<std::vector<uint64_t>> FileSnapshot::last_each(const SubjectFilter& filte
       if (entry.value()) PIPIT_TRY(add(survey.text(), entry.value()->seq));
     }
   }
-  // Those of one part come the newest first, most often.
+  // Each part usually yields its sequences newest first.
   std::reverse(sequences.begin(), sequences.end());
   if (!std::is_sorted(sequences.begin(), sequences.end()))
     std::sort(sequences.begin(), sequences.end());
   return sequences;
 }
 
-// The newest one of the newest part that has any; 0: none.
+// Returns the highest matching sequence, or 0.
 Result<uint64_t> FileSnapshot::newest_match(const SubjectFilter& filter, uint64_t through,
                                             View view) {
   Survey survey(*this, filter, {0, through}, view);
@@ -447,7 +447,7 @@ Result<uint64_t> FileSnapshot::newest_match(const SubjectFilter& filter, uint64_
 }
 
 Lookup<StoredMessage> FileSnapshot::last_match(const SubjectFilter& filter) {
-  constexpr uint64_t kNearEnd = 64;  // messages, among which a wide filter has one
+  constexpr uint64_t kNearEnd = 64;  // a broad filter usually matches within so many messages
   for (uint64_t through = through_;;) {
     auto near = list_range(filter, {through - std::min(through, kNearEnd - 1), through}, kNearEnd);
     if (!near) return near.take_error();
@@ -498,7 +498,7 @@ Result<void> FileSnapshot::subjects(const SubjectFilter& filter,
   return merge.visit(visit);
 }
 
-// The questions to a FileStore that only a snapshot can answer as of one moment.
+// The following FileStore queries need a snapshot for a consistent answer.
 Result<FileSnapshot> FileStore::take_snapshot(StreamId id) {
   const std::lock_guard lock(mutex_);
   auto stream = stream_of(id);

@@ -1,7 +1,6 @@
-// FileSnapshot: a stream of a FileStore as it was at one moment. It keeps copies of the stream's
-// parts, with what was deleted of them then, and holds their segments, so that these are not given up
-// before it ends. Sealed segments are read without the store's lock; for the one that is written the
-// lock is taken, and given back now and then.
+// FileSnapshot: a point-in-time view of a file stream. It copies the stream's parts with their
+// deletions, and prevents the release of their segments. It reads sealed segments without the
+// store's lock. For the active segment it takes the lock, and yields it periodically.
 #pragma once
 #include <functional>
 #include <map>
@@ -21,7 +20,7 @@ class FileStore;
 
 class FileSnapshot final : public Snapshot {
  public:
-  // With the store's lock. Without what lies in parts that end before `from`.
+  // The caller holds the store's lock. Omits the parts that end before `from`.
   FileSnapshot(FileStore& store, const Stream& stream, uint64_t from = 0);
 
   uint64_t through() const override { return through_; }
@@ -46,7 +45,7 @@ class FileSnapshot final : public Snapshot {
   Result<std::vector<uint64_t>> last_each(const SubjectFilter& filter, uint64_t through,
                                           size_t limit) override;
   Lookup<StoredMessage> last_match(const SubjectFilter& filter);
-  // Its sequence alone, up to `through`; 0: none.
+  // Returns the highest matching sequence up to `through`, or 0.
   Result<uint64_t> newest_match(const SubjectFilter& filter, uint64_t through, View view);
   Result<void> subjects(const SubjectFilter& filter,
                         const std::function<void(std::string_view, uint64_t)>& visit);
@@ -62,7 +61,7 @@ class FileSnapshot final : public Snapshot {
   // The first part that reaches up to `seq` or beyond it.
   std::vector<Held>::const_iterator part_at(uint64_t seq) const;
   Result<std::shared_ptr<Index>> index(const Part& part, Patience patience = Patience::wait) const;
-  // Nothing: the filter may take many subjects of some part.
+  // Returns nullopt if the filter may match many subjects in any part.
   Result<std::optional<SubjectCounts>> count_few_subjects(const SubjectFilter& filter) const;
 
   FileStore& store_;

@@ -17,10 +17,11 @@ inline bool has_only_ids(const Segment& segment, int64_t now_ns) {
   return segment.live == 0 && !segment.is_dead(now_ns);
 }
 
-// Ends the life of the segments whose ids belong to deleted streams, or are outside a window that was shortened.
+// Makes segments releasable whose ids belong to deleted streams, or lie outside a shortened
+// duplicate window.
 void release_unneeded_ids(State& state, Clock& clock, int64_t now_ns);
 
-// Ends the life of all segments that have only ids, if that frees enough space. Returns true if it did.
+// Makes all segments with only ids releasable, if that frees enough space. Returns true if it did.
 bool forget_deleted_ids(State& state, int64_t now_ns);
 
 // True if the next checkpoint frees enough space without any loss.

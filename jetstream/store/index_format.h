@@ -35,17 +35,17 @@ struct IndexPart {
   uint64_t texts_size;
   // Versions 2 and 3 end here.
   uint64_t first_seq;  // the tables store sequences as distances from it
-  // What all subjects begin with. The table of texts leaves it out.
+  // The common prefix of all subjects, which the table of texts omits.
   std::array<char, 23> prefix_bytes;
   uint8_t prefix_size;
 
   std::string_view prefix() const { return {prefix_bytes.data(), prefix_size}; }
-  // Of items; for the texts, of bytes.
+  // Returns the number of items, or of bytes for the table of texts.
   uint64_t count(IndexTable table) const {
     return std::array<uint64_t, kTexts + 1>{
         entries, subjects, ids, expiries, subjects, texts_size}[table];
   }
-  // Counts a new subject, and shortens the prefix to what that has of it.
+  // Counts a new subject, and shortens the common prefix to match it.
   void add_subject(std::string_view text);
 };
 static_assert(sizeof(IndexPart) == 112);

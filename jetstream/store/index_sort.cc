@@ -166,7 +166,7 @@ class IndexSort final : public IndexSink {
   ExternalSort messages_, rows_, tables_;
   std::map<uint32_t, IndexPart> parts_;  // by stream; only the counts are set
   SortKey key_;
-  // Of the subject that link() is at.
+  // The state of the subject that link() is processing.
   std::string subject_key_;
   Row row_;
 };

@@ -235,7 +235,7 @@ class LiveTables {
   static void sort(Sorted& sorted) {
     const LiveIndex& index = *sorted.index;
     const auto& rows = index.rows();
-    // Rows go by hash, so that a subject is found by bisection; entries name rows by position.
+    // Rows are sorted by hash for binary search. Entries refer to rows by position.
     sorted.by_hash = sorted.by_text = sorted.place = numbers(index.subjects());
     std::sort(sorted.by_hash.begin(), sorted.by_hash.end(), [&rows](uint32_t a, uint32_t b) {
       return rows[a].hash != rows[b].hash ? rows[a].hash < rows[b].hash : a < b;

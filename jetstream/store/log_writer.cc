@@ -15,7 +15,7 @@
 namespace pipit::js::store {
 namespace {
 
-// The zeros that lay_ahead() writes, and the largest batch that they are worth it for.
+// How many zeros lay_ahead() writes, and the largest batch for which it does so.
 constexpr uint64_t kLayBytes = 1U << 20;
 constexpr uint64_t kLayForBytes = 64U << 10;
 
@@ -24,7 +24,7 @@ constexpr uint64_t kLayForBytes = 64U << 10;
 Result<std::shared_ptr<File>> LogWriter::create_file(const Segment& segment, bool may_reuse) {
   const std::string name = SegmentFiles::data_name(segment.id);
   if (!may_reuse) (void)vfs_.remove("spare");  // the new file may need its space
-  // A segment that was given up has its blocks written already, which halves the cost of a sync.
+  // A released segment already has written blocks, which halves the cost of an fsync.
   const bool is_reused = may_reuse && vfs_.rename("spare", name).ok();
   if (is_reused) last_reused_id_ = segment.id;
   laid_end_ = 0;
@@ -57,8 +57,8 @@ std::optional<WriteFailure> LogWriter::write(const Write& batch) {
   header.synced = begins ? 0 : synced_number_;
   write_batch_header(batch.bytes.data(), header, batch.segment.format, batch.offset);
   if (auto written = write_all(file, std::as_bytes(batch.bytes), batch.offset); !written) {
-    // What a full disk did not take can be written again in the same place; on any other fault
-    // nothing is known about the place. A segment that has just begun is left behind (I3).
+    // After ENOSPC the same offset can be written again. After any other error its contents are
+    // unknown. A segment that has just begun is abandoned (I3 in file_store.h).
     const bool full = written.error().sys_errno == ENOSPC;
     return WriteFailure{written.take_error(), !full, begins};
   }
@@ -95,21 +95,21 @@ Result<void> LogWriter::timed_sync(File& file) {
   return synced;
 }
 
-// A sync of blocks that were never written before also has to note that they are, which takes
-// about as long as the sync itself. So zeros are written for several small batches at once.
-// An fdatasync of 50 KB then takes 135 instead of 210 us. For 200 KB the zeros do not pay.
+// The first fsync of a new block also updates file system metadata, which about doubles its time.
+// Writing zeros ahead pays that cost once for several small batches: an fdatasync of 50 KB takes
+// 135 instead of 210 us. At 200 KB there is no gain.
 Result<void> LogWriter::lay_ahead(File& file, const Write& batch) {
   const uint64_t end = batch.offset + batch.bytes.size();
   if (end <= laid_end_ || batch.bytes.size() > kLayForBytes) return {};
   const uint64_t from = std::min(next_page(end), batch.segment.capacity);
   const uint64_t to = std::min(from + kLayBytes, batch.segment.capacity);
   const std::vector<std::byte> block(
-      64U << 10);  // as a constant it would be part of the library's file
+      64U << 10);  // a static constant would enlarge the binary
   for (uint64_t at = from; at < to; at += block.size()) {
     const auto zeros = std::span(block).first(std::min(block.size(), to_size(to - at)));
     auto written = write_all(file, zeros, at);
     if (!written && written.error().sys_errno != ENOSPC) return written;
-    if (!written) break;  // it can be done without
+    if (!written) break;  // the zeros are only an optimisation
   }
   laid_end_ = to;
   return {};
@@ -121,8 +121,8 @@ void LogWriter::note_synced() {
   write_mark(last_written_);
 }
 
-// It is written before any acknowledgement. Without it, a batch that is damaged later can be taken for one that a kill
-// cut. That is no reason to fail a batch that is safe, so errors are ignored.
+// The mark is written before any acknowledgement, so that recovery can tell later damage from a
+// write that a kill interrupted. The batch is already durable, so errors are ignored.
 void LogWriter::write_mark(const SyncMark& mark) {
   if (!mark_file_) {
     auto file = vfs_.open(SyncMark::kName, Vfs::Mode::create);

@@ -69,7 +69,7 @@ class LogWriter {
   bool has_unsynced_ = false;
   int64_t sync_at_ns_ = 0;
   uint64_t last_reused_id_ = 0;
-  uint64_t laid_end_ = 0;       // of what the file has written blocks for
+  uint64_t laid_end_ = 0;       // the file's blocks are written up to this offset
   SyncMark last_written_;       // the last batch, as it is marked when it is synced
   uint32_t synced_number_ = 0;  // of the last batch of the segment that was synced
 };

@@ -29,9 +29,9 @@ class [[nodiscard]] Lookup {
   bool is_absent() const { return !is_found() && error().code == Errc::invalid_argument; }
   bool is_damaged() const { return is_damaged_; }
   bool has_failed() const { return !is_found() && !is_gone(); }
-  // For a question by sequence: the message will never be read.
+  // For a lookup by sequence: true if the message can never be read.
   bool is_gone() const { return is_absent() || is_damaged(); }
-  // For a question for the next or the last message: the store has to be asked again.
+  // For a lookup of the next or last message: true if the caller has to retry.
   bool is_undecided() const { return !is_found() && !is_absent(); }
 
   // Only if it is found.

@@ -30,7 +30,7 @@ class MemoryPool {
   static size_t block_size(size_t bytes);
   // The bytes of all blocks in use.
   size_t used() const { return heap_bytes_ + block_bytes_; }
-  // The same with the free blocks between them.
+  // Like used(), but includes the free blocks between them.
   size_t resident() const { return heap_bytes_ + touched_bytes_; }
 
  private:

@@ -1,4 +1,5 @@
-// How a MemoryStream reports its memory, and which messages it takes while its owner may not grow.
+// How a MemoryStream reports its memory, and which messages it accepts while its owner may not
+// grow.
 #include "jetstream/store/memory_room.h"
 
 #include <algorithm>
@@ -31,7 +32,8 @@ uint64_t subject_memory(std::string_view subject) {
   return node_bytes<MemoryStream::Subjects>() + MemoryPool::block_size(subject.size());
 }
 
-// `stored`: the bytes of the stream. The size that it names leaves a margin for others, so that the stream rolls over.
+// `stored` is the stream's size. The suggested max_bytes leaves a margin, so that the stream
+// reaches its own limit first.
 std::string refuse_max_bytes(const MemoryOwner& owner, int64_t max_bytes, uint64_t stored) {
   std::string text = "memory_limit leaves no room for the max_bytes of " +
                      std::to_string(max_bytes) + " for " +
@@ -103,7 +105,7 @@ uint64_t MemoryStream::memory_for(std::span<const NewMessage> group) const {
   return sum;
 }
 
-// Of the stored messages that the stream's own limits, or a rollup, remove when the group is appended.
+// Returns the memory of the messages that limits or a rollup remove when the group is appended.
 uint64_t MemoryStream::memory_replaced_by(std::span<const NewMessage> group) const {
   std::set<uint64_t> gone;
   std::map<const Subject*, int64_t> growth;  // in messages

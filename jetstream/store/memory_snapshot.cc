@@ -18,7 +18,7 @@ class Pieces {
   void add(std::optional<Place> next, uint64_t removals) {
     ends_.emplace_back(std::move(next), removals);
   }
-  // Had the message of that removal already gone when its piece was looked at?
+  // True if that removal happened before the search reached the message.
   bool missed(const Place& place, uint64_t removal) const {
     const auto piece = std::partition_point(ends_.begin(), ends_.end(), [&place](const auto& each) {
       return each.first && !(place < *each.first);
@@ -43,7 +43,7 @@ MemorySnapshot::MemorySnapshot(std::shared_ptr<GuardedStream> guarded)
 }
 
 MemorySnapshot::~MemorySnapshot() {
-  std::map<uint64_t, MemoryStream::Removed> removed;  // ends without the lock
+  std::map<uint64_t, MemoryStream::Removed> removed;  // destroyed after the lock is released
   const std::lock_guard lock(guarded_->mutex);
   MemoryStream& stream = guarded_->stream;
   if (--stream.snapshots > 0) return;
@@ -107,13 +107,13 @@ bool MemorySnapshot::list_more(const SubjectFilter& filter, MemoryStream::Listin
   return false;
 }
 
-// Visits some more subjects. With too many candidates it never comes to an end.
+// Visits the next subjects. The collection never completes if there are too many candidates.
 void MemorySnapshot::collect_candidates() {
   constexpr size_t kMostCandidates = 4096;
   const MemoryStream& stream = guarded_->stream;
   std::vector<uint64_t>& all = candidates_.sequences;
   if (all.size() == kMostCandidates) return;
-  // Not the reader's verdict: another filter may have the same patterns.
+  // Ignores the reader's predicate, because another filter may have the same patterns.
   SubjectFilter wide;
   wide.prefix = candidates_.prefix;
   wide.patterns = candidates_.patterns;
@@ -248,7 +248,8 @@ Result<std::vector<uint64_t>> MemorySnapshot::last_each(const SubjectFilter& fil
     }
   }
   std::sort(sequences.begin(), sequences.end());
-  // Subjects of which something was removed since: what is there by now may be older than that.
+  // For subjects with removals since the snapshot, a removed message may be newer than all
+  // remaining ones.
   std::unordered_map<std::string_view, uint64_t> newest;
   std::vector<uint64_t> replaced;
   for (const Gone each : removed(filter, {0, last})) {

@@ -1,6 +1,5 @@
-// MemorySnapshot: a stream of a MemoryStore as it was at one moment. As long as there is one, the
-// stream keeps what is removed from it. Takes the stream's lock for
-// each call, and gives way to others while that takes long.
+// MemorySnapshot: a point-in-time view of a memory stream. While it exists, the stream retains
+// removed messages. Each call takes the stream's lock, and long calls yield it periodically.
 #pragma once
 #include <memory>
 #include <optional>
@@ -20,7 +19,7 @@ class MemorySnapshot final : public Snapshot {
   MemorySnapshot& operator=(const MemorySnapshot&) = delete;
 
   uint64_t through() const override { return through_; }
-  uint64_t removals() const { return removals_; }  // that the stream had had before
+  uint64_t removals() const { return removals_; }  // the stream's count at the snapshot
   Lookup<StoredMessage> read(uint64_t seq) override;
   Result<std::vector<uint64_t>> list_range(const SubjectFilter& filter, SequenceRange range,
                                            size_t most) override;
@@ -39,11 +38,11 @@ class MemorySnapshot final : public Snapshot {
     std::vector<uint64_t> sequences = {};          // then sorted
   };
 
-  // Both with the lock. The first is MemoryStream::list_more().
+  // Both need the lock. The first works like MemoryStream::list_more().
   bool list_more(const SubjectFilter& filter, MemoryStream::Listing& listing);
   void collect_candidates();
-  // Messages in the range that the filter takes and that were removed since, in ascending order. They stay
-  // as long as this.
+  // Returns the matching messages in the range that were removed since the snapshot, in ascending
+  // order. They live as long as the snapshot.
   std::vector<Gone> removed(const SubjectFilter& filter, SequenceRange range) const;
   uint64_t count_subjects(const SubjectFilter& filter, uint64_t from);
   uint64_t count_messages(const SubjectFilter& filter, uint64_t from);

@@ -67,7 +67,7 @@ class MemoryVfs::Space {
     return std::max(allowed - std::min(allowed, unwritten()), reusable_);
   }
 
-  std::mutex mutex_;  // of what follows
+  std::mutex mutex_;  // guards the fields below
   MemoryCharge charge_;
   uint64_t sizes_ = 0;
   // To delete messages, the store frees its reserve and writes a new file. That works even if others have taken all memory.
@@ -150,7 +150,7 @@ class MemoryVfs::SparseFile final : public File {
   }
 
   const std::shared_ptr<Space> space_;
-  std::mutex mutex_;  // of what follows
+  std::mutex mutex_;  // guards the fields below
   uint64_t size_ = 0;
   std::vector<std::unique_ptr<FileChunk>> chunks_;  // null or missing: zeros
 };

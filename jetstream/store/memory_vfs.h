@@ -35,7 +35,7 @@ class MemoryVfs final : public Vfs {
   class SparseFile;
 
   const std::shared_ptr<Space> space_;  // shared with the files, which may stay open longer
-  std::mutex mutex_;                    // of files_
+  std::mutex mutex_;                    // guards files_
   std::map<std::string, std::shared_ptr<File>, std::less<>> files_;
 };
 

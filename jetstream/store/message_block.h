@@ -1,6 +1,5 @@
-// MessageBlock: messages that were read together, as views into the bytes that came from the disk.
-// So one costs no copy and no memory of its own, and whoever keeps one keeps them all. Never changed
-// once it is shared; any thread.
+// MessageBlock: messages that were read together, as views into one buffer. A reference to any
+// message keeps the whole block alive. It is immutable once shared, so any thread may read it.
 #pragma once
 #include <algorithm>
 #include <cstddef>
@@ -23,8 +22,8 @@ struct MessageView {
 
 struct MessageBlock {
   std::unique_ptr<char[]> bytes;
-  std::list<std::string> unpacked;    // of those that are stored compressed
-  std::vector<MessageView> messages;  // by sequence; never none
+  std::list<std::string> unpacked;    // the bodies of compressed messages
+  std::vector<MessageView> messages;  // sorted by sequence; never empty
   // From this sequence up to the last of `messages` there are no others.
   uint64_t first_seq = 0;
   size_t memory_bytes = 0;  // of `bytes` and `unpacked`
@@ -32,7 +31,7 @@ struct MessageBlock {
   bool covers(uint64_t seq) const { return first_seq <= seq && seq <= messages.back().seq; }
   // Null: there is no such message.
   const MessageView* find(uint64_t seq) const {
-    // Most often none is missing in between.
+    // The sequences usually have no gaps.
     const size_t guess = to_size(seq - messages.front().seq);
     if (guess < messages.size() && messages[guess].seq == seq) return &messages[guess];
     const auto found = std::lower_bound(

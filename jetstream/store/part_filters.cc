@@ -14,8 +14,8 @@
 namespace pipit::js::store {
 namespace {
 
-// The newest sealed part whose ids may still come again and have no filter. Also frees the filters of older parts, and
-// notes in the stream where the younger ones begin.
+// Returns the newest sealed part with ids inside the duplicate window and no filter. Also frees the
+// filters of older parts, and records in the stream where the newer ones begin.
 std::shared_ptr<Part> part_without_id_filter(Stream& stream, int64_t now_ns) {
   std::shared_ptr<Part> chosen;
   const int64_t since = now_ns - stream.settings.duplicate_window_ns;

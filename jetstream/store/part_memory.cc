@@ -33,15 +33,15 @@ namespace {
 constexpr uint64_t kBytesOfPart = sizeof(Part) + 48;
 constexpr size_t kMostMerged = 16;  // segments; all their index files are open meanwhile
 constexpr uint64_t kLeastGrowth = 6;
-// A merge takes seconds for this many, and a stop waits for it.
+// Merging this many records takes seconds, and delays a shutdown.
 constexpr uint64_t kMostMergedRecords = uint64_t{1} << 21;
-// Of the disk, while the index of a merged segment is sorted there.
+// Disk space per record for sorting the index of a merged segment.
 constexpr uint64_t kScratchBytesOfRecord = 256;
 
 struct MergeSource {
   std::shared_ptr<Segment> segment;  // null: no merge may reach across this place
   uint64_t parts = 0;
-  // At [n]: its parts whose stream has its previous part n + 1 sources earlier.
+  // Element n counts the parts whose stream has its previous part n + 1 sources earlier.
   std::array<uint32_t, kMostMerged> continued{};
 };
 
@@ -66,7 +66,7 @@ void count_parts(const State& state, std::vector<MergeSource>& sources) {
   }
 }
 
-// The most sources at the front that are worth a merge; 0: none.
+// Returns how many leading sources are worth merging, or 0.
 size_t longest_merge(std::span<const MergeSource> sources, MergeBounds most) {
   uint64_t bytes = 0, records = 0, largest = 0, parts = 0, saved = 0;
   size_t longest = 0;
@@ -105,7 +105,7 @@ std::vector<std::shared_ptr<Segment>> FileStore::choose_merge() {
   std::vector<MergeSource> sources;
   for (const auto& segment : state_.segments) {
     if (segment == written_to_) break;
-    // A deletion that is under way may be taken back.
+    // A pending deletion may still be rolled back.
     if (segment->is_dead(now) && pending_.empty()) continue;
     const bool is_usable =
         !segment->is_dead(now) && std::ranges::find(unindexed_, segment) == unindexed_.end();
@@ -146,7 +146,7 @@ Result<void> FileStore::admit_part(const Stream& stream, const NewMessage& messa
 
 void FileStore::free_empty_parts() {
   constexpr uint64_t kWorthRolling = uint64_t{256} << 10;
-  // The steps of an undo name parts.
+  // Pending undo steps refer to parts.
   if (!pending_.empty()) return;
   const auto is_empty = [](const auto& part) {
     return part->live == 0 && part->ids == 0 && !part->live_index;

@@ -27,11 +27,11 @@ class PartScan {
   // Counts the matching entries of the whole index, including deleted ones, without reading them.
   Result<uint64_t> sum_rows();
 
-  // Goes on to the next message. False: there is none.
+  // Advances to the next message. Returns false at the end.
   Result<bool> next();
   uint64_t seq() const { return entry_.seq; }
   std::string_view subject() const;
-  // Nothing more of subject().
+  // Skips the remaining messages of subject().
   void leave_subject() { verdicts_[entry_.subject] = Verdict::no; }
 
  private:
@@ -50,8 +50,8 @@ class PartScan {
   std::vector<SubjectRow> rows_;
   std::string texts_;
   std::vector<Verdict> verdicts_;    // by row
-  std::vector<IndexEntry> entries_;  // those before the ones that were looked at
-  uint32_t left_ = 0;                // entries in front of `entries_`
+  std::vector<IndexEntry> entries_;  // loaded, but not yet visited
+  uint32_t left_ = 0;                // the number of entries before `entries_`
   IndexEntry entry_;
 };
 

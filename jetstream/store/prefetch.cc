@@ -1,5 +1,5 @@
-// How a reactor keeps from waiting for the indexes of a FileStore: its lookups give up where they would read the disk, and
-// another thread then reads what they need into the caches.
+// Keeps reactors from waiting for a FileStore's indexes. A reactor's lookup fails instead of
+// reading the disk, and another thread then loads the data into the caches.
 #include <algorithm>
 #include <cstdint>
 #include <mutex>

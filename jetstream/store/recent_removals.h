@@ -14,7 +14,8 @@
 
 namespace pipit::js::store {
 
-// Subjects of messages that a count has to add or to subtract. In one text, as there are thousands.
+// The subjects that a count has to add or subtract. They share one string, because there can be
+// thousands.
 class CountChanges {
  public:
   void add(std::string_view subject, bool came) {
@@ -47,7 +48,7 @@ class RecentRemovals {
   static constexpr size_t kMinCapacity = 4096, kMaxCapacity = 32768;
   static constexpr size_t kMostBytes = 1 << 20;  // of subjects
 
-  // Keeps the removals after the first `removals` ones, which are all that there were. The capacity grows with the
+  // Starts recording. `removals` is the number of removals so far. The capacity grows with the
   // stream, because the cost of a recount does.
   void begin(uint64_t removals, size_t messages) {
     capacity_ = std::clamp(messages / 8, kMinCapacity, kMaxCapacity);
@@ -69,7 +70,8 @@ class RecentRemovals {
       all_.pop_front();
     }
   }
-  // Calls visit(seq, subject) for each one after the first `removals` ones. False: they are not known any more.
+  // Calls visit(seq, subject) for each removal after the first `removals`. Returns false if they
+  // are no longer recorded.
   template <class Visit>
   bool visit_after(uint64_t removals, const Visit& visit) const {
     if (!is_kept_ || removals < since_) return false;
@@ -85,7 +87,7 @@ class RecentRemovals {
     std::string subject;
   };
   bool is_kept_ = false;
-  uint64_t since_ = 0;  // all later ones are here
+  uint64_t since_ = 0;  // all later removals are recorded
   size_t capacity_ = 0, not_asked_for_ = 0, bytes_ = 0;
   std::deque<One> all_;  // `number` rises by one
 };

@@ -95,7 +95,7 @@ std::optional<ParsedRecord> read_record(Bytes bytes, uint64_t key, uint64_t offs
   const auto size = get<uint32_t>(at + 4);
   const auto kind = static_cast<RecordKind>(get<uint8_t>(at + 64));
   const auto flags = get<uint8_t>(at + 65);
-  // A good checksum over senseless fields is a forgery; without `verify` it is a bad bit.
+  // Invalid fields with a valid checksum are forged. Without `verify` they may be corruption.
   if (size < kRecordHeader + fields_size(flags) + get<uint16_t>(at + 66) || size > kMaxRecord ||
       kind < RecordKind::message || kind > RecordKind::skip)
     return {};

@@ -44,7 +44,7 @@ class Front {
   size_t size_ = 0;
 };
 
-// Times are stored as distances, which wrap around.
+// Times are stored as differences, with wraparound.
 int64_t distance(int64_t from, int64_t to) {
   return static_cast<int64_t>(static_cast<uint64_t>(to) - static_cast<uint64_t>(from));
 }
@@ -132,7 +132,7 @@ bool read_body(const char* at, const Body& body, Record& record) {
   return flags_of(record) == body.flags;
 }
 
-// Of the record's bytes from its fields up to `end`.
+// Returns the checksum of the record from its fields up to `end`.
 uint64_t checksum_until(size_t end, Bytes bytes, const SegmentFormat& format, uint64_t offset) {
   return bound_checksum(bytes.first(end).subspan(kFieldsAt), format.key, offset);
 }

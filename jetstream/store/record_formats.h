@@ -24,8 +24,8 @@ Erasure erasure_of(Bytes bytes, uint64_t offset);
 
 namespace format2 {
 
-// Of batches and records. It depends on the key, so that a search for headers seldom stops in text, in the records of the
-// file's earlier life, or in a payload that was made to slow it down.
+// The first byte of batches and records. It depends on the key, so a search for headers seldom
+// stops in text, in a reused file's old records, or in a crafted payload.
 constexpr char first_byte(uint64_t key) { return static_cast<char>(0x81 + key % 126); }
 
 std::optional<ParsedRecord> read_record(Bytes bytes, const SegmentFormat& format, uint64_t offset,

@@ -1,5 +1,5 @@
-// RevocableFile: a file that one thread writes, and whose contents another thread can take back for good. The copy of a segment
-// is written through it, because an erasure cannot wait until the copy is complete.
+// RevocableFile: a file that one thread writes, and that another thread can wipe permanently.
+// Segment copies use it, because an erasure cannot wait for a copy to finish.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -41,7 +41,7 @@ class RevocableFile final : public File {
 
  private:
   const std::shared_ptr<File> file_;
-  std::mutex mutex_;  // of writes, and of what follows
+  std::mutex mutex_;  // guards writes and the fields below
   bool is_revoked_ = false;
 };
 

@@ -56,8 +56,8 @@ void add_latest(std::vector<FoundMessage>& messages, const FoundMessage& message
 
 struct Survivors {
   std::vector<FoundMessage> messages;  // that may have been live at the checkpoint
-  bool is_complete = false;            // they include all that were
-  std::string doubt;                   // empty: they are exactly those
+  bool is_complete = false;            // `messages` includes every live one
+  std::string doubt;                   // why `messages` may be wrong; empty: it is exact
 };
 
 Survivors survivors_of(const MissingPart& part, const StreamLoss& loss,
@@ -205,7 +205,7 @@ class Salvage {
     return {};
   }
 
-  // Adds the messages that return to `chosen_`, and takes them out of the stream's losses.
+  // Adds the messages to restore to `chosen_`, and removes them from the stream's losses.
   Result<void> choose(Stream& stream, const StreamLoss& loss, const StreamEvidence& evidence,
                       bool is_current) {
     SequenceSet settled;

@@ -18,7 +18,7 @@ struct StreamEvidence {
   std::vector<FoundMessage> messages;  // a sequence may occur in several files
   // A segment has every live message between its first and last record of a stream. These are the sequences of such spans.
   SequenceSet covered;
-  SequenceSet deleted_before, deleted_since;  // the checkpoint
+  SequenceSet deleted_before, deleted_since;  // relative to the checkpoint
   Definition definition;                      // of a stream that was created after the checkpoint
 };
 

@@ -1,5 +1,5 @@
-// SeenSubjects: which subjects were met already, however many they are, in 11 to 22 bytes each. They are known
-// by a hash alone. Its seed is a secret, so nobody can choose subjects that are taken for one another.
+// SeenSubjects: a set of subjects that stores only their hashes, in 11 to 22 bytes each. The seed
+// is secret, so clients cannot craft collisions.
 #pragma once
 #include <xxhash.h>
 
@@ -15,7 +15,7 @@ class SeenSubjects {
  public:
   explicit SeenSubjects(uint64_t seed) : seed_(seed) {}
 
-  // False: it was there.
+  // Returns false if the subject was already in the set.
   bool insert(std::string_view subject) {
     if (count_ >= slots_.size() / 4 * 3) grow();
     const uint64_t hash = XXH3_64bits_withSeed(subject.data(), subject.size(), seed_);
@@ -35,7 +35,7 @@ class SeenSubjects {
   size_t size() const { return count_; }
 
  private:
-  // The one that has it, or the empty one where it belongs.
+  // Returns the slot with this hash, or the empty slot for it.
   uint64_t& slot_of(uint64_t hash) {
     size_t at = static_cast<size_t>(hash) & (slots_.size() - 1);
     while (slots_[at] != 0 && slots_[at] != hash) at = (at + 1) & (slots_.size() - 1);

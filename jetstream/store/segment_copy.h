@@ -28,7 +28,7 @@ class SegmentCopy {
     std::shared_ptr<Segment> segment;
     uint32_t erased = 0;  // as it was when the segment was chosen
   };
-  // A stream's part of a source, with what was deleted when it was chosen.
+  // A stream's part of a source, with its deletions at the start of the copy.
   struct SourcePart {
     std::shared_ptr<Part> part;
     SequenceSet gone;
@@ -36,11 +36,11 @@ class SegmentCopy {
   // What is copied of one stream.
   struct Target {
     std::vector<SourcePart> sources;
-    int64_t ids_after_ns = 0;    // younger ids go along, also those of what is deleted
+    int64_t ids_after_ns = 0;    // newer ids are kept, even those of deleted messages
     uint32_t copied = 0;         // messages
     SequenceRange range;         // from the first to the last of them
     SequenceSet with_ids;        // those of them that have an id
-    uint64_t counted = 0;        // what they count for
+    uint64_t counted = 0;        // their counted bytes
     std::shared_ptr<Part> part;  // make_parts() sets it
   };
 
@@ -78,7 +78,7 @@ class SegmentCopy {
   SegmentFiles& files_;
   const bool verify_;
   std::unique_ptr<IndexBuilder> index_;
-  bool ids_outlive_ = false;  // their messages, so the index cannot be made again from the records
+  bool ids_outlive_ = false;  // the index has ids of deleted messages, so it cannot be rebuilt
 };
 
 }  // namespace pipit::js::store

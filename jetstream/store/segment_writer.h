@@ -27,7 +27,7 @@ class SegmentWriter {
     batch_.stream = record.stream;
     batch_.last_seq = record.seq;
     record.batch = batch_.number;
-    // What was in between is not in this segment; that it is not lost is known already.
+    // The checkpoint already accounts for deletions and gaps, so the copy omits them.
     record.evicts = 0;
     record.group_first = record.group_last = 0;
     const uint64_t offset = end();

@@ -56,7 +56,7 @@ class SubjectSlice {
     std::shared_ptr<const bool> hold;
   };
 
-  // Most rows are decided by their newest entries. For the others it reads the remaining messages, so deleted ones cost nothing.
+  // The newest entry decides most rows. For the others, this scans only the live messages.
   void count_in_memory(const Part& part) {
     constexpr uint32_t kReadsUnderLock = 4096;
     constexpr int kNewestEntries = 32;

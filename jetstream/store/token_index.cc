@@ -8,7 +8,7 @@ namespace pipit::js::store {
 namespace {
 
 constexpr size_t kIndexedTokens = 8;
-constexpr uint16_t kNoToken = 0;             // the hash behind the end of a subject
+constexpr uint16_t kNoToken = 0;             // the hash for positions after a subject's last token
 constexpr uint32_t kIndexedAtOnce = 4096;    // rows, under the store's lock
 constexpr size_t kTokenIndexOverhead = 256;  // bytes
 
@@ -26,8 +26,8 @@ size_t visit_tokens(std::string_view subject, const Visit& visit) {
   return kIndexedTokens;
 }
 
-// A value that differs when rows have got other numbers: those of a live index after a failed write, and those of an index
-// file that was made again.
+// Returns a value that changes when rows are renumbered, by a failed write or by rebuilding the
+// index.
 Result<uint64_t> numbering_of(const Part& part, Index& index) {
   if (part.live_index) return part.live_index->pops();
   auto first = index.row(0);

@@ -33,7 +33,7 @@ class Candidates {
   Candidates(std::shared_ptr<const TokenColumns> columns, std::string_view patterns);
 
   bool has(uint32_t row) const;  // `row` is one of the index
-  // All of them, rising. Nothing: the patterns have more than `most` together.
+  // Returns all candidate rows in ascending order, or nullopt if there are more than `most`.
   std::optional<std::vector<uint32_t>> list(size_t most) const;
 
  private:
@@ -74,7 +74,7 @@ class TokenIndexes {
   bool has_room(uint32_t rows);
   void keep(const Key& key, Kept kept);
 
-  std::mutex mutex_;  // of the rest
+  std::mutex mutex_;  // guards the fields below
   std::map<Key, Kept> kept_;
   size_t bytes_ = 0, most_bytes_;
 };

@@ -1,5 +1,5 @@
-// Numbers in few bytes, as in records and in consumers' states: seven bits a byte, the lowest first. Signed
-// ones are folded, so that those near 0 are short. Pure; any thread.
+// Varints for records and consumer states: seven bits per byte, lowest first. Signed values use
+// zigzag encoding. Pure functions.
 #pragma once
 #include <cstdint>
 #include <string>
@@ -25,7 +25,7 @@ inline void put_text(std::string& out, std::string_view text) {
   out += text;
 }
 
-// Reads one number after the other. After the first fault every number is 0.
+// Reads consecutive varints. After the first error, every read returns 0.
 class VarintReader {
  public:
   explicit VarintReader(std::string_view text) : rest_(text) {}
@@ -33,7 +33,7 @@ class VarintReader {
   bool at_end() const { return rest_.empty(); }
   bool ok() const { return ok_; }
   size_t left() const { return rest_.size(); }
-  // Also in the copy of number() that the linker may take from code which is built for size.
+  // Forced inline, because the linker may choose a copy of number() that was optimised for size.
   [[gnu::always_inline]] char take() {
     if (rest_.empty()) return fail(), '\0';
     const char c = rest_.front();

@@ -27,7 +27,7 @@ class WriteHealth {
   void failed(const Error& error, size_t refused_bytes);
   struct Commit {
     bool begins_segment = false;
-    bool makes_room = false;  // such a batch finds room where a message does not
+    bool makes_room = false;  // a deletion may fit where a message does not
     bool on_reserve = false;  // it has needed the space of the file `reserve`
     size_t bytes = 0;
   };

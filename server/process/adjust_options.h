@@ -1,11 +1,11 @@
-// The point at which a broker for tests changes the options of the program.
+// A hook by which test brokers change the program's options.
 #pragma once
 
 namespace pipit {
 
 struct Options;
 
-// Gets the options of each start and reload, with the flags applied. That of `pipit` does nothing.
+// Called at each start and reload, after the flags are applied. In `pipit` it does nothing.
 void adjust_options(Options& options);
 
 }  // namespace pipit

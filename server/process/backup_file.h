@@ -24,7 +24,8 @@ class BackupFile {
 
   bool exists() const;
   Result<void> read(const std::function<void(const BackedUpMessage&)>& take) const;
-  // Writes a new file beside the old one, and syncs it. Each may change what it is given; null: nothing changes.
+  // Writes and syncs a new file beside the old one. Each callback may modify its argument, or be
+  // null.
   Result<void> rewrite(const std::function<void(std::vector<js::ArchivedConsumer>&)>& consumers,
                        const std::function<void(BackedUpMessage&)>& message);
   // After rewrite(): the new file takes the place of the old one.

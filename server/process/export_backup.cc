@@ -57,8 +57,8 @@ class SessionExport {
 
   bool has_sessions() const { return sessions_file_.exists(); }
 
-  // No file is replaced before all are written: with old records, new consumers belong to nobody. The records go last, as
-  // until then a repeated export finds all that it needs.
+  // All files are written before any is replaced, because old session records do not match the new
+  // consumers. The records are replaced last, so an interrupted export can be repeated.
   Result<void> run() {
     PIPIT_TRY(sessions_file_.read([this](const BackedUpMessage& message) { take(message); }));
     PIPIT_TRY(queues_file_.rewrite([this](auto& consumers) { replace(consumers); }, nullptr));

@@ -9,8 +9,8 @@
 
 namespace pipit {
 
-// `args`: what follows "export". The exit code: 0 done; 1 the backup cannot be read or written, and is as usable as before;
-// 2 the arguments make no sense.
+// `args` follow "export". Returns the exit code: 0 for success, 1 if the backup cannot be read or
+// written (it stays usable), 2 for invalid arguments.
 int export_backup(const std::string& program, const std::vector<std::string>& args);
 
 }  // namespace pipit

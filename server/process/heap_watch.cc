@@ -19,7 +19,7 @@ namespace {
 
 // Anonymous memory that no holder has reported. Negative if buffers have pages that were never written to.
 int64_t unreported(const MemoryLedger& ledger) {
-  // Buffers may change by megabytes while the process is weighed.
+  // Buffers may change by megabytes during the measurement.
   const uint64_t before = ledger.reported_bytes();
   const int64_t weight = anonymous_bytes();
   return weight - static_cast<int64_t>(std::max(before, ledger.reported_bytes()));
@@ -58,11 +58,12 @@ HeapWatch::~HeapWatch() {
 void HeapWatch::run() {
   using namespace std::chrono_literals;
   using Clock = std::chrono::steady_clock;
-  // What was deleted leaves small holes. After a return of less than kWorthReturning, the next one may come later.
+  // Deletions leave small holes. If a trim frees less than kWorthReturning, the next one may be
+  // postponed.
   constexpr int64_t kWorthLooking = 256 << 10, kWorthReturning = 4 << 20;
   const uint64_t limit = ledger_.limit();
   const auto step = static_cast<int64_t>(sizes::kGuardStep.of(limit));
-  int64_t least = INT64_MAX;  // ever
+  int64_t least = INT64_MAX;  // the minimum so far
   int64_t least_since_return = 0;
   Clock::time_point next_return;
   ledger_.weigh_process_by(weigh_near_limit);

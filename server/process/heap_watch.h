@@ -1,6 +1,7 @@
-// HeapWatch: a thread of the binary that weighs the process. It returns the free memory of malloc to the system, and tells
-// the ledger what no holder has reported. A library can do neither, because the heap belongs to its host.
-// A burst can be faster than this thread, so near the limit the reactors do the same when their buffers grow.
+// HeapWatch: a thread of the binary that measures the process's memory. It returns malloc's free
+// memory to the system, and reports untracked memory to the ledger. A library can do neither,
+// because the heap belongs to its host. A burst can outrun this thread, so near the limit the
+// reactors do the same when their buffers grow.
 #pragma once
 #include <condition_variable>
 #include <cstdint>

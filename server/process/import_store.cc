@@ -30,7 +30,7 @@ std::string told_size(uint64_t bytes) {
   return text;
 }
 
-// One line on a terminal, written again and again; nothing elsewhere.
+// Redraws one line on a terminal. Prints nothing to other outputs.
 class ProgressBar {
  public:
   explicit ProgressBar(uint64_t total) : total_(std::max<uint64_t>(total, 1)) {}

@@ -14,8 +14,8 @@ struct ImportSource {
       nats_config;  // its configuration, for the key of an encrypted store; empty: none is given
 };
 
-// `options`: whose store takes the streams, each in the account of the same name. Prints a line for each
-// stream. The exit code: 0 all of them are there now; 1 something is missing; 2 the import could not begin.
+// Imports each stream into the store of `options`, and prints a line for it. Returns the exit code:
+// 0 if all were imported, 1 if data is missing, 2 if the import could not begin.
 int import_store(const std::string& program, const ImportSource& source, Options options);
 
 }  // namespace pipit

@@ -119,7 +119,7 @@ bool LogOutput::write(int64_t when_ns, LogLevel level, std::string_view text) {
     rotate();
   if (put(line)) return true;
   if (!settings_.to_syslog()) return false;
-  // It was started anew since: another try, on a new connection.
+  // The syslog daemon may have restarted, so retry on a new connection.
   const auto opened = open(settings_, false);
   if (!opened.ok()) return false;
   close_log(std::exchange(fd_, opened.value()));
@@ -133,7 +133,7 @@ bool LogOutput::put(std::string_view line) {
   return done == line.size();
 }
 
-// Not once it was opened anew: what bears the name now is somebody else's.
+// False if the path now names another file, as after an external rotation.
 bool LogOutput::bears_name() const {
   const auto own = net::file_status(fd_), named = net::file_status(settings_.path);
   return !own || !named || own->is_same_file(*named);
@@ -166,7 +166,7 @@ void LogOutput::drop_old() const {
   std::error_code error;
   for (const auto& entry : fs::directory_iterator(folder, error)) {
     const std::string name = entry.path().filename().string();
-    // Only what rotate() names: digits and dots behind the prefix.
+    // Matches only the names from rotate(): the prefix, then digits and dots.
     if (name.starts_with(prefix) && name.size() == prefix.size() + 29 &&
         name.find_first_not_of("0123456789.", prefix.size()) == std::string::npos)
       old.push_back(entry.path().string());

@@ -17,7 +17,8 @@
 
 namespace pipit {
 
-// Writes "program: text" to stderr, with its severity where that is the journal: for what happens before there is a log.
+// Reports an event before the log exists: writes "program: text" to stderr, with a severity for the
+// journal.
 void print_before_log(LogLevel level, const std::string& program, const std::string& text);
 
 class LogOutput {
@@ -29,21 +30,21 @@ class LogOutput {
     int64_t max_files = 0;   // 0: keep all; counts the live file too
     // Only without a path.
     bool syslog = false;
-    std::string remote_syslog;  // and not the machine's own; see open_syslog()
+    std::string remote_syslog;  // replaces the local syslog; see open_syslog()
     bool json = false;          // not for syslog, which has a form of its own
     bool to_syslog() const { return path.empty() && (syslog || !remote_syslog.empty()); }
     bool operator==(const Settings&) const = default;
   };
 
-  // A descriptor to write to; 2 for stderr. A named pipe may have no reader yet: `wait` for one, or it
-  // is an error.
+  // Returns the descriptor, which is 2 for stderr. A named pipe without a reader is an error,
+  // unless `wait` is set.
   static Result<int> open(const Settings& settings, bool wait);
   // Owns `fd`, which open() gave.
   LogOutput(Settings settings, int fd);
   ~LogOutput();
   LogOutput(const LogOutput&) = delete;
 
-  // One write(). False: it could not be written, or not all of it.
+  // Uses one write(). Returns false if the line was not written completely.
   bool write(int64_t when_ns, LogLevel level, std::string_view text);
 
  private:
@@ -59,7 +60,7 @@ class LogOutput {
   int64_t size_ = 0;
   bool colour_ = false;
   bool to_journal_ = false;
-  bool torn_ = false;  // the last line has no end
+  bool torn_ = false;  // the last line was written only partly
 };
 
 }  // namespace pipit

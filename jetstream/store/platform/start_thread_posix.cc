@@ -10,7 +10,7 @@
 namespace pipit::js::store {
 
 Result<std::thread> start_thread(std::function<void()> body) {
-  // Faults of the thread's own and profilers still reach it.
+  // The thread still receives its own faults and profiler signals.
   sigset_t blocked, before;
   sigfillset(&blocked);
   for (const int own : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS, SIGPROF})

@@ -44,7 +44,8 @@ class EarlierCopy {
     uint64_t ack_pending = 0;
   };
 
-  // What the files have and the copy lacks, whatever clients have done with the copy; empty: nothing.
+  // Describes data that the files have and the copy lacks, regardless of client activity. Empty if
+  // there is none.
   std::string lack(Client& client, const js::FilesSurvey& files) const;
   // Whether the files have other settings, or acknowledgements that sequences do not show.
   bool differs(const js::StreamConfig& config, const js::FilesSurvey& files) const;

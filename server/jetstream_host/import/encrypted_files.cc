@@ -57,7 +57,7 @@ struct StoreCipher {
   }
 };
 
-// The key file beside sealed files: a nonce, and their key, itself sealed.
+// A key file: a nonce and the encrypted key of the files beside it.
 struct FileKey {
   StoreCipher cipher;
   std::string nonce;
@@ -105,7 +105,7 @@ Result<std::string> EncryptedFiles::read(const std::string& name) {
   std::string& file = content.value();
   const KeyPlace place = key_of(name, stream_);
   const auto key_file = files_.read(place.file);
-  // Without one it was written before there was a secret.
+  // A file without a key file was written before encryption was enabled.
   if (!key_file) return key_file.error().sys_errno == ENOENT ? content : key_file;
   if (const std::string error = net::crypto_library_error(); !error.empty())
     return Error{Errc::not_built, 0, "import", "it is encrypted, and " + error};
@@ -119,7 +119,7 @@ Result<std::string> EncryptedFiles::read(const std::string& name) {
   if (name.ends_with(".idx")) {
     text = key->cipher.open(key->nonce, file);
   } else if (name.ends_with(".db")) {
-    // The hash behind it is of what was sealed.
+    // The trailing hash covers the encrypted bytes.
     text = key->cipher.open(
         std::string_view(file).substr(0, file.size() - std::min(file.size(), kHashBytes)));
     js::archive::HighwayHash hash(proto::sha256(stream_));
@@ -130,7 +130,7 @@ Result<std::string> EncryptedFiles::read(const std::string& name) {
   } else {
     text = key->cipher.open(file);
   }
-  // A file that cannot be opened is damaged, or was written before there was a secret: its reader finds out.
+  // If decryption fails, the file is damaged or predates encryption. Its parser detects which.
   if (text) file = std::move(*text);
   return content;
 }

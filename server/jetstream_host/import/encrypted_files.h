@@ -1,6 +1,6 @@
-// The files of a stream that nats-server has encrypted (`key` of its `jetstream` block), read as if it had
-// not. Each stream, consumer and message block has a key of its own, which lies beside it, sealed with one
-// that follows from the secret.
+// Decrypts the files of a stream that nats-server has encrypted (`key` in its `jetstream` block).
+// Each stream, consumer and message block has its own key file, which is encrypted with a key
+// derived from the secret.
 #pragma once
 #include <string>
 #include <utility>
@@ -12,7 +12,7 @@ namespace pipit {
 
 class EncryptedFiles final : public js::FileFolder {
  public:
-  // `files` outlives it. `secrets`: those that nats-server has had; the one that fits is taken.
+  // `files` outlives this. Each of `secrets` is tried until one works.
   EncryptedFiles(js::FileFolder& files, std::string account, std::string stream,
                  std::vector<std::string> secrets)
       : files_(files),

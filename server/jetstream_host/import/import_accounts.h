@@ -1,4 +1,4 @@
-// Finds the accounts that the streams of an import go to: those of the same name.
+// Maps imported streams to the accounts with the same names.
 #pragma once
 #include <string>
 #include <vector>
@@ -8,11 +8,12 @@
 
 namespace pipit {
 
-// Makes `options` those of a server that only takes streams: no logins, and no limits of accounts but those of
-// JetStream. In operator mode, where accounts come with JWTs, every account of `streams` is there.
+// Configures a server that only imports: it has no logins, and only JetStream's account limits. In
+// operator mode, it creates every account of `streams`.
 void open_accounts(Options& options, const std::vector<NatsStream>& streams);
 
-// Says what `options` lack for streams of `account`, and what to add; empty: nothing.
+// Returns an error text with a remedy if `options` cannot store streams of `account`, or an empty
+// string.
 std::string missing_account(const Options& options, const std::string& account);
 
 }  // namespace pipit

@@ -16,7 +16,8 @@ constexpr const char* kRecordName = "/imported";
 constexpr size_t kRecordLine = 65;  // a digest in hexadecimal digits, and the end of the line
 constexpr size_t kRecordMost = 64u << 20;
 
-// How many bytes at the end of a file stand for all of it. 0: nats-server also writes this file if nothing has changed.
+// Returns how many trailing bytes identify the file's contents. 0: ignore the file, because
+// nats-server rewrites it without a change.
 std::streamoff significant_tail(std::string_view name) {
   if (name.ends_with(".blk")) return 8;  // the checksum of its last record
   return name.ends_with("meta.inf") || name.ends_with("o.dat") ? 1 << 20 : 0;

@@ -23,7 +23,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Not by a range-based loop, which throws if the folder is deleted meanwhile.
+// A range-based loop would throw if the folder is deleted meanwhile.
 std::vector<fs::path> entries_of(const fs::path& folder, std::error_code& error) {
   std::vector<fs::path> paths;
   for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error))
@@ -152,8 +152,8 @@ std::vector<NatsStream> find_nats_streams(const std::string& folder) {
   return streams;
 }
 
-// nats-server does not lock its store. It keeps the block open that it writes to, but has none open before it has
-// written to one.
+// nats-server does not lock its store. It keeps its current block open, but only after the first
+// write.
 std::string find_user_of(const std::string& folder, const std::vector<NatsStream>& streams) {
   std::vector<std::string> folders;
   folders.reserve(streams.size());

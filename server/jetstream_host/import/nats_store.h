@@ -1,4 +1,4 @@
-// The store directory of a nats-server, read without a change to it.
+// Reads a nats-server's store directory without modifying it.
 #pragma once
 #include <pipit/result.h>
 
@@ -24,17 +24,17 @@ struct NatsStream {
   bool operator==(const NatsStream&) const = default;
 };
 
-// Those in `folder`/jetstream, or else in `folder`, by account and name. Empty: there is no such store. An account whose folder
-// cannot be read has one stream "*" with a fault.
+// Returns the streams in `folder`/jetstream, or else in `folder`, sorted by account and name. An
+// unreadable account yields one stream "*" with an error.
 std::vector<NatsStream> find_nats_streams(const std::string& folder);
 
-// A process that has files of these streams open, or a nats-server that was started with `folder`, in words;
-// empty: none is known.
+// Describes a process that has these streams open, or a nats-server that was started with `folder`.
+// Empty if none is found.
 std::string find_user_of(const std::string& folder, const std::vector<NatsStream>& streams);
 
 class NatsStreamFolder final : public js::FileFolder {
  public:
-  // `on_read` is told how many bytes were read.
+  // `on_read` receives the number of bytes read.
   NatsStreamFolder(std::string path, std::function<void(uint64_t)> on_read)
       : path_(std::move(path)), on_read_(std::move(on_read)) {}
 

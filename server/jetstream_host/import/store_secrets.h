@@ -1,4 +1,4 @@
-// The secret by which a nats-server has encrypted its store, from where no other user of the machine sees it.
+// Reads the encryption key of a nats-server's store from sources that other users cannot see.
 #pragma once
 #include <string>
 #include <vector>
@@ -7,10 +7,10 @@
 
 namespace pipit {
 
-inline constexpr const char* kSecretVariable = "PIPIT_IMPORT_KEY";  // of the environment
+inline constexpr const char* kSecretVariable = "PIPIT_IMPORT_KEY";  // an environment variable
 
-// Returns that of the environment, and those of `nats_config`, a configuration of that nats-server, which may have had
-// another one before; empty: no file. Errc::invalid_config: it cannot be read.
+// Returns the key from the environment, and the current and previous keys from `nats_config` unless
+// that path is empty. Errc::invalid_config: the file cannot be read.
 Result<std::vector<std::string>> store_secrets(const std::string& nats_config);
 
 }  // namespace pipit

@@ -5,7 +5,7 @@
 
 namespace pipit {
 
-// Corrects them without a change to what the stream stores.
+// Corrects such settings without changing which messages the stream stores.
 void mend_stored_stream(js::StreamConfig& config);
 // Moves the consumers that cannot run on `stream` to `damaged_consumers`. nats-server starts without them, too.
 void drop_invalid_consumers(const js::StreamConfig& stream, js::FilesSurvey& files);

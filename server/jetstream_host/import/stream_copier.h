@@ -41,7 +41,8 @@ class StreamCopier {
 
   // The errors of copy() that are known without reading a file.
   Result<void> check(const NatsStream& stream) const;
-  // To the account of the same name. Replaces the copy of an earlier import, unless clients have used that.
+  // Copies the stream into the account with the same name. Replaces an earlier import, unless
+  // clients have used it.
   Result<Copied> copy(const NatsStream& stream);
 
  private:

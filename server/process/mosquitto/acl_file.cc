@@ -117,7 +117,7 @@ std::vector<std::string> AclFile::subjects_of(const Rule& rule, std::string topi
 void AclFile::add_pattern(const Rule& rule, std::string_view user, const Permissions& own,
                           Permissions& all) const {
   const bool has_name = rule.topic.find("%u") != kNowhere, allows = rule.reads || rule.writes;
-  // Mosquitto gives a name with a wildcard nothing by patterns.
+  // Mosquitto applies no patterns to a user name that contains a wildcard.
   if (user.empty() ? has_name : user.find_first_of("+#") != kNowhere) return;
   const bool fits =
       !ClientNames{user, {}}.values("name()").value_or(std::vector<std::string>()).empty();

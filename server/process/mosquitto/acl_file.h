@@ -32,7 +32,7 @@ class AclFile {
 
   // `user` is empty for anonymous clients.
   Permissions permissions_of(std::string_view user) const;
-  // Of a user whom the file does not name.
+  // The permissions of users that the file does not list.
   Permissions default_permissions() const;
 
  private:

@@ -45,7 +45,7 @@ MqttLogin::Name name_source_of(const Listener& listener) {
 // Whether the names on this listener have nothing to do with the list of users.
 bool has_own_names(const ImportedListener& each) { return has_own_users(each.login.name); }
 
-// Whether everybody who logs in on `model` has at least the same rights on `other`.
+// True if every user of `model` has at least the same permissions on `other`.
 bool admits_users_of(const Listener& other, const Listener& model) {
   const Security &theirs = other.security, &wanted = model.security;
   return has_passwords(other) && theirs.password_file == wanted.password_file &&
@@ -72,7 +72,7 @@ class LoginImport {
   }
 
  private:
-  // Null: there is none, so everything is allowed.
+  // Returns null if the listener has no ACL file, which allows everything.
   const AclFile* acl_of(const Listener& listener) {
     const std::string& path = listener.security.acl_file;
     if (path.empty()) return nullptr;
@@ -156,7 +156,7 @@ class LoginImport {
     }
   }
 
-  // Listeners with the same ACL file share one.
+  // Listeners with the same ACL file share one anonymous user.
   void add_anonymous_user(ImportedListener& to) {
     const Listener& listener = to.listener;
     const Security& security = listener.security;

@@ -16,7 +16,7 @@ struct LeftOut {
   std::string_view why;
 };
 
-// `word`: the first one of the value. Nothing: it is no such option.
+// `word` is the first word of the value. Returns nullopt for any other option.
 std::optional<LeftOut> left_out(std::string_view key, std::string_view word);
 
 }  // namespace pipit::mosquitto

@@ -1,5 +1,5 @@
-// What a mosquitto.conf and the files of its include_dir say, as Mosquitto 2.0 and 2.1 read them. What they do not say has
-// Mosquitto's default.
+// The settings of a mosquitto.conf and its include_dir, as Mosquitto 2.0 and 2.1 read them. Unset
+// options have Mosquitto's defaults.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -12,11 +12,11 @@
 
 namespace pipit::mosquitto {
 
-// Who may log in, and with which rights.
+// Authentication and permission settings.
 struct Security {
   std::optional<bool> allow_anonymous;
   std::string password_file, acl_file;  // empty: there is none
-  bool is_unknown = false;      // something decides that Pipit does not have, such as a plugin
+  bool is_unknown = false;      // depends on an unsupported feature, such as a plugin
   std::vector<size_t> plugins;  // numbers of Plugins, while the files are read
 };
 
@@ -31,8 +31,8 @@ struct Listener {
   bool require_certificate = false, identity_as_username = false, subject_as_username = false;
   bool username_as_client_id = false;  // then a client needs a name
   Security security;
-  Security own_security;  // what the options of 2.1 say for it alone; `security` includes it
-  std::string obstacle;   // an option without which it would allow more; empty: there is none
+  Security own_security;  // the per-listener options of 2.1; `security` includes them
+  std::string obstacle;   // an unsupported option that restricts access, or empty
 
   bool maps_certificates() const { return identity_as_username || subject_as_username; }
 };
@@ -49,7 +49,8 @@ struct MosquittoConfig {
   int64_t max_queued_messages = 1000, max_inflight_messages = 20;
 };
 
-// Names each line that has no place in the result. An unknown option or a wrong value fails: it may be a restriction.
+// Reports each line that it omits. An unknown option or invalid value is an error, because it may
+// be a restriction.
 MosquittoConfig read_mosquitto_config(const std::string& path, SourceFiles& files);
 // Whether the file has one of the usual options that only Mosquitto has, written as it does. Prints nothing.
 bool is_mosquitto_config(const std::string& path);

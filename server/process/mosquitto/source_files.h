@@ -13,10 +13,10 @@ namespace pipit::mosquitto {
 
 struct SourceLine {
   std::string place;  // "file:number"
-  std::string text;   // without blanks at its ends
+  std::string text;   // trimmed
 };
 
-// The first word of `text`, and the rest without blanks at its ends.
+// Returns the first word of `text`, and the trimmed rest.
 std::pair<std::string_view, std::string_view> split_word(std::string_view text);
 
 // Whether `key` is one of the words of `keys`. A word that ends in '*' is a prefix.
@@ -28,8 +28,8 @@ class SourceFiles {
 
   // Without empty lines and comments. If the file cannot be read, the import fails.
   std::vector<SourceLine> read(const std::string& path);
-  // The path that `line` names. If nothing is there, but beside the configuration is something of that name, it is that:
-  // the files may have been copied out of a container.
+  // Returns `path`, or if that is missing, a file of the same name beside the configuration. The
+  // files may have been copied out of a container.
   std::string locate(const SourceLine& line, std::string_view path);
 
   // None of these prints the text of a line, which may contain a password. A repeated remark is printed once.

@@ -11,7 +11,7 @@ namespace pipit {
 void open_standard_streams();
 // [any thread] `path` without its folder, and on Windows without ".exe".
 std::string program_name(std::string_view path);
-// To the hard limit.
+// Raises the limit of open files to the hard limit.
 void raise_descriptor_limit();
 // A write to a pipe without a reader fails, and does not end the process.
 void ignore_broken_pipes();

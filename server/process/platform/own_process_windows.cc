@@ -1,7 +1,7 @@
 #include <fcntl.h>
 #include <io.h>
 #include <windows.h>
-// After the types of Windows.
+// It needs the types of windows.h.
 #include <psapi.h>
 
 #include <cstdio>
@@ -12,7 +12,7 @@
 namespace pipit {
 namespace {
 
-// The console belongs to the shell, which gets it back as it was.
+// Switches the console to UTF-8, and restores it for the shell afterwards.
 class Utf8Console {
  public:
   Utf8Console()

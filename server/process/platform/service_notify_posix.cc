@@ -21,7 +21,7 @@ void notify_service(ProcessState state) {
   const int fd = address ? net::open_socket(AF_UNIX, SOCK_DGRAM, net::Blocking::yes) : -1;
   if (fd < 0) return;
   const std::string_view text = state == ProcessState::ready ? "READY=1" : "STOPPING=1";
-  // Nobody to tell is no reason not to serve.
+  // A failed notification must not stop the server.
   (void)!sendto(fd, text.data(), text.size(), net::kNoSigpipe, address->get(), address->size);
   close(fd);
 }

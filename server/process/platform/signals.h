@@ -15,7 +15,7 @@ struct ReceivedSignal {
   std::vector<std::string> answer_to;  // of a reload: the commands that wait, for ReloadAnswer
 };
 
-// From now on these wait for wait_for_signal(). Call it before any thread starts.
+// Blocks these signals, so that wait_for_signal() receives them. Call it before any thread starts.
 void hold_signals(std::initializer_list<Signal> signals);
 // Blocks until one of them arrives. One thread.
 ReceivedSignal wait_for_signal();

@@ -76,7 +76,7 @@ ReceivedSignal wait_for_signal() {
 }
 
 StartSignals::StartSignals(std::function<void(const char* name)> end) {
-  // Without a thread the signals are heeded once the server runs.
+  // If the thread cannot start, the signals are handled once the server runs.
   if (auto thread = net::start_thread("pipit-signals", [end = std::move(end)] { await_end(end); }))
     thread_ = std::move(thread).value();
 }

@@ -1,4 +1,4 @@
-// Syslog: where log lines go instead of stderr, and how they look there: as nats-server sends them.
+// Sends log lines to syslog, in nats-server's format.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -21,7 +21,7 @@ constexpr int syslog_severity(LogLevel level) {
   return kSeverities[static_cast<size_t>(level)];
 }
 
-// One line, with its end. `remote`: for another machine.
+// Formats one terminated line. `remote`: the syslog is on another machine.
 std::string syslog_line(int64_t when_ns, LogLevel level, std::string_view text, bool remote);
 
 }  // namespace pipit

@@ -45,7 +45,7 @@ int connect_to_syslog(const net::SystemAddress& to, int type) {
 Result<int> open_local(const std::string& path, const std::string& address) {
   const auto name = net::SystemAddress::local(path);
   if (!name) return syslog_error(address, "the path is too long");
-  // Some take datagrams, some a stream.
+  // A syslog daemon may use a datagram or a stream socket.
   int fd = connect_to_syslog(*name, SOCK_DGRAM);
   if (fd < 0) fd = connect_to_syslog(*name, SOCK_STREAM);
   if (fd >= 0) return fd;
