@@ -18,6 +18,7 @@ const kInternals = Symbol.for("pipit-page internals"), kHourMs = 3_600_000;
 const here = (name) => fileURLToPath(new URL(name, import.meta.url));
 const noise = (length) => randomBytes(length).toString("base64").slice(0, length);
 const errorsOf = (...editors) => editors.flatMap(({ errors, pipit }) => [...errors, ...pipit.errors]);
+const limitedTo = (count) => ({ ...kDocuments, streams: kDocuments.streams.replace("50000", count) });
 const full = (maxBytes) => ({ ...kDocuments, streams: kDocuments.streams.replace("4GB", maxBytes) });
 
 // The updates of a document that is not connected, one for each text that it appends.
@@ -89,23 +90,52 @@ describe("compact()", { concurrency: 4 }, () => {
     equal((await synced(editorOf("ben"))).text.toString(), "two three");
   });
 
-  test("a document at its limit loses nothing, leaves room for others, and recovers", async (t) => {
-    const { world, synced, backEnd } = await start(t, { ...kDocuments, streams: kDocuments.streams.replace("50000", "5") });
-    const { config } = await world.ask("$JS.API.STREAM.INFO.EDITS");
-    const limit = (count) => world.ask("$JS.API.STREAM.UPDATE.EDITS", JSON.stringify({ ...config, max_msgs_per_subject: count }));
-    const openOther = (sub) => synced({ sub, reads: ["other"], edits: ["other"] }, { subject: "doc.other" });
-    const pipit = await backEnd(), ann = await synced(editorOf("ann")), ben = await openOther("ben");
-    await ann.store("12345");
+  for (const fronts of [0, 1]) test(`a document at its limit loses nothing, leaves room for others, and recovers; fronts: ${fronts}`, async (t) => {
+    const { world, synced, backEnd } = await start(t, { ...limitedTo(10), fronts }), [server] = world.fronts;
+    const textOfNew = async () => (await synced(editorOf("cy"), { server, readOnly: true })).text.toString();
+    const ann = await synced(editorOf("ann"), { server });
+    const ben = await synced({ sub: "ben", reads: ["other"], edits: ["other"] }, { server, subject: "doc.other" });
+    await ann.store("abcde12345");
     ann.type("6");
     await eventually(() => ann.errors.some((error) => error.includes("maximum messages per subject exceeded")));
     await ben.store("abcd");
-    await rejects(compact(pipit, "doc.plan"), /maximum messages per subject exceeded/);
-    deepEqual([ann.provider.saved, (await synced(editorOf("cy"))).text.toString()], [false, "12345"]);
+    await rejects(ann.pipit.request("doc.plan.edits.backup"), { code: 403 });
+    deepEqual([ann.provider.saved, await textOfNew()], [false, "abcde12345"]);
 
-    await limit(7);  // room for the state, and for the edit that waits
-    ok((await compact(pipit, "doc.plan")).isComplete);
-    await ann.store("7890");
-    deepEqual([(await synced(editorOf("dan"))).text.toString(), (await openOther("eve")).text.toString()], ["1234567890", "abcd"]);
+    deepEqual(await compact(await backEnd(server), "doc.plan", { domain: server && "hub" }), { removed: 10, isComplete: true });
+    await ann.store("7");
+    await (await synced(editorOf("dan"), { server })).shows("abcde1234567");
+  });
+
+  test("at the limit, it may be killed or overtaken before each of its requests", async (t) => {
+    const { world, synced, backEnd } = await start(t, limitedTo(12)), second = await backEnd(), texts = [noise(70_000), ..."0123456789"];
+    for (const isKilled of [true, false]) {
+      for (let step = 0, requests = 0; step <= requests; ++step) {
+        const pipit = await backEnd(), request = pipit.request.bind(pipit), name = `${isKilled}${step}`, subject = `doc.${name}`;
+        for (const frame of updatesOf(...texts).flatMap(framesOf)) await world.ask(`${subject}.edits`, frame);
+        requests = 0;
+        pipit.request = async (...values) => {
+          if (requests++ === step) await (isKilled ? Promise.reject(new Error("killed")) : compact(second, subject));
+          return request(...values);
+        };
+        await compact(pipit, subject).catch((error) => ok(error.message.endsWith("killed"), error));
+        await compact(second, subject);
+        ok((await synced({ sub: "ben", reads: [name] }, { subject, readOnly: true })).text.toString() === texts.join(""), name);
+        await world.ask(`${subject}.edits`, framesOf(updatesOf("room")[0])[0]);
+      }
+    }
+  });
+
+  test("without the backup subject or its permission, it works below the limit, and removes nothing at the limit", async (t) => {
+    const { streams, authorization } = limitedTo(3), denied = 'password: secret, permissions { subscribe { deny: "doc.*.edits.backup" } }';
+    for (const change of [{ streams: streams.replace(', "doc.*.edits.backup"', "") }, { authorization: authorization.replace("password: secret", denied) }]) {
+      const { world, backEnd } = await start(t, { ...limitedTo(3), ...change }), pipit = await backEnd(), frames = updatesOf(..."abcd").flatMap(framesOf);
+      await publish(world, frames.slice(0, 2));
+      deepEqual(await compact(pipit, "doc.plan"), { removed: 2, isComplete: true });
+      await publish(world, frames.slice(2));
+      await rejects(compact(pipit, "doc.plan"), /maximum messages per subject exceeded/);
+      equal(await world.stored("EDITS"), 3);
+    }
   });
 
   test("a photo that outlasts a request's timeout at the recipe's rate is saved, compacted and loaded", async (t) => {

@@ -2,6 +2,9 @@
 //
 // It removes only messages that it has read and put into the state, and only after it has read the state back. So at each
 // moment the stream has every edit, by itself or in a state, whatever editors and other runs do meanwhile.
+//
+// A document at its max_msgs_per_subject has no room for the state. The state then goes to the subject SUBJECT.edits.backup of
+// the same stream, and moves back after the purge. Pages do not read that subject, so each run first finishes such a move.
 /** @import { Pipit, StoredMessage } from "../types.js" */
 /** @import { CompactOptions, CompactResult } from "./types.js" */
 import { applyUpdate, Doc, encodeStateAsUpdate, transact } from "yjs";
@@ -14,23 +17,59 @@ import { areEqual, Assembler, checkDocument, framesOf, keyOf, kStateHeader, stat
 import { storeOnce } from "./snapshots.js";
 
 const kAttempts = 6;  // of a read that the server asks to repeat
+const kEmptyUpdate = new Uint8Array(2);
+const kSubjectFull = "maximum messages per subject exceeded";  // all limits of a stream share one error code
 
 /** @param {Pipit} pipit @param {string} subject @param {CompactOptions} [options] @returns {Promise<CompactResult>} */
-export async function compact(pipit, subject, { domain, snapshotStream = "SNAPSHOTS", gc = true } = {}) {
+export async function compact(pipit, subject, options = {}) {
   checkDocument(subject);
-  const edits = `${subject}.edits`;
-  /** Removes the messages before a sequence. @param {string} stream @param {string} filter @param {number} seq @returns {Promise<number>} */
-  const purge = async (stream, filter, seq) => {
-    const { text } = await pipit.request(`$JS.${domain ? `${domain}.` : ""}API.STREAM.PURGE.${stream}`, JSON.stringify({ filter, seq }));
-    const { purged, error } = JSON.parse(text);
-    if (error) throw Object.assign(new Error(`${stream} refuses the purge: ${error.description}`), { code: error.code });
-    return purged;
-  };
   try {
+    return await new Compaction(pipit, subject, options).run();
+  } catch (cause) {
+    throw Object.assign(new Error(`The document ${subject} was not compacted: ${textOf(cause)}`, { cause }), { code: codeOf(cause) || undefined });
+  }
+}
+
+class Compaction {
+  #pipit;
+  #subject;
+  #edits;
+  #backup;
+  #options;
+
+  /** @param {Pipit} pipit @param {string} subject @param {CompactOptions} options */
+  constructor(pipit, subject, options) {
+    this.#pipit = pipit;
+    this.#subject = subject;
+    this.#edits = `${subject}.edits`;
+    this.#backup = `${subject}.edits.backup`;
+    this.#options = options;
+  }
+
+  async run() {
+    // The backup subject is optional, so the stream or the user's permissions may lack it.
+    const lastBackup = await lastSeqOf(this.#pipit, this.#backup).catch((error) => {
+      if (/^Permissions Violation/i.test(textOf(error))) return undefined;
+      throw error;
+    });
+    try {
+      const isRestored = !lastBackup || await this.#restore(), { removed, isComplete } = await this.#replace(this.#edits);
+      return { removed, isComplete: isComplete && isRestored };
+    } catch (error) {
+      if (lastBackup === undefined || textOf(error) !== kSubjectFull) throw error;
+    }
+    const { removed, isComplete } = await this.#replace(this.#backup);
+    // An earlier run's backup may contain text that has since been deleted.
+    return { removed, isComplete: await this.#restore() && isComplete && !lastBackup };
+  }
+
+  /** Stores the state on `target`, and removes the edits and snapshots that it covers. @param {string} target */
+  async #replace(target) {
+    const pipit = this.#pipit, edits = this.#edits, { snapshotStream = "SNAPSHOTS", gc = true } = this.#options;
     // A snapshot that has been begun by now has no edits beyond those that are read next.
-    const snapshots = await Promise.all(["snapshot", "parts"].map(async (kind) => ({ kind, last: await lastSeqOf(pipit, `${subject}.${kind}`) })));
+    const snapshots = await Promise.all(["snapshot", "parts"].map(async (kind) => ({ kind, last: await lastSeqOf(pipit, `${this.#subject}.${kind}`) })));
     const purgeSnapshots = async () => {
-      for (const { kind, last } of snapshots) if (last > 0) await purge(snapshotStream, `${subject}.${kind}`, last + 1);
+      for (const { kind, last } of snapshots) if (last) await this.#purge(snapshotStream, `${this.#subject}.${kind}`, last + 1);
     };
     const { stream, messages } = await read(pipit, edits, 0, kEnd), newest = messages.at(-1);
     if (!newest) return { removed: 0, isComplete: true };
@@ -38,26 +77,74 @@ export async function compact(pipit, subject, { domain, snapshotStream = "SNAPSH
 
     // Another state would only add to the stream if it replaced nothing, or nothing but a state.
     const likelyEnd = endOfPurge(messages, unfinished, [], Math.max(Date.now(), newest.time.getTime()));
-    if (isAtMostAState(messages.filter(({ seq }) => seq < likelyEnd), unfinished)) {
+    const replaced = messages.filter(({ seq }) => seq < likelyEnd);
+    if (isAtMostAState(replaced, unfinished)) {
       if (likelyEnd > newest.seq) await purgeSnapshots();
       return { removed: 0, isComplete: likelyEnd > newest.seq };
     }
 
-    const frames = framesOf(state), acks = [];
-    for (const frame of frames) acks.push(await storeOnce(pipit, edits, frame, { [kStateHeader]: String(messages[0].seq) }));
-    const back = await read(pipit, edits, newest.seq, acks[acks.length - 1].seq + 1), [first, ...later] = back.messages;
-    if (back.stream !== stream) throw new Error("Its stream was replaced.");
+    const frames = framesOf(state), isBackup = target !== edits;
+    if (isBackup && frames.length >= replaced.length) throw new Error("It is full, and its state is as large as its edits. Raise max_msgs_per_subject.");
+    const acks = await this.#store(target, frames, isBackup ? undefined : { [kStateHeader]: String(messages[0].seq) });
+    const [first, ...later] = await this.#readBack(edits, newest.seq, acks, stream);
     if (first?.seq !== newest.seq) return { removed: 0, isComplete: false };  // another run has removed all that this one has read
-    const copies = acks.map((ack) => later.find(({ seq }) => seq === ack.seq));
-    if (Number(first.time) !== Number(newest.time) || !copies.every((copy, index) => copy && areEqual(copy.data, frames[index])))
-      throw new Error("Its stream does not have the state that it has acknowledged.");
+    const storedAt = timeOfCopies(isBackup ? await this.#readBack(target, acks[0].seq, acks, stream) : later, acks, frames);
+    if (Number(first.time) !== Number(newest.time) || !storedAt) throw new Error("Its stream does not have the state that it has acknowledged.");
 
-    const end = endOfPurge(messages, unfinished, later, Number(copies[0]?.time));
+    const end = endOfPurge(messages, unfinished, later, storedAt);
     await purgeSnapshots();  // first, so that no snapshot is left that names a removed edit
-    return { removed: await purge(acks[0].stream, edits, end), isComplete: end > newest.seq };
-  } catch (cause) {
-    throw Object.assign(new Error(`The document ${subject} was not compacted: ${textOf(cause)}`, { cause }), { code: codeOf(cause) || undefined });
+    return { removed: await this.#purge(acks[0].stream, edits, end), isComplete: end > newest.seq };
   }
+
+  /**
+   * Moves the states of the backup subject to the edits, and returns whether none is left. They travel without kStateHeader,
+   * because another run would remove the first parts of an unfinished state, although the edits that it covers are gone.
+   */
+  async #restore() {
+    const { stream, messages } = await read(this.#pipit, this.#backup, 0, kEnd), assembler = new Assembler();
+    if (messages.length === 0) return true;
+    const frames = messages.flatMap((message) => assembler.add(message) ?? []).flatMap(framesOf);
+    // Only an acknowledgement gives the stream's name and time, which the removal of an abandoned backup needs.
+    if (frames.length === 0) frames.push(...framesOf(kEmptyUpdate));
+    const acks = await this.#store(this.#edits, frames);
+    const storedAt = timeOfCopies(await this.#readBack(this.#edits, acks[0].seq, acks, stream), acks, frames);
+    if (!storedAt) return false;  // another run may have compacted them already; the next run repeats the move
+    const end = endOfPurge(messages, new Set(assembler.incomplete), [], storedAt);
+    if (end > messages[0].seq) await this.#purge(acks[0].stream, this.#backup, end);
+    return end > messages[messages.length - 1].seq;
+  }
+
+  /** @param {string} subject @param {Uint8Array[]} frames @param {Record<string, string>} [headers] */
+  async #store(subject, frames, headers) {
+    const acks = [];
+    for (const frame of frames) acks.push(await storeOnce(this.#pipit, subject, frame, headers));
+    return acks;
+  }
+
+  /** Reads up to the last of `acks`. @param {string} subject @param {number} from @param {{ seq: number }[]} acks @param {string} stream */
+  async #readBack(subject, from, acks, stream) {
+    const back = await read(this.#pipit, subject, from, acks[acks.length - 1].seq + 1);
+    if (back.stream !== stream) throw new Error("Its stream was replaced.");
+    return back.messages;
+  }
+
+  /** Removes the messages before a sequence. @param {string} stream @param {string} filter @param {number} seq @returns {Promise<number>} */
+  async #purge(stream, filter, seq) {
+    const { domain } = this.#options;
+    const { text } = await this.#pipit.request(`$JS.${domain ? `${domain}.` : ""}API.STREAM.PURGE.${stream}`, JSON.stringify({ filter, seq }));
+    const { purged, error } = JSON.parse(text);
+    if (error) throw Object.assign(new Error(`${stream} refuses the purge: ${error.description}`), { code: error.code });
+    return purged;
+  }
+}
+
+/**
+ * The time at which the stream stored the first frame. 0: `messages` lack one of the acknowledged frames.
+ * @param {StoredMessage[]} messages @param {{ seq: number }[]} acks @param {Uint8Array[]} frames
+ */
+function timeOfCopies(messages, acks, frames) {
+  const copies = acks.map((ack) => messages.find(({ seq }) => seq === ack.seq));
+  return copies.every((copy, index) => copy && areEqual(copy.data, frames[index])) ? Number(copies[0]?.time) : 0;
 }
 
 /** @param {Pipit} pipit @param {string} subject @param {number} seq @param {number} count */
@@ -71,12 +158,12 @@ async function readBefore(pipit, subject, seq, count) {
   }
 }
 
-/** 0: the subject has no messages, or no history. @param {Pipit} pipit @param {string} subject */
+/** 0: the subject has no messages. Undefined: it has no history. @param {Pipit} pipit @param {string} subject */
 async function lastSeqOf(pipit, subject) {
   try {
     return (await readBefore(pipit, subject, kEnd, 1)).messages[0]?.seq ?? 0;
   } catch (error) {
-    if (codeOf(error) === 404) return 0;
+    if (codeOf(error) === 404) return undefined;
     throw error;
   }
 }

@@ -88,5 +88,8 @@ export interface CompactResult {
  *
  * A large edit that lacks a part stays for a day, and so does all that follows it. It rejects if an edit is unreadable, if the stream
  * has no room for the state, or if a front-end server's copy may have a gap; it has then removed nothing. After any error it may be repeated.
+ *
+ * It also compacts a document that has reached `max_msgs_per_subject`, if the stream of edits stores `SUBJECT.edits.backup`. The state
+ * then waits there during the purge. If such a run fails, pages that open the document lack that content until the next run.
  */
 export function compact(pipit: Pipit, subject: string, options?: CompactOptions): Promise<CompactResult>;
