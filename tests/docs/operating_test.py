@@ -22,7 +22,7 @@ from tests.support.server_process import PATIENCE_S, Skipped, check, equal, genu
 
 PAGES = pages(ROOT)
 OPERATING = PAGES["docs/OPERATING.md"]
-BLOCKS = [*OPERATING.blocks, *PAGES["docs/MIGRATING.md"].blocks]
+BLOCKS = [*OPERATING.blocks, *PAGES["docs/UPGRADING.md"].blocks, *PAGES["docs/MIGRATING.md"].blocks]
 EXAMPLES = ROOT / "docs/examples"
 INTEROP = ROOT / "tests/interop"
 AS_A_PAGE = f"node --import {INTEROP / 'page_socket.mjs'}"
@@ -405,7 +405,8 @@ def no_command_is_forgotten():
     run_here = {"In place of nats-server", "All streams", "One stream, while both servers run", "Backups", "Full disks"}
     by_debian_test = {"Pipit", "In a program", "Install", "Containers", "Upgrades", "The client in your page"}
     by_browser_test = {"The client in your page", "Plain HTTP", "Pipit for web pages"}
-    names = ("README.md", "docs/OPERATING.md", "docs/MIGRATING.md", "docs/LEAF_NODES.md", "docs/BROWSERS.md", "docs/HTTP.md")
+    names = ("README.md", "docs/OPERATING.md", "docs/UPGRADING.md",
+             "docs/MIGRATING.md", "docs/LEAF_NODES.md", "docs/BROWSERS.md", "docs/HTTP.md")
     with_commands = {block.heading for name in names
                      for block in PAGES[name].blocks if block.language in ("", "sh") and not block.path}
     equal(sorted(with_commands), sorted(run_here | by_debian_test | by_browser_test))

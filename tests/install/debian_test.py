@@ -135,7 +135,7 @@ def the_package_starts_its_service(debian, folder):
 
 def an_upgrade_and_the_way_back_restart_it(debian):
     """The next version is the same package with a higher number. reset-failed: systemd allows five starts in ten seconds."""
-    [install] = lines(OPERATING, "Upgrades")
+    [install] = lines(PAGES["docs/UPGRADING.md"], "Upgrades")
     debian.run("""mv build/package build/older && mkdir build/package && dpkg-deb -R build/older/pipit_*.deb build/newer
                   sed -i 's/^Version: .*/&+1/' build/newer/DEBIAN/control && dpkg-deb -b build/newer build/package""")
     state = "systemctl show --property=MainPID --value pipit; dpkg-query -W -f '${Version}' pipit"
