@@ -113,6 +113,23 @@ def a_failed_fsync_fails_the_writes():
         equal(code(replies(repeated)[0]), None)
 
 
+def a_sweep_outlasts_a_failing_disk():
+    with rig() as it:
+        it.stream("S", retention="interest")
+        # The deletion of a consumer in memory writes nothing, so the fsync that fails is that of its backlog.
+        it.client.run(create("c", mem_storage=True), create("neighbour", filter_subject="S.kept"))
+        it.client.run(*[("S.old", "x"), ("S.kept", "x")] * 10)
+        with it.disk.holding():
+            waiting = start_unanswered(it, request("CONSUMER.DELETE.S.c"))
+            it.disk.wait_held()
+            it.disk.set_failing(True)
+        replies(waiting)
+        it.disk.set_failing(False)
+        wait_until(lambda: b"error" not in it.client.request("OTHER.a").data)
+        equal(json.loads(it.client.run(create("c"))[0].data)["num_pending"], 10)
+        equal(api(it.client, "STREAM.INFO.S")["state"]["messages"], 10)
+
+
 def a_connection_keeps_its_order():
     with rig() as it:
         it.stream("S", retention="workqueue")
@@ -201,4 +218,4 @@ tap([(case.__name__.replace("_", " "), case) for case in (
     a_new_consumer_is_invisible_until_its_commit, not_found_waits_for_the_deletion, a_failed_fsync_fails_the_writes,
     a_connection_keeps_its_order, a_stream_is_replaced_under_parked_requests, waiting_accounts_occupy_no_threads,
     parked_requests_count_in_the_queue_limit, a_stop_confirms_no_parked_request_and_finishes_its_write,
-    an_account_answers_parked_requests_before_it_loses_jetstream)])
+    an_account_answers_parked_requests_before_it_loses_jetstream, a_sweep_outlasts_a_failing_disk)])

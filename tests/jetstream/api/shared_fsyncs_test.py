@@ -6,13 +6,16 @@
 The operations arrive while an fsync is held, so they are concurrent on any machine. "Busy" means that the held write
 belongs to their own stream.
 """
+import json
+import signal
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from tests.jetstream.api.held_disk import create, request, rig
+from tests.jetstream.api.held_disk import CONFIG, Caller, create, request, rig
 from tests.support.jetstream_client import api, await_stream
 from tests.support.nats_client import header_block
-from tests.support.server_process import check, equal, tap, wait_until
+from tests.support.server_process import ServerProcess, check, equal, tap, wait_until
 
 COUNT, CONNECTIONS, DELAY_MS = 60, 3, 50
 # Besides the held fsync and the shared ones, the store syncs its copies of definitions and its spare files.
@@ -48,6 +51,7 @@ WRITES = {
     "rollup": lambda n: (f"S.{n}", "x", headers(Rollup="sub")),
     "atomic batch": lambda n: (f"S.{n}", "x", headers(Batch_Id=n, Batch_Sequence=1, Batch_Commit=1)),
     "schedule": lambda n: (f"S.{n}", "x", headers(Schedule="@every 1h", Schedule_Target="S.due")),
+    "object chunk": lambda n: ("S.chunk", "x" * 4096),
     "consumer creation": lambda n: create(f"new{n}"),
     "consumer update": lambda n: create(f"c{n}", description="changed"),
     "consumer pause": lambda n: request(f"CONSUMER.PAUSE.S.c{n}", pause_until="2100-01-01T00:00:00Z"),
@@ -123,6 +127,86 @@ def a_mirror_shares_fsyncs():
         count_syncs(it, WRITES["publish"], finish=lambda: await_stream(it.client, "M", messages=COUNT))
 
 
+def a_source_shares_fsyncs():
+    with rig(*sys.argv[1:3]) as it:
+        it.stream("S")
+        api(it.client, "STREAM.CREATE.M", name="M", sources=[{"name": "S"}])
+        count_syncs(it, WRITES["publish"], finish=lambda: await_stream(it.client, "M", messages=COUNT))
+
+
+def an_outbox_shares_fsyncs():
+    hub_config = CONFIG % "domain: hub" + 'leafnodes { listen: "127.0.0.1:-1" }'
+    with ServerProcess(sys.argv[1], config=hub_config) as hub, Caller(hub.ready().port()) as at_hub:
+        api(at_hub, "STREAM.CREATE.S", name="S", subjects=["S.>"])
+        remote = f'url: "nats://127.0.0.1:{hub.port("leafnode connections")}", outbox {{ subjects: ["S.>"] }}'
+        with rig(*sys.argv[1:3], "domain: edge", f"leafnodes {{ remotes: [{{ {remote} }}] }}") as it:
+            it.client.run(("S.first", "x"))
+            await_stream(at_hub, "S", messages=1)
+            count_syncs(it, WRITES["publish"], finish=lambda: await_stream(at_hub, "S", messages=COUNT + 1))
+
+
+def bans_share_fsyncs():
+    users = ", ".join(f"{{user: user{n}, password: p}}" for n in range(COUNT + 1))
+    config = f"authorization {{ users: [{users}] }}, moderators: [user{COUNT}], no_auth_user: user{COUNT}"
+    with rig(*sys.argv[1:3], more=config) as it:
+        count_syncs(it, lambda n: ("$PIPIT.BAN", json.dumps({"identity": f"user{n}", "duration": "1h"})))
+
+
+def history_presence_and_ordered_deliveries_need_no_fsync():
+    with rig(*sys.argv[1:3], more='history: [S], presence: ["room.*"]') as it:
+        it.stream("S")
+        it.client.run(create("keyed", metadata={"pipit.parallel_keys": "2"}), create("single", max_ack_pending=1))
+        it.client.run(*[("S.key", "x")] * 3)
+        with it.held():
+            for name in ("keyed", "single"):
+                it.client.start(request(f"CONSUMER.MSG.NEXT.S.{name}", batch=3))
+                for _ in range(3):
+                    it.client.publish(it.client.next().reply, "+ACK")
+            it.client.subscribe("$PIPIT.LAST.1.S.key")
+            equal(it.client.next().data, b"x")
+            it.client.subscribe("$PIPIT.PRESENCE.room.a", sid=3)
+            check(it.client.next().data)
+
+
+def monitoring_shares_fsyncs():
+    with rig(*sys.argv[1:3]) as it, ThreadPoolExecutor(4) as pool:
+        prepare(it)
+        before = it.disk.syncs()
+        with it.disk.holding():
+            it.other.start(("S.held", "x"))
+            pages = pool.map(it.server.get, ["/jsz?consumers=1", "/metrics"] * MAX_SYNCS)
+        equal({page[0] for page in pages}, {200})
+        check(it.disk.syncs() - before <= MAX_SYNCS)
+
+
+def async_publishes_and_the_server_itself_need_few_fsyncs():
+    with rig(*sys.argv[1:3]) as it:
+        def expect(most, name, action):
+            before = it.disk.syncs()
+            action()
+            syncs = it.disk.syncs() - before
+            print(f"# {name}: {syncs} fsyncs")
+            check(syncs <= most, name, syncs)
+
+        def reload():
+            it.server.send(signal.SIGHUP)
+            it.server.wait_log("Reloaded server configuration")
+
+        def start():
+            it.server.launch()
+            it.server.ready()
+
+        names = [f"S{n}" for n in range(COUNT)]
+        expect(COUNT + MAX_SYNCS, "stream creation", lambda: [it.stream(name) for name in names])
+        it.stream("A", persist_mode="async")
+        expect(MAX_SYNCS, "async publishes", lambda: [it.client.run(("A.a", "x")) for _ in names])
+        expect(MAX_SYNCS, "reload", reload)
+        expect(COUNT // 2, "stop", it.server.stop)
+        expect(COUNT // 2, "start", start)
+        deletions = [request(f"STREAM.DELETE.{name}") for name in names]
+        expect(COUNT + MAX_SYNCS, "stream deletion", lambda: it.connect().run(*deletions))
+
+
 def a_steady_writer_starves_no_request():
     with rig(*sys.argv[1:3]) as it:
         prepare(it, retention="interest")
@@ -148,4 +232,6 @@ tap([(f"{name}, busy", partial(shares, name, operation, "S")) for name, operatio
                              ("filter update", lambda n: create(f"c{n}", filter_subject="S.none")))] +
     [(case.__name__.replace("_", " "), case) for case in (
         reads_of_an_idle_stream_need_no_fsync, confirmed_acks_share_fsyncs, dead_letters_share_fsyncs,
-        a_mirror_shares_fsyncs, a_steady_writer_starves_no_request)])
+        a_mirror_shares_fsyncs, a_source_shares_fsyncs, an_outbox_shares_fsyncs, bans_share_fsyncs,
+        history_presence_and_ordered_deliveries_need_no_fsync, monitoring_shares_fsyncs,
+        async_publishes_and_the_server_itself_need_few_fsyncs, a_steady_writer_starves_no_request)])
