@@ -229,6 +229,7 @@ void MessageFeed::found(FoundMessages found) {
   }
   next_ = found.next;
   for (const MessageRef& message : ahead_) pending_ += message->seq > counted_ ? 1 : 0;
+  counted_ = std::max(counted_, next_ - 1);
   if (found.at_end && next_ > counted_ && !found.confirms_end) pending_ = ahead_.size();
 }
 
