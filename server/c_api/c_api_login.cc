@@ -1,4 +1,4 @@
-// Logins that a C program decides: thin over pipit/login.h.
+// The C wrappers for pipit/login.h.
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,7 +13,7 @@ struct pipit_answer {
 namespace pipit::c {
 namespace {
 
-// False: some text has a length and no bytes.
+// Returns false if a string has a length but null data.
 bool copy(const pipit_subjects& given, std::vector<std::string>& out) {
   if (given.patterns == nullptr) return given.count == 0;
   for (size_t i = 0; i < given.count; ++i) {

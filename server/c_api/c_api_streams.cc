@@ -58,7 +58,7 @@ const char* read_config(const pipit_stream_config& from, StreamConfig& config) {
   config.compress = from.compress != 0;
   config.allow_direct = from.allow_direct != 0;
   config.allow_msg_ttl = from.allow_msg_ttl != 0;
-  // The last of two members with one name counts.
+  // If two JSON members have the same name, the last one wins.
   if (from.more.len > 0 && !config.more.empty()) config.more += ',';
   config.more += view(from.more);
   return nullptr;
@@ -464,7 +464,7 @@ int pipit_stream_update_then(pipit_client* client, const pipit_stream_config* co
   const JetStream::OnStream report = reporting_one<StreamInfo>(on_done, context);
   const auto update = [streams, given = *config, texts, report](Result<StreamInfo> now) mutable {
     if (!now.ok()) return report(std::move(now));
-    // The texts of the program are gone by now.
+    // The caller's strings are no longer valid, so this uses the copies.
     std::vector<pipit_str> subjects;
     subjects.reserve(texts.subjects.size());
     for (const std::string& subject : texts.subjects) subjects.push_back(str(subject));

@@ -23,7 +23,7 @@ void CallQueue::move_budget(uint64_t from, uint64_t to) {
       std::memory_order_relaxed);
 }
 
-// A single call larger than the limit passes alone.
+// An empty queue accepts a call of any size.
 bool CallQueue::fits(uint64_t waiting, size_t size, size_t beyond) const {
   if (waiting == 0) return true;
   if (waiting + size > limits_.max_pending + beyond) return false;
@@ -33,7 +33,8 @@ bool CallQueue::fits(uint64_t waiting, size_t size, size_t beyond) const {
              budget_->most + static_cast<int64_t>(beyond);
 }
 
-// Each read of taken_bytes_ takes its cache line from the reactor, so an earlier value serves for as long as it suffices.
+// Reading taken_bytes_ pulls its cache line away from the reactor, so this uses a cached value
+// until the queue looks full.
 bool CallQueue::can_add(size_t size, size_t beyond) {
   const uint64_t sent = sent_bytes_.load(std::memory_order_relaxed);
   if (fits(sent - taken_seen_, size, beyond)) return true;
@@ -61,8 +62,8 @@ void CallQueue::push(Command&& command) {
 CallQueue::Put CallQueue::put(const Outgoing& out, std::unique_ptr<Command::Other>& other,
                               size_t beyond) {
   const size_t size = own_size(other.get()) + out.subject.size() + out.reply.size() + out.size();
-  // A small payload is copied and given back at once: by the program's own function, which must not be
-  // called under the mutex.
+  // A small payload is copied and released at once. Releasing calls the program, so it must happen
+  // outside the mutex.
   const bool copied = out.owned != nullptr && out.bytes.size() <= kInlinePayloadMax;
   Outgoing taken = out;
   if (copied) taken.owned = nullptr;
@@ -118,7 +119,8 @@ void CallQueue::pop() {
   Queue* const queue = queue_.load(std::memory_order_relaxed);
   Command* const oldest = queue == nullptr ? nullptr : queue->front();
   PIPIT_ASSERT(oldest != nullptr);
-  // Both are destroyed once the queue is whole again: a callback, or the release of a payload, may use this client.
+  // These are destroyed only once the queue is consistent again, because a callback's destructor or
+  // a payload's release may use this client.
   std::unique_ptr<Command::Other> other;
   net::SlabRef slab;
   if (oldest->other != nullptr) other = std::move(oldest->other);

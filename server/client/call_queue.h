@@ -35,24 +35,27 @@
 
 namespace pipit {
 
-// One subscription, as its Subscription and its reactor see it. It does not own the link: one that
-// a stopped server did not get to lies in the link's queue for good.
+// The state that a Subscription shares with its reactor. It must not own the link: after a server
+// has stopped, an unprocessed subscription stays in the link's queue, which would form a cycle.
 struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   // Settings that only Pipit's own subscriptions use.
   struct Own {
-    // Called at home when the subscription is removed, unless its client is closed. May be null.
+    // Called on the home thread when the subscription is removed, unless its client is closed. May
+    // be null.
     std::function<void()> on_removed;
     // When the subscription ends, messages that have not reached the callback are returned to their consumer.
     bool gives_back = false;
     bool takes_replies = false;  // of the client's requests
-    // Not null: the subscription asks for its messages, unless it is `paused`. Call this, at home, when
-    // it no longer is.
+    // Set for subscriptions that pull their messages. Call it on the home thread after clearing
+    // `paused`.
     std::function<void()> on_resumed = nullptr;
-    // Called like its callback, after the connection on which it had subscribed was replaced. May be null.
+    // Called after a reconnect, as a callback of the subscription. May be null.
     std::function<void()> on_reconnected = nullptr;
-    // Called like its callback, when a server over a socket has denied any publish of the client. May be null.
+    // Socket clients only: called as a callback of the subscription when the server denies any
+    // publish. May be null.
     std::function<void(std::string_view subject)> on_refused = nullptr;
-    // It is a part of one call, such as a fetch or a listing. Its callback is then no handler of the program.
+    // The subscription serves one call, such as a fetch or a listing, so its callback is not a
+    // message handler of the program.
     bool of_call = false;
     // Called by Subscription::close(), on its thread, once the callback has returned. May be null. False: it could not wait for
     // something, and the next close() or the destructor calls it again.
@@ -79,17 +82,17 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   // Its callback may retain messages for a long time, so they must not pin receive buffers.
   std::atomic<bool> retains{false};
   std::atomic<std::thread::id> reader{std::thread::id()};  // of the latest SyncSubscription::next()
-  bool is_remnant = false;    // it stands for a closed one, and only keeps Own::on_closed
+  bool is_remnant = false;    // replaces a closed subscription, to keep its Own::on_closed
   bool drain_asked = false;   // under the link's mutex
   bool of_handler = false;    // as in RequestOrder; set before the reactor gets it
   bool has_priority = false;  // see PriorityScope; likewise, but the reactor may clear it
 
-  // The reactor's:
-  std::shared_ptr<SubscriptionState> self;  // while it needs this
-  uint32_t slot = 0, generation = 0;        // in the process
-  uint64_t sid = 0;                         // over a socket
-  uint32_t waiting = 0;                     // entries of the inbox
-  uint64_t called = 0;                      // times
+  // Only the reactor uses the members below.
+  std::shared_ptr<SubscriptionState> self;  // keeps the state alive for the reactor
+  uint32_t slot = 0, generation = 0;        // in-process clients only
+  uint64_t sid = 0;                         // socket clients only
+  uint32_t waiting = 0;                     // messages in the inboxes
+  uint64_t called = 0;                      // calls of the callback so far
   uint64_t drain_number = 0;  // of the RequestOrder that waits for the end of drain(); 0: none
   bool live = false;          // it has a record in the table
   bool paused = false;
@@ -98,23 +101,25 @@ struct SubscriptionState : std::enable_shared_from_this<SubscriptionState> {
   std::function<void()> on_gone;  // like Own::on_removed, for a reader of the subscription
 };
 
-// A call that calls back once, at home: with its reply or an error, or when its time is over.
+// A pending asynchronous call. Its callback runs once, on the home thread, with a reply, an error
+// or a timeout.
 struct RequestOrder {
-  // All but a request end with an Error. Errc::ok means success.
+  // Timers, flushes and drains always complete with an Error, in which Errc::ok means success.
   enum class Kind : uint8_t { request, timer, flush, drain };
 
   Kind kind = Kind::request;
   uint64_t number = 0;
   std::chrono::milliseconds timeout{};
   HeldCallback<Client::OnReply> on_reply = {};
-  // Set: it counts as a callback of that subscription, so it is not called after that was closed.
+  // If set, the callback belongs to this subscription, and does not run after the subscription is
+  // closed.
   std::optional<std::weak_ptr<SubscriptionState>> timer_of = {};
   bool to_api = false;                                   // it passes the ApiWindow
   std::shared_ptr<Cancellation> cancellation = nullptr;  // see make_cancellable()
   std::string subject =
       {};  // of a request: for its errors, and to find it when a server refuses that subject
   bool of_handler = false;         // it was begun while ClientLink::in_handler was set
-  bool in_priority_scope = false;  // when it was begun
+  bool in_priority_scope = false;  // it was begun inside an active PriorityScope
 
   // [reactor] See PriorityScope.
   bool has_priority() const {
@@ -140,8 +145,8 @@ struct Command {
     uint64_t published_before = 0;  // over a socket: RemoteState::published() at the call
   };
   proto::Message message;  // of a publish or request
-  net::SlabRef slab;       // set: `message` lies there; else where the last texts did
-  bool texts = false;      // `slab` is where texts lie from now on
+  net::SlabRef slab;       // holds `message`; null: the current shared slab does
+  bool texts = false;      // `slab` becomes the current shared slab
   uint64_t size = 0;       // of memory held
   std::unique_ptr<Other> other;
 };
@@ -172,7 +177,7 @@ class CallQueue {
   uint64_t taken_bytes() const { return taken_bytes_.load(std::memory_order_acquire); }
   // [any thread] Bytes in the queue.
   uint64_t bytes() const {
-    const uint64_t taken = taken_bytes();  // first: what was taken was sent before
+    const uint64_t taken = taken_bytes();  // read first, so that it cannot exceed sent_bytes_
     return sent_bytes_.load(std::memory_order_relaxed) - taken;
   }
 
@@ -208,14 +213,14 @@ class CallQueue {
   const std::shared_ptr<CallBudget> budget_;
   std::atomic<Queue*> queue_{nullptr};  // made when first needed
 
-  alignas(net::kCacheLine) std::mutex mutex_;  // I1, of what follows
+  alignas(net::kCacheLine) std::mutex mutex_;  // guards the members below: see I1
   ComposeArea area_;
   const std::byte* shown_ = nullptr;  // the area's slab that the reactor knows
   bool sealed_ = false;
   std::atomic<uint64_t> sent_bytes_{0};  // changed under mutex_
   uint64_t taken_seen_ = 0;              // an earlier taken_bytes_
 
-  // The reactor's.
+  // Only the reactor uses the members below.
   alignas(net::kCacheLine) net::SlabRef texts_;
   uint64_t done_bytes_ = 0;
   std::atomic<uint64_t> taken_bytes_{0};  // done_bytes_, for other threads

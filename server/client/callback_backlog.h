@@ -1,5 +1,5 @@
-// CallbackBacklog: decides when the publishers of a client in the process wait for its callbacks, and when they stop waiting
-// because the client is a slow consumer.
+// CallbackBacklog decides when publishers wait for the callbacks of an in-process client, and when
+// they stop waiting because the client is a slow consumer.
 //
 // A reactor can read far more messages in a turn than the turn runs callbacks, which is no fault of the client. So an inbox above
 // the limit is *full*: it takes each message, the publisher pauses, and callbacks run until there is room again.
@@ -26,14 +26,15 @@ class CallbackBacklog {
   // The allowance of a callback.
   static constexpr int64_t kNsPerMessage = 50'000, kNsPerByte = 4;
   static constexpr int64_t kPatienceNs = 250'000'000;
-  // The most that one callback counts, because the system may have stopped the thread meanwhile.
+  // Caps the time charged for one callback, because the operating system may have preempted the
+  // thread.
   static constexpr int64_t kLongestCallbackNs = 50'000'000;
   static constexpr size_t kCallbacksPerRound = 1536;
 
   // SIZE_MAX: publishers never wait.
   void set_limit(size_t limit) { limit_ = limit; }
   size_t limit() const { return limit_; }
-  // Call this for a message with which `pending` bytes wait. True: its publisher has to pause.
+  // Call this for each message; `pending` includes it. Returns true if its publisher must pause.
   bool fills(size_t pending) {
     if (pending <= limit_) [[likely]]
       return round_left_ > 0;
@@ -87,7 +88,8 @@ class CallbackBacklog {
   // A turn may empty a small inbox however slow the callbacks are. So a slow client has caught up only when its inbox is empty
   // for the second time, and has stayed within the limit in between.
   enum class State : uint8_t { clear, full, slow, recovering };
-  // More would make turns long, and less would wake the publishers too often.
+  // The space to free before publishers resume. More would make turns long, and less would wake the
+  // publishers too often.
   static constexpr size_t kRoom = size_t{1} << 20U;
 
   size_t limit_ = SIZE_MAX;

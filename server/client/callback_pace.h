@@ -15,7 +15,7 @@ class CallbackPace {
   static constexpr int64_t kShortestNs = 1'000'000, kLongestNs = 1'000'000'000;
   static constexpr int64_t kFactor = 19;  // so the callbacks get 95 % of the reactor's time
 
-  // Of one client.
+  // One client's remaining time in a turn.
   struct Share {
     uint64_t turn = 0;
     int64_t left_ns = kShortestNs;

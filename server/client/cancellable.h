@@ -1,5 +1,5 @@
-// What a call of a client does to be stopped by the Cancellation::current() under which it begins. Without one, these
-// functions do nothing. Any thread.
+// Hooks that let Cancellation::current() stop the client call that this thread is starting. They do
+// nothing if there is no current cancellation. Any thread.
 #pragma once
 #include <functional>
 #include <memory>
@@ -16,7 +16,8 @@ struct SubscriptionState;
 
 // `stop` runs on the thread that cancels, before the call is reported as cancelled. It must not own the call.
 void on_cancel(std::function<void()> stop);
-// The same on the client's home, and so perhaps later. It is not called if the client's queue is full.
+// Like on_cancel(), but `stop` runs on the client's home thread, possibly later. It does not run if
+// the client's queue is full.
 void on_cancel_at_home(ClientLink& link, std::function<void()> stop);
 // Closes the subscription before the call is reported as cancelled.
 void close_on_cancel(ClientLink& link, const std::shared_ptr<SubscriptionState>& subscription);

@@ -11,7 +11,8 @@
 namespace pipit {
 namespace {
 
-// Counting the calls instead would cost each request something.
+// A drain polls at this interval. Counting pending calls instead would add overhead to every
+// request.
 constexpr std::chrono::milliseconds kDrainLook{2};
 
 // A call needs its subscription to finish. But a fetch that no handler waits for must take no further messages.

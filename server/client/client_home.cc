@@ -9,7 +9,7 @@
 namespace pipit {
 namespace {
 
-// At most what the message adds to Inbox::bytes().
+// A lower bound for what the message adds to Inbox::bytes().
 size_t size_of_entry(size_t body_size) { return sizeof(Inbox::Entry) + body_size; }
 
 }  // namespace
@@ -41,7 +41,7 @@ void ClientHome::run_callback(Inbox::Entry& entry) {
     if (state.own.gives_back) give_back(entry.reply);
   };
   if (state.closed.load(std::memory_order_relaxed)) return drop();
-  // What was delivered before close_after() may be more than that leaves.
+  // More messages than close_after() allows may have been queued before it was called.
   const uint64_t max = state.max.load(std::memory_order_relaxed);
   if (max > 0 && state.called >= max) return;
   if (running_ != &state) {
@@ -92,7 +92,7 @@ void ClientHome::drop_inbox() {
     }
 }
 
-// After an entry of it left the inbox.
+// Called after one of the subscription's messages has left an inbox.
 void ClientHome::done_with(SubscriptionState& state) {
   if (--state.waiting > 0) return;
   state.is_dropping = false;
@@ -180,7 +180,7 @@ void ClientHome::call_soon(const std::function<void()>& call, SubscriptionState*
 
 void ClientHome::has_ended(SubscriptionState& state) {
   state.live = false;
-  if (&state == replies_) replies_ = nullptr;  // the user has no right to it
+  if (&state == replies_) replies_ = nullptr;  // the user lacks permission for it
   link_->uncount(state);
   call_soon(state.own.on_removed);
   if (state.drain_number == 0) call_soon(state.on_gone);

@@ -1,7 +1,7 @@
 // ClientHome: the side of a Client that runs on its home thread, below the ClientLink.
 //
-// It has what is the same for all clients: messages collect in an Inbox and go to their callbacks, requests and timers
-// wait for their end, and subscriptions drain. A derived class leads to the server: InprocClient on a reactor of this
+// It implements what both kinds of client share: message inboxes, callbacks, pending requests,
+// timers and drains. A derived class connects it to the server: InprocClient on a reactor of this
 // process, RemoteClient over a socket. Home thread only.
 //
 // Messages for priority work (see PriorityScope) wait in a second inbox. Within one batch of callbacks, both inboxes run in the order
@@ -33,22 +33,22 @@ class ClientHome {
   // Calls of the Client on this thread. The link has checked them.
   virtual Result<void> publish(const Outgoing& out, const char* where) = 0;
   virtual void subscribe(const std::shared_ptr<SubscriptionState>& state) = 0;
-  // The subscription was closed, drains, or has another max.
+  // Applies a close(), drain() or close_after() of the subscription.
   virtual void change(SubscriptionState& state) = 0;
   virtual std::vector<std::shared_ptr<SubscriptionState>> live_subscriptions() const = 0;
   Result<void> request(const Outgoing& out, RequestOrder order, const char* where);
   void call_later(RequestOrder order);
-  // Destroys the order `number` without calling back.
+  // Destroys the pending call `number` without running its callback.
   void forget(uint64_t number);
   // Follow it by change().
   void begin_drain(SubscriptionState& state, RequestOrder order);
   virtual Result<void> flush_at_home(const char* where) = 0;
   virtual void close_at_home() = 0;
-  // Whether the program may make a call now. After check_call() a turn follows.
+  // Whether the program may make a call now. check_call() also schedules a turn.
   virtual Result<void> check_call(const char* /*where*/) { return {}; }
   virtual bool may_call() const { return true; }
-  // Whether an order is open that a handler has begun, other than the timer of a subscription.
-  // The drain of a subscription counts, too: the jobs of a worker may still run.
+  // Whether a call that a message handler started is still pending. Subscription timers do not
+  // count. Subscription drains do, because a worker's jobs may still be running.
   bool has_calls_of_handlers() const;
   bool has_queued_callbacks() const { return !inbox_.empty(); }
   // Reports an error that no call or callback of the program gets: to `on_error`, to status(), and to the log of
@@ -63,14 +63,15 @@ class ClientHome {
   // `timers` and `chunks` outlive it.
   ClientHome(std::shared_ptr<ClientLink> link, net::TimerHeap& timers, ChunkPool& chunks);
 
-  // Publish a message that was accepted before, so they cannot refuse.
+  // These two publish a message that was already accepted, so they cannot fail.
   virtual void send_copy(const Outgoing& out) = 0;
   virtual void send_command(Command& command) = 0;
-  // Begins a flush(), which ends by finish_fence(). `done`: for a thread that waits; null: the order `number` calls back.
+  // Starts a flush(), which finish_fence() completes. `done` receives the result for a blocked
+  // thread; if it is null, the pending call `number` does.
   virtual void add_fence(std::shared_ptr<FenceEnd> done, uint64_t number) = 0;
   // Returns the message with this reply subject, which no callback has received, to its consumer.
   virtual void give_back(std::string_view reply) = 0;
-  // Asks for a turn of this client, if not every turn is one.
+  // Schedules a turn for this client. A socket client runs in every turn anyway.
   virtual void make_due() {}
   virtual void before_callbacks() {}
   // Called when the order `number` is due to call back. The home calls complete(), now or in a later turn.
@@ -90,7 +91,7 @@ class ClientHome {
   }
   void push(ClientInbox& inbox, SubscriptionState& state, const proto::Message& message,
             bool with_headers, const net::SlabRef& slab);
-  // Follow it by pop(), and the last one in a row by end_callbacks().
+  // Call pop() after each callback, and end_callbacks() after the last one of a batch.
   void run_callback(Inbox::Entry& entry);
   // Runs priority messages until `through` have left their inbox. Follow it by end_callbacks().
   void run_priority(uint64_t through);
@@ -109,7 +110,7 @@ class ClientHome {
   void retire(SubscriptionState& state);
   // Counts a message for which the inbox had no room.
   void count_dropped_for(const SubscriptionState& state);
-  // Takes back one of SubscriptionState::waiting. It may destroy `state`.
+  // Decrements SubscriptionState::waiting. It may destroy `state`.
   void done_with(SubscriptionState& state);
   // Ends a subscription that drains, after its callback has run for all messages that had arrived.
   void drained(SubscriptionState& state);
@@ -121,7 +122,8 @@ class ClientHome {
   bool is_pending(uint64_t number) const { return requests_.contains(number); }
   // The reply with this subject had no room, so its request fails.
   void drop_reply(std::string_view subject);
-  // End orders between messages, where callbacks may run. `text` is a literal.
+  // These two complete pending calls later, between messages, where callbacks may run. `text` must
+  // be a string literal.
   void settle(uint64_t number, Errc code, const char* text);
   void settle_requests(const std::function<bool(const RequestOrder&)>& is_meant, Errc code,
                        const char* text);
@@ -143,7 +145,7 @@ class ClientHome {
   // Whether a retained message may keep the buffer of `entry`, instead of being copied.
   bool may_pin(const Inbox::Entry& entry) const;
   void send_request(Command& command);
-  // False: too many subscriptions for one more, on the replies.
+  // Registers a request. Returns false if the client cannot subscribe to its replies.
   bool expect_reply(RequestOrder order);
   uint64_t number_of(std::string_view reply_subject) const;
   void on_reply(const MessageView& message);
@@ -153,8 +155,8 @@ class ClientHome {
   ChunkPool& chunks_;
   std::deque<uint64_t> priority_positions_;  // inbox_.pushed() when each priority message arrived
   std::unordered_map<uint64_t, std::unique_ptr<Request>> requests_;
-  const SubscriptionState* replies_ = nullptr;  // to the inbox of requests; null: there is none
-  const void* running_ = nullptr;               // whose callback; as the link knows it
+  const SubscriptionState* replies_ = nullptr;  // the reply subscription, or null
+  const void* running_ = nullptr;  // the latest value passed to ClientLink::set_running()
 };
 
 }  // namespace pipit

@@ -99,8 +99,8 @@ bool ClientLink::room_by(Clock::time_point deadline, const std::function<bool()>
   return room;
 }
 
-// Before start() nothing makes room. A callback, or a thread that turns a reactor, would hold up
-// everything else there, and two of them might wait for each other.
+// Before start(), nothing empties the queue. Waiting in a callback or on a reactor's thread would
+// block that reactor, and two reactors could deadlock.
 bool ClientLink::may_wait_for_room() const {
   return doorbell_->begun() && !CallbackScope::here() && !ReactorThread::here();
 }

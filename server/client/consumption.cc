@@ -18,10 +18,10 @@ namespace {
 constexpr std::chrono::nanoseconds kExpires = std::chrono::seconds(30);
 constexpr std::chrono::milliseconds kRetry{100};
 constexpr size_t kWindowMost = 100'000;
-// Nobody delivers again what an ordered consumer has lost. A heartbeat tells of a loss that no later
-// message shows.
+// An ordered consumer does not redeliver. Heartbeats reveal a loss when no later message shows the
+// gap.
 constexpr std::chrono::nanoseconds kHeartbeat = std::chrono::seconds(5);
-// So many pauses of kGrace in a row are longer than the one between two heartbeats.
+// This many intervals of kGrace exceed the heartbeat interval.
 constexpr int kSilentLooks = 4;
 
 int64_t number_in(std::string_view text) {
@@ -39,8 +39,8 @@ int64_t pull_window(const ClientLimits& limits) {
   return std::clamp(room / kShare / largest, kLeast, kMost);
 }
 
-// A request ends silently when its last message fills it exactly. Messages of
-// one size never do that to a prime.
+// The server sends no status if a request's last message uses up max_bytes exactly. A prime limit
+// prevents that for messages of equal size.
 int64_t pull_bytes(const ClientLimits& limits) {
   constexpr size_t kShare = 8;
   constexpr int64_t kPrimes[] = {8'388'593, 4'194'301, 2'097'143, 1'048'573, 524'287,
@@ -52,7 +52,7 @@ int64_t pull_bytes(const ClientLimits& limits) {
   return kPrimes[std::size(kPrimes) - 1];
 }
 
-// Each takes about this much memory in the inbox besides its text.
+// kOverheadBytes estimates the inbox memory of a message beyond its text.
 int64_t small_messages_window(const ClientLimits& limits) {
   constexpr int64_t kOverheadBytes = 128, kLeast = 256;
   return std::max(pull_bytes(limits) / kOverheadBytes, kLeast);
@@ -102,7 +102,8 @@ Consumption::Consumption(ClientLink& link, Order order, std::chrono::millisecond
 Result<void> Consumption::check_order(const Order& order, const char* where) {
   if (!order.on_message) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   PIPIT_TRY(order.api.check(where));
-  // Later requests are made at home, where no call could return that they are denied.
+  // Checks permissions now, because later requests run on the home thread and cannot return an
+  // error to the caller.
   if (order.ordered) return check_right_to_create(order, where);
   return check_right(order.api, js::api::pull(order.stream, order.consumer, {}), where);
 }
@@ -131,7 +132,7 @@ Result<Subscription> Consumption::begin(const std::shared_ptr<ClientLink>& link,
     error.where = where;
     return error;
   }
-  // The timer below is the first that reads it, and nothing comes before that.
+  // This needs no lock: the home thread first reads it in the timer that starts below.
   made->subscription_ = subscribed.value();
   if (made->order_.on_subscribed) made->order_.on_subscribed(subscribed.value());
   Subscription subscription(link, subscribed.value());
@@ -156,7 +157,7 @@ Result<Subscription> Consumption::begin_and_wait(const std::shared_ptr<ClientLin
     std::optional<Result<void>> result;
   };
   const auto start = std::make_shared<Start>();
-  // The link runs the callback, so it is there.
+  // The raw pointer is safe, because the link itself runs this callback.
   order.on_start = [waits = link.get(), start](const Result<void>& result) {
     bool awaited = false;
     waits->tell([&] {
@@ -245,7 +246,7 @@ void Consumption::destroy_callbacks() {
 void Consumption::call_later(std::chrono::milliseconds delay, bool again) {
   const auto subscription = subscription_.lock();
   if (subscription == nullptr) return;
-  // While the subscription is there, so is this. An error: the client is closed.
+  // The subscription keeps `this` alive. The call fails only if the client is closed.
   (void)link_.call_later(
       subscription, delay,
       [this, again](const Result<MessageView>& over) {
@@ -285,7 +286,7 @@ void Consumption::recover() {
   go_on();
 }
 
-// Over a socket only the server knows the rights of the user.
+// A socket client learns of a missing permission only when the server rejects a publish.
 void Consumption::refused(std::string_view subject) {
   if (ended_ || !looked_) return;
   if (order_.ordered) return refused_ordered(subject);
@@ -305,8 +306,8 @@ void Consumption::give_up_requests() {
   if (began_ && std::exchange(is_push_chosen_, false)) pushes_ = false;
 }
 
-// Answers get lost: the last of a request that ran out exactly with a message has no status, and
-// while a reactor is congested a request may not get out.
+// Periodically recovers from lost responses. A request that its last message fills exactly ends
+// without a status, and a congested reactor may not send a request.
 void Consumption::look_after() {
   const bool first = !std::exchange(looked_, true);
   check_subscription();
@@ -318,7 +319,7 @@ void Consumption::look_after() {
     find_stream();
   } else if (link_.is_connected()) {
     if (is_distant) check_silence();
-    // On a slow line the messages of a request may arrive long after its end.
+    // On a slow link, a request's messages may arrive long after it has expired.
     const bool unanswered = (!is_distant || silent_looks_ >= kSilentLooks) && !puller_.is_due() &&
                             std::chrono::steady_clock::now() - asked_at_ > expires + kGrace / 2;
     if (unanswered) puller_.forget();
@@ -331,7 +332,8 @@ void Consumption::look_after() {
              true);
 }
 
-// A large message on a slow line is silence, too. The answer to this request would arrive after it.
+// A large message on a slow link also looks like silence. The response to this probe arrives after
+// such a message, which tells the two apart.
 void Consumption::check_silence() {
   silent_looks_ = puller_.is_due() && !pushes_ ? 0 : silent_looks_ + 1;
   if (is_silent())
@@ -379,7 +381,8 @@ void Consumption::not_sent(const Error& error) {
   call_later(kRetry, false);
 }
 
-// Nothing waits for acknowledgements of an ordered consumer, so from a distant one a backlog is limited only by its bytes.
+// An ordered consumer has no acknowledgements to wait for, so requests for a remote backlog are
+// limited only by bytes.
 int64_t Consumption::window() const {
   if (!order_.ordered || !order_.api.is_distant()) return limits_.batch;
   const int64_t most = small_messages_window(link_.limits());
@@ -443,7 +446,8 @@ void Consumption::receive(const MessageView& message) {
   puller_.on_message();
   called_ = 1;
   ask_for_more();
-  // Only now, so that a feed which pauses at this message does not ask for all that is behind it.
+  // Set after ask_for_more(), so that a feed that pauses at this message does not request the whole
+  // backlog.
   backlog_ = backlog;
   order_.on_message(message);
   called_ = 0;
@@ -462,7 +466,7 @@ bool Consumption::is_paused() const {
   return subscription != nullptr && subscription->paused;
 }
 
-// By the callback that runs just now, perhaps.
+// The running callback may have closed the subscription.
 bool Consumption::is_closed() const {
   const auto subscription = subscription_.lock();
   return subscription == nullptr || subscription->closed.load(std::memory_order_relaxed) ||

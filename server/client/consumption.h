@@ -1,8 +1,8 @@
 // Consumption: a subscription that asks a consumer for messages as long as it lives.
 //
-// Everything of it happens in callbacks of that subscription, or of its timers, which count as such:
-// at home, and never after the subscription was closed. Answers, statuses and messages all come to
-// its inbox. Two requests are open at a time, of so many bytes that both find room in the client's
+// All its work runs in callbacks and timers of that subscription: on the home thread, and never
+// after the subscription is closed. API responses, status messages and deliveries all arrive at its
+// inbox subject. Two pull requests are open at a time, sized so that both fit into the client's
 // queue.
 //
 // An ordered consumption first reads the existing messages. Meanwhile it has one request open at a time, with
@@ -34,7 +34,7 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   // The state of an ordered consumer when it was created.
   struct Beginning {
     uint64_t pending = 0;   // messages that it will deliver
-    uint64_t last_seq = 0;  // of the stream, just before; 0: the user has no right to request it
+    uint64_t last_seq = 0;  // of the stream, just before; 0: stream info is not permitted
   };
   struct Order {
     JsApi api;
@@ -49,14 +49,15 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
     // Called inside begin(), before any other callback.
     std::function<void(const std::shared_ptr<SubscriptionState>&)> on_subscribed = nullptr;
     std::function<void(const ConsumerConfig&)> on_described =
-        nullptr;                                // at times, if the user has the right
+        nullptr;                                // called when consumer info arrives
     std::function<bool()> on_closed = nullptr;  // as in SubscriptionState::Own
     bool of_call = false;                       // as in SubscriptionState::Own
     // Which messages an ordered consumer delivers. If the consumer is lost or a message is missing, another consumer
     // is created, which begins after the last message. The members below are only for ordered consumers.
     // DeliverFrom::now includes all that is stored after the call of begin() has returned, or has called back.
     std::optional<ConsumerConfig> ordered = {};
-    // Called when another consumer is to go on by sequence, whatever `ordered` delivers.
+    // Called when a replacement consumer resumes by sequence, regardless of the deliver policy in
+    // `ordered`.
     std::function<void()> on_resume = nullptr;
     std::function<void(const Beginning&)> on_begin = nullptr;  // called once
     // Called after each message, unless its callback has closed the subscription.
@@ -82,10 +83,10 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
 
  private:
   static constexpr const char* kCall = "JetStream::consume";
-  // An answer that has not come by then does not come.
+  // A response that takes longer than this counts as lost.
   static constexpr std::chrono::milliseconds kGrace{2000};
   static constexpr int64_t kWindow = 256;
-  // End the token of an answer that describes the stream or the consumer, or that only shows that the server answers.
+  // Suffixes of reply subjects: for stream info, for consumer info, and for a liveness probe.
   static constexpr std::string_view kAboutStream = "s", kAboutConsumer = "c", kAboutSilence = "q";
 
   template <class T>
@@ -129,7 +130,8 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   void go_on();
   void look_after();
   Result<void> send(const js::api::Request& request, const std::string& about);
-  // Handles a request that could not be sent: tries again later, or ends if the user has no right to it.
+  // Handles a request that could not be sent: retries later, or ends the consumption if permission
+  // was denied.
   void not_sent(const Error& error);
 
   // ordered_consumer.cc
@@ -153,7 +155,8 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   // Changes between pulling and pushing, or ends with `error`.
   void delivery_denied(const Error& error);
   void delete_consumer(const std::string& name);
-  // Handles an error on the way to an ordered consumer: ends the consumption, unless look_after() is to try again.
+  // Handles a failure to create an ordered consumer: ends the consumption, unless look_after()
+  // should retry.
   void not_created(const Error& error);
   // The most messages in a request that has no max_bytes.
   int64_t batch_without_byte_limit() const;
@@ -180,15 +183,14 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   std::chrono::steady_clock::time_point awaited_until_;  // by the caller of begin()
   ConsumerConfig config_;                                // of the first ordered consumer
   int silent_looks_ = 0;   // calls of look_after() since a message or status has arrived
-  bool may_skip_ = false;  // so while `reading_`, requests are limited by their batch alone
+  bool may_skip_ = false;  // max_bytes could skip a message, so omit it while `reading_`
   uint64_t round_ = 0;  // rises when the open requests are given up; their answers are then ignored
-  uint64_t consumer_seq_ = 0;  // of the last message
-  uint64_t stream_seq_ = 0;    // up to which nothing is left to deliver
-  StoredTime stored_at_;       // of the latest message that the stream is known to have had
-  StoredTime stream_created_;  // distinguishes streams of the same name
-  std::string
-      stream_identity_;  // also a restored one, which keeps its time of creation; empty on nats-server
-  uint64_t last_seq_ = 0;               // Beginning::last_seq
+  uint64_t consumer_seq_ = 0;    // of the last message
+  uint64_t stream_seq_ = 0;      // up to which nothing is left to deliver
+  StoredTime stored_at_;         // of the latest message that the stream is known to have had
+  StoredTime stream_created_;    // distinguishes streams of the same name
+  std::string stream_identity_;  // also detects a restored stream; empty on nats-server
+  uint64_t last_seq_ = 0;        // Beginning::last_seq
   std::optional<Beginning> beginning_;  // that on_begin has not received yet
   bool looked_ = false;                 // look_after() was called
   bool began_ = false;                  // the server has shown that the consumer exists
@@ -196,8 +198,8 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   bool reading_;          // until on_read returns true
   uint64_t backlog_ = 0;  // messages that the ordered consumer has not delivered yet
 
-  std::string id_;              // begins the names of ordered consumers
-  uint64_t created_ = 0;        // requests for them
+  std::string id_;              // the name prefix of ordered consumers
+  uint64_t created_ = 0;        // the number of requests to create one
   std::string origin_;          // of the stream, if that is a mirror
   uint64_t first_pending_ = 0;  // of the consumer, when it was created
   bool stream_fits_ = false;    // the client has room for all messages of the stream at once
@@ -206,24 +208,23 @@ class Consumption : public std::enable_shared_from_this<Consumption> {
   bool is_named_ = true;  // the request for a consumer has a name and the filter in its subject
   std::optional<Error> withheld_;  // why the other form of that request has failed
   bool pushes_ = false;
-  bool is_push_chosen_ = false;  // not for lack of a right, and only for the existing messages
-  bool has_changed_delivery_ =
-      false;  // the other one of pulling and pushing was denied, or has failed
+  bool is_push_chosen_ = false;        // push was chosen for speed, only for the existing messages
+  bool has_changed_delivery_ = false;  // it has already switched between pull and push once
   std::shared_ptr<SubscriptionState> pushed_;  // to the subject of a push consumer
-  std::string flow_reply_;  // of a request of flow control that waits for its answer
+  std::string flow_reply_;  // the reply subject of an unanswered flow control request
 };
 
 // The pause before the next request to a consumer that has no leader.
 inline constexpr std::chrono::milliseconds kLeaderPause{500};
 
-// As many messages as a client has room for, however large each is.
+// The number of maximum-size messages that a client may request at once.
 int64_t pull_window(const ClientLimits& limits);
-// Bytes of one request, and the most messages in a request that has this limit.
+// The byte limit of one pull request, and the batch size for a request with that limit.
 int64_t pull_bytes(const ClientLimits& limits);
 int64_t small_messages_window(const ClientLimits& limits);
 // Whether a later request may succeed, although `status` has ended this one.
 bool is_interruption(const JsApi& api, const js::PullStatus& status);
-// Whether JetStream answers so while it elects a leader, or while a server is away.
+// Whether JetStream returns this error during a leader election, or while a server is offline.
 bool is_temporary(const Error& error);
 // The error of a status that ends a typed call.
 Error pull_error(const js::PullStatus& status, const char* where);

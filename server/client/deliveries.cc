@@ -1,4 +1,4 @@
-// The half of pipit/jetstream.h that is about what consumers deliver: fetching, acknowledging.
+// The calls of pipit/jetstream.h that fetch, consume and acknowledge messages.
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -40,11 +40,11 @@ bool takes_byte_limit(const ConsumerConfig& config) {
          config.more.find("\"max_bytes\"") == std::string::npos;
 }
 
-// One fetch(): asks in portions that the client surely has room for. After start() it runs at home, and its
-// timer keeps it alive.
+// One fetch(). It requests batches that are certain to fit into the client's queue. After start()
+// it runs on the home thread, and its timer keeps it alive.
 //
-// A portion has few messages, as each may be of the largest size. From a distant server it asks for a number of bytes instead,
-// once it knows that the consumer allows that: see takes_byte_limit().
+// Batches are small, because each message may have the maximum size. For a remote server it uses a
+// byte limit instead, once it knows that the consumer supports one: see takes_byte_limit().
 class Fetch : public std::enable_shared_from_this<Fetch> {
  public:
   // `patience`: how long it waits for a server that does not say when `timeout` is over.
@@ -75,7 +75,7 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
   void receive(const MessageView& message);
   void receive_status(const MessageView& message);
   void refused(std::string_view subject);
-  // For a request that the server has lost.
+  // Repeats a request that the server has lost.
   void ask_again();
   // The consumer has no leader just now, or does not exist.
   void await_consumer();
@@ -89,7 +89,8 @@ class Fetch : public std::enable_shared_from_this<Fetch> {
     return api_.subject(js::api::pull(stream_, consumer_, {})) + " max_bytes";
   }
   void learn_byte_limit();
-  // Calls back, the first time that it is called. `error` counts only if there is no message.
+  // Completes the fetch; later calls do nothing. `error` is reported only if no message has
+  // arrived.
   void end(std::optional<Error> error = {});
 
   const JsApi api_;
@@ -140,7 +141,7 @@ Result<void> Fetch::start(JetStream::OnMessages then) {
       kFetch, time_left());
   if (asked.ok() && most_ > window_ && api_.is_distant()) learn_byte_limit();
   if (asked.ok()) asked = ask();
-  // Such a server, or one beyond a leaf link, may not say that nobody takes the request.
+  // A server before 2.10, or one behind a leaf link, may not report "no responders".
   if (asked.ok() && (api_.is_before_2_10() || api_.has_domain()))
     (void)link_.start_timer(grace_timer_, answer_grace(patience_),
                             [weak = weak_from_this()](const Error&) {
@@ -229,7 +230,7 @@ Result<void> Fetch::ask(bool in_line) {
   const bool by_bytes = !in_line && missing > window_ && link_.hints.has(byte_limit_hint());
   const size_t portion = by_bytes ? to_size(small_messages_window(link_.limits())) : window_;
   const size_t count = in_line ? 1 : std::min(missing, portion);
-  // Once there are some it does not wait for more.
+  // Once it has a message, the fetch does not wait for more.
   const std::chrono::nanoseconds left = messages_.empty()
                                             ? deadline_ - std::chrono::steady_clock::now()
                                             : std::chrono::nanoseconds(0);
@@ -438,7 +439,7 @@ Result<void> JetStream::in_progress(const MessageView& message) noexcept {
 
 Result<void> JetStream::term(const MessageView& message, std::string_view reason) noexcept {
   std::string word = "+TERM";
-  // Such a server would ignore the whole answer.
+  // A server before 2.10 ignores a +TERM that has a reason.
   if (!reason.empty() && !JsApi(*this).is_before_2_10()) word.append(" ").append(reason);
   return answer_delivery(*link_, message, word, "JetStream::term");
 }

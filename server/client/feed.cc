@@ -16,9 +16,10 @@ namespace pipit {
 namespace {
 
 constexpr const char* kFeedNext = "next";
-// From here on a feed slows publishers down. The default limits leave room for all that may wait in the client by then.
+// Above this backlog a feed slows publishers down. The default limits leave room for the messages
+// already queued in the client.
 constexpr FeedLimits kFeedBacklog{.messages = 65536, .bytes = size_t{8} << 20};
-// A feed that nobody has read for so long slows nobody down.
+// A feed that has not been read for this long no longer slows publishers down.
 constexpr std::chrono::seconds kFeedIdle{1};
 
 void fail_reader(const FeedQueue::Reader& reader, Error error) {

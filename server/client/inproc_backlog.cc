@@ -1,5 +1,4 @@
-// How a client in the process makes its publishers wait for its callbacks, and waits for those of other clients: see
-// CallbackBacklog.
+// Backpressure between in-process clients and their publishers: see CallbackBacklog.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -41,7 +40,7 @@ void InprocClient::list_as_full() {
   if (!std::exchange(is_listed_as_full_, true)) InprocClients::of(reactor_).add_full(*this);
 }
 
-// It counts the bytes that have run, because the callbacks may fill the inbox again.
+// Progress is measured in processed bytes, because the callbacks may refill the inbox.
 void InprocClient::work_off_backlog() {
   const auto most = to_size(reactor_.settings().options.max_pending);
   const uint64_t until = backlog_.charged_bytes() + backlog_.excess(unasked_bytes());
@@ -116,12 +115,14 @@ size_t InprocClient::excess_of_awaited() const {
   return most;
 }
 
-// Callbacks go on while their client is paused, or two clients that publish to each other would wait for ever.
+// Callbacks keep running while their client is paused. Otherwise two clients that publish to each
+// other would deadlock.
 bool InprocClient::may_publish_ahead() const {
   if (pauses().has_other_than(Pause::congestion, Pause::full_inbox)) return false;
   const size_t most = link_->limits().max_pending;
   if (!pauses().has(Pause::full_inbox)) return ahead_ <= most;
-  // Outside of callbacks the program keeps the reactor from running any, and has to be told in time.
+  // While the program publishes outside a callback, the reactor cannot run callbacks, so the
+  // allowance is smaller.
   const size_t allowed =
       std::min(CallbackScope::here() ? most : most / 4, reactor_.memory().stall_size());
   // A pause may span many slices, in which the receivers take what was published ahead.

@@ -1,4 +1,4 @@
-// The calls of a client in the process that come through its queue, and the fences of flush().
+// Runs the queued calls of an in-process client, and the fences of flush().
 #include <algorithm>
 #include <cstdint>
 #include <memory>
@@ -12,16 +12,16 @@
 namespace pipit {
 namespace {
 
-// Pauses in a row for connections that take nothing: a second of them.
+// The limit for consecutive pauses for a connection that reads nothing: one second in total.
 constexpr uint8_t kVainPauses = 200;
 
-// Do more commands wait than a program brings that publishes at a steady rate?
+// Whether more calls are queued than steady publishing would explain.
 bool has_burst(ClientLink& link) { return link.calls().bytes() > link.limits().max_pending / 16; }
 
 }  // namespace
 
 bool InprocClient::run_commands() {
-  // Asked first: what was published before it was closed is in the ring then.
+  // Read first, so that everything published before the close is already in the queue.
   const bool close_asked = link_->close_asked();
   const InprocClients& all = InprocClients::of(reactor_);
   const bool is_stalled = all.has_overrun() && all.overrun_callbacks() < stall_end_;
@@ -44,8 +44,8 @@ bool InprocClient::yields_to_callbacks() {
   return now_ns < yields_until_ns_;
 }
 
-// Who asked for them may have seen effects of messages that still wait in the mailbox, so that comes
-// between looking how many there are and running them.
+// A caller may have seen the effects of messages that are still in the mailbox. To preserve causal
+// order, this counts the commands, then takes the mail, and then runs them.
 void InprocClient::take_commands(bool in_call, uint64_t most) {
   CallQueue& calls = link_->calls();
   uint64_t count = std::min(calls.count(), most);
@@ -53,13 +53,14 @@ void InprocClient::take_commands(bool in_call, uint64_t most) {
   yields_until_ns_ = 0;
   if (count > 0 || in_call) reactor_.take_mail();
   if (count == 0) return;
-  // A callback that ran them for a full inbox would add more to it than it takes.
+  // Inside a callback, running commands for a full inbox would fill it faster than the callbacks
+  // empty it.
   const auto goes_on = [&] {
     return !closing_ && (in_call ? may_publish() && !awaits_full_inbox() : !is_held());
   };
   for (; count > 0 && goes_on(); --count) {
-    // A subscription closed before a publish gets nothing of it. With the callback of a subscription this client may
-    // go, too, which takes all commands and closes it.
+    // A subscription that was closed before a publish must not receive it. Destroying its callback
+    // may also destroy the Client, which runs all commands and closes this object.
     make_changes();
     Command* const command = goes_on() ? calls.front() : nullptr;
     if (command == nullptr) break;
@@ -94,10 +95,12 @@ void InprocClient::close_after_calls() {
   close(proto::CloseReason::server_shutdown);
 }
 
-// A connection that has stopped reading would have every publish wait, to all subjects, until it is cut: it
-// gets no pause. In a burst it gets kVainPauses, for it may only be slow: its kernel asks for more once much
-// of its buffer is free. One that still reads gets pauses, and calls that wait at the same time share one.
-// With little room left it gets one after each message, as a burst might be larger than that room.
+// Chooses how to pause for a slow connection. One that has stopped reading causes no pause, which
+// would delay publishes to all subjects until it is disconnected. During a burst it gets
+// kVainPauses, because it may only be slow: its kernel reopens the window only when much of its
+// buffer is free. For a connection that still reads, the calls that are queued together share one
+// pause. If its buffer is nearly full, the client pauses after each message, because a burst might
+// overflow it.
 void InprocClient::stall(Delivered why) {
   if (pauses().has(Pause::stall) || (why == Delivered::behind && pass_ > 0)) return;
   const uint8_t in_vain = why == Delivered::stopped ? pauses().stalls_taken() : 0;
@@ -110,7 +113,8 @@ void InprocClient::stall(Delivered why) {
   pauses().allow_stalls(why == Delivered::stopped ? static_cast<uint8_t>(in_vain + 1) : 0);
 }
 
-// What they hold back is published and what waits for them called by what runs next anyway.
+// Runs the calls that the pause has held back. The rest of the turn publishes their mail and runs
+// the callbacks.
 void InprocClient::on_resumed() {
   ahead_ = 0;
   pass_ = has_burst(*link_) ? 0 : link_->calls().bytes();
@@ -126,7 +130,7 @@ void InprocClient::add_fence(std::shared_ptr<FenceEnd> done, uint64_t number) {
 
 void InprocClient::flush() {
   if (fences_.empty() || finished_) return;
-  // What came before a fence and goes to others must be on its way by then.
+  // Earlier messages for other reactors must be visible to them before a fence completes.
   reactor_.mailbox().publish();
   while (!fences_.empty() && has_caught_up_with(fences_.front()) &&
          fences_.front().messages <= inbox_.popped() &&
@@ -139,7 +143,7 @@ void InprocClient::flush() {
 
 Result<void> InprocClient::flush_at_home(const char* where) {
   if (auto may = check_call(where); !may.ok()) return may;
-  take_commands(true, UINT64_MAX);  // it promises that they are done
+  take_commands(true, UINT64_MAX);  // flush() promises that queued calls have run
   if (closing_) return Error{Errc::closed, 0, where, "the client is closed"};
   if (!may_publish() || (full_inboxes_ > 0 && link_->calls().front() != nullptr))
     return Error{Errc::slow_consumer, 0, where, "a subscriber is far behind: try again later"};

@@ -1,5 +1,5 @@
-// Messages for a client in the process whose callbacks are too slow, where ClientOptions::slow_consumer allows that some
-// are dropped: they wait in ConflationQueue, and move to the inbox in portions.
+// Applies ClientOptions::slow_consumer. While an in-process client's callbacks are behind,
+// droppable messages wait in a ConflationQueue, and move to the inbox in batches.
 #include "server/broker/backpressure/slow_consumer.h"
 #include "server/broker/reactor.h"
 #include "server/client/inproc_client.h"

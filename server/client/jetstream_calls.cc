@@ -80,7 +80,8 @@ Result<void> retry_later(const std::shared_ptr<RetriedPublish>& kept) {
 
 Client::OnReply retrying(std::shared_ptr<RetriedPublish> kept) {
   return [kept = std::move(kept)](Result<MessageView> reply) {
-    // The answer to the next attempt needs time, too: a timeout would not say that nothing was stored.
+    // Retry only if the response can still arrive in time: unlike "no responders", a timeout leaves
+    // open whether the message was stored.
     if (!reply.ok() && reply.error().code == Errc::no_responders && kept->retries-- > 0 &&
         time_until(kept->deadline) > 2 * kPublishPause && retry_later(kept).ok())
       return;
@@ -233,7 +234,8 @@ Result<void> change_or_create(const JsApi& api, const StreamConfig& config, Stre
     return ask<StreamInfo>(api, js::api::create_stream(config.name, write_stream_config(config)),
                            timeout, read_stream_info, std::move(next), where);
   };
-  // A callback that passes on its result, or after the error `code` takes `step`, which calls `next`.
+  // Makes a callback that completes the call, except that after the error `code` it runs `step`
+  // with the callback `next`.
   const auto unless = [&](Errc code, const Step& step, const JetStream::OnStream& next) {
     return JetStream::OnStream([done, code, step, next](Result<StreamInfo> answer) {
       if (answer.ok() || answer.error().code != code) return done(std::move(answer));

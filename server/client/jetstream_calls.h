@@ -1,5 +1,5 @@
-// The base of the typed calls of pipit/jetstream.h and pipit/key_value.h: requests that call
-// back. Each reports the call of the program that `where` names.
+// Asynchronous JetStream requests, on which pipit/jetstream.h and pipit/key_value.h are built.
+// `where` names the public call in errors.
 #pragma once
 #include <chrono>
 #include <cstdint>
@@ -17,8 +17,8 @@
 
 namespace pipit {
 
-// The JetStream API to which a typed call goes: a client, and the domain or prefix. A copy does not own the link, which is there
-// while its callbacks run.
+// The target of a JetStream call: a client, and a domain or API prefix. It does not own the link,
+// which outlives its own callbacks.
 class JsApi {
  public:
   JsApi(const JetStream& js)
@@ -31,7 +31,8 @@ class JsApi {
   std::string subject(const js::api::Request& request) const;
   // The subject by which a message to a key of a bucket reaches this domain.
   std::string key_subject(std::string subject) const;
-  // Errc::not_built: the server in the process has no streams. invalid_argument: the domain or prefix is not valid.
+  // Errc::not_built: the in-process server has no JetStream. invalid_argument: the domain or prefix
+  // is not valid.
   Result<void> check(const char* where) const;
   bool has_domain() const { return !domain_.empty(); }
   // Whether it is in another process. Requests and answers can then be lost, and its server can stop and come back.
@@ -45,10 +46,11 @@ class JsApi {
   bool is_prefix_ = false;  // as in JetStream
 };
 
-// A name that is one token of a subject and a file's: "a stream name cannot ..." or nothing.
+// Checks that `name` is valid as a subject token and as a file name. `kind`, such as "stream",
+// begins the error text.
 Result<void> check_name(std::string_view kind, std::string_view name, const char* where);
 
-// Errc::denied: the user of this client has no right to this request of the API.
+// Errc::denied: the client's user lacks permission for this API request.
 Result<void> check_right(const JsApi& api, const js::api::Request& request, const char* where);
 
 // Whether a request has failed because the user, an import or a leaf link does not allow it. Others may be allowed.
@@ -63,11 +65,11 @@ Result<void> send_request(const JsApi& api, const js::api::Request& request, std
                           const char* where,
                           std::chrono::milliseconds patience = ClientLink::kRoomPatience);
 
-// Asks the API. No answer is an error.
+// Sends an API request. `then` gets the raw response, or an error if none arrives.
 Result<void> ask(const JsApi& api, const js::api::Request& request,
                  std::chrono::milliseconds timeout, Client::OnReply then, const char* where);
 
-// The same, and what is in the answer.
+// Does the same, and parses the response with `read`.
 template <class T>
 Result<void> ask(const JsApi& api, const js::api::Request& request,
                  std::chrono::milliseconds timeout,
@@ -100,8 +102,8 @@ Result<void> publish_to_stream(const JsApi& api, std::string_view subject, std::
 
 // Makes the settings of an update from those that the stream has.
 using StreamChange = std::function<StreamConfig(const StreamConfig& current)>;
-// Requests the settings of the stream `config.name`, and updates it with what `change` makes of them. Without the right
-// to that request, or if `change` is null, it sends `config`.
+// Fetches the configuration of the stream `config.name`, and updates the stream with the result of
+// `change`. If fetching is not permitted, or `change` is null, it sends `config`.
 Result<void> change_stream(const JsApi& api, const StreamConfig& config, StreamChange change,
                            std::chrono::milliseconds timeout, JetStream::OnStream then,
                            const char* where);
@@ -115,7 +117,8 @@ Result<void> list_stream_names(const JsApi& api, std::string_view prefix,
                                std::chrono::milliseconds timeout,
                                std::function<void(Result<std::vector<std::string>>)> then);
 
-// Errc::refused: there are several, and the server would ignore them and deliver everything.
+// Errc::refused: there are several filters, and this server version would ignore them and deliver
+// everything.
 Result<void> check_filters(const JsApi& api, const std::vector<std::string>& filters,
                            const char* where);
 // The filter that becomes a part of the subject of the request for this consumer; empty: none.
@@ -125,12 +128,12 @@ DeliverFrom deliver_of(const ConsumerConfig& config);
 
 // Which request is tried first for a stored message.
 enum class FirstGet : uint8_t {
-  // Faster, for streams that are known to allow it. Others do not answer, and if any client subscribes to ">", the
-  // server does not say that either.
+  // Faster, but only for streams that are known to allow direct gets. Other streams do not respond,
+  // and a subscriber to ">" suppresses the "no responders" status.
   direct,
   api,
 };
-// Errc::denied: the user has the right to no form of the request.
+// Errc::denied: the user lacks permission for every form of the request.
 Result<void> check_right_to_read(const JsApi& api, std::string_view stream,
                                  const js::MessageGetRequest& query, const char* where);
 // The one message that `query` asks for.

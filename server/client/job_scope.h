@@ -15,7 +15,8 @@
 
 namespace pipit {
 
-// Of all jobs of one worker. Any thread. The mutex of a link may be held, except in block_this_thread().
+// Tracks the blocking calls of one worker's jobs. Any thread. The caller may hold a link's mutex,
+// except in block_this_thread().
 class JobWaits {
  public:
   // Call this before a job waits in a call of `link`.
@@ -25,7 +26,7 @@ class JobWaits {
   bool is_blocked(std::thread::id thread) const;
 
  private:
-  mutable std::mutex mutex_;  // of what follows
+  mutable std::mutex mutex_;  // guards the members below
   std::vector<std::weak_ptr<ClientLink>> links_;
   std::vector<std::thread::id> blocked_;
 };

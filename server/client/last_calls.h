@@ -1,5 +1,5 @@
-// LastCalls: runs the queued calls of one reactor's clients in the process before the server closes these clients, so that
-// what publish() has accepted is not lost.
+// LastCalls runs the queued calls of one reactor's in-process clients before the server closes
+// them, so that no accepted publish is lost.
 //
 // The calls wait for the disk, for other reactors and for callbacks as usual, but for kPatienceNs in total. Then the rest runs at
 // once. Later calls are not awaited. On the reactor's thread, outside of deliveries.

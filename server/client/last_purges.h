@@ -1,6 +1,6 @@
-// LastPurges: sends OpenTransfers::purges for the clients in the process of one reactor, and lets the server wait for the
-// answers before it stops. A closed client gets no answers, so a JsApiClient sends them. On the reactor's thread, outside
-// of deliveries.
+// LastPurges sends OpenTransfers::purges for one reactor's in-process clients, and lets the server
+// wait for the responses before it stops. It uses a JsApiClient, because a closed client receives
+// no responses. Use it on the reactor's thread, outside of deliveries.
 #pragma once
 #include <cstddef>
 #include <functional>

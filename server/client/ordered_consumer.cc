@@ -1,8 +1,9 @@
 // How an ordered Consumption gets its consumers.
 //
-// The request for one has a name and the filter in its subject, like that of the official clients; if that is withheld, it has
-// neither. The consumer is pulled, which bounds the memory and shows its end at once. It pushes for a user who may not pull,
-// as the watches of the official clients need no such right.
+// Like the official clients, it puts the consumer's name and filter into the request subject; if
+// that is denied, it omits both. It prefers a pull consumer, which bounds memory and reports the
+// end of the data at once. It falls back to a push consumer if the user may not pull, because the
+// official clients' watches do not need that permission.
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
@@ -34,7 +35,7 @@ constexpr size_t kRoomForPushes = size_t{64} << 20;
 
 StoredTime local_time() { return StoredTime(std::chrono::nanoseconds(net::unix_clock_ns())); }
 
-// These two stand for their kind of request, in checks of rights and in hints.
+// These two placeholder requests represent their kind in permission checks and hints.
 js::api::Request any_pull(std::string_view stream) { return js::api::pull(stream, "any", {}); }
 js::api::Request any_named_creation(std::string_view stream, std::string_view filter = {}) {
   return js::api::create_consumer({stream, "any", filter});
@@ -101,7 +102,7 @@ void Consumption::prepare_ordered() {
   config_.ack = AckPolicy::none;
   config_.more = R"("mem_storage":true,"num_replicas":1)";
   if (config_.deliver != DeliverFrom::now) return;
-  // The consumer is made a little later. What is written until then is new as well.
+  // The consumer is created slightly later, and must also deliver the messages stored in between.
   config_.deliver = DeliverFrom::time;
   config_.start_time = local_time();
 }
@@ -111,7 +112,7 @@ void Consumption::find_stream() {
   const auto sent =
       send(js::api::stream_info(order_.stream), std::to_string(round_) + std::string(kAboutStream));
   if (!sent.ok() && sent.error().code == Errc::denied)
-    return create_consumer();  // it may do without
+    return create_consumer();  // stream info is optional
   if (!sent.ok()) return not_sent(sent.error());
   // This saves a round trip, unless the consumer is to begin at the stream's end.
   if (!began_ && ahead_ == Ahead::no && order_.api.is_distant() &&
@@ -125,7 +126,7 @@ void Consumption::stream_found(const MessageView& message) {
   if (!consumer_.empty()) return;
   const auto found = read_answer(message, read_stream_info);
   if (!found.ok()) return not_created(found.error());
-  // Each replica then answers, also one that is behind. look_after() asks again.
+  // Without a leader any replica may respond, even a stale one. look_after() retries.
   if (is_leaderless(message.payload)) return;
   const StreamInfo& stream = found.value();
   const StoredSpan stored = stream.messages > 0 ? read_stored_span(message.payload) : StoredSpan();
@@ -145,7 +146,7 @@ void Consumption::stream_found(const MessageView& message) {
 // The sequences of another stream say nothing about which messages are new.
 bool Consumption::is_same_stream(const StreamInfo& stream, StoredTime first_stored) const {
   if (stream.last_seq < stream_seq_) return false;
-  // Replicas of one stream can differ in their times of creation, but these are before its messages.
+  // Replicas of one stream may report different creation times, but all precede its messages.
   if (stream.created == stream_created_ || stream.created <= stored_at_) return true;
   // nats-server 2.10 and 2.11 may report the time of a restart. A new stream has no message from before, unless it mirrors one.
   return stream.messages > 0 && first_stored <= stored_at_ &&
@@ -163,7 +164,8 @@ void Consumption::choose_start(const StreamInfo& stream, StoredTime server_time)
       config_.start_time += server_time - local_time();
     }
   }
-  // It delivers the same, and needs no care about max_bytes: see consumer_created().
+  // With one message per subject, `all` is equivalent, and is safe with max_bytes: see
+  // consumer_created().
   if (config_.deliver == DeliverFrom::last_per_subject && stream.config.max_msgs_per_subject == 1)
     config_.deliver = DeliverFrom::all;
 }
@@ -182,8 +184,8 @@ void Consumption::create_consumer() {
                    R"(,"deliver_subject":)";
     proto::JsonWriter(config.more).value(pushed_subject());
   }
-  // A message without an effect. If the right is missing, the refusal arrives before the consumer, and so before the program
-  // relies on its messages.
+  // A harmless probe. If permission is missing, the error arrives before the consumer is created,
+  // and so before the program relies on its messages.
   if (!began_ && link_.is_remote() && pushes_ == is_push_chosen_) {
     const std::string probe =
         pushes_ ? std::string(kFlowControlPrefix) + order_.stream + '.' + name + ".0"
@@ -221,11 +223,11 @@ void Consumption::consumer_created(const MessageView& message, bool is_current) 
       !before.empty() && !identity.empty() && before != identity)
     return end(
         {Errc::not_found, 0, kCall, "the stream was deleted, and restored or created again"});
-  // Such a consumer of nats-server skips the message that it refuses for the max_bytes of a request.
+  // On nats-server, a last_per_subject consumer skips a message that exceeds a request's max_bytes.
   may_skip_ = identity.empty() && info.value().config.deliver == DeliverFrom::last_per_subject;
   backlog_ = first_pending_ = info.value().pending;
   if (ahead_ == Ahead::undescribed) {
-    // It has overtaken the description, whose answer requests the next consumer.
+    // This response has overtaken the stream info, whose arrival will create another consumer.
     ahead_ = Ahead::described;
     return delete_consumer(std::exchange(consumer_, {}));
   }
@@ -286,7 +288,7 @@ int64_t Consumption::batch_without_byte_limit() const {
 
 void Consumption::refused_ordered(std::string_view subject) {
   const JsApi& api = order_.api;
-  if (subject == api.subject(js::api::stream_info(order_.stream))) {  // it may do without
+  if (subject == api.subject(js::api::stream_info(order_.stream))) {  // stream info is optional
     if (!consumer_.empty()) return is_silent() ? recover() : void();
     if (ahead_ != Ahead::undescribed) return create_consumer();
     ahead_ = Ahead::described;
@@ -332,7 +334,7 @@ void Consumption::delete_consumer(const std::string& name) {
 
 // While a server of a cluster is away, its peers refuse new consumers for many reasons.
 void Consumption::not_created(const Error& error) {
-  // One that this consumption has replaced may still count.
+  // A consumer that this consumption has replaced may still count towards the limit.
   const bool is_in_the_way =
       round_ > 0 && error.api_error == static_cast<uint16_t>(js::JsErr::maximum_consumers_limit);
   const bool may_pass = began_ && order_.api.is_distant() && error.code != Errc::not_found;

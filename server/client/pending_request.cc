@@ -1,4 +1,4 @@
-// The requests of a client, and its other orders that call back once.
+// The pending calls of a client: requests, timers, flushes and drains.
 #include "server/client/pending_request.h"
 
 #include <algorithm>
@@ -21,8 +21,8 @@ constexpr const char* kReplyDropped =
 
 }  // namespace
 
-// A reply that came in time may still wait for its callback, and who answers on this reactor for
-// its own: they have another turn.
+// A timeout waits for one more turn, and for the queued messages: a timely reply may be in the
+// inbox, or its responder on this reactor may not have run yet.
 void ClientHome::Request::on_timer(int64_t now_ns) {
   const bool has_priority = order.has_priority();
   const auto finish = [&] {
@@ -30,7 +30,7 @@ void ClientHome::Request::on_timer(int64_t now_ns) {
   };
   if (why != nullptr) return finish();
   const Inbox& inbox = has_priority ? owner.priority_inbox_ : owner.inbox_;
-  // The inbox is what these two wait for.
+  // Flushes and drains wait for the inbox itself, so their timeouts must not.
   const bool punctual =
       order.kind == RequestOrder::Kind::flush || order.kind == RequestOrder::Kind::drain;
   const bool first = !std::exchange(late, true);
@@ -85,7 +85,7 @@ void ClientHome::finish_fence(FenceEnd* waiting, uint64_t number, Errc code) {
 }
 
 void ClientHome::forget(uint64_t number) {
-  // The callback is destroyed when the map is whole again.
+  // The callback is destroyed only once the map is consistent again.
   const auto node = requests_.extract(number);
   if (node.empty() || !node.mapped()->order.to_api) return;
   api_window_.leave(number);
@@ -111,7 +111,8 @@ void ClientHome::send_request(Command& command) {
 
 Result<void> ClientHome::request(const Outgoing& out, RequestOrder order, const char* where) {
   if (auto may = check_call(where); !may.ok()) return may;
-  // Before the publish: a callback may be due before this returns, but none runs.
+  // Registers the request before publishing, because the reply may be queued before publish()
+  // returns.
   const uint64_t number = order.number;
   const auto start = [&]() -> Result<void> {
     const bool to_api = order.to_api;
@@ -132,7 +133,7 @@ Result<void> ClientHome::request(const Outgoing& out, RequestOrder order, const 
 void ClientHome::send_waiting_requests(bool all) {
   while (!is_closing() && (all ? api_window_.has_waiting() : api_window_.has_next())) {
     const ApiWindow::Call call = api_window_.next();
-    const auto found = requests_.find(call.number);  // not if its time is over
+    const auto found = requests_.find(call.number);  // missing if it has timed out
     if (found == requests_.end() || found->second->order.is_cancelled()) {
       api_window_.leave(call.number);
       continue;
@@ -161,7 +162,7 @@ bool ClientHome::expect_reply(RequestOrder order) {
   return replies->live;
 }
 
-// 0, which no request has, for a message that a consumer delivers under another subject.
+// Returns 0, which no request uses, for a consumer delivery that has a different subject.
 uint64_t ClientHome::number_of(std::string_view reply_subject) const {
   const std::string_view text =
       reply_subject.substr(std::min(link_->identity().inbox.size(), reply_subject.size()));
@@ -210,7 +211,7 @@ void ClientHome::give_up(uint64_t number, Errc code, const char* text) {
 }
 
 void ClientHome::end_requests() {
-  // What did not get its turn is forgotten; a request is told so.
+  // Queued calls are discarded, and those with a completion callback get Errc::closed.
   for (RequestOrder& order : link_->calls().seal()) {
     const uint64_t number = order.number;
     requests_.emplace(number, std::make_unique<Request>(*this, std::move(order)));

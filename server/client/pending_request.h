@@ -1,4 +1,4 @@
-// ClientHome::Request: an order that waits for its reply, or for the end of its time.
+// ClientHome::Request: a pending call that waits for its reply or its timeout.
 #pragma once
 #include <cstdint>
 #include <utility>
@@ -18,7 +18,7 @@ struct ClientHome::Request final : net::Timer {
   Errc outcome = Errc::ok;
   const char* why = nullptr;  // not null: `outcome` is set
   bool late = false, dropped = false;
-  uint64_t last = 0;  // of the inbox that may be its reply
+  uint64_t last = 0;  // the inbox position up to which a timely reply may be queued
 };
 
 }  // namespace pipit

@@ -1,7 +1,8 @@
 // The messages of an ordered Consumption whose consumer pushes.
 //
-// Servers push only to a subscription without wildcards, so it has a second one. Its callback counts as one of the first. It
-// subscribes when the consumer exists, so that no message arrives before the answer that describes the consumer.
+// Servers push only to a literal subscription, so the consumption adds a second one, whose callback
+// counts as a callback of the first. It subscribes after the consumer exists, so that no message
+// arrives before the creation response.
 #include <atomic>
 #include <chrono>
 #include <memory>
@@ -52,7 +53,7 @@ void Consumption::receive_push_status(const MessageView& message) {
   if (std::cmp_greater(status.last_consumer_seq, consumer_seq_)) return recover();
   if (const auto stalled = message.header("Nats-Consumer-Stalled")) {
     if (is_paused() || !flow_reply_.empty()) return answer_flow_control();
-    // A leaf link may drop the answers without a word.
+    // A leaf link may silently drop flow control responses.
     if (is_push_chosen_ && std::chrono::steady_clock::now() - asked_at_ > 4 * kGrace)
       return recover();
     (void)link_.publish({.subject = *stalled}, kCall);

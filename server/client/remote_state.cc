@@ -8,7 +8,7 @@
 namespace pipit {
 namespace {
 
-// More would only delay the requests behind it.
+// A larger send buffer would only add latency to later requests.
 constexpr size_t kSendAhead = size_t{4} << 20U;
 
 }  // namespace
@@ -21,7 +21,8 @@ RemoteState::RemoteState(size_t max_pending, size_t reconnect_buffer)
   status_.state = ClientStatus::State::reconnecting;
 }
 
-// Nobody has waited for the home. It owns this object as long as it runs, so it is at its end.
+// The home thread may not have been joined. It owns this object while it runs, so it is already
+// exiting.
 RemoteState::~RemoteState() {
   if (home_.joinable()) home_.detach();
 }
@@ -39,7 +40,7 @@ void RemoteState::publish(const Outgoing& out) {
     const size_t size = text_.add_publish(out);
     published_.store(published_.load(std::memory_order_relaxed) + size, std::memory_order_release);
   }
-  if (out.owned != nullptr) out.owned->reset();  // the program's function, so without the lock
+  if (out.owned != nullptr) out.owned->reset();  // calls the program, so no lock is held
 }
 
 bool RemoteState::take(uint64_t until, WireText& out) {

@@ -65,7 +65,7 @@ class RemoteState {
   std::atomic<bool> connected_{false};
   // Unsent bytes are published_ minus gone_, modulo 2^64: the home publishes, too.
   std::atomic<uint64_t> published_{0}, gone_{0};
-  uint64_t taken_ = 0;  // of published_; the home's
+  uint64_t taken_ = 0;  // the part of published_ that the home thread has taken
 
   std::mutex text_mutex_;
   WireText text_{slabs_};

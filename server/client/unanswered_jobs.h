@@ -19,7 +19,8 @@ class UnansweredJobs {
     replies_.emplace(reply);
     has_any_.store(true, std::memory_order_relaxed);
   }
-  // Call this before the answer is published. False: it is no such job.
+  // Call this before publishing the acknowledgement. Returns false if `reply` is not an unanswered
+  // job.
   bool remove(std::string_view reply) {
     if (!has_any_.load(std::memory_order_relaxed)) return false;
     const std::scoped_lock lock(mutex_);

@@ -1,4 +1,4 @@
-// wait_for(): makes the form of a call that waits from the form that calls back.
+// wait_for() turns a call with a completion callback into a blocking call.
 #pragma once
 #include <chrono>
 #include <functional>
@@ -19,7 +19,7 @@ class AwaitedResult {
   explicit AwaitedResult(ClientLink& link) : link_(link) {}
 
   std::function<void(Result<T>)> callback() const {
-    // The link runs the callback, so it is there.
+    // The raw pointer is safe, because the link itself runs this callback.
     return [link = &link_, got = got_](Result<T> result) {
       link->tell([&] { got->emplace(std::move(result)); });
     };

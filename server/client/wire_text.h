@@ -1,4 +1,4 @@
-// WireText: operations that a client has written for its server, and that the socket has not taken.
+// WireText: a client's outgoing protocol bytes that have not been written to the socket yet.
 //
 // It knows which bytes are publishes, because only these are sent on the next connection. The text lies in slabs, so
 // it moves from one WireText to another without a copy. One thread at a time.
@@ -28,11 +28,11 @@ class WireText {
 
   size_t size() const { return size_; }
   size_t publish_bytes() const { return publish_bytes_; }
-  // The first bytes, in as many of `room` as they need; no further part after `enough` bytes.
+  // Fills `room` with the first pieces of the buffer, and stops once they contain `enough` bytes.
   std::span<const iovec> front(std::span<iovec> room, size_t enough) const;
   // Removes the first `size` bytes, which the socket has taken.
   void pop(size_t size);
-  // Keeps only the publishes of which the socket has taken nothing.
+  // Keeps only the publishes of which no byte has been written.
   void keep_publishes();
 
  private:

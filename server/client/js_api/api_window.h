@@ -32,7 +32,7 @@ class ApiWindow {
   explicit ApiWindow(size_t size) : size_(size) {}
 
   Turn enter(uint64_t number, const Outgoing& request, size_t max_bytes);
-  // Lets a request wait, whatever memory it takes.
+  // Queues a request without checking the memory limit.
   void push(Call call);
   // Call this when any request of the client has got its answer, or was given up.
   void leave(uint64_t number) { std::erase(open_, number); }

@@ -19,7 +19,7 @@ std::string subjects_of(std::string_view bucket) {
   return std::string(kBucketSubjectPrefix).append(bucket).append(".>");
 }
 
-// No longer than the values live; `ttl` 0: for ever.
+// Limits the duplicate window to the values' lifetime; a `ttl` of 0 is unlimited.
 std::chrono::nanoseconds window_within(std::chrono::nanoseconds window,
                                        std::chrono::nanoseconds ttl) {
   return ttl.count() > 0 ? std::min(window, ttl) : window;

@@ -76,7 +76,7 @@ JsApiClient& JsApiClient::open(Reactor& reactor, const Account& account, const S
   auto api = std::make_unique<JsApiClient>(reactor, slot, cid, account, setup, std::move(closed));
   JsApiClient& opened = *api;
   reactor.add(std::move(api));
-  // Its subscription needs the reactor to know it.
+  // It can subscribe only after it was added to the reactor.
   (void)opened.subscribe(opened.inbox_ + "*", {}, "1");
   return opened;
 }

@@ -1,7 +1,8 @@
 // JsApiClient: the server's own client of JetStream, for one account on one reactor. It publishes to streams, sends requests
 // of the API, pulls messages, and calls back with the answers. The reactor owns it.
 //
-// It is an internal endpoint without permissions, so its user has to check the rights of the clients that it acts for.
+// Permissions do not apply to this internal endpoint, so the caller must check those of the clients
+// that it acts for.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -30,8 +31,8 @@ class JsApiClient final : public InternalEndpoint {
     // Of a message that a consumer has delivered; all 0 for other answers.
     js::AckPlace place() const { return js::parse_ack_subject(reply).value_or(js::AckSubject()); }
   };
-  // Null: there was no answer in time, or JetStream ends. `answer` ends with the call, which is made inside a delivery:
-  // nothing can be published in it.
+  // `answer` is null after a timeout or when JetStream stops, and is valid only during the call.
+  // The callback runs inside a delivery, so it must not publish.
   using Answered = std::function<void(const Answer* answer)>;
 
   // Called later, outside of deliveries, unless the client closes. The errors are those of result_of().
@@ -68,18 +69,20 @@ class JsApiClient final : public InternalEndpoint {
   ~JsApiClient() override;
 
   int64_t timeout_ns() const { return timeout_ns_; }
-  // How long an answer is waited for that needs the disk. Whoever gives up earlier cannot know what is stored.
+  // The timeout for a response that needs the disk. A caller that gives up earlier cannot know what
+  // was stored.
   int64_t patience_ns() const;
   // How long the last answered ask() took across the link; 0 without Setup::send_probe.
   int64_t link_latency_ns() const { return link_latency_ns_; }
   size_t calls() const { return window_.waiting(); }  // of call() that wait for their turn
 
-  // All that follows: [the reactor] not inside a delivery.
+  // Call the methods below on the reactor, outside of deliveries.
 
   void publish(std::string_view subject, std::string_view headers, std::string_view payload,
                std::string_view reply = {});
   void publish(const Outgoing& message);
-  // One answer. `reply_suffix` extends the last token of the reply subject, and must not begin with a digit.
+  // Sends a request that has one response. `reply_suffix` extends the last token of the reply
+  // subject, and must not begin with a digit.
   void ask(std::string_view subject, std::string_view headers, std::string_view payload,
            int64_t timeout_ns, Answered answered, std::string_view reply_suffix = {});
   void ask_for_body(std::string_view subject, std::string_view headers, std::string_view payload,
@@ -129,9 +132,9 @@ class JsApiClient final : public InternalEndpoint {
   const int64_t timeout_ns_;
   const std::function<LinkProbe()> send_probe_;
   int64_t link_latency_ns_ = 0;
-  const std::string inbox_;  // for one answer; the number of the question follows
+  const std::string inbox_;  // the prefix for single responses; the request number follows
   const std::string
-      many_inbox_;  // the same for many. They may have names of their own, so each has a subscription
+      many_inbox_;  // the prefix for pulls; deliveries keep their subjects, so each pull subscribes
   std::map<uint64_t, Question> waiting_;
   uint64_t next_ = 1;
   ApiWindow window_;            // of call()
@@ -142,7 +145,7 @@ class JsApiClient final : public InternalEndpoint {
   MemberTimer<JsApiClient> late_timer_;
 };
 
-// Errc::no_responders: no stream takes the subject, or no JetStream the request.
+// Errc::no_responders: no stream stores the subject, or JetStream is not available.
 Error no_jetstream();
 // The error in an answer, with JetStream's codes. Errc::timeout: there was no answer, so the request may have an effect yet.
 Result<void> result_of(const JsApiClient::Answer* answer);

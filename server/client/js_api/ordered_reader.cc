@@ -80,7 +80,7 @@ void OrderedReader::open(int64_t most, JsApiClient::Done done) {
     pending_ = info->pending;
     pending_ == 0 ? done({}) : pull(most, done);
   };
-  // A line loses requests, whereas this server only waits for its disk.
+  // A leaf link can lose requests, whereas the local server only waits for its disk.
   const int64_t timeout_ns =
       what_.api_prefix == js::api::kPrefix ? api_.patience_ns() : api_.timeout_ns();
   api_.ask_for_body(request.subject(what_.api_prefix), {}, request.body, timeout_ns,

@@ -64,7 +64,7 @@ class OrderedReader : public std::enable_shared_from_this<OrderedReader> {
   std::string consumer_;  // empty: there is none
   uint64_t deliveries_ = 0, pending_ = 0;
   uint64_t older_seq_ = 0;  // messages up to this one are older than the consumer
-  uint64_t gap_seq_ = 0;    // begins its first gap since nothing was pending; 0: none
+  uint64_t gap_seq_ = 0;    // the start of its first gap since nothing was pending; 0: none
   bool has_lost_ = false, has_jumped_ = false;
   bool follows_jump_ = false;  // it replaces a consumer that had jumped
 };

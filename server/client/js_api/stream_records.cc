@@ -60,7 +60,7 @@ StoredTime time_of(const JsonText& text) {
   return StoredTime(nanoseconds(time && inner != proto::kZeroTime ? time->unix_ns() : 0));
 }
 
-// The members of an object. take() reads one and forgets it; what nobody took is the rest().
+// The members of a JSON object. take() reads and removes one; rest() returns the remaining ones.
 class Members {
  public:
   explicit Members(std::string_view object) {
@@ -380,7 +380,7 @@ std::string write_consumer_config(const ConsumerConfig& config) {
   json.field_if_set("max_ack_pending", config.max_ack_pending);
   json.field_if_set("inactive_threshold", int64_t{config.inactive_threshold.count()});
   json.field_if_set("headers_only", config.headers_only);
-  // JetStream wants to be told how fast; there is only one way that is not in `more`.
+  // JetStream requires a replay policy. Any other than the default comes from `more`.
   if (config.more.find("\"replay_policy\"") == std::string::npos)
     json.field("replay_policy", "instant");
   end_record(json, config.metadata,

@@ -1,7 +1,7 @@
-// The records of pipit/jetstream.h as the JSON that JetStream's API speaks. Any thread.
+// Converts the structs of pipit/jetstream.h to and from the JSON of the JetStream API. Any thread.
 //
-// read_...() take the body of an answer. An error in it is theirs: its code and words, `where` names
-// the call.
+// The read_...() functions parse a response body. They return an error response as an Error with
+// its code and description; `where` names the call.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -22,8 +22,9 @@ Error to_error(js::ApiError error, const char* where);
 
 std::string write_stream_config(const StreamConfig& config);
 std::string write_consumer_config(const ConsumerConfig& config);
-// Both are members of a JSON object, as in StreamConfig::more. Returns those of `kept` that `wanted` does not name, and
-// those of `wanted` that are not null. One that is not valid is returned, so that the server refuses it.
+// Merges two lists of JSON members, as in StreamConfig::more. Returns the members of `kept` that
+// `wanted` does not name, and the non-null members of `wanted`. Invalid JSON is returned unchanged,
+// so that the server rejects it.
 std::string merge_members(const std::string& kept, const std::string& wanted);
 // The member of a JSON object that sets this number of replicas; empty for 0.
 std::string replicas_member(int replicas);
@@ -37,10 +38,11 @@ std::string republished_subjects(const StreamConfig& config);
 Result<PubAck> read_pub_ack(std::string_view body, const char* where);
 Result<StreamInfo> read_stream_info(std::string_view body, const char* where);
 Result<ConsumerInfo> read_consumer_info(std::string_view body, const char* where);
-// {"success":true} and nothing that matters.
+// Only checks that the response is not an error.
 Result<void> read_success(std::string_view body, const char* where);
 Result<uint64_t> read_purged(std::string_view body, const char* where);
-// The server's time of an answer that describes a stream. Servers before 2.10 send none: 1970.
+// The server's timestamp in a stream info response. Servers before 2.10 send none, which yields the
+// epoch.
 Result<StoredTime> read_answer_time(std::string_view body, const char* where);
 // When the first and the last message were stored, by an answer that describes a stream with messages.
 struct StoredSpan {
@@ -51,7 +53,7 @@ StoredSpan read_stored_span(std::string_view body);
 bool is_leaderless(std::string_view body);
 std::string write_replay_options(const ReplayOptions& options);
 Result<Replayed> read_replayed(std::string_view body, const char* where);
-// Of the answer to STREAM.RESTORE: where the pieces of the backup are sent.
+// Returns the subject for a backup's chunks from a STREAM.RESTORE response.
 Result<std::string> read_deliver_subject(std::string_view body, const char* where);
 Result<StoredMessage> read_stored_message(std::string_view body, const char* where);
 

@@ -95,7 +95,7 @@ Result<KeyValue> KeyValue::of(const JetStream& js, const StreamInfo& stream) {
   auto names = std::make_shared<Names>();
   names->bucket = info.config.bucket;
   names->stream = stream.config.name;
-  // A mirror has the subjects of its origin, and what is written goes there.
+  // A mirror uses its origin's subjects, and writes go to the origin.
   const std::string& origin = info.config.mirror.empty() ? names->bucket : info.config.mirror;
   names->prefix = std::string(kBucketSubjectPrefix).append(origin).append(".");
   if (stream.config.mirror) names->origin_api = external_api(*stream.config.mirror);
@@ -164,7 +164,8 @@ Result<void> KeyValue::read(std::string_view key, uint64_t revision, bool delete
   PIPIT_TRY(check_key(key, false, where));
   if (!on_value) return Error{Errc::invalid_argument, 0, where, "the callback is null"};
   const std::string subject = names_->prefix + std::string(key);
-  // A hub, and nats-server 2.9, do not say that nobody answers a direct get, as for a bucket that is gone or does not allow one.
+  // A hub and nats-server 2.9 do not report "no responders" for a direct get, for example if the
+  // bucket was deleted or does not allow direct gets.
   const bool may_be_silent = !js_.domain_.empty() || JsApi(js_).is_before_2_10();
   const FirstGet first = may_be_silent || !names_->allow_direct ? FirstGet::api : FirstGet::direct;
   return read_from_stream(
@@ -243,7 +244,7 @@ Result<void> KeyValue::update(std::string_view key, std::string_view value, uint
   return write(key, value, options, std::move(on_done), "KeyValue::update");
 }
 
-// A key that was deleted has a message still: the new value takes the place of that one.
+// A deleted key still has a delete marker, which the new value must replace.
 Result<void> KeyValue::create(std::string_view key, std::string_view value,
                               std::chrono::seconds ttl, OnResult<uint64_t> on_done) noexcept {
   constexpr const char* kWhere = "KeyValue::create";

@@ -80,8 +80,8 @@ bool KeyWatch::is_watched(std::string_view key) const {
       options_.keys, [key](const std::string& pattern) { return proto::matches(pattern, key); });
 }
 
-// A value that is replaced before the watch has read it is gone. The key then has a later entry, and the
-// program is current once it has got that one, too.
+// A value that is replaced before the watch reads it is never delivered. The watch is current only
+// after it has received that key's newer entry.
 void KeyWatch::taken() {
   if (current_) return;
   const bool has_passed_beginning =
@@ -94,8 +94,8 @@ void KeyWatch::taken() {
     reached_end();
 }
 
-// The server may report the end of a moment ago, before the newest values. A missing key may also have expired, so the
-// watch gives up after some tries that bring no further key.
+// The server's end-of-data status may predate the newest values. A missing key may also have
+// expired, so the watch gives up after several attempts without a new key.
 bool KeyWatch::reached_end() {
   constexpr int kMostVainTries = 4;
   if (!current_ && lacks_keys()) {
@@ -106,8 +106,8 @@ bool KeyWatch::reached_end() {
   return true;
 }
 
-// Where others write faster than the program reads, something always follows. Then it is current when it has
-// got as many keys as there were.
+// If writers are faster than the program, the watch never reaches the end. It then counts as
+// current once it has seen as many keys as the bucket had initially.
 bool KeyWatch::is_outrun() {
   if (told_ < count_keys_at_) return false;
   count_keys_at_ = told_ + told_ / 2;

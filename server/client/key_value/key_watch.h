@@ -32,7 +32,8 @@ class KeyWatch {
   ConsumerConfig consumer(bool takes_filters) const;
   const JetStream::OnEnd& on_end() const { return options_.on_end; }
   void begin(const Consumption::Beginning& beginning);
-  // Another consumer goes on after the last entry. It also delivers earlier values of a key.
+  // Called when a replacement consumer resumes after the last entry. That consumer also delivers
+  // superseded values of a key.
   void resume() { is_resumed_ = !options_.history && options_.from_revision == 0; }
   void receive(const MessageView& message);
   // Called after receive(), unless the program has closed the watch in its callback.
@@ -67,8 +68,9 @@ Consumption::Order order_of_watch(const JsApi& api, const std::string& stream,
                                   const std::string& prefix, WatchOptions options,
                                   KeyValue::OnEntry on_entry);
 
-// Calls `then` once, at home, with the entries that a watch with these options begins with. The watch is closed by
-// then. Errc::timeout: no further entry arrived within `timeout`. Pass it to wait_for() to wait.
+// Calls `then` once, on the home thread, with the initial entries of a watch with these options.
+// The watch is closed by then. Errc::timeout: no further entry arrived within `timeout`. Use
+// wait_for() for a blocking form.
 Result<void> read_entries(const JsApi& api, const std::string& stream, const std::string& prefix,
                           std::chrono::milliseconds timeout, WatchOptions options,
                           KeyValue::OnEntries then, const char* where);

@@ -31,7 +31,8 @@ struct Content {
   Result<void> read_chunk();
   // Passes `chunk` on. With `at_end` it first compares all bytes with `size` and `digest`.
   Result<void> write_chunk();
-  // After the last chunk: gives a file its name. Then it does what release() does.
+  // After the last chunk: renames the temporary file to its final name, and then does what
+  // release() does.
   Result<void> complete();
   // Closes the file and destroys the program's callbacks. Reading and writing fail from then on.
   Result<void> release();
@@ -45,7 +46,7 @@ struct Content {
   std::function<Result<void>()> on_complete;  // may be null
   OnProgress on_progress;                     // may be null
   bool is_file = false;
-  const char* fault = nullptr;  // what is wrong with the argument that this was made of
+  const char* fault = nullptr;  // why the program's argument is invalid, or null
 
   std::string chunk;
   size_t chunk_size = 0;
@@ -57,7 +58,7 @@ struct Content {
   proto::Sha256 hash;
 };
 
-// Errc::io: an object is not what its description says.
+// Returns the Errc::io for an object that does not match its metadata.
 Error damaged_object(std::string_view why);
 
 }  // namespace pipit

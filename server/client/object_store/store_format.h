@@ -41,8 +41,8 @@ StreamConfig changed_store_stream(StreamConfig stream, const ObjectStoreConfig& 
 ObjectStoreStatus store_status(const StreamInfo& stream);
 
 std::string write_description(const ObjectInfo& info, std::string_view store, size_t chunk_size);
-// Nothing: `json` does not describe an object. An id that is not a plain subject becomes empty, so that no description can
-// name the chunks of other objects by a wildcard.
+// Returns nullopt if `json` is not object metadata. An id that is not a literal subject is cleared,
+// so that metadata cannot address other objects' chunks with a wildcard.
 std::optional<ObjectInfo> read_description(std::string_view json, uint64_t revision,
                                            StoredTime time);
 

@@ -18,7 +18,7 @@ struct ObjectStoreState {
   static constexpr size_t kFileThreads = 2;
 
   ObjectStoreState(const JetStream& streams, const StreamConfig& config);
-  // Calls `then` with the store that a stream is.
+  // Returns a callback that opens a stream as an object store, and passes it to `then`.
   static JetStream::OnStream opening(const JetStream& js,
                                      std::function<void(Result<ObjectStore>)> then);
 
@@ -28,7 +28,8 @@ struct ObjectStoreState {
   const StoreLayout layout;
   // The descriptions are stored like the values of a bucket, so a watch of that bucket reports them.
   KeyValue descriptions;
-  // Last, because its tasks use `link`. They must not own this state: a thread cannot wait for its own end.
+  // Declared last, because its tasks use `link`. They must not own this state: a thread cannot join
+  // itself.
   net::WorkerPool file_threads{kFileThreads};
 };
 

@@ -17,7 +17,8 @@ namespace {
 
 constexpr std::chrono::milliseconds kTransferTick{100}, kTransferRetry{2}, kAtOnce{0};
 
-// Once `call` is cancelled, the program's `function` has returned and is destroyed. `refusal` takes the place of its results.
+// Wraps the program's `function`, so that cancelling `call` waits for it and destroys it. Later
+// calls return `refusal`.
 template <class R, class... Arguments>
 void revoke_on_cancel(Cancellation& call, std::function<R(Arguments...)>& function, R refusal) {
   using Function = std::function<R(Arguments...)>;
@@ -146,7 +147,8 @@ void Transfer::answered(uint64_t number) {
 
 void Transfer::fail_late_requests() {
   const ClientLimits& limits = store_->link.limits();
-  // No more than this waits ahead of a request. If more has passed, those were the bytes of others.
+  // At most this many bytes can be queued ahead of a request. Traffic beyond that does not explain
+  // its delay.
   const uint64_t most = limits.max_pending + static_cast<uint64_t>(limits.max_payload.load());
   const uint64_t flowed = flow();
   const bool flows = std::exchange(last_flow_, flowed) != flowed;
@@ -155,7 +157,8 @@ void Transfer::fail_late_requests() {
   for (auto entry = open_requests_.begin(); entry != open_requests_.end();) {
     OpenRequest& open = entry->second;
     if (flows && !open.overtaken && flowed - open.flow <= most) open.since = now;
-    // Twice in a row: if the home thread was held up, the answer may wait for its callback.
+    // A request must be late in two consecutive checks: if the home thread was delayed, the
+    // response may already be in the inbox.
     const bool is_late = now - open.since >= bounded(store_->timeout);
     const bool is_lost = std::exchange(open.is_late, is_late) && is_late;
     if (is_lost) late.push_back(std::move(open));
@@ -301,11 +304,11 @@ void Transfer::finish(Result<ObjectInfo> result) {
   if (!running_) close_content();
 }
 
-// For a file that was written this takes long: it is synced, or removed.
+// This is slow for a downloaded file, which must be synced or removed.
 void Transfer::close_content() {
   closing_ = true;
   if (!writes_file_) return report_result();
-  // A file cannot be stopped from getting its name, so the call is not cancelled after this.
+  // The final rename cannot be interrupted, so the call is no longer cancellable.
   if (result_->ok() && cancellation_ != nullptr && !cancellation_->seal())
     result_.emplace(Cancellation::error(where_));
   run(result_->ok() ? &Content::complete : &Content::release);

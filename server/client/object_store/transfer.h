@@ -4,8 +4,9 @@
 // After start() everything runs on the client's home. A timer owns the transfer until it has ended. While a step runs, the
 // home thread does not touch the Content.
 //
-// Its requests have no time limit of their own, because on a slow line one may wait long behind others. The timer gives
-// a request up when, for the timeout, no earlier one was answered and no bytes have flowed.
+// Its requests have no individual timeouts, because on a slow link one may queue behind others for
+// a long time. The timer fails a request if, for a whole timeout, no earlier request was answered
+// and no bytes were transferred.
 #pragma once
 #include <atomic>
 #include <chrono>
@@ -133,7 +134,7 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
     std::function<void(const Error&)> fail;
     Clock::time_point since;
     uint64_t flow;           // flow() when it was sent, or an earlier one was answered
-    bool overtaken = false;  // a later one was answered, so it does not wait for the line
+    bool overtaken = false;  // a later request was answered, so the link is not delaying this one
     bool is_late = false;
   };
   // Shared with the thread that runs a step, which must not own the transfer.
@@ -147,7 +148,7 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
     std::optional<Result<ObjectInfo>> outcome;
   };
 
-  // The bytes that have passed on this client's way to the store, as far as they may delay a request.
+  // Counts the bytes transferred between this client and the store that may delay a request.
   uint64_t flow() const;
   void await_answer(uint64_t number, std::shared_ptr<Cancellation> forget,
                     std::function<void(const Error&)> fail);

@@ -1,13 +1,13 @@
 // A put and an erase: store the chunks, replace the description, remove the old chunks.
 //
-// The new description is only stored if the old one is still the last. So of several puts at the same time each knows which
-// object it has replaced, and no chunks are left over.
+// The new metadata is stored only if the old metadata is still the latest. Each of several
+// concurrent puts therefore knows which object it replaced, and leaves no orphaned chunks.
 //
-// A hub may answer the creation of a store before the subjects of its stream have reached the leaf. So the first chunk is sent
-// alone, and it and the description are sent again while nobody takes them.
+// A hub may confirm a new store before its stream's subscriptions have reached the leaf node. So
+// the first chunk is sent alone, and both it and the metadata are retried after "no responders".
 //
-// While it is certain that no description names some chunks, their purge is in OpenTransfers::purges. From the moment
-// that the description is sent until it is refused, that is not certain of the new ones.
+// OpenTransfers::purges lists only chunks that are certainly orphaned. The new chunks are not
+// listed from the moment that their metadata is sent, unless the server rejects it.
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
@@ -37,7 +37,7 @@ constexpr size_t kUploadWindowBytes = size_t{1} << 20, kUploadWindowChunks = 64;
 constexpr size_t kDistantWindowBytes = size_t{16} << 20, kDistantWindowChunks = 512;
 constexpr std::chrono::milliseconds kNoStreamRetry{100};
 constexpr int kMaxDescriptionConflicts = 100;
-// Of one client, which keeps those that have failed until it is closed.
+// The limit for one client, which keeps failed purges until it closes.
 constexpr size_t kMaxOpenPurges = 4096;
 
 class ObjectUpload final : public Transfer {
@@ -193,8 +193,8 @@ class ObjectUpload final : public Transfer {
     if (code == Errc::no_responders &&
         retries_after(kNoStreamRetry, callback(&ObjectUpload::commit)))
       return;
-    // A full store has no room for the description of a deleted object until the chunks are gone.
-    // The object still exists, so this purge is no cleaning up: a cancellation prevents it.
+    // A full store has no room for the deletion marker until the chunks are purged. The object
+    // still exists at this point, so a cancellation prevents this purge, unlike a cleanup.
     if (code == Errc::refused && erases() && !std::exchange(purges_first_, true)) {
       purged_id_ = old_id_;
       return send_purge();
@@ -207,7 +207,7 @@ class ObjectUpload final : public Transfer {
     purge(old_id_);
   }
 
-  // -- Chunks that no description names
+  // -- Orphaned chunks
 
   // An empty `id` has no chunks.
   void purge(const std::string& id) {

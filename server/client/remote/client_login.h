@@ -1,4 +1,4 @@
-// How a client dials one server, and what it says to log in.
+// Connects a client to one server, and builds its CONNECT message.
 #pragma once
 #include <memory>
 #include <string>

@@ -21,7 +21,8 @@ class Reconnector final : private net::Timer {
   // Cancels the attempt, and waits for its thread.
   ~Reconnector() override;
 
-  // Begins an attempt after the pause. The result of the last one has been taken. The loop wakes when it is over.
+  // Starts an attempt after the pause; take the previous result first. The loop wakes when the
+  // attempt ends.
   void dial_after(int64_t pause_ns, LeafUrl url);
   // The result of the attempt, once; nullopt: there is none yet.
   std::optional<Result<Greeted>> take_result();
@@ -38,7 +39,7 @@ class Reconnector final : private net::Timer {
   Dialer dialer_;
   LeafUrl url_;
   std::thread thread_;
-  std::optional<Result<Greeted>> result_;  // the thread's until over_
+  std::optional<Result<Greeted>> result_;  // belongs to the dialing thread until over_ is set
   std::atomic<bool> over_{false};
 };
 

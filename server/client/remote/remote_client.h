@@ -4,8 +4,8 @@
 // Reading only fills the inbox. All else happens in turn(), which runs before each poll: calls of other threads,
 // callbacks, timers, and then one write for all of them. So a callback never runs inside a call of the stream.
 //
-// What the server has done is known by PING and PONG. A flush() waits for one, a subscription whose last messages are on
-// their way, and close().
+// A PONG confirms that the server has processed everything before its PING. flush(), close(), and
+// subscriptions with messages still in flight each wait for one.
 #pragma once
 #include <cstdint>
 #include <deque>
@@ -119,7 +119,8 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   void begin_close();
   // Ends the connection of a client that closes, if the server has taken nothing for `timeout`.
   void check_progress();
-  // True: the server has all that it will get.
+  // Advances a close(). Returns true once the server has confirmed everything, or the connection is
+  // lost.
   bool has_closed();
   void end();
 
@@ -149,14 +150,14 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   Reconnector reconnector_;
   WireText out_;  // without a connection it has only publishes
   std::unique_ptr<ServerConnection> connection_;
-  // For the login, then for each PING, and at last for close().
+  // Times the login, then the PING interval, and finally close().
   MemberTimer<RemoteClient> timer_{*this, &RemoteClient::on_timer};
   int64_t now_ns_ = net::Loop::now_ns(), connected_ns_ = 0;
   int64_t wakes_ns_ = net::TimerHeap::kNever;  // by the timer of the loop
   ClientStatus status_;
   bool has_connected_ = false;
   bool with_tls_ = false;             // connection_ has it
-  std::optional<Error> first_error_;  // the most telling one of connect()
+  std::optional<Error> first_error_;  // the most informative error of connect()
   std::deque<std::function<void()>> reports_;
 
   std::unordered_map<uint64_t, Subscribed> subscribed_;  // by sid
@@ -165,7 +166,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   std::deque<Fence> fences_;
   std::unordered_set<std::string> refused_subjects_;  // of this turn
   uint64_t last_ping_ = 0;                            // of send_ping() on this connection
-  bool has_published_ = false;                        // since then
+  bool has_published_ = false;                        // since that PING
   bool is_slow_ = false;  // messages were dropped, and the inbox has not been empty since
   bool has_left_callbacks_ = false;  // the last turn could not run all that were queued
   bool has_received_ = false;        // a message, since the last turn
@@ -174,7 +175,7 @@ class RemoteClient final : public ClientHome, private ServerConnection::Events {
   bool closing_ = false;
   std::map<uint64_t, OpenTransfers::Purge> last_purges_;  // that close() still has to send
   uint64_t delivered_ = 0;  // ServerConnection::bytes_delivered() when close() last looked
-  int quiet_checks_ = 0;    // since it has changed
+  int quiet_checks_ = 0;    // checks since delivered_ last changed
 };
 
 }  // namespace pipit

@@ -151,7 +151,7 @@ void RemoteClient::send_max(const Subscribed& subscribed) {
                    std::to_string(max - subscribed.received_before) + "\r\n");
 }
 
-// Before the publishes that were kept, whose replies they receive.
+// Subscriptions go before the buffered publishes, so that they receive the replies.
 void RemoteClient::renew_subscriptions() {
   WireText kept(shared_.slabs());
   kept.take_from(out_, out_.size());
@@ -214,7 +214,7 @@ void RemoteClient::on_server_error(const Error& error) {
   refused_subjects_.emplace(text.substr(0, text.rfind('"')));
 }
 
-// The error has no sid, unless a reload has taken the right.
+// The error names the sid only if a reload has revoked the permission.
 void RemoteClient::refuse_subscriptions(std::string_view error) {
   for (const auto& state : live_subscriptions()) {
     if (!state->live || error.find(state->subject) == std::string_view::npos) continue;
@@ -267,7 +267,7 @@ void RemoteClient::on_pong() {
 Result<void> RemoteClient::flush_at_home(const char* where) { return link_->may_wait(where); }
 
 void RemoteClient::add_fence(std::shared_ptr<FenceEnd> done, uint64_t number) {
-  // During a long outage a program may flush in vain again and again.
+  // Removes flushes that have timed out, which would otherwise accumulate during a long outage.
   const auto is_given_up = [this](const Fence& fence) {
     return fence.done != nullptr ? fence.done.use_count() == 1 : !is_pending(fence.number);
   };

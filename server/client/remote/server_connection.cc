@@ -47,7 +47,7 @@ void ServerConnection::on_end(int sys_errno, uint16_t /*code*/, std::string_view
 
 void ServerConnection::on_writable() {
   is_full_ = false;
-  pings_out_ = 0;  // the server's machine has confirmed bytes
+  pings_out_ = 0;  // the server's TCP stack has acknowledged bytes
 }
 
 void ServerConnection::on_read(size_t n) {
@@ -109,7 +109,7 @@ void ServerConnection::handle_error(std::string_view text) {
   Error error = server_error(text);
   if (!logged_in_) return fail(error.code, error.text);
   events_.on_server_error(error);
-  // These refuse one operation, and do not explain a later end.
+  // These errors reject one operation, and are not the cause of a later disconnect.
   if (!text.starts_with("Permissions") && !text.starts_with("Invalid"))
     last_words_ = std::move(error);
 }
@@ -145,10 +145,11 @@ bool ServerConnection::send() {
   return written_ != before;
 }
 
-// True: all of it was taken.
+// Returns true if all of `text` was written.
 bool ServerConnection::write(WireText& text) {
   constexpr size_t kParts = 64;
-  // A socket that has failed takes everything, so little is offered at a time. The rest is kept for the next one.
+  // A failed socket accepts and discards everything, so each write is limited. The rest survives
+  // for the next connection.
   constexpr size_t kMostInTurn = size_t{256} * 1024;
   std::array<iovec, kParts> room;  // NOLINT: front() fills it
   if (text.size() == 0) return true;

@@ -40,7 +40,7 @@ class ServerConnection final : private net::StreamHandler {
   void log_in(std::string_view connect);
   bool is_logged_in() const { return logged_in_; }
   const proto::LeafInfo& info() const { return info_; }
-  // Set: the connection is over, and its owner destroys it.
+  // If set, the connection has ended, and its owner must destroy it.
   const std::optional<Error>& failure() const { return failure_; }
   void fail(Errc code, std::string_view why, int sys_errno = 0);
 
@@ -56,7 +56,7 @@ class ServerConnection final : private net::StreamHandler {
   void check_life(int max_pings_out);
   // What ClientLink::bulk_bytes() has grown by since the last call.
   uint64_t take_bulk_bytes();
-  // Changes while the server's machine confirms bytes.
+  // Grows as the server's TCP stack acknowledges bytes.
   uint64_t bytes_delivered() const {
     return written_ - stream_->held_bytes() - stream_->unsent_bytes();
   }
@@ -90,7 +90,7 @@ class ServerConnection final : private net::StreamHandler {
   int pings_out_ = 0;
   uint64_t written_ = 0;
   uint64_t bulk_read_ = 0, bulk_delivered_ = 0;  // since take_bulk_bytes(), and at it
-  uint64_t pong_ends_ = 0;                       // written_ when the last PONG of this side is out
+  uint64_t pong_ends_ = 0;  // the value of written_ at which our last PONG is sent
 };
 
 }  // namespace pipit

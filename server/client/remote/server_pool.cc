@@ -90,7 +90,8 @@ std::optional<int64_t> ServerPool::on_failed(bool login_refused) {
   if (login_refused && most >= 0 &&
       std::ranges::all_of(servers_, [most](const Known& one) { return one.refusals >= most; }))
     return std::nullopt;
-  // There are few attempts, and what the server lacks for the login needs time to come.
+  // Uses the longest pause: a refused login gets few attempts, and the server may need time to
+  // learn of the user.
   if (login_refused) pauses_ = kDoublings;
   rotate();
   if (--left_ > 0) return 0;

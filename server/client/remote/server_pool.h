@@ -43,7 +43,7 @@ class ServerPool {
 
   void rotate();
   int64_t next_pause_ns();
-  // At the end or, with `randomize`, anywhere from the place `first` on.
+  // Appends the server or, with `randomize`, inserts it at a random position from `first` on.
   void insert(Known server, size_t first);
 
   const ConnectOptions& options_;
@@ -51,9 +51,9 @@ class ServerPool {
   std::deque<Known> servers_;
   size_t left_;  // attempts of this round
   int64_t rounds_ =
-      -1;  // that have failed since the last connection; the very first one is no reconnect
-  int pauses_ = 0;          // since the last connection that has lasted
-  bool was_short_ = false;  // a connection has ended, and none has lasted since
+      -1;           // failures since the last connection; the initial attempt is not a reconnect
+  int pauses_ = 0;  // since the last stable connection
+  bool was_short_ = false;  // a connection has ended, and none was stable since
 };
 
 }  // namespace pipit

@@ -75,7 +75,7 @@ Result<void> ServiceRequest::respond_error(int code, std::string_view descriptio
   std::string line(description);
   std::replace_if(
       line.begin(), line.end(), [](unsigned char c) { return c < ' ' || c == 0x7F; }, ' ');
-  // Clients take an answer for a success if this header is empty.
+  // Clients treat a response as a success if this header is empty.
   const std::string_view text = proto::trimmed(line);
   if (text.empty()) return Error{Errc::invalid_argument, 0, kWhere, "the description is empty"};
   const std::string number = std::to_string(code);

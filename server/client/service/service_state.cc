@@ -56,7 +56,8 @@ struct ServiceState::Drain {
 ServiceCall::ServiceCall(std::shared_ptr<ServiceState> of, std::shared_ptr<ServiceEndpoint> to)
     : service(std::move(of)), endpoint(std::move(to)) {}
 
-// Only a call that has outlived its handler can be inherited, and the others are spared the question.
+// Only a request that has outlived its handler can be inherited through fork(), so callbacks skip
+// that system call.
 ServiceCall::~ServiceCall() {
   if (CallbackScope::here() || !service->link().is_inherited()) service->finish(*this);
 }

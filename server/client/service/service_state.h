@@ -1,7 +1,7 @@
 // ServiceState: what a Service, its groups, its subscriptions and its requests share.
 //
-// Any thread may call it. mutex_ is never held during a call of the link or of the program.
-// Callbacks that it gives to the link hold it weakly: it owns the link, which may keep them for good.
+// Any thread may call it. mutex_ is never held while calling the link or the program. Its callbacks
+// capture it weakly, because it owns the link, which may keep them indefinitely.
 #pragma once
 #include <chrono>
 #include <cstddef>
@@ -76,7 +76,7 @@ class ServiceState : public std::enable_shared_from_this<ServiceState> {
   Result<void> watch_for_end(std::chrono::milliseconds delay, const char* where);
   // Stops without notifying a drain or cancelling ServiceConfig::on_end.
   void unsubscribe();
-  // Call this after one of the things that `open_` counts has ended.
+  // Decrements `open_`, and notifies a drain when it reaches 0.
   void close_one();
   // Ends a drain, if there is one and it has nothing to wait for.
   void notify_drain();

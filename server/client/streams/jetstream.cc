@@ -1,4 +1,5 @@
-// The class of pipit/jetstream.h, but for what consumers deliver (deliveries.cc), and the forms that wait (waiting_calls.cc).
+// The JetStream class, except for consumer deliveries (deliveries.cc) and the blocking forms
+// (waiting_calls.cc).
 #include "pipit/jetstream.h"
 
 #include <algorithm>
@@ -143,7 +144,7 @@ Result<Page<std::string>> read_names_of_streams(std::string_view body, const cha
 
 }  // namespace
 
-// The request has no subject to choose the streams, as a mirror stores none of its own.
+// The request has no subject filter, which would exclude mirrors.
 Result<void> list_stream_names(const JsApi& api, std::string_view prefix,
                                std::chrono::milliseconds timeout,
                                std::function<void(Result<Names>)> then) {

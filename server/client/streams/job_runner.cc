@@ -37,7 +37,8 @@ namespace {
 
 constexpr const char* kWorkCall = "JetStream::work";
 constexpr size_t kMaxConcurrency = 1024;
-// Between two reports of progress. The longest also covers an ack_wait that an update has shortened.
+// Intervals between progress reports. The upper limit also covers an ack_wait that an update has
+// shortened.
 constexpr std::chrono::milliseconds kShortestBeat{1}, kUninformedBeat{1000}, kLongestBeat{5000};
 
 // Its subscription, threads and tasks own it. No lock is held while it calls the link or the program.
@@ -88,12 +89,12 @@ class JobRunner : public std::enable_shared_from_this<JobRunner> {
   std::weak_ptr<SubscriptionState> subscription_;  // set before the first job
   JobWaits waits_;
 
-  // The home's.
+  // Only the home thread uses these three.
   std::chrono::milliseconds beat_ = kUninformedBeat;
   uint64_t timer_ = 0;  // runs while there are jobs; 0: none
   bool ended_ = false;
 
-  std::mutex mutex_;  // of what follows
+  std::mutex mutex_;  // guards the members below
   std::condition_variable has_job_, is_idle_;
   std::list<Message> waiting_, running_;
   std::vector<std::thread> threads_;
@@ -153,7 +154,7 @@ void JobRunner::take(const MessageView& job) {
   link_.lock()->set_busy(*subscription_.lock(), true);
   if (timer_ == 0) plan_beat();
   if (!needs_task) return;
-  // The last copy of the task notices if none has run.
+  // Destroying the last copy of a task that never ran stops the worker.
   const auto self = shared_from_this();
   const std::shared_ptr<bool> has_run(new bool(false), [self](const bool* flag) {
     const std::unique_ptr<const bool> own(flag);
@@ -198,7 +199,7 @@ void JobRunner::run_job(const Message& job) {
   if (!thrown) return void(link->jobs.remove(job->reply));
   const Error failure{Errc::io, 0, kWorkCall,
                       naming_subject("a job of " + name_ + " has thrown", *thrown)};
-  // The link runs the callback, so it is there.
+  // The raw pointer is safe, because the link itself runs this callback.
   const auto report = [home = link.get(), failure](const Result<void>&) {
     if (home->client != nullptr) home->client->report_failure(failure);
   };
@@ -246,7 +247,8 @@ void JobRunner::described(const ConsumerConfig& config) {
   beat();
 }
 
-// The timer is not one of the subscription, as close() waits for jobs that still need it.
+// This is not a subscription timer, because close() waits for jobs that still need their
+// keep-alive.
 void JobRunner::plan_beat() {
   const auto link = link_.lock();
   timer_ = link->next_number();

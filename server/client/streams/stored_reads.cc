@@ -32,7 +32,7 @@ js::api::Request get_request(GetForm form, std::string_view stream,
   return js::api::direct_get_last(stream, query.last_by_subject);
 }
 
-// A direct get answers with the message itself and says in headers what it is.
+// A direct get returns the message itself, with its metadata in headers.
 Result<StoredMessage> read_direct(const MessageView& reply, const char* where) {
   const auto headers = proto::StoredHeaders::read(reply.headers);
   if (!headers) {
@@ -61,7 +61,7 @@ struct StoredRead : std::enable_shared_from_this<StoredRead> {
   // Sends the next of `forms`. An error is the result of the call.
   Result<void> send_next();
   void answered(GetForm form, Result<MessageView> reply);
-  // Keeps the error that says most. False: no other form can succeed.
+  // Keeps the most informative error. Returns false if no other form can succeed.
   bool goes_on_after(GetForm form, Error error);
   // The hint is the same for all keys.
   js::api::Request kind_of(GetForm form) const {

@@ -74,7 +74,7 @@ inline void call_unnested(Callback<void()> handler) noexcept {
   running = nullptr;
 }
 
-// Something that has to end before its execution context does.
+// Work that must end before its execution context is destroyed.
 struct AsioTask {
   virtual ~AsioTask() = default;
   virtual void abandon() = 0;
@@ -116,7 +116,7 @@ class AsioService final : public asio::execution_context::service {
       if (const auto server = weak.lock()) server->abandon();
   }
 
-  std::mutex mutex_;  // of what follows
+  std::mutex mutex_;  // guards the members below
   std::unordered_set<std::shared_ptr<AsioTask>> operations_;
   std::vector<std::weak_ptr<AsioTask>> servers_;
   bool is_shut_ = false;
@@ -125,7 +125,8 @@ class AsioService final : public asio::execution_context::service {
 template <class Executor>
 concept HasContext = asio::can_query<const Executor&, asio::execution::context_t>::value;
 
-// The executor of an any_completion_handler can neither post nor name its context. The one inside it can.
+// The executor of an any_completion_handler cannot post or return its context, but the executor
+// that it wraps can.
 template <class Executor>
 concept IsErased = !HasContext<Executor> && asio::execution::is_executor<Executor>::value &&
                    requires(const Executor& executor) {
@@ -168,7 +169,7 @@ AsioService* service_of([[maybe_unused]] const Executor& executor) {
   return context == nullptr ? nullptr : &asio::use_service<AsioService>(*context);
 }
 
-// Whether the executor stands for none.
+// Whether this is the placeholder for a handler without an executor.
 template <class Executor>
 bool is_system([[maybe_unused]] const Executor& executor) {
   if constexpr (IsErased<Executor>)
@@ -177,8 +178,9 @@ bool is_system([[maybe_unused]] const Executor& executor) {
     return std::is_same_v<Executor, asio::system_executor>;
 }
 
-// execute() runs a function at once on the executor's own threads. Only then another thread has to pass
-// it on: that thread may come too late for a context that is being destroyed.
+// execute() runs a function inline on the executor's own threads, so there another thread has to
+// submit it. Other cases avoid that detour, because the context may be destroyed before the other
+// thread runs.
 template <class Executor, class Function>
 void post_by_execute(const Executor& executor, Function function) {
   const auto caller = std::make_shared<std::atomic<std::thread::id>>(std::this_thread::get_id());
@@ -287,7 +289,7 @@ class AsioOutcome final : public Outcome<T>, public AsioTask {
   }
 
   AsioService* service_;
-  // Under the mutex, once the call has begun:
+  // The mutex guards these members once the call has begun.
   std::optional<Waiting> waiting_;
   std::optional<Result<T>> result_;
 };
@@ -306,7 +308,7 @@ struct OwnedView {
   std::shared_ptr<const Message> message;
 };
 
-// What an operation keeps of an argument. Objects that cannot be copied are passed on.
+// Makes the operation's own copy of an argument. Objects that cannot be copied are forwarded.
 template <class A>
 decltype(auto) owned(A&& argument) {
   using Plain = std::decay_t<A>;
@@ -374,7 +376,8 @@ class AsioRunner final : public AsioTask, public std::enable_shared_from_this<As
   }
 
  private:
-  // More than one poll() brings, and few enough that a chain of handlers cannot stop the server.
+  // More handlers than one poll() produces, but few enough that a chain of handlers cannot starve
+  // the server.
   static constexpr int kMostYields = 4096;
 
   // Handlers keep the server alive only while they poll.
@@ -395,7 +398,8 @@ class AsioRunner final : public AsioTask, public std::enable_shared_from_this<As
     });
   }
 
-  // A reader takes one message in each handler, and a poll() brings a thousand. So handlers run first.
+  // Posted handlers run first: a reader takes one message per handler, while one poll() can deliver
+  // a thousand.
   void poll() {
     if (is_yielding_) return;
     if (service_.posted > 0 && ++yields_ < kMostYields) return yield();

@@ -76,7 +76,7 @@
 namespace pipit {
 namespace detail {
 
-// Where the result of one call goes. Whoever sets `settled` may call accept().
+// Receives the result of one call. Only the thread that sets `settled` may call accept().
 template <class T>
 struct Outcome : Cancellation {
   virtual ~Outcome() = default;
@@ -90,18 +90,18 @@ struct Outcome : Cancellation {
     const Scope of_the_program(nullptr);
     deliver(std::move(result));
   }
-  // For a result that the program does not get.
+  // Disposes of a result that the program will not receive.
   void discard(Result<T>& result) const {
     if (undo && result.ok()) undo(result);
   }
-  // Nobody waits any more.
+  // Called when the program no longer waits for the result.
   void withdraw() {
     settled = true;
     cancel();
   }
 
-  // Returns messages to where they came from. With it, a call can be cancelled until the program has
-  // them. Set before the call begins; may be null.
+  // Returns the result's messages to their feed or consumer, so that the call stays cancellable
+  // until the program receives them. Set it before the call begins; may be null.
   std::function<void(Result<T>&)> undo;
   std::atomic<bool> settled{false};
   // Held while the call begins, and taken by deliver(): another thread must not go on with the
@@ -356,7 +356,8 @@ auto consume(Streams js, std::string_view stream, std::string_view consumer,
                                            consumer = std::string(consumer),
                                            options = std::move(options)](
                                               const detail::Completion<Feed<Message>>& done) {
-    // At home no message arrives before the feed can pause its subscription.
+    // Runs on the home thread, so that no message arrives before the feed can pause its
+    // subscription.
     return detail::run_at_home(
         js, "JetStream::consume",
         [js = js, stream, consumer, options = options, done](const Result<void>& posted) mutable {

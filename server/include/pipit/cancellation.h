@@ -15,8 +15,9 @@ namespace pipit {
 // Decides, once, whether a call is cancelled or keeps its result. Any thread. A shared_ptr owns it.
 class PIPIT_API Cancellation : public std::enable_shared_from_this<Cancellation> {
  public:
-  // The calls of a client that this thread begins during a Scope belong to `of`, which may be null.
-  // So do the requests that their callbacks send. The program's own code runs in a Scope of null.
+  // Client calls that this thread starts inside a Scope belong to the cancellation `of`, which may
+  // be null. So do the requests that their callbacks send. The program's own code runs with a null
+  // cancellation.
   class PIPIT_API Scope {
    public:
     explicit Scope(Cancellation* of) noexcept;
@@ -27,7 +28,7 @@ class PIPIT_API Cancellation : public std::enable_shared_from_this<Cancellation>
    private:
     Cancellation* const outer_;
   };
-  // That of the innermost Scope of this thread, or null.
+  // The cancellation of this thread's innermost Scope, or null.
   static std::shared_ptr<Cancellation> current() noexcept;
   // The result of a cancelled call.
   static Error error(const char* where);
@@ -50,7 +51,7 @@ class PIPIT_API Cancellation : public std::enable_shared_from_this<Cancellation>
  private:
   enum class State : uint8_t { open, sealed, cancelled };
 
-  std::recursive_mutex mutex_;  // of stops_, and of changes of state_
+  std::recursive_mutex mutex_;  // guards stops_ and changes of state_
   std::atomic<State> state_{State::open};
   std::vector<std::function<void()>> stops_;
 };

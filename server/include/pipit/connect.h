@@ -8,16 +8,16 @@
 //             second thread exists while it dials.
 // Publishing. Payloads are copied. While 4 MiB wait for the socket, a call waits for room, as for the
 //             queue of pipit/client.h. A callback cannot wait, and may fill `max_pending`.
-// Rights.     The server checks them later, so calls do not return Errc::denied. `on_error` gets it,
+// Access.     The server checks permissions later, so calls do not return Errc::denied. `on_error` gets it,
 //             and so does the callback of a request. A refused subscription has ended.
 // Loss.       When the connection is lost, the client tries all servers that it knows, and renews its
 //             subscriptions. Messages that were on the wire, in either direction, may be lost, and
-//             their requests time out. A flush() that was under way fails with Errc::io. Unsent and
+//             their requests time out. A flush() that was in progress fails with Errc::io. Unsent and
 //             new messages are kept up to `reconnect_buffer`; beyond it calls return
 //             Errc::slow_consumer at once. A kept request counts as sent, even if its call ends.
 // Lame duck.  `on_status` reports that the server is going to stop. The client stays until the server
 //             closes the connection, so that not all clients move at once, and then tries it last.
-// Closing.    Client::close() waits until the server has all that was published, or has taken nothing
+// Closing.    Client::close() waits until the server has received all publishes, or has read nothing
 //             for `timeout`, and until the home has destroyed all callbacks. In a callback it does not
 //             wait, and the home sends the rest. While the client reconnects, close() drops the messages
 //             that were kept; drain() waits for them.
@@ -56,18 +56,19 @@ struct ConnectOptions {
   std::string user = {}, password = {}, token = {};
   std::string nkey = {};         // the seed of a user, "SU..."
   std::string credentials = {};  // a file with a JWT and its seed; read for each attempt
-  // Without it, TLS is used with all servers if any URL asks for it, or once a server has asked for it.
+  // If no field is set, the client still uses TLS with all servers once any URL or server requires
+  // it.
   ClientTls tls = {};
   // The first tokens of the subjects on which replies arrive, for users who may not read "_INBOX.>".
   std::string inbox_prefix = "_INBOX";
-  // Of each step of an attempt: the connection, the server's INFO, and the login.
+  // The timeout for each step of a connection attempt: connecting, receiving INFO, and logging in.
   std::chrono::milliseconds timeout{2000};
 
   bool randomize = true;                   // false: URLs are tried in their order
-  bool ignore_discovered_servers = false;  // true: not those that a cluster announces
+  bool ignore_discovered_servers = false;  // true: ignore servers that a cluster announces
   // True: if no server can be reached at first, connect() returns a client that is reconnecting.
   bool retry_on_failed_connect = false;
-  // How often each server is tried after a loss, before the client closes. Negative: for ever.
+  // Reconnect attempts per server before the client closes. Negative: unlimited.
   int max_reconnects = 60;
   // The first round has no pause. The pause before each further round doubles, from a sixteenth of
   // `reconnect_wait` to all of it, and a random part of `reconnect_jitter` is added.
@@ -78,8 +79,9 @@ struct ConnectOptions {
   // The connection counts as lost if a PING is due, and nothing has arrived since `max_pings_out` of them.
   std::chrono::milliseconds ping_interval{120'000};
   int max_pings_out = 2;
-  // Bytes of messages that wait for their callbacks. Further ones are dropped, and `on_error` gets
-  // Errc::slow_consumer. Replies, and messages of consumers, each have as much again.
+  // The limit, in bytes, for messages queued for callbacks. Further messages are dropped, and
+  // `on_error` gets Errc::slow_consumer. Replies and consumer messages each have a separate limit
+  // of the same size.
   size_t max_pending = size_t{64} << 20U;
   // The server's limit for subjects, which it does not announce. Longer ones are Errc::exhausted.
   uint32_t max_control_line = 4096;

@@ -45,7 +45,7 @@ class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
   // Returns false if the queue is full, and has dropped the item.
   bool push(Item item, size_t bytes);
   void end(const Error& why);
-  // After attach().
+  // Call attach() first.
   Result<void> next(std::chrono::milliseconds timeout, Reader reader);
   // Makes an item the first again, because its reader was cancelled.
   void put_back(Item item);
@@ -66,7 +66,7 @@ class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
  private:
   struct Entry {
     Item item;    // null: messages were dropped here
-    size_t size;  // its bytes, or their number
+    size_t size;  // the item's bytes, or the number of dropped messages
   };
   // The caller of these two holds mutex_.
   void add_gap();
@@ -81,15 +81,15 @@ class PIPIT_API FeedQueue : public std::enable_shared_from_this<FeedQueue> {
   const FeedLimits limits_;
   const std::function<void(const Item&)> on_unread_;
   Subscription subscription_;
-  std::map<uint64_t, std::weak_ptr<Reader>> waiting_;  // by the timers that own them; at home only
-  size_t readers_kept_ = 0;                            // by drop_cancelled_readers(); at home only
-  std::mutex mutex_;                                   // of what follows
+  std::map<uint64_t, std::weak_ptr<Reader>> waiting_;  // by timer number; home thread only
+  size_t readers_kept_ = 0;  // left by the last drop_cancelled_readers(); home thread only
+  std::mutex mutex_;         // guards the members below
   std::shared_ptr<ClientLink> link_;
   std::weak_ptr<SubscriptionState> state_;
   std::deque<Entry> entries_;
   Counts counts_;
   std::chrono::steady_clock::time_point read_at_;  // when a reader last took an item
-  std::optional<Error> end_;                       // follows the entries
+  std::optional<Error> end_;                       // returned after the last entry
   bool closed_ = false;
 };
 

@@ -10,14 +10,14 @@
 //            and on the home thread of the client this is not possible, because the server itself would
 //            wait: the call returns Errc::invalid_argument. There, pass a callback as the last argument
 //            (see OnResult in pipit/callback.h), or await the call (pipit/await.h).
-// Flow.      Up to 256 requests about streams and consumers are at the server. Further ones wait in the client,
+// Flow.      Up to 256 requests about streams and consumers are in flight. Further ones wait in the client,
 //            in their order; publishes do not wait for them. consume() and watches request at most an eighth
 //            of Options::max_pending at a time, and pause while too much waits for the callbacks of their
 //            Client (max_pending bytes at most). If a program moves megabytes, use a Client for each.
 // Outages.   Over a socket, and in a domain, fetch(), consume() and watches go on after a lost connection, a
 //            restart of the server or a change of leader. Other calls fail: after Errc::timeout they may have
 //            taken effect, so repeat a publish with its PublishOptions::id.
-// Rights.    The permissions with which nats.go makes a call suffice. Some requests have several forms. If the
+// Access.    Each call works with the permissions that nats.go needs. Some requests have several forms. If the
 //            server denies one, the client tries the next, and prefers that one for this stream until it
 //            reconnects. Over a socket ConnectOptions::on_error gets each denial all the same.
 // Errors.    If JetStream refuses a request, the call returns Errc::not_found, conflict or refused. `text`
@@ -95,10 +95,11 @@ struct StreamConfig {
   // removes those that you take out of it. If false, an update keeps the settings that `more` does not
   // name, and removes those that it sets to null: "\"republish\":null".
   bool is_complete = false;
-  // Copies of the stream in a cluster. 0: "num_replicas" in `more`, or else the server's present value.
+  // The number of replicas in a cluster. 0: use "num_replicas" in `more`, or else keep the server's
+  // value.
   int replicas = 0;
-  // Set by calls that return a configuration, whose `more` names the replicas, too. It shows which of
-  // the two a program has changed.
+  // The number of replicas that the server returned. An update uses it to detect whether the
+  // program has changed `replicas` or "num_replicas" in `more`.
   int replicas_as_read = 0;
 };
 
@@ -188,8 +189,8 @@ struct PublishOptions {
   std::optional<uint64_t> expect_last_subject_seq = {};  // that of the subject; 0: it has none yet
   std::string expect_last_id = {};                       // the id of the last message
   std::chrono::seconds ttl{0};  // the message is removed after this time; see allow_msg_ttl
-  // Over a socket: how often the message is sent again, after 250 ms, if no stream takes it, as while
-  // a cluster elects a leader. It may then be stored after later messages.
+  // Socket clients only: how often to retry, after 250 ms, if no stream responds, for example
+  // during a leader election. A retried message may be stored after later messages.
   uint8_t retries = 2;
 };
 
@@ -229,15 +230,16 @@ struct ConsumeOptions {
 struct WorkOptions {
   // How many jobs run at the same time, 1 to 1024. The worker requests a job only when it can start it.
   size_t concurrency = 1;
-  // Gets tasks, on the client's home, and has to run each once on any thread. If it destroys a task
-  // instead, the worker ends. Null: the worker starts `concurrency` threads of its own.
+  // Called with each task on the client's home thread. It must run the task once, on any thread;
+  // destroying a task without running it ends the worker. Null: the worker starts `concurrency`
+  // threads.
   std::function<void(std::function<void()> task)> executor = nullptr;
   // Sends in_progress() for each job until it is answered or its callback returns: three times in the
   // consumer's ack_wait, and at least every 5 s. A user who may not request the consumer's settings sends it
   // each second.
   bool keep_alive = true;
-  // Called on the client's home with the reason if no more jobs will come, as for consume(). Null: any reason
-  // except the end of the client is reported, as work() describes.
+  // Called on the client's home thread if no more jobs will come, as for consume(). If it is null,
+  // `on_error` gets the reason, unless the client was closed.
   std::function<void(const Error&)> on_end = {};
 };
 
@@ -258,14 +260,16 @@ struct PurgeOptions {
   uint64_t keep = 0;         // number of last messages to keep; not together with before_seq
 };
 
-// -- Job queues. These three write keys of `metadata`, which Pipit checks and nats-server ignores. The two of a consumer need
-// AckPolicy::each. An empty list of delays or origins removes the key.
+// -- Job queues. These three functions set `metadata` keys, which Pipit validates and nats-server
+// ignores. The consumer settings need AckPolicy::each. An empty list of delays or origins removes
+// the key.
 
-// nak() without a delay waits for the delay of its attempt; the last one repeats. Up to 32, of at most 24 hours each.
+// Sets the redelivery delay for each attempt, used when nak() passes none. The last delay repeats.
+// At most 32 delays, of up to 24 hours each.
 PIPIT_API void set_nak_delays(ConsumerConfig& config,
                               const std::vector<std::chrono::nanoseconds>& delays);
-// Messages with the same key are delivered one at a time, in order. The key consists of the tokens of the subject at these
-// positions, which rise from 1; none: of the whole subject.
+// Messages with the same key are delivered one at a time, in order. The key consists of the subject
+// tokens at these ascending, 1-based positions. An empty list makes the whole subject the key.
 PIPIT_API void set_parallel_keys(ConsumerConfig& config, const std::vector<int>& tokens = {});
 // This stream receives the messages that are terminated or reach max_deliver: of all durable consumers of "STREAM", or of
 // "STREAM.CONSUMER". They leave a work queue when their dead letters are on the disk.
@@ -285,7 +289,8 @@ struct DeadLetter {
   std::string_view id = {};      // unique among the letters of its consumer
 };
 
-// Chooses among the dead letters of a consumer, by their sequences in the receiver. The default chooses all.
+// Selects a consumer's dead letters by their sequences in the dead-letter stream. The default
+// selects all.
 struct ReplayOptions {
   std::vector<uint64_t> seqs = {};    // only these; not together with the other fields
   uint64_t from_seq = 0, to_seq = 0;  // both included; 0: no bound
@@ -294,9 +299,11 @@ struct ReplayOptions {
 
 struct Replayed {
   uint64_t replayed = 0;
-  // Letters that are missing, of another consumer, replayed already, or whose job is delivered anyway.
+  // Dead letters that are missing, belong to another consumer, were already replayed, or whose job
+  // will be delivered anyway.
   uint64_t skipped = 0;
-  // Not 0: repeat the call from this sequence on, when the consumer has done some. It takes 10,000 at a time.
+  // If not 0, repeat the call from this sequence after the consumer has processed some jobs. A
+  // consumer accepts 10,000 replayed jobs at a time.
   uint64_t next_seq = 0;
 };
 
@@ -424,10 +431,12 @@ class PIPIT_API JetStream {
   Result<void> delete_message(std::string_view stream, uint64_t seq,
                               OnResult<void> on_deleted) noexcept;
 
-  // Reads the headers of a message of a receiver, or of a replayed job. Errc::invalid_argument: it is no dead letter.
+  // Parses the headers of a dead letter or a replayed job. Errc::invalid_argument: the message is
+  // neither.
   static Result<DeadLetter> dead_letter(std::string_view headers) noexcept;
-  // Gives dead letters back to their consumer alone, which counts their attempts from 1. An acknowledgement deletes the
-  // letter, and another failure replaces it. nats-server does not answer this request.
+  // Redelivers dead letters from the stream `receiver` to their original consumer only, which
+  // counts attempts from 1 again. An acknowledgement deletes the dead letter, and another failure
+  // replaces it. nats-server does not answer this request.
   Result<Replayed> replay(std::string_view receiver, std::string_view stream,
                           std::string_view consumer, const ReplayOptions& options = {}) noexcept;
   Result<void> replay(std::string_view receiver, std::string_view stream, std::string_view consumer,

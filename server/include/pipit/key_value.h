@@ -39,7 +39,8 @@ struct BucketConfig {
   std::map<std::string, std::string> metadata = {};
   // Further settings of its stream: see StreamConfig::more. info() leaves it empty.
   std::string more = {};
-  // Copies in a cluster; 0: the server's present value. "num_replicas" in `more` wins.
+  // The number of replicas in a cluster; 0 keeps the server's value. "num_replicas" in `more` takes
+  // precedence.
   int replicas = 0;
 };
 
@@ -177,7 +178,7 @@ class PIPIT_API KeyValue {
   };
   KeyValue(const JetStream& js, std::shared_ptr<const Names> names);
   static Result<KeyValue> of(const JetStream& js, const StreamInfo& stream);
-  // Calls `then` with the bucket that a stream is.
+  // Returns a callback that opens a stream as a bucket, and passes it to `then`.
   static JetStream::OnStream opening(const JetStream& js, OnBucket then);
   Result<void> read(std::string_view key, uint64_t revision, bool deleted_too, OnValue on_value,
                     const char* where);

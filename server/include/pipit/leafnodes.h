@@ -72,7 +72,8 @@ struct LeafCompression {
     off,
     accept,   // compress only if the other side asks for it
     s2_auto,  // by the round trip, see rtt_thresholds_ns
-    // Pipit compresses alike in these three. A nats-server with `accept` takes over the mode.
+    // Pipit uses the same compression for these three modes. A nats-server with `accept` adopts the
+    // mode.
     s2_fast,
     s2_better,
     s2_best,
@@ -111,9 +112,9 @@ struct LeafRemote {
   bool ws_compression = false;  // compress a WebSocket, if the hub agrees
   LeafCompression compression = {};
   bool trust_sender_header = false;  // Pipit-User stays in messages from the hub: see User
-  // This server is one of several fronts of the hub: the senders, history, presence and bans of the
-  // account (RoomOptions) hold on all of them. Implies trust_sender_header. One remote of an account
-  // may have it.
+  // Makes this server one of the hub's front-end servers, which share the account's sender
+  // identities, history, presence and bans (RoomOptions). Implies trust_sender_header. At most one
+  // remote per account may set it.
   bool rooms = false;
   bool operator==(const LeafRemote&) const = default;
 };
@@ -153,13 +154,13 @@ struct LeafnodeOptions {
   // Leaf nodes and hubs receive the subscriptions of this server's clients only, not those of
   // other links. Messages pass between links only through service imports.
   bool isolate = false;
-  // Time in which the other side has to take some waiting bytes; 0: Options::write_deadline_ns
+  // The time within which the peer must read some pending bytes; 0: Options::write_deadline_ns.
   int64_t write_deadline_ns = 0;
   // Without `users`: the account that leaf nodes join. Empty: the account of their login.
   std::string account = {};
   LeafCompression compression = {};  // of leaf nodes that connect; a remote has its own
   bool trust_sender_header = false;  // Pipit-User stays in messages of leaf nodes that connect
-  bool rooms = false;  // this hub has pages of its own, and is a front, too: see LeafRemote::rooms
+  bool rooms = false;                // this hub is also a front-end server: see LeafRemote::rooms
   WriteTimeout write_timeout = WriteTimeout::standard;  // of links in both directions
   bool operator==(const LeafnodeOptions&) const = default;
 };
@@ -186,8 +187,8 @@ struct LeafnodeInfo {
   std::string outbox = {};
 };
 
-// How a LeafOutbox is doing: Server::outboxes(). Numbers of messages, since the start of the server
-// where nothing else is said.
+// The status of a LeafOutbox, from Server::outboxes(). Counters are numbers of messages since the
+// server started, unless noted otherwise.
 struct OutboxInfo {
   std::string stream = {}, account = {};
   std::string fault = {};      // why the hub does not take messages now; empty: it does

@@ -12,8 +12,8 @@
 
 namespace pipit {
 
-// How MQTT clients log in on one listener, in the ways of Mosquitto. It holds on no other port, and
-// cannot be used with operators, an auth callout or Options::on_login.
+// Mosquitto-style authentication for the MQTT clients of one listener. It does not apply to other
+// ports, and cannot be combined with operators, an auth callout or Options::on_login.
 struct MqttLogin {
   // Where the name of a client comes from.
   enum class Name : uint8_t {
@@ -26,7 +26,8 @@ struct MqttLogin {
   // With `password` and `unchecked`, a client that sends no name has no credentials, whatever
   // password it sends: see Authorization::no_auth_user.
   Name name = Name::off;
-  // For the last three kinds of names. These names have nothing to do with Authorization::users.
+  // These apply to `unchecked`, `common_name` and `subject`, whose names are independent of
+  // Authorization::users.
   std::string account = {};                       // one of Options::accounts; empty: the global one
   std::map<std::string, Permissions> users = {};  // by name
   Permissions default_permissions = {};           // for all other names
@@ -57,7 +58,7 @@ struct MqttOptions {
   int64_t max_retained_bytes = 256 * 1024 * 1024;
   // Clients may publish and subscribe to topics that begin with $JS/, $MQTT/ and $SYS/.
   bool allow_system_topics = false;
-  // Sessions of clients that are away, for each account. Beyond this number those that are away
+  // The limit for offline sessions per account. Beyond it, the sessions that have been offline
   // longest are deleted.
   int64_t max_absent_sessions = 100'000;
   // Every subscription that is not shared is granted, and gets only the messages that its user may
@@ -66,14 +67,16 @@ struct MqttOptions {
   bool filter_subscriptions = false;
   bool sender_header = false;  // for all clients of this port: see User
   MqttLogin mqtt_login = {};   // for this port only, and not for WebSockets
-  // Of `max_ack_pending`, the messages with QoS 2 for a client of MQTT 3, which cannot name a limit
-  // of its own. A bridge of Mosquitto drops those beyond 20. 0: the default.
+  // The limit for unacknowledged QoS 2 messages to an MQTT 3 client, which cannot announce its own
+  // limit. They also count towards `max_ack_pending`. A Mosquitto bridge drops messages beyond 20.
+  // 0: the default.
   uint32_t max_qos2_pending = 20;
   // A message that matches filters with different subscription identifiers is sent once for each
   // identifier, as Node-RED needs it. Without this, one copy carries all identifiers.
   bool copy_per_subscription_id = false;
-  // A client with a keep-alive may be busy for all of it: the server resends messages only after a
-  // reconnect, and the client's write deadline is at least 1.5 times its keep-alive.
+  // Allows a client to be unresponsive for its whole keep-alive interval: the server resends
+  // messages only after a reconnect, and the client's write deadline is at least 1.5 times its
+  // keep-alive.
   bool wait_for_keep_alive = false;
   AddressFamily address_family = AddressFamily::any;
 

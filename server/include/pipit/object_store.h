@@ -1,4 +1,4 @@
-// pipit/object_store.h -- object stores of NATS, without a socket: files of any size, by name.
+// pipit/object_store.h -- NATS object stores: named files of any size.
 //
 // A store is a stream with the name OBJ_<store>, and other NATS clients can use it. The name of a
 // store consists of letters, digits, '-' and '_'. The name of an object is any text in UTF-8. For
@@ -9,7 +9,7 @@
 //            way instead. A transfer ends with Errc::timeout only if it has waited for the
 //            timeout of the JetStream object, and meanwhile no bytes of a large message have passed the
 //            client's socket or a leaf link of its account. It cannot see bytes leave the buffers of the
-//            kernel or of a proxy, so on a very slow line choose chunks that pass within the timeout.
+//            kernel or of a proxy, so on a very slow link choose chunks that pass within the timeout.
 // Outages.   Over a socket and in a domain, a get that has found its object goes on after a lost connection
 //            or the death of a server. It waits while the client reconnects, and otherwise ends after three
 //            timeouts in a row. A put fails.
@@ -19,7 +19,7 @@
 //            that the ObjectStore and its copies start when they need them.
 // Failures.  A put that fails or is cancelled leaves the old object as it was, and removes its own
 //            chunks: at once, or else when the client is closed or the server stops. They stay in the
-//            store after a crash, if it cannot be reached even then, or without the right to purge it.
+//            store after a crash, if it cannot be reached even then, or without permission to purge it.
 //            After Errc::timeout, slow_consumer, io or closed, a put whose chunks were all sent, or an
 //            erase, may have taken effect all the same: info() tells. Such a put keeps its chunks.
 #pragma once
@@ -49,7 +49,8 @@ struct ObjectStoreConfig {
   std::string store = {};
   std::string description = {};
   std::chrono::nanoseconds ttl{0};  // objects are deleted after this time; 0: never
-  // Of the whole store; if it is full, put() fails. To replace an object, both have to fit.
+  // The size limit of the whole store; put() fails if it is full. Replacing an object needs room
+  // for both versions.
   int64_t max_bytes = -1;
   StorageType storage = StorageType::file;
   bool compress = false;
@@ -139,7 +140,7 @@ class PIPIT_API ObjectStore {
   Result<void> status(OnResult<ObjectStoreStatus> on_status) noexcept;
 
   // -- Writing. A put replaces the object of that name when all chunks are stored, and then removes
-  // the old chunks. Replacing and erasing need the right to purge the stream.
+  // the old chunks. Replacing and erasing need permission to purge the stream.
 
   Result<ObjectInfo> put(std::string_view name, std::string_view data,
                          const PutOptions& options = {}) noexcept;

@@ -65,7 +65,7 @@ typedef struct {
   /* "NATS/1.0\r\nName: value\r\n\r\n", or empty; see pipit_headers_add() */
   pipit_str headers;
   pipit_str payload;
-  const void* own; /* Pipit's */
+  const void* own; /* internal */
 } pipit_msg;
 
 typedef void (*pipit_release)(void* ctx);
@@ -137,7 +137,7 @@ typedef struct {
   pipit_str name; /* what the client calls itself */
   pipit_str user, password, token, jwt;
   pipit_str certificate; /* the subject of the client's TLS certificate; empty if it has none */
-  const void* own;       /* Pipit's */
+  const void* own;       /* internal */
 } pipit_login;
 
 /* [callback] A header or cookie of the HTTP request that began the WebSocket; empty if there is
@@ -272,8 +272,8 @@ typedef void (*pipit_on_leafnodes)(void* ctx, const pipit_leafnode* list, size_t
 PIPIT_API int pipit_server_leafnodes(pipit_server* server, pipit_on_leafnodes done, void* ctx,
                                      pipit_release release, pipit_error* err);
 
-/* The outbox of a remote: numbers of messages, since the start of the server where nothing else is
- * said. */
+/* The outbox of a remote: numbers of messages, since the server started, unless noted
+ * otherwise. */
 typedef struct {
   pipit_str stream, account;
   pipit_str fault;                 /* why the hub does not take messages now; empty: it does */

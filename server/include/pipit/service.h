@@ -149,8 +149,8 @@ class PIPIT_API Service : public ServiceGroup {
   // as Subscription::close() does.
   void stop() noexcept;
   // Unsubscribes, waits until each request that has arrived is answered or destroyed, and stops.
-  // Errc::timeout: the service was stopped before that, because the time was over. Errc::closed:
-  // it drains already, or something else has stopped it. Callbacks use the second form.
+  // Errc::timeout: the service stopped at the timeout, with requests still open. Errc::closed: it
+  // is already draining or stopped. Callbacks use the second form.
   Result<void> drain(std::chrono::milliseconds timeout) noexcept;
   Result<void> drain(std::chrono::milliseconds timeout, OnResult<void> on_done) noexcept;
   // Also true if the client is closed.

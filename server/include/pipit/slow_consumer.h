@@ -24,13 +24,13 @@ enum class WriteTimeout : uint8_t {
   retry,     // it stays open if it has taken any bytes in that time; max_pending still applies
 };
 
-// A list of these is searched for the first one whose subject matches that of the message; without one, the client is
-// disconnected. Never dropped are: replies to requests, which have subjects that begin with "_INBOX."; messages that a
-// consumer of a stream delivers; messages for queue groups. The reply subjects of the client's last 1,024 requests count
-// as replies, too. Such messages may overtake those that wait, and max_pending and the write deadline apply to them.
+// The first rule whose subject matches a message applies; without a match, the slow client is
+// disconnected. The server never drops replies (subjects that begin with "_INBOX.", and the reply
+// subjects of the client's last 1,024 requests), consumer deliveries, or queue group messages.
+// These may overtake waiting messages, and max_pending and the write deadline apply to them.
 //
-// A client that unsubscribes or drains first gets the subscription's waiting messages. A client in the process is too slow
-// when its callbacks need more than 95 % of its reactor's time.
+// A client that unsubscribes or drains still receives the subscription's waiting messages. An
+// in-process client counts as slow when its callbacks need more than 95 % of its reactor's time.
 struct SlowConsumerRule {
   std::string subject = ">";  // may have wildcards; if it begins with one, it does not match "$..."
   SlowConsumer action = SlowConsumer::disconnect;
