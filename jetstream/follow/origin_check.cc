@@ -48,9 +48,8 @@ void OriginCheck::set_behind(bool is_behind) {
                             : JsErr::source_consumer_setup_failed,
       "the origin was recreated or restored, and this stream skips its new messages up to "
       "sequence " +
-          std::to_string(seq) +
-          ": delete this stream and create it again, or recreate the origin with first_seq " +
-          std::to_string(seq + 1));
+          std::to_string(seq) + ": recreate the origin with first_seq " + std::to_string(seq + 1) +
+          ", or back this stream up, delete it and create it again");
   if (error_ != error)
     settings_.log(Settings::Say::warning, "JetStream stream '" + stream_.name() +
                                               "' cannot copy '" + source_.name +

@@ -43,15 +43,18 @@ void RemoteOrigin::check_origin(int64_t now_ns) {
     CheckedOrigin origin;
     proto::JsonReader(answer->body, false)
         .read(origin, proto::JsonShape<CheckedOrigin>{"StreamInfo", kCheckedOriginFields});
-    if (origin.created_ns != 0) check_.compare(origin.created_ns, origin.state);
-    has_new_identity_ = false;
+    if (origin.created_ns != 0) {
+      check_.compare(origin.created_ns, origin.state);
+      has_new_identity_ = false;
+    }
     check_at_ns_ = now_ns + kAnswerNs;
   }
   if (now_ns >= check_at_ns_) ask_for_origin_state();
 }
 
 void RemoteOrigin::ask_for_origin_state() {
-  check_at_ns_ = INT64_MAX;
+  constexpr int64_t kUnansweredNs = 60 * kPauseNs;
+  check_at_ns_ = world_.clock.monotonic_ns() + kUnansweredNs;
   check_wire_->ask(subject_of(api::stream_info(source_.name)),
                    "$JSC.R." + world_.settings.new_id().substr(0, 8), {}, {});
 }
