@@ -36,8 +36,10 @@ void ReplyFilter::set_verdict(std::string_view stream, Verdict verdict) {
 }
 
 void ReplyFilter::accept_in_place_of_listed(std::string_view stream, const std::string& subject) {
-  set_verdict(stream, Verdict::accepted);
-  others_[std::string(stream)].redirected_subject = subject;
+  // Without a domain, the stream may belong to another edge, so each subject needs its own evidence.
+  const std::string key = std::string(stream) + (link_domain_.empty() ? ' ' + subject : "");
+  set_verdict(key, Verdict::accepted);
+  others_[key].redirected_subject = subject;
 }
 
 const ReplyFilter::Listed* ReplyFilter::find(std::string_view subject) const {
@@ -62,7 +64,8 @@ ReplyFilter::Verdict ReplyFilter::check(const std::string& subject, const js::Pu
       if (other.redirected_subject == subject) other = {Verdict::other_account};
     return Verdict::accepted;
   }
-  const auto other = others_.find(reply.stream);
+  auto other = others_.find(std::string(reply.stream) + ' ' + subject);
+  if (other == others_.end()) other = others_.find(reply.stream);
   return other == others_.end() ? Verdict::other_name : other->second.verdict;
 }
 
