@@ -23,7 +23,7 @@ from tests.support.server_process import check, tap
 
 OLDER_FILES = "tests/tidy/older_files.txt"
 # Programs of an earlier release stay as they were.
-UNCHANGED = "tests/released/api"
+UNCHANGED = ("tests/released/api", "tests/released/c-abi/")
 # These use the helpers of tests, which have no type annotations.
 FIXTURES = ("tests/leaf/fleet.py", "tests/leaf/joined.py", "tests/mqtt/device.py", "bench/leaf.py")
 # These are made of files that are checked.
