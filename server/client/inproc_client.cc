@@ -403,7 +403,10 @@ size_t InprocClient::run_callbacks(size_t budget) {
   if (!awaiting_priority_.empty()) awaiting_priority_.resume_all(reactor_, origin());
   if (!paused_.empty() && inbox_.consumer_backlog() <= pause_limit())
     paused_.resume_all(reactor_, origin());
-  if (inbox_.empty()) served().notify_room();
+  if (inbox_.empty()) {
+    inbox_.has_push_consumer = false;
+    served().notify_room();
+  }
   if (late_ != nullptr) catch_up(ran);
   end_callbacks();
   if (link_->close_asked()) drop_inbox();
