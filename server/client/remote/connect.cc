@@ -62,7 +62,7 @@ Result<std::vector<LeafUrl>> parse_urls(std::string_view list, bool with_tls) {
   }
   if (urls.empty()) return bad_option("no server URL was given");
   if (with_tls && !PIPIT_TLS) return left_out_part("TLS");
-  // The servers get the same login, so none is reached in the clear if one is not.
+  // All servers get the same credentials, so if one URL uses TLS, all do.
   for (LeafUrl& url : urls) url.secure = with_tls;
   return urls;
 }
@@ -84,7 +84,7 @@ Result<void> check_connect_options(const ConnectOptions& options) {
   return {};
 }
 
-// Until an INFO has said better.
+// The limits that apply until the server's INFO arrives.
 std::shared_ptr<ClientLimits> first_limits(const ConnectOptions& options) {
   Options server;
   server.jetstream.enabled = true;  // a request will tell

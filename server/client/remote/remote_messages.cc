@@ -22,7 +22,7 @@ constexpr std::string_view kPublishRefused = "Permissions Violation for Publish 
 
 }  // namespace
 
-// Commands that belong before a text were queued before it was published, so its end is read first.
+// Reads published() first: each command that precedes those bytes is then already in the queue.
 void RemoteClient::take_calls() {
   CallQueue& calls = link_->calls();
   const uint64_t published = shared_.published();
@@ -41,7 +41,7 @@ void RemoteClient::take_calls() {
 }
 
 Result<void> RemoteClient::publish(const Outgoing& out, const char* where) {
-  take_calls();  // what was asked elsewhere came first
+  take_calls();  // earlier calls of other threads go first
   if (!shared_.has_room(out.size(), false)) return shared_.full_error(where);
   send_copy(out);
   if (out.owned != nullptr) out.owned->reset();

@@ -51,7 +51,7 @@ class ServerPool {
   std::deque<Known> servers_;
   size_t left_;  // attempts of this round
   int64_t rounds_ =
-      -1;           // failures since the last connection; the initial attempt is not a reconnect
+      -1;           // failed since the last connection; the initial round is not a reconnect
   int pauses_ = 0;  // since the last stable connection
   bool was_short_ = false;  // a connection has ended, and none was stable since
 };
